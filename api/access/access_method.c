@@ -103,6 +103,7 @@ static const struct access_method METHODS[] = {
     {ADMIN "RecordImport", ACCESS_ADMIN, .change = REQUEST(record_import)},
     {ADMIN "TopicCreate", ACCESS_ADMIN, .change = REQUEST(topic_create)},
     {ADMIN "TopicAlter", ACCESS_ADMIN, .change = REQUEST(topic_alter)},
+    {ADMIN "TopicDelete", ACCESS_ADMIN, .change = REQUEST(topic_delete)},
     {ADMIN "ShardCancel", ACCESS_ADMIN, .change = REQUEST(shard_cancel)},
     {ADMIN "ShardSplit", ACCESS_ADMIN, .change = REQUEST(shard_split)},
     {ADMIN "ShardTransferLeader", ACCESS_ADMIN, .change = REQUEST(shard_transfer_leader)},

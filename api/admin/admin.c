@@ -60,6 +60,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__topic_list, false},
     {"/lightcone.v1.Admin/TopicAlter", &lightcone__v1__topic_alter_request__descriptor,
      admin__topic_alter, false},
+    {"/lightcone.v1.Admin/TopicDelete", &lightcone__v1__topic_delete_request__descriptor,
+     admin__topic_delete, false},
     {"/lightcone.v1.Outbox/Tally", &lightcone__v1__outbox_tally_request__descriptor,
      admin__outbox_tally, false},
     {"/lightcone.v1.Outbox/Amend", &lightcone__v1__outbox_amend_request__descriptor,

@@ -25,6 +25,7 @@ struct admin_call {
     struct node_status_call status;
     uint64_t asked_ns;  // of a health check of the cluster
     uint32_t keyspace_id;
+    uint32_t topic_id;
     uint64_t result_id;     // what a catalog command returned: an id or a version
     struct hlc_ts created;  // of a new keyspace
     struct catalog_place_shard place;
@@ -184,6 +185,7 @@ Lightcone__V1__ShardRecovery *admin__recovery(struct admin_call *call,
 void admin__topic_create(struct admin_call *call);
 void admin__topic_list(struct admin_call *call);
 void admin__topic_alter(struct admin_call *call);
+void admin__topic_delete(struct admin_call *call);
 // Returns the id of a topic. 0: the call has failed.
 uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace *keyspace,
                          const char *name);
@@ -191,6 +193,9 @@ uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace 
 void admin__outbox_amend(struct admin_call *call);
 // admin_tally.c
 void admin__outbox_tally(struct admin_call *call);
+// Counts the messages of call->keyspace_id by topic slot. Uses call->progress.
+void admin__tally(struct admin_call *call,
+                  void (*counted)(struct admin_call *call, struct command_tally *tallies));
 // admin_outbox.c
 void admin__outbox_show(struct admin_call *call);
 // admin_records.c

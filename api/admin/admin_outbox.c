@@ -133,7 +133,7 @@ void admin__outbox_show(struct admin_call *call) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "dead", "no dead letter is ready");
         return;
     }
-    if (request->ready && keyspace->settings[self->next.topic - 1].paused) {
+    if (request->ready && keyspace->settings[command_topic_slot(self->next.topic)].paused) {
         rpc_reply(call->call, SLICE_EMPTY);
         return;
     }

@@ -59,6 +59,20 @@ static void imported(struct router_call *router, const struct router_result *res
     admin__reply(call, &response.base);
 }
 
+static bool has_topics(const struct catalog_keyspace *keyspace, struct slice records) {
+    struct codec_reader r;
+    codec_reader_init(&r, records);
+    for (struct command_record record; command_record_next(&r, &record);) {
+        struct command_fact fact;
+        if (command_fact_decode(&record, &fact) != STATUS_OK) { return false; }
+        const uint32_t topic = fact.topic & ~COMMAND_TOPIC_DEAD;
+        if (topic != 0 && catalog_topic_at(keyspace, command_topic_slot(topic)) != topic) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void admin__record_import(struct admin_call *call) {
     const Lightcone__V1__RecordImportRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", request->keyspace_id);
@@ -75,7 +89,7 @@ void admin__record_import(struct admin_call *call) {
         command_import_decode(buf_slice(&call->payload), &import) != STATUS_OK) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "records",
                     "expected at most 4096 records as of `at`, totaling less than 1 MiB");
-    } else if (import.topic_max > keyspace->topic_count) {
+    } else if (!has_topics(keyspace, import.records)) {
         admin__not_found(call, "records", "topic", "");
     } else {
         admin__read(call, COMMAND_IMPORT, key, imported);

@@ -191,7 +191,8 @@ static void copy_settings(struct admin_call *call) {
     }
     const struct catalog_alter_topic command = {self->command.keyspace, copied_topic(call),
                                                 CATALOG_SET_PAUSED | CATALOG_SET_REFUSALS_MAX |
-                                                    CATALOG_SET_VISIBILITY | CATALOG_SET_BYTES_MAX,
+                                                    CATALOG_SET_VISIBILITY | CATALOG_SET_BYTES_MAX |
+                                                    CATALOG_SET_DELIVERIES_MAX,
                                                 old->settings[self->topic]};
     struct codec_writer w = codec_rewrite(&call->payload);
     catalog_alter_topic_encode(&w, &command);
@@ -208,7 +209,8 @@ static void copy_topics(struct admin_call *call) {
     struct swap *self = call->progress;
     const struct catalog_keyspace *old = admin__keyspace_of(call, "", self->command.replaced);
     if (old == NULL) { return; }
-    while (self->topic < old->topic_count && has_topic(call)) {
+    while (self->topic < old->topic_count &&
+           (catalog_topic_at(old, self->topic) == 0 || has_topic(call))) {
         self->topic++;
     }
     if (self->topic == old->topic_count) {

@@ -7,6 +7,7 @@
 enum { PAGE_RECORDS = 4096 };
 
 struct tally {
+    void (*counted)(struct admin_call *call, struct command_tally *tallies);
     struct command_outbox next;
     uint8_t key[SHARD_KEY_SIZE_MAX];
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
@@ -32,14 +33,14 @@ static Lightcone__V1__TopicTally *convert(struct admin_call *call, const char *n
     return to;
 }
 
-static void reply(struct admin_call *call) {
+static void reply(struct admin_call *call, struct command_tally *tallies) {
     const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", call->keyspace_id);
     if (keyspace == NULL) { return; }
-    struct tally *self = call->progress;
     Lightcone__V1__TopicTally *topics[COMMAND_TOPICS_MAX];
     Lightcone__V1__OutboxTallyResponse response = LIGHTCONE__V1__OUTBOX_TALLY_RESPONSE__INIT;
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
-        topics[response.n_topics++] = convert(call, keyspace->topics[i], &self->topics[i]);
+        if (catalog_topic_at(keyspace, i) == 0) { continue; }
+        topics[response.n_topics++] = convert(call, keyspace->topics[i], &tallies[i]);
     }
     response.topics = topics;
     admin__reply(call, &response.base);
@@ -55,7 +56,7 @@ static void told(struct router_call *router, const struct router_result *result)
     if (command_tally_add(result->payload, self->topics, &self->next) != STATUS_OK) {
         admin__fail(call, STATUS_CORRUPT, NULL, "cannot decode the leader's response");
     } else if (key->size == 0) {
-        reply(call);
+        self->counted(call, self->topics);
     } else {
         key->data = memcpy(self->key, key->data, key->size);
         admin__go_on(call, ask);
@@ -79,9 +80,15 @@ void admin__outbox_tally(struct admin_call *call) {
     if (keyspace == NULL) { return; }
     const struct access_span all = {.keyspace = keyspace->id};
     if (!admin__is_operator(call) && !admin__permit(call, all, ACCESS_READ)) { return; }
-    struct tally *self = call->progress = admin__alloc(call, sizeof(*self));
     call->keyspace_id = keyspace->id;
-    shard_keyspace_prefix(keyspace->id, self->key);
+    admin__tally(call, reply);
+}
+
+void admin__tally(struct admin_call *call,
+                  void (*counted)(struct admin_call *call, struct command_tally *tallies)) {
+    struct tally *self = call->progress = admin__alloc(call, sizeof(*self));
+    self->counted = counted;
+    shard_keyspace_prefix(call->keyspace_id, self->key);
     self->next.from.key = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);
     self->next.end = command_keyspace_end(self->next.from.key, self->end);
     self->next.limit = PAGE_RECORDS;

@@ -2,11 +2,14 @@
 // Topics are created and altered as keyspaces are created: the answer waits until every node that
 // can be heard knows.
 #include "api/admin/admin_permit.h"
+#include "dataplane/base/plural.h"
+
+#include <inttypes.h>
 
 static Lightcone__V1__Topic *topic_of(struct admin_call *call,
                                       const struct catalog_keyspace *keyspace, const char *name) {
-    const struct command_topic *settings =
-        &keyspace->settings[catalog_topic(keyspace, slice_from_string(name)) - 1];
+    const uint32_t id = catalog_topic(keyspace, slice_from_string(name));
+    const struct command_topic *settings = &keyspace->settings[command_topic_slot(id)];
     Lightcone__V1__Topic *topic = ADMIN_NEW(call, topic);
     topic->keyspace = admin__text(call, keyspace->name);
     topic->name = admin__text(call, name);
@@ -14,6 +17,8 @@ static Lightcone__V1__Topic *topic_of(struct admin_call *call,
     topic->refusals_max = settings->refusals_max;
     topic->visibility_ms = settings->visibility_ms;
     topic->bytes_max = settings->bytes_max;
+    topic->deliveries_max = settings->deliveries_max;
+    topic->id = id;
     return topic;
 }
 
@@ -91,6 +96,7 @@ void admin__topic_list(struct admin_call *call) {
             continue;
         }
         for (uint32_t k = 0; k < keyspace->topic_count; k++) {
+            if (catalog_topic_at(keyspace, k) == 0) { continue; }
             response.topics[response.n_topics++] = topic_of(call, keyspace, keyspace->topics[k]);
         }
     }
@@ -107,7 +113,9 @@ static void reply_altered(struct admin_call *call) {
         return;
     }
     Lightcone__V1__TopicAlterResponse response = LIGHTCONE__V1__TOPIC_ALTER_RESPONSE__INIT;
-    response.topic = topic_of(call, admin__keyspace_of(call, request->keyspace, 0), request->name);
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    if (keyspace == NULL || admin__topic_of(call, keyspace, request->name) == 0) { return; }
+    response.topic = topic_of(call, keyspace, request->name);
     admin__reply(call, &response.base);
 }
 
@@ -130,6 +138,10 @@ void admin__topic_alter(struct admin_call *call) {
         command.sets |= CATALOG_SET_VISIBILITY;
         command.settings.visibility_ms = request->visibility_ms;
     }
+    if (request->set_deliveries_max_case != 0) {
+        command.sets |= CATALOG_SET_DELIVERIES_MAX;
+        command.settings.deliveries_max = request->deliveries_max;
+    }
     if (request->set_bytes_max_case != 0) {
         command.sets |= CATALOG_SET_BYTES_MAX;
         command.settings.bytes_max = request->bytes_max;
@@ -145,5 +157,59 @@ void admin__topic_alter(struct admin_call *call) {
         admin__fail(call, w.status, NULL, "out of memory for the request");
     } else {
         admin__change(call, reply_altered);
+    }
+}
+
+// --- Deletion ---
+
+static void reply_deleted(struct admin_call *call) {
+    const Lightcone__V1__TopicDeleteResponse response = LIGHTCONE__V1__TOPIC_DELETE_RESPONSE__INIT;
+    admin__reply(call, &response.base);
+}
+
+static void propose_deletion(struct admin_call *call) {
+    struct codec_writer w = codec_rewrite(&call->payload);
+    catalog_delete_topic_encode(&w,
+                                &(struct catalog_delete_topic){call->keyspace_id, call->topic_id});
+    if (w.status == STATUS_OK) {
+        admin__change(call, reply_deleted);
+    } else {
+        admin__fail(call, w.status, NULL, "out of memory for the request");
+    }
+}
+
+static void delete_if_empty(struct admin_call *call, struct command_tally *tallies) {
+    const uint64_t *sums = tallies[command_topic_slot(call->topic_id)].sums;
+    const uint64_t pending = sums[COMMAND_SUM_EFFECTS];
+    const uint64_t dead = sums[COMMAND_SUM_DEAD];
+    if (pending + dead == 0) {
+        admin__go_on(call, propose_deletion);
+        return;
+    }
+    struct err err;
+    (void)err_set(&err, STATUS_FAILED_PRECONDITION,
+                  "the topic has %" PRIu64 " pending message%s and %" PRIu64
+                  " dead letter%s; use the force option to discard them",
+                  pending, plural(pending), dead, plural(dead));
+    admin__fail(call, err.status, NULL, err.message);
+}
+
+void admin__topic_delete(struct admin_call *call) {
+    const Lightcone__V1__TopicDeleteRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    if (keyspace == NULL) { return; }
+    const struct catalog_delete_topic command = {keyspace->id,
+                                                 admin__topic_of(call, keyspace, request->name)};
+    if (command.topic == 0) { return; }
+    call->keyspace_id = command.keyspace;
+    call->topic_id = command.topic;
+    struct err err;
+    const enum status st =
+        catalog_delete_topic_check(node_core_catalog(admin__core(call)), &command, &err);
+    if (admin__failed(call, st, &err)) { return; }
+    if (request->force) {
+        propose_deletion(call);
+    } else {
+        admin__tally(call, delete_if_empty);
     }
 }

@@ -88,6 +88,14 @@ static Lightcone__V1__OutboxTallyResponse *count(struct cli *cli, struct lc_clie
     return (void *)response;
 }
 
+static const Lightcone__V1__TopicTally *find_tally(
+    const Lightcone__V1__OutboxTallyResponse *tallies, const char *topic) {
+    for (size_t i = 0; tallies != NULL && i < tallies->n_topics; i++) {
+        if (strcmp(tallies->topics[i]->topic, topic) == 0) { return tallies->topics[i]; }
+    }
+    return NULL;
+}
+
 static void print(struct cli *cli, struct lc_client *client,
                   const Lightcone__V1__TopicListResponse *list) {
     Lightcone__V1__OutboxTallyResponse *tallies = NULL;
@@ -95,16 +103,13 @@ static void print(struct cli *cli, struct lc_client *client,
     struct err err = {0};
     struct table table;
     table_init(&table, columns, COLUMN_COUNT);
-    // Both answers have the topics of a keyspace in the order of their creation.
-    for (size_t i = 0, place = 0; i < list->n_topics; i++, place++) {
+    for (size_t i = 0; i < list->n_topics; i++) {
         const Lightcone__V1__Topic *topic = list->topics[i];
         if (i == 0 || strcmp(topic->keyspace, list->topics[i - 1]->keyspace) != 0) {
             lightcone__v1__outbox_tally_response__free_unpacked(tallies, NULL);
             tallies = count(cli, client, topic->keyspace, &err);
-            place = 0;
         }
-        const Lightcone__V1__TopicTally *tally =
-            tallies != NULL && place < tallies->n_topics ? tallies->topics[place] : NULL;
+        const Lightcone__V1__TopicTally *tally = find_tally(tallies, topic->name);
         (void)json_array_append_new(topics, topic_json(topic, tally, &err));
         add_row(&table, topic, tally);
     }

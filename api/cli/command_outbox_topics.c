@@ -42,15 +42,60 @@ const struct cli_command commands_outbox_topics_create = {
     .run = run_create,
 };
 
+static enum cli_exit run_delete(struct cli *cli) {
+    struct session session;
+    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    Lightcone__V1__TopicDeleteRequest request = LIGHTCONE__V1__TOPIC_DELETE_REQUEST__INIT;
+    const struct lc_admin_call call = {"TopicDelete", .request = &request.base};
+    ProtobufCMessage *response = NULL;
+    struct err err = {0};
+    request.keyspace = cli->args.operands[0];
+    request.name = cli->args.operands[1];
+    request.force = args_has(&cli->args, "force");
+    if (lc_admin(session.client, &call, &response, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, NULL);
+    } else if (cli->format == CLI_JSON) {
+        cli_print_json(
+            cli, json_pack("{s:s,s:s}", "keyspace", request.keyspace, "deleted", request.name));
+    } else {
+        (void)fprintf(cli->out, "deleted topic %s from %s\n", request.name, request.keyspace);
+    }
+    protobuf_c_message_free_unpacked(response, NULL);
+    session_close(&session);
+    return exit;
+}
+
+static const struct args_option delete_options[] = {
+    {.name = "force", .kind = ARGS_FLAG, .help = "discard pending messages and dead letters"},
+};
+
+const struct cli_command commands_outbox_topics_delete = {
+    .noun = "outbox",
+    .verb = "topics delete",
+    .operands = "KEYSPACE TOPIC",
+    .summary = "delete an outbox topic",
+    .details =
+        "The topic must be empty unless you pass --force. Stop its producers first, because a "
+        "message emitted during the command is discarded. Consumers and later emits get an "
+        "error. A new topic with the same name starts empty.",
+    .examples = "  lightcone outbox topics delete shop mail\n",
+    .operand_min = 2,
+    .operand_max = 2,
+    .options = {delete_options, sizeof(delete_options) / sizeof(delete_options[0])},
+    .run = run_delete,
+};
+
 // --- Settings ---
 
 static void print_settings(struct cli *cli, const Lightcone__V1__Topic *topic) {
     char time[TEXT_SIZE];
     char size[TEXT_SIZE];
-    (void)fprintf(cli->out, "%s is %s: refusals-max %u, visibility %s, bytes-max %s\n", topic->name,
-                  topic->paused ? "paused" : "active", topic->refusals_max,
+    (void)fprintf(cli->out,
+                  "%s is %s: refusals-max %u, visibility %s, bytes-max %s, deliveries-max %u\n",
+                  topic->name, topic->paused ? "paused" : "active", topic->refusals_max,
                   units_format(topic->visibility_ms, UNITS_MS, time),
-                  units_format(topic->bytes_max, UNITS_BYTES, size));
+                  units_format(topic->bytes_max, UNITS_BYTES, size), topic->deliveries_max);
 }
 
 static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *request) {
@@ -62,6 +107,10 @@ static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *re
     request->keyspace = cli->args.operands[0];
     request->name = cli->args.operands[1];
     if (lc_admin_topic_alter(session.client, 0, request, &response, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, NULL);
+    } else if (request->deliveries_max != 0 && response->topic->id == 0) {
+        (void)err_set(&err, STATUS_FAILED_PRECONDITION,
+                      "--deliveries-max was not applied: the node runs an older release");
         exit = cli_fail_err(cli, &err, NULL);
     } else if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:o}", "topic", admin_json_topic(response->topic)));
@@ -86,6 +135,10 @@ static enum cli_exit run_alter(struct cli *cli) {
         request.set_refusals_max_case = SETS(REFUSALS_MAX);
     }
     if (args_has(&cli->args, "bytes-max")) { request.set_bytes_max_case = SETS(BYTES_MAX); }
+    if (args_has(&cli->args, "deliveries-max")) {
+        request.set_deliveries_max_case = SETS(DELIVERIES_MAX);
+    }
+    request.deliveries_max = (uint32_t)args_number(&cli->args, "deliveries-max");
     request.visibility_ms = (uint32_t)ms;
     request.refusals_max = (uint32_t)args_number(&cli->args, "refusals-max");
     request.bytes_max = args_number(&cli->args, "bytes-max");
@@ -104,6 +157,12 @@ static const struct args_option settings[] = {
      .kind = ARGS_NUMBER,
      .placeholder = "N",
      .help = "dead-letter a message after this many refusals; 0 means never (initially 10)",
+     .number_max = 1000},
+    {.name = "deliveries-max",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help = "dead-letter a message after this many failed deliveries, including timeouts and "
+             "consumer crashes; 0 means never (initially 0)",
      .number_max = 1000},
     {.name = "visibility",
      .kind = ARGS_NUMBER,

@@ -129,6 +129,7 @@ bool commands_stands_alone(const char *noun);
     X(outbox_topics_create)  \
     X(outbox_topics_list)    \
     X(outbox_topics_alter)   \
+    X(outbox_topics_delete)  \
     X(outbox_show)           \
     X(outbox_send)           \
     X(outbox_pause)          \

@@ -3,12 +3,13 @@
 
 #include "api/client/failover.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/tables.h"
 
 #include <grpc/slice.h>
 
 enum {
     SILENCE_MS_MIN = 3000,
-    UNSENT_SIZE_MAX = 256 << 10,  // fewer answers than a message may have
+    UNCONFIRMED_SIZE_MAX = 16 << 20,  // beyond it, the oldest answers are not sent again
     PAUSE_NS = 20000000,
     PAUSES_MAX = 25,
 };
@@ -64,6 +65,64 @@ static bool receive(struct lc_follow *self, uint64_t until_ns) {
     return await(self, LC_FOLLOW_RECEIVED, until_ns < self->silent_ns ? until_ns : self->silent_ns);
 }
 
+// --- Answers ---
+
+struct lc_answers {
+    struct lc_answers *prev, *next;
+    struct bytes *message;
+    uint32_t count;
+    uint64_t end;  // the call's number of answers after these
+};
+
+// Adds SubscribeRequest.received, so that the node keeps the unread deliveries alive.
+static void send_request(struct lc_follow *self, struct slice answers) {
+    struct buf message;
+    struct proto_writer w;
+    buf_init(&message, LC_MESSAGE_SIZE_MAX);
+    proto_writer_init(&w, &message);
+    proto_put_uint_always(&w, 8, self->received);
+    const bool joined = w.status == STATUS_OK && buf_append(&message, answers) == STATUS_OK;
+    await_sent(self);
+    const grpc_op op = message_op(self, joined ? buf_slice(&message) : answers);
+    start(self, LC_FOLLOW_SENT, &op, 1);
+    buf_deinit(&message);
+}
+
+static void send_answers(struct lc_follow *self, struct lc_answers *answers) {
+    self->answered += answers->count;
+    answers->end = self->answered;
+    send_request(self, bytes_slice(answers->message));
+}
+
+static void forget_oldest(struct lc_follow *self) {
+    struct lc_answers *oldest = self->unconfirmed;
+    DL_DELETE(self->unconfirmed, oldest);
+    self->unconfirmed_size -= oldest->message->size;
+    bytes_unref(oldest->message);
+    mem_free(oldest);
+}
+
+void lc__follow_send(struct lc_follow *self, struct slice message, uint32_t count) {
+    struct lc_answers *answers = mem_alloc(sizeof(*answers));
+    *answers = (struct lc_answers){.message = bytes_copy(message), .count = count};
+    (void)pthread_mutex_lock(&self->mu);
+    while (self->unconfirmed != NULL && self->unconfirmed_size > UNCONFIRMED_SIZE_MAX) {
+        forget_oldest(self);
+    }
+    DL_APPEND(self->unconfirmed, answers);
+    self->unconfirmed_size += message.size;
+    if (self->call != NULL) { send_answers(self, answers); }
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+void lc__follow_confirm(struct lc_follow *self, uint64_t count) {
+    (void)pthread_mutex_lock(&self->mu);
+    while (self->unconfirmed != NULL && self->unconfirmed->end <= count) {
+        forget_oldest(self);
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
 // --- Calls ---
 
 // Begins with the nearest node, and goes on through all in their order, usable ones first.
@@ -93,14 +152,15 @@ static void dial(struct lc_follow *self) {
     self->node = node;
     self->dialled_ns = lc__now_ns();
     self->call = lc__link_call(node->link, self->path, self->cq, UINT64_MAX);
-    const bool joined = buf_append(&self->unsent, buf_slice(&self->request)) == STATUS_OK;
-    const grpc_op sends[] = {LC_OP_OPEN,
-                             message_op(self, buf_slice(joined ? &self->unsent : &self->request)),
-                             LC_OP_CLOSE};
-    buf_reset(&self->unsent);
+    self->answered = 0;
+    self->received = 0;
+    const grpc_op sends[] = {LC_OP_OPEN, message_op(self, buf_slice(&self->request)), LC_OP_CLOSE};
     start(self, LC_FOLLOW_SENT, sends, self->talks ? 2 : 3);
     start(self, LC_FOLLOW_INITIAL, &LC_OP_HEADERS(&self->ending), 1);
     start(self, LC_FOLLOW_ENDED, &LC_OP_STATUS(&self->ending), 1);
+    for (struct lc_answers *it = self->unconfirmed; it != NULL; it = it->next) {
+        send_answers(self, it);
+    }
     (void)pthread_mutex_unlock(&self->mu);
 }
 
@@ -173,18 +233,6 @@ enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct sl
     return st;
 }
 
-void lc__follow_send(struct lc_follow *self, struct slice message) {
-    (void)pthread_mutex_lock(&self->mu);
-    if (self->call == NULL) {
-        (void)!buf_append(&self->unsent, message);
-    } else {
-        await_sent(self);
-        const grpc_op op = message_op(self, message);
-        start(self, LC_FOLLOW_SENT, &op, 1);
-    }
-    (void)pthread_mutex_unlock(&self->mu);
-}
-
 // --- Life ---
 
 void lc__follow_init(struct lc_follow *self, struct lc_client *client, const char *path,
@@ -196,25 +244,32 @@ void lc__follow_init(struct lc_follow *self, struct lc_client *client, const cha
                                .cq = grpc_completion_queue_create_for_pluck(NULL),
                                .message = grpc_empty_slice()};
     buf_init(&self->request, LC_MESSAGE_SIZE_MAX);
-    buf_init(&self->unsent, UNSENT_SIZE_MAX);
 }
 
-bool lc__follow_deinit(struct lc_follow *self) {
-    if (self->unsent.size > 0) { dial(self); }
-    if (self->call != NULL && self->talks) {
+static enum status leave(struct lc_follow *self) {
+    if (self->talks) {
         const uint64_t until_ns = lc__now_ns() + patience_ns(self);
+        send_request(self, SLICE_EMPTY);
         await_sent(self);
         start(self, LC_FOLLOW_SENT, &LC_OP_CLOSE, 1);
         while (receive(self, until_ns) && self->in != NULL) {}
     }
-    const bool ended_well =
-        self->call != NULL ? hang_up(self, NULL) == STATUS_OK : self->calls == 0;
+    return hang_up(self, NULL);
+}
+
+bool lc__follow_deinit(struct lc_follow *self) {
+    enum status st = self->call != NULL ? leave(self) : STATUS_UNAVAILABLE;
+    if (st == STATUS_UNAVAILABLE && self->unconfirmed != NULL) {
+        dial(self);
+        st = leave(self);
+    }
+    const bool ended_well = st == STATUS_OK || self->calls == 0;
+    lc__follow_confirm(self, UINT64_MAX);
     grpc_byte_buffer_destroy(self->in);
     grpc_slice_unref(self->message);
     grpc_completion_queue_shutdown(self->cq);
     grpc_completion_queue_destroy(self->cq);
     buf_deinit(&self->request);
-    buf_deinit(&self->unsent);
     (void)pthread_mutex_destroy(&self->mu);
     return ended_well;
 }

@@ -2,7 +2,7 @@
 // follow.h - a stream of messages that is opened anew, at the next node, whenever it breaks.
 // Invariants: while there is a call, its status and its initial metadata are being received.
 // Ownership:  owns its queue, its call and the latest message.
-// Thread:     one receives; any may send. `mu` guards `call` and `unsent`.
+// Thread:     one receives; any may send. `mu` guards `call` and the answers.
 // See:        api/client/lightcone_stream.h
 #pragma once
 
@@ -23,7 +23,10 @@ struct lc_follow {
     const char *path;
     bool talks;  // the client sends further messages
     pthread_mutex_t mu;
-    struct buf unsent;  // repeated fields that go with the next call's request
+    struct lc_answers *unconfirmed;  // oldest first; each new call sends them again
+    size_t unconfirmed_size;
+    uint64_t answered;          // answers sent on this call
+    _Atomic uint64_t received;  // deliveries of this call; the owner counts them
     grpc_completion_queue *cq;
     grpc_call *call;
     struct lc_node *node;               // of the call
@@ -48,7 +51,10 @@ bool lc__follow_deinit(struct lc_follow *self);
 // none came. Errors as those of lc_subscription_next.
 NODISCARD enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct slice *out,
                                       struct err *err);
-void lc__follow_send(struct lc_follow *self, struct slice message);
+// Sends a SubscribeRequest with `count` answers, and keeps it until they are confirmed.
+void lc__follow_send(struct lc_follow *self, struct slice message, uint32_t count);
+// Forgets the first `count` answers of the present call.
+void lc__follow_confirm(struct lc_follow *self, uint64_t count);
 
 // Returns the end of a wait. gRPC rounds the present up to a millisecond, so that of 0 ms lies in
 // the past.

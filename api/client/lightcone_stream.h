@@ -52,10 +52,11 @@ struct lc_subscription *lc_subscribe(struct lc_client *client,
 // errors are refusals, such as NOT_FOUND.
 NODISCARD enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
                                            struct lc_delivery **out, struct err *err);
-// Sends answers, best many at once. If they are lost with their node, the effects come again.
+// Sends answers, best many at once. After a failover, unconfirmed ones are sent again. Each call
+// also keeps alive the deliveries that lc_subscription_next has yet to return.
 void lc_answer(struct lc_subscription *self, const struct lc_answer *answers, uint32_t count);
 void lc_delivery_free(struct lc_delivery *self);
-// Leaves the topic, and waits until the leaders have taken the answers that the present node got.
+// Leaves the topic, and waits until the leaders have taken the answers.
 // Returns false when they may not have. NULL is allowed.
 bool lc_subscription_close(struct lc_subscription *self);
 

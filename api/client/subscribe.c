@@ -24,6 +24,7 @@ struct lc_subscription *lc_subscribe(struct lc_client *client,
     proto_put_uint(&w, 2, options->keyspace);
     proto_put_uint(&w, 4, options->room);
     proto_put_uint(&w, 5, options->room_bytes);
+    proto_put_uint(&w, 7, true);
     proto_put_bytes(&w, 3,
                     slice_from_string(options->topic));  // last: a node refuses a cut request
     return self;
@@ -92,10 +93,12 @@ enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
         if (message.size == 0) { return st; }
         if (!proto_fields_of(message, &fields)) { break; }
         self->visibility_ms = (uint32_t)fields.values[2];
+        lc__follow_confirm(&self->follow, fields.values[4] != 0 ? fields.values[3] : UINT64_MAX);
         proto_reader_init(&self->effects, message);
     }
     if (field.number == 1) { *out = delivery_of(proto_get_bytes(&self->effects, &field)); }
     if (*out == NULL) { return err_set(err, STATUS_CORRUPT, "cannot decode a delivery"); }
+    self->follow.received++;
     (*out)->visibility_ms = self->visibility_ms;
     return STATUS_OK;
 }
@@ -133,12 +136,15 @@ void lc_answer(struct lc_subscription *self, const struct lc_answer *answers, ui
     buf_init(&message, LC_MESSAGE_SIZE_MAX);
     for (uint32_t i = 0; i < count;) {
         struct proto_writer w;
+        const uint32_t first = i;
         buf_reset(&message);
         proto_writer_init(&w, &message);
         do {
             put_answer(&w, &answers[i++]);
         } while (i < count && i % ANSWERS_OF_MESSAGE != 0);
-        if (w.status == STATUS_OK) { lc__follow_send(&self->follow, buf_slice(&message)); }
+        if (w.status == STATUS_OK) {
+            lc__follow_send(&self->follow, buf_slice(&message), i - first);
+        }
     }
     buf_deinit(&message);
 }

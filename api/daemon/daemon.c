@@ -56,11 +56,14 @@ struct daemon {
 
 static void add_topics(struct directory *directory, const struct catalog_keyspace *keyspace) {
     struct directory_entry entries[CATALOG_TOPICS_MAX];
-    if (keyspace->topic_count == 0) { return; }
+    uint32_t count = 0;
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
-        entries[i] = (struct directory_entry){i + 1, slice_from_string(keyspace->topics[i])};
+        const uint32_t id = catalog_topic_at(keyspace, i);
+        if (id == 0) { continue; }
+        entries[count++] = (struct directory_entry){id, slice_from_string(keyspace->topics[i])};
     }
-    directory_set_topics(directory, keyspace->id, directory_create(entries, keyspace->topic_count));
+    if (count == 0) { return; }
+    directory_set_topics(directory, keyspace->id, directory_create(entries, count));
 }
 
 static void publish_directory(struct daemon *self) {

@@ -79,6 +79,7 @@ enum status effect_wire_answer(struct slice message, const char *topic,
     struct proto_reader r;
     struct proto_reader inner;
     struct proto_field field;
+    bool unstarted = false;
     *out = (struct command_act){0};
     proto_reader_init(&inner, SLICE_EMPTY);
     proto_reader_init(&r, message);
@@ -91,6 +92,8 @@ enum status effect_wire_answer(struct slice message, const char *topic,
         }
         if (field.number == 4) { out->kind = COMMAND_REFUSED; }
         if (field.number == 5) { out->kind = proto_get_bool(&r, &field) ? COMMAND_WORKING : 0; }
+        if (field.number == 7) { unstarted = proto_get_bool(&r, &field); }
+        if (field.number == 8) { out->delivery.tries = proto_get_uint32(&r, &field); }
         if (field.number == 4 || field.number == 6) {
             out->reason = shorten(proto_get_bytes(&r, &field));
         }
@@ -105,6 +108,10 @@ enum status effect_wire_answer(struct slice message, const char *topic,
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "none of done, later_ms, refused or working is set");
     }
+    if (unstarted && out->kind != COMMAND_LATER) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "unstarted requires later_ms");
+    }
+    if (unstarted) { out->kind = COMMAND_UNSTARTED; }
     if (ref[TOPIC].size > 0 && !slice_equal(ref[TOPIC], slice_from_string(topic))) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "its topic is not \"%s\"", topic);
     }

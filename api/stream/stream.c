@@ -5,7 +5,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/tables.h"
 
-enum { REQUEST = 1, HALF_CLOSED = 2, WRITABLE = 4, END = 8 };
+enum { REQUEST = 1, HALF_CLOSED = 2, WRITABLE = 4, END = 8, CANCELED = 16 };
 enum {
     MESSAGE_FULL_SIZE = 1 << 20,
     MESSAGE_SIZE_MAX = 4 << 20,
@@ -178,7 +178,8 @@ static void run(struct loop_task *task) {
     const unsigned events = atomic_exchange(&self->events, 0);
     if ((events & REQUEST) != 0 && !self->ended) { take_request(self); }
     if ((events & HALF_CLOSED) != 0 && !self->ended) { self->kind->leave(self); }
-    if ((events & END) != 0) {
+    if ((events & (END | CANCELED)) != 0) {
+        self->canceled = (events & END) == 0;
         const struct rpc_error error = rpc_call_drain_error(rpc_call_of(self));
         stream__end(self, error.status, (const char *)error.message.data);
     }
@@ -226,6 +227,10 @@ void stream__on_writable(void *ctx, struct rpc_call *call) {
 
 void stream__on_end(void *ctx, struct rpc_call *call) {
     post(ctx, call, END);
+}
+
+void stream__on_canceled(void *ctx, struct rpc_call *call) {
+    post(ctx, call, CANCELED);
 }
 
 void streams_register(struct streams *self, struct node *node, struct rpc_server *server) {

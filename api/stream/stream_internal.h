@@ -44,6 +44,7 @@ struct stream {
     bool owes_sign;
     bool writing;
     bool ended;
+    bool canceled;  // by the client, or with its connection
 };
 
 // Begins a call, on its poller.
@@ -69,8 +70,9 @@ void stream__on_message(void *ctx, struct rpc_call *call, struct slice message);
 void stream__on_half_closed(void *ctx, struct rpc_call *call);
 void stream__on_writable(void *ctx, struct rpc_call *call);
 void stream__on_end(void *ctx, struct rpc_call *call);
+void stream__on_canceled(void *ctx, struct rpc_call *call);
 #define STREAM_HANDLERS \
-    .writable = stream__on_writable, .cancelled = stream__on_end, .drain = stream__on_end
+    .writable = stream__on_writable, .cancelled = stream__on_canceled, .drain = stream__on_end
 
 struct rpc_method stream__subscribe_method(struct streams *streams);
 struct rpc_method stream__watch_method(struct streams *streams);

@@ -6,11 +6,14 @@
 #include <string.h>
 
 enum { ROOM = 256, ROOM_SIZE = 4 << 20, ROOM_SIZE_MAX = 16 << 20, ANSWERS_MAX = 10000 };
+#define LOST_TEXT \
+    "some acknowledgments did not reach a leader; their outbox messages may be redelivered"
 
 struct subscriber {
     struct stream stream;  // first
     struct subscription *subscription;
     struct subscription_config config;
+    uint64_t confirmed;  // as last sent
     char topic[CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];
 };
 
@@ -42,6 +45,9 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
         if (field.number == 3) { topic = proto_get_bytes(&r, &field); }
         if (field.number == 4) { config->room = proto_get_uint32(&r, &field); }
         if (field.number == 5) { config->room_size = proto_get_uint32(&r, &field); }
+        if (field.number == 7) {
+            config->progress = proto_get_bool(&r, &field) ? stream__wake : NULL;
+        }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->room > COMMAND_TAKE_ROOM_MAX || config->room_size > ROOM_SIZE_MAX) {
@@ -60,9 +66,10 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
                                            config->room != 0 ? config->room : ROOM,
                                            config->room_size != 0 ? config->room_size : ROOM_SIZE,
                                            deliver,
-                                           self};
+                                           self,
+                                           config->progress};
     if (config->topic == 0) { return node_core_not_found(self->stream.core, "topic", topic, err); }
-    memcpy(self->topic, keyspace->topics[config->topic - 1], sizeof(self->topic));
+    memcpy(self->topic, keyspace->topics[command_topic_slot(config->topic)], sizeof(self->topic));
     self->subscription = subscription_open(node_core_subscriptions(self->stream.core), config);
     return STATUS_OK;
 }
@@ -79,6 +86,9 @@ static enum status take(struct stream *stream, struct slice request, struct err 
     proto_reader_init(&r, request);
     for (struct proto_field field; proto_next(&r, &field);) {
         struct command_act act;
+        if (field.number == 8) {
+            subscription_received(self->subscription, proto_get_uint(&r, &field));
+        }
         if (field.number != 6) { continue; }
         if (effect_wire_answer(proto_get_bytes(&r, &field), self->topic, key, &act, err) !=
             STATUS_OK) {
@@ -98,9 +108,7 @@ static enum status take(struct stream *stream, struct slice request, struct err 
 static void closed(void *ctx, bool kept) {
     struct subscriber *self = ctx;
     self->subscription = NULL;
-    stream__end(
-        &self->stream, kept ? STATUS_OK : STATUS_UNAVAILABLE,
-        "some acknowledgments did not reach a leader; their outbox messages may be redelivered");
+    stream__end(&self->stream, kept ? STATUS_OK : STATUS_UNAVAILABLE, LOST_TEXT);
 }
 
 static void leave(struct stream *stream) {
@@ -113,13 +121,33 @@ static void leave(struct stream *stream) {
     }
 }
 
+static struct command_topic settings_of(const struct subscriber *self) {
+    return catalog_topic_settings(node_core_catalog(self->stream.core), self->config.keyspace,
+                                  self->config.topic);
+}
+
+static enum status check(const struct stream *stream, struct err *err) {
+    const struct subscriber *self = (const struct subscriber *)stream;
+    if (settings_of(self).deleted) {
+        return err_set(err, STATUS_NOT_FOUND, "topic \"%s\" was deleted", self->topic);
+    }
+    if (self->config.progress != NULL && subscription_has_lost(self->subscription)) {
+        return err_set(err, STATUS_UNAVAILABLE, LOST_TEXT);
+    }
+    return STATUS_OK;
+}
+
 static bool fill(struct stream *stream, struct proto_writer *w) {
-    const struct subscription_config *config = &((struct subscriber *)stream)->config;
-    const struct catalog *catalog = node_core_catalog(stream->core);
+    struct subscriber *self = (struct subscriber *)stream;
     const bool has_effects = w->buf->size > 0;
-    proto_put_uint(w, 2,
-                   catalog_topic_settings(catalog, config->keyspace, config->topic).visibility_ms);
-    return has_effects;
+    const uint64_t before = self->confirmed;
+    proto_put_uint(w, 2, settings_of(self).visibility_ms);
+    if (self->config.progress != NULL) {
+        self->confirmed = subscription_confirmed(self->subscription);
+        proto_put_uint(w, 3, self->confirmed);
+        proto_put_uint(w, 4, true);
+    }
+    return has_effects || self->confirmed != before;
 }
 
 static bool is_stalled(const struct stream *stream) {
@@ -128,11 +156,16 @@ static bool is_stalled(const struct stream *stream) {
 
 static void end(struct stream *stream) {
     struct subscriber *self = (struct subscriber *)stream;
-    if (self->subscription != NULL) { subscription_close(self->subscription, NULL); }
+    if (self->subscription == NULL) { return; }
+    if (stream->canceled) {
+        subscription_close(self->subscription, NULL);
+    } else {
+        subscription_interrupt(self->subscription);
+    }
 }
 
 static void start(void *ctx, struct rpc_call *call, struct slice request) {
-    static const struct stream_kind kind = {take, leave, fill, is_stalled, end, NULL};
+    static const struct stream_kind kind = {take, leave, fill, is_stalled, end, check};
     stream__start(ctx, call, &kind, request);
 }
 

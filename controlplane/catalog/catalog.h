@@ -108,12 +108,18 @@ struct catalog_keyspace {
     struct catalog_deletion deletion;
     uint64_t retention_ms;  // how long overwritten versions are kept; 0 = for ever
     uint64_t ttl_ms;        // how long after its commit a plain put ends; 0 = never
-    uint32_t topic_count;
-    char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by id - 1
+    uint32_t topic_count;   // slots, including free ones
+    char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by slot; "" = free
     struct command_topic settings[CATALOG_TOPICS_MAX];
+    uint32_t generations[CATALOG_TOPICS_MAX];  // topics deleted from each slot
 };
 // Returns the id of a topic of the outbox; 0 = there is none of this name.
 uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name);
+// Returns the id of the topic in a slot; 0 = the slot is free.
+uint32_t catalog_topic_at(const struct catalog_keyspace *keyspace, uint32_t slot);
+// Returns false for a topic that this copy of the catalog has yet to hear of.
+bool catalog_topic_is_deleted(const struct catalog_keyspace *keyspace, uint32_t topic);
+bool catalog_has_deleted_topics(const struct catalog_keyspace *keyspace);
 
 struct catalog;
 
@@ -186,6 +192,7 @@ enum catalog_command_kind {
     CATALOG_RETIRE_KEYSPACE,  // from version 7 on; catalog_removal.h
     CATALOG_RECOVER_SHARD,    // likewise; catalog_recover.h
     CATALOG_CHANGE_ACCESS,    // from version 9 on; catalog_access_change.h
+    CATALOG_DELETE_TOPIC,     // from version 11 on
     CATALOG_COMMAND_KIND_COUNT,
     CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
     CATALOG_REPORT_SPLIT,
@@ -252,6 +259,7 @@ enum catalog_setting {
     CATALOG_SET_REFUSALS_MAX = 2,
     CATALOG_SET_VISIBILITY = 4,
     CATALOG_SET_BYTES_MAX = 8,
+    CATALOG_SET_DELIVERIES_MAX = 16,
 };
 struct catalog_alter_topic {
     uint32_t keyspace;
@@ -264,7 +272,16 @@ void catalog_alter_topic_encode(struct codec_writer *w, const struct catalog_alt
 NODISCARD enum status catalog_alter_topic_check(const struct catalog *catalog,
                                                 const struct catalog_alter_topic *self,
                                                 struct err *err);
-// Returns the default for a topic that is unknown here.
+struct catalog_delete_topic {
+    uint32_t keyspace;
+    uint32_t topic;
+};
+void catalog_delete_topic_encode(struct codec_writer *w, const struct catalog_delete_topic *self);
+// Checks the topic (NOT_FOUND) and the cluster's version. Deleting an id again succeeds.
+NODISCARD enum status catalog_delete_topic_check(const struct catalog *catalog,
+                                                 const struct catalog_delete_topic *self,
+                                                 struct err *err);
+// Returns the default for a topic that is unknown here, and sets `deleted`.
 struct command_topic catalog_topic_settings(const struct catalog *self, uint32_t keyspace,
                                             uint32_t topic);
 void catalog_register_node_encode(struct codec_writer *w, const struct catalog_register_node *self);

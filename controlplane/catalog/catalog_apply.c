@@ -151,6 +151,9 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
     if (command->kind == CATALOG_RECOVER_SHARD) {
         return catalog__apply_recover(self, &command->recover, err);
     }
+    if (command->kind == CATALOG_DELETE_TOPIC) {
+        return catalog__apply_delete_topic(self, &command->delete_topic, err);
+    }
     if (command->kind == CATALOG_REBUILD) {
         return catalog__apply_rebuild(self, &command->rebuild, err);
     }
@@ -220,6 +223,7 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             st = catalog__apply_alter_topic(self, &decoded.alter_topic, &err);
             id = self->version;
             break;
+        case CATALOG_DELETE_TOPIC:
         case CATALOG_SET:
         case CATALOG_SET_NODE_STATE:
         case CATALOG_STEER_SHARDS:

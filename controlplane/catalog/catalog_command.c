@@ -120,62 +120,46 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
     codec_reader_init(&r, encoded);
     uint8_t kind = codec_get_u8(&r);
     if (kind == CATALOG_REGISTER_NODE) {
-        out->kind = CATALOG_REGISTER_NODE;
         catalog_register_node_decode(&r, &out->register_node.node);
     } else if (kind == CATALOG_CREATE_KEYSPACE) {
-        out->kind = CATALOG_CREATE_KEYSPACE;
         catalog_create_keyspace_decode(&r, out);
     } else if (kind == CATALOG_PLACE_SHARD) {
-        out->kind = CATALOG_PLACE_SHARD;
         catalog__place_shard_decode(&r, &out->place_shard);
     } else if (kind == CATALOG_CANCEL_SHARD) {
-        out->kind = CATALOG_CANCEL_SHARD;
         catalog__cancel_shard_decode(&r, &out->cancel_shard);
     } else if (kind == CATALOG_REPORT_SHARD) {
-        out->kind = CATALOG_REPORT_SHARD;
         catalog__report_shard_decode(&r, &out->report_shard);
-    } else if (kind == CATALOG_TAKE_ID) {
-        out->kind = CATALOG_TAKE_ID;
     } else if (kind == CATALOG_REPORT_SPLIT) {
-        out->kind = CATALOG_REPORT_SPLIT;
         catalog__report_split_decode(&r, &out->report_split);
     } else if (kind == CATALOG_RAISE_VERSION) {
-        out->kind = CATALOG_RAISE_VERSION;
         catalog_raise_version_decode(&r, &out->raise_version);
     } else if (kind == CATALOG_CREATE_TOPIC) {
-        out->kind = CATALOG_CREATE_TOPIC;
         catalog__create_topic_decode(&r, &out->create_topic);
     } else if (kind == CATALOG_ALTER_TOPIC) {
-        out->kind = CATALOG_ALTER_TOPIC;
         catalog__alter_topic_decode(&r, &out->alter_topic);
+    } else if (kind == CATALOG_DELETE_TOPIC) {
+        catalog__delete_topic_decode(&r, &out->delete_topic);
     } else if (kind == CATALOG_SET) {
-        out->kind = CATALOG_SET;
         catalog__set_decode(&r, &out->set);
     } else if (kind == CATALOG_SET_NODE_STATE) {
-        out->kind = CATALOG_SET_NODE_STATE;
         catalog__set_state_decode(&r, &out->set_state);
     } else if (kind == CATALOG_STEER_SHARDS) {
-        out->kind = CATALOG_STEER_SHARDS;
         out->steer = catalog__steer_decode(&r);
     } else if (kind == CATALOG_ALTER_KEYSPACE) {
-        out->kind = CATALOG_ALTER_KEYSPACE;
         catalog__alter_keyspace_decode(&r, &out->alter_keyspace);
     } else if (kind == CATALOG_RETIRE_KEYSPACE) {
-        out->kind = CATALOG_RETIRE_KEYSPACE;
         catalog__retire_decode(&r, &out->retire);
     } else if (kind == CATALOG_RECOVER_SHARD) {
-        out->kind = CATALOG_RECOVER_SHARD;
         catalog__recover_decode(&r, &out->recover);
     } else if (kind == CATALOG_REBUILD) {
-        out->kind = CATALOG_REBUILD;
         catalog__rebuild_decode(&r, &out->rebuild);
     } else if (kind == CATALOG_CHANGE_ACCESS) {
-        out->kind = CATALOG_CHANGE_ACCESS;
         catalog__access_change_decode(&r, &out->access);
-    } else {
+    } else if (kind != CATALOG_TAKE_ID) {  // which has no fields
         return err_set(err, STATUS_INVALID_ARGUMENT, "command: unknown kind %u; expected 1 to %d",
                        kind, CATALOG_COMMAND_KIND_COUNT - 1);
     }
+    out->kind = kind;
     if (codec_finish(&r) != STATUS_OK) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "command: cannot decode a command of kind %u",
                        kind);

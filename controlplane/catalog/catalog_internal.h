@@ -119,6 +119,7 @@ struct catalog__command {
     struct catalog_raise_version raise_version;
     struct catalog_create_topic create_topic;
     struct catalog_alter_topic alter_topic;
+    struct catalog_delete_topic delete_topic;
     struct catalog_set set;
     struct catalog_set_state set_state;
     struct catalog_alter_keyspace alter_keyspace;
@@ -228,6 +229,10 @@ NODISCARD enum status catalog__apply_rebuild(struct catalog *self,
 void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_topic *out);
 NODISCARD enum status catalog__apply_create_topic(struct catalog *self,
                                                   const struct catalog_create_topic *command,
+                                                  struct err *err);
+void catalog__delete_topic_decode(struct codec_reader *r, struct catalog_delete_topic *out);
+NODISCARD enum status catalog__apply_delete_topic(struct catalog *self,
+                                                  const struct catalog_delete_topic *command,
                                                   struct err *err);
 void catalog__alter_topic_decode(struct codec_reader *r, struct catalog_alter_topic *out);
 NODISCARD enum status catalog__apply_alter_topic(struct catalog *self,

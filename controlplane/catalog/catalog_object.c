@@ -91,6 +91,7 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
 }
 
 enum {
+    HAS_GENERATIONS = 1 << 10,
     HAS_TTL = 1 << 11,
     HAS_RETENTION = 1 << 12,
     HAS_DELETION = 1 << 13,
@@ -115,8 +116,9 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     const uint32_t deletion = catalog_keyspace_is_deleted(keyspace) ? HAS_DELETION : 0;
     const uint32_t retention = keyspace->retention_ms != 0 ? HAS_RETENTION : 0;
     const uint32_t ttl = keyspace->ttl_ms != 0 ? HAS_TTL : 0;
-    codec_put_u32(w, keyspace->replicas | ttl | retention | deletion | policy | settings |
-                         keyspace->topic_count << 16);
+    const uint32_t generations = catalog_has_deleted_topics(keyspace) ? HAS_GENERATIONS : 0;
+    codec_put_u32(w, keyspace->replicas | generations | ttl | retention | deletion | policy |
+                         settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
     if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
     if (ttl != 0) { codec_put_varint(w, keyspace->ttl_ms); }
@@ -127,6 +129,7 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     }
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
         catalog__put_text(w, keyspace->topics[i], sizeof(keyspace->topics[i]));
+        if (generations != 0) { codec_put_u32(w, keyspace->generations[i]); }
         if (settings != 0) { command_topic_encode(w, &keyspace->settings[i]); }
     }
 }
@@ -141,7 +144,7 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % HAS_TTL;
+    keyspace.replicas = counts % HAS_GENERATIONS;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
     if ((counts & HAS_RETENTION) != 0) {
@@ -157,6 +160,7 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     if (keyspace.topic_count > CATALOG_TOPICS_MAX) { codec_fail(r); }
     for (uint32_t i = 0; i < keyspace.topic_count && r->status == STATUS_OK; i++) {
         catalog__get_text(r, keyspace.topics[i], sizeof(keyspace.topics[i]));
+        if ((counts & HAS_GENERATIONS) != 0) { keyspace.generations[i] = codec_get_u32(r); }
         keyspace.settings[i] =
             (counts & HAS_SETTINGS) != 0 ? command_topic_decode(r) : COMMAND_TOPIC_DEFAULT;
     }

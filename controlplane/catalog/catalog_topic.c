@@ -1,12 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topics of the outbox are a part of their keyspace, so they are stored and spread with it.
 #include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
+enum { GENERATIONS_MAX = COMMAND_TOPIC_MAX / CATALOG_TOPICS_MAX };
+
+uint32_t catalog_topic_at(const struct catalog_keyspace *keyspace, uint32_t slot) {
+    if (slot >= keyspace->topic_count || keyspace->topics[slot][0] == '\0') { return 0; }
+    return 1 + slot + CATALOG_TOPICS_MAX * keyspace->generations[slot];
+}
+
+// Returns CATALOG_TOPICS_MAX if there is none.
+static uint32_t free_slot(const struct catalog_keyspace *keyspace) {
+    uint32_t slot = 0;
+    while (slot < keyspace->topic_count && (catalog_topic_at(keyspace, slot) != 0 ||
+                                            keyspace->generations[slot] >= GENERATIONS_MAX)) {
+        slot++;
+    }
+    return slot;
+}
+
 uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name) {
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
-        if (slice_equal(slice_from_string(keyspace->topics[i]), name)) { return i + 1; }
+        if (slice_equal(slice_from_string(keyspace->topics[i]), name)) {
+            return catalog_topic_at(keyspace, i);
+        }
     }
     return 0;
 }
@@ -44,16 +64,20 @@ enum status catalog__apply_create_topic(struct catalog *self,
     }
     uint32_t all = 0;
     for (uint32_t i = 0; i < self->keyspace_count; i++) {
-        all += self->keyspaces[i].topic_count;
+        for (uint32_t slot = 0; slot < self->keyspaces[i].topic_count; slot++) {
+            all += catalog_topic_at(&self->keyspaces[i], slot) != 0;
+        }
     }
-    if (held->topic_count == CATALOG_TOPICS_MAX || all >= CATALOG_ALL_TOPICS_MAX) {
+    const uint32_t slot = free_slot(held);
+    if (slot == CATALOG_TOPICS_MAX || all >= CATALOG_ALL_TOPICS_MAX) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED,
                        "topics: at most %d are allowed per keyspace, and %d per cluster",
                        CATALOG_TOPICS_MAX, CATALOG_ALL_TOPICS_MAX);
     }
     struct catalog_keyspace keyspace = *held;
-    keyspace.settings[keyspace.topic_count] = COMMAND_TOPIC_DEFAULT;
-    memcpy(keyspace.topics[keyspace.topic_count++], command->name.data, command->name.size);
+    keyspace.topic_count += slot == keyspace.topic_count;
+    keyspace.settings[slot] = COMMAND_TOPIC_DEFAULT;
+    memcpy(keyspace.topics[slot], command->name.data, command->name.size);
     keyspace.version = ++self->version;
     return catalog__put_keyspace(self, &keyspace);
 }
@@ -61,13 +85,17 @@ enum status catalog__apply_create_topic(struct catalog *self,
 // --- Settings ---
 
 static bool has_topic(const struct catalog_keyspace *keyspace, uint32_t topic) {
-    return keyspace != NULL && topic > 0 && topic <= keyspace->topic_count;
+    return keyspace != NULL && topic > 0 &&
+           catalog_topic_at(keyspace, command_topic_slot(topic)) == topic;
 }
 
 struct command_topic catalog_topic_settings(const struct catalog *self, uint32_t keyspace,
                                             uint32_t topic) {
     const struct catalog_keyspace *held = catalog_keyspace_by_id(self, keyspace);
-    return has_topic(held, topic) ? held->settings[topic - 1] : COMMAND_TOPIC_DEFAULT;
+    if (has_topic(held, topic)) { return held->settings[command_topic_slot(topic)]; }
+    struct command_topic settings = COMMAND_TOPIC_DEFAULT;
+    settings.deleted = catalog_topic_is_deleted(held, topic);
+    return settings;
 }
 
 void catalog_alter_topic_encode(struct codec_writer *w, const struct catalog_alter_topic *self) {
@@ -91,6 +119,11 @@ enum status catalog_alter_topic_check(const struct catalog *catalog,
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "topic settings require cluster version 4: run `lightcone cluster upgrade`");
     }
+    if (self->settings.deliveries_max != 0 && catalog->cluster_version < CLUSTER_VERSION_RETRIES) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "deliveries_max requires cluster version 11: run `lightcone cluster upgrade`");
+    }
     if (!has_topic(catalog_keyspace_by_id(catalog, self->keyspace), self->topic)) {
         return err_set(err, STATUS_NOT_FOUND, "no such topic");
     }
@@ -102,12 +135,69 @@ enum status catalog__apply_alter_topic(struct catalog *self,
     const enum status st = catalog_alter_topic_check(self, command, err);
     if (st != STATUS_OK) { return st; }
     struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
-    struct command_topic *to = &keyspace.settings[command->topic - 1];
+    struct command_topic *to = &keyspace.settings[command_topic_slot(command->topic)];
     const struct command_topic *from = &command->settings;
     if ((command->sets & CATALOG_SET_PAUSED) != 0) { to->paused = from->paused; }
     if ((command->sets & CATALOG_SET_REFUSALS_MAX) != 0) { to->refusals_max = from->refusals_max; }
     if ((command->sets & CATALOG_SET_VISIBILITY) != 0) { to->visibility_ms = from->visibility_ms; }
     if ((command->sets & CATALOG_SET_BYTES_MAX) != 0) { to->bytes_max = from->bytes_max; }
+    if ((command->sets & CATALOG_SET_DELIVERIES_MAX) != 0) {
+        to->deliveries_max = from->deliveries_max;
+    }
+    keyspace.version = ++self->version;
+    return catalog__put_keyspace(self, &keyspace);
+}
+
+// --- Deletion ---
+
+bool catalog_topic_is_deleted(const struct catalog_keyspace *keyspace, uint32_t topic) {
+    return keyspace != NULL &&
+           (topic - 1) / CATALOG_TOPICS_MAX < keyspace->generations[command_topic_slot(topic)];
+}
+
+bool catalog_has_deleted_topics(const struct catalog_keyspace *keyspace) {
+    for (uint32_t slot = 0; keyspace != NULL && slot < keyspace->topic_count; slot++) {
+        if (keyspace->generations[slot] != 0) { return true; }
+    }
+    return false;
+}
+
+void catalog_delete_topic_encode(struct codec_writer *w, const struct catalog_delete_topic *self) {
+    codec_put_u8(w, CATALOG_DELETE_TOPIC);
+    codec_put_u32(w, self->keyspace);
+    codec_put_u32(w, self->topic);
+}
+
+void catalog__delete_topic_decode(struct codec_reader *r, struct catalog_delete_topic *out) {
+    out->keyspace = codec_get_u32(r);
+    out->topic = codec_get_u32(r);
+}
+
+enum status catalog_delete_topic_check(const struct catalog *catalog,
+                                       const struct catalog_delete_topic *self, struct err *err) {
+    if (catalog->cluster_version < CLUSTER_VERSION_TOPIC_DELETION) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "deleting a topic requires cluster version 11: run `lightcone cluster upgrade`");
+    }
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(catalog, self->keyspace);
+    if (!has_topic(keyspace, self->topic) && !catalog_topic_is_deleted(keyspace, self->topic)) {
+        return err_set(err, STATUS_NOT_FOUND, "no such topic");
+    }
+    return STATUS_OK;
+}
+
+enum status catalog__apply_delete_topic(struct catalog *self,
+                                        const struct catalog_delete_topic *command,
+                                        struct err *err) {
+    const enum status st = catalog_delete_topic_check(self, command, err);
+    if (st != STATUS_OK) { return st; }
+    struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
+    if (!has_topic(&keyspace, command->topic)) { return STATUS_OK; }
+    const uint32_t slot = command_topic_slot(command->topic);
+    memset(keyspace.topics[slot], 0, sizeof(keyspace.topics[slot]));
+    keyspace.settings[slot] = COMMAND_TOPIC_DEFAULT;
+    keyspace.generations[slot] += !MUTANT(TOPIC_ID_REUSED);
     keyspace.version = ++self->version;
     return catalog__put_keyspace(self, &keyspace);
 }

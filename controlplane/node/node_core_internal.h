@@ -139,6 +139,7 @@ struct node_core {
     struct node_erase erase;
     struct node_retain retain;
     struct node_seal seal;
+    struct node_purge *purge;
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
     struct node_rebuild rebuild;
@@ -265,6 +266,11 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
 // node_erase.c
 // After a change of the catalogue.
 void node_core__take_removals(struct node_core *self);
+
+// node_purge.c
+void node_core__purge_init(struct node_core *self);
+void node_core__purge_deinit(struct node_core *self);
+void node_core__purge_turn(struct node_core *self);
 
 // node_seal.c
 void node_core__seal_on_time(void *ctx);

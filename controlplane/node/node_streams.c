@@ -105,10 +105,15 @@ void node_core__streams_init(struct node_core *self) {
         .timers = &self->timers,
         .router = self->router,
         .map = catalog_shard_map(self->catalog),
+        .self = self->config.self.id,
+        .settings = topic_settings,
+        .ctx = self,
     };
+    node_core__purge_init(self);
 }
 
 void node_core__streams_deinit(struct node_core *self) {
+    node_core__purge_deinit(self);
     watches_deinit(&self->range_watches);
     subscriptions_deinit(&self->subscriptions);
 }

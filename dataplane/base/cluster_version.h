@@ -59,6 +59,8 @@ enum cluster_version {
     CLUSTER_VERSION_INCREMENT = CLUSTER_VERSION_11,        // counter TTLs and returned values
     CLUSTER_VERSION_REBUILD = CLUSTER_VERSION_11,          // a rebuild itself upgrades to it
     CLUSTER_VERSION_BURY = CLUSTER_VERSION_11,             // Outbox.Amend makes dead letters
+    CLUSTER_VERSION_RETRIES = CLUSTER_VERSION_11,          // durable retry state, deliveries_max
+    CLUSTER_VERSION_TOPIC_DELETION = CLUSTER_VERSION_11,   // topic slots have generations
     CLUSTER_VERSION_PLACED_CREATION = CLUSTER_VERSION_11,  // a policy and unfit nodes in a creation
     CLUSTER_VERSION_BACKUP_RECORDS = CLUSTER_VERSION_11,   // journals, exports and imports
     CLUSTER_VERSION_TOKEN_RESTORE = CLUSTER_VERSION_11,    // a token is added under its old id

@@ -173,6 +173,18 @@
     X(UNMARKED, 46, "a key that finds no room makes no walk due")                              \
     X(DROPPED, 46, "a sleeping key that makes room makes no walk due")                         \
     X(FROZEN_GATEWAY_KEEPS, 46, "a gateway that has stopped answering keeps its effects")      \
+    X(RETRY_VOLATILE, 46, "retry counts and delays are not logged")                            \
+    X(RETRY_REVIVES, 46, "a retry rewrites a message that its entry removed")                  \
+    X(RESEND_COUNTED, 46, "a resent answer counts again")                                      \
+    X(BYSTANDER_BLAMED, 46, "a crash counts against every prefetched message")                 \
+    X(SUSPECTS_TOGETHER, 46, "a consumer gets several crash suspects at once")                 \
+    X(LAST_TRY_SHARED, 46, "a suspect's last delivery is not exclusive")                       \
+    X(UNSTARTED_COUNTED, 46, "a message that is handed back counts as failed")                 \
+    X(CONFIRMED_EARLY, 46, "a repeated done is confirmed from memory")                         \
+    X(NOT_RECLAIMED, 46, "a new leader redelivers what consumers still hold")                  \
+    X(FORMER_HOLDER_RELEASES, 46, "a closed stream releases a reclaimed message")              \
+    X(TOPIC_ID_REUSED, 46, "a new topic gets a deleted topic's id")                            \
+    X(EMIT_TO_DELETED, 46, "a leader accepts emits to a deleted topic")                        \
     X(OVERSLEPT, 46, "a walk forgets when the keys that it passes are due")                    \
     X(WOKEN, 46, "a parked key that is found again is sent at once")                           \
     X(STALE_CURSOR, 46, "the index lacks effects that came after it was filled")               \

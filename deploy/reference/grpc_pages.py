@@ -19,7 +19,7 @@ TOPICS = {
     "transactions": ("Interactive transactions", "Data.Transact"),
     "watch": ("Change streams and key history", "Data.Watch Admin.KeyHistory"),
     "outbox": ("Outbox delivery", "Outbox.*"),
-    "topics": ("Outbox topics", "Admin.Topic* TopicDelete*"),
+    "topics": ("Outbox topics", "Admin.Topic*"),
     "cluster": ("Cluster management", "Admin.ClusterInit Admin.ClusterStatus Admin.ClusterUpgrade Admin.ClusterSettings Admin.OpList"),
     "nodes": ("Nodes", "Admin.NodeList Admin.NodeShow Admin.NodeChange"),
     "clocks": ("Clocks and fault injection", "Admin.NodeSkew Admin.NodeTrustClock Admin.Dev* SkewState"),

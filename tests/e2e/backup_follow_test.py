@@ -84,6 +84,14 @@ class LogTest(FollowCase):
                 status = self.node().data_service.TxnStatus(pb.TxnStatusRequest(keyspace=self.name, txn_id=txn, key=b"count"), timeout=30)
                 self.assertEqual(status.known, timestamp <= until)
 
+    def test_a_deleted_topic_can_be_restored(self):
+        self.follow()
+        before = self.commit(emit(b"a", b"job")).timestamp
+        self.cli("outbox", "topics", "delete", self.name, "mail", "--force")
+        self.stop()
+        self.name = self.restore(before)
+        self.assertEqual(self.payloads(), b"job")
+
     def test_a_failed_write_and_a_kill_leave_no_gap(self):
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
         self.follow(stderr=subprocess.PIPE, restore_signals=False)

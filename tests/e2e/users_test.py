@@ -176,7 +176,7 @@ ROWS = [
     *((ADMIN + name, ADMINS, b"") for name in (
         "ClusterInit", "ClusterUpgrade", "NodeChange", "KeyspaceCreate", "KeyspaceAlter", "KeyspaceDelete", "KeyspaceRestore", "KeyspaceErase",
         "TopicCreate", "TopicAlter", "ShardPlace", "ShardCancel", "ShardSplit", "ShardTransferLeader", "GrantAdd", "GrantRemove", "TokenCreate",
-        "KeyspaceFence", "TokenRevoke", "NodeTrustClock", "DevBlock", "DevClock")),
+        "TopicDelete", "KeyspaceFence", "TokenRevoke", "NodeTrustClock", "DevBlock", "DevClock")),
 ]
 
 

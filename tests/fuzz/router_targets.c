@@ -233,9 +233,9 @@ static void run_stream(struct slice in) {
     world_put(node, &calls[1], 1, KEY("a"), SLICE_LITERAL("v"));
     world_run(world, 1);
     world->lose = record;
-    struct subscription *subscription =
-        subscription_open(&node->subscriptions,
-                          &(struct subscription_config){1, 1, 8, 100, answer_later, &subscription});
+    struct subscription *subscription = subscription_open(
+        &node->subscriptions,
+        &(struct subscription_config){1, 1, 8, 100, answer_later, &subscription, NULL});
     struct watch *watch = watch_open(
         &node->watches, &(struct watch_config){
                             KEY(""), KEY("z"), {in.size % 4 != 3}, true, UINT32_MAX, ignore, NULL});

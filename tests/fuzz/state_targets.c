@@ -341,8 +341,8 @@ static void seed_catalog(const struct fuzz_seeds *seeds) {
     put_command(&buf, &command);
     catalog_create_topic_encode(&w, &(struct catalog_create_topic){1, SLICE_LITERAL("mail")});
     put_command(&buf, &command);
-    catalog_alter_topic_encode(&w,
-                               &(struct catalog_alter_topic){1, 1, UINT8_MAX, {true, 1, 100, 1}});
+    catalog_alter_topic_encode(
+        &w, &(struct catalog_alter_topic){1, 1, UINT8_MAX, {true, 1, 100, .bytes_max = 1}});
     put_command(&buf, &command);
     catalog_place_shard_encode(&w, &(struct catalog_place_shard){.shard = shard,
                                                                  .config_epoch = 1,

@@ -151,6 +151,7 @@ def admin(side: Side, method: str) -> str:
         "KeyspaceErase": {"keyspace": "to-erase"},
         "KeyspaceFence": {"keyspace_id": 1},
         "TopicCreate": {"keyspace": "notes", "name": "fresh"},
+        "TopicDelete": {"keyspace": "notes", "name": "old", "force": True},
         "TopicAlter": {"keyspace": "shop", "name": "mail", "refusals_max": 5},
         "ShardShow": {"shard": 16},
         "ShardPlace": {"shard": 18, "voters": [1]},

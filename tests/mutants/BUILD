@@ -50,6 +50,7 @@ TABLE = [
     "//tests/unit/controlplane/catalog:catalog_machine_test",
     "//tests/unit/controlplane/catalog:catalog_keyspace_test",
     "//tests/unit/controlplane/catalog:catalog_removal_test",
+    "//tests/unit/controlplane/catalog:catalog_topic_test",
     "//tests/unit/controlplane/operations:operations_nodes_test",
     "//tests/unit/controlplane/operations:operations_placement_test",
     "//tests/unit/dataplane/hlc:hlc_test",

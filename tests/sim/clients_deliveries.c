@@ -10,6 +10,8 @@
 #include "txn/outbox/outbox.h"
 
 enum { TOPIC = 3, VALUE_SIZE = 32, MS = 1000000, POISON_EVERY = 5, REFUSALS_MAX = 2 };
+enum { DELIVERIES_MAX = 3, DOOMED_TOPIC = 4, MAILS_BEFORE_DELETION = 40 };
+enum { STEP_LIMIT = TOPIC + 1, STEP_CREATE_DOOMED, STEP_DELETE };  // of the keeper, from version 11
 #define DRAIN_NS UINT64_C(200000000000)
 
 static struct sim_mail *mail_of(struct sim_world *world, const struct command_outbox_row *row) {
@@ -21,8 +23,17 @@ static struct sim_mail *mail_of(struct sim_world *world, const struct command_ou
 static struct command_act act_on(const struct sim_world *world, const struct sim_copy *copy,
                                  enum command_act_kind kind, uint8_t key[SIM_KEY_SIZE]) {
     return (struct command_act){
-        kind, .effect = {sim_load_key(world, copy->mail->shard, 'M', copy->mail->key, key), TOPIC,
-                         copy->position}};
+        kind,
+        .effect = {sim_load_key(world, copy->mail->shard, 'M', copy->mail->key, key), TOPIC,
+                   copy->position},
+        .delivery.tries = copy->tries};
+}
+
+// Before an upgrade, answers name no delivery, so a duplicate may count.
+static bool may_be_dead(const struct sim_world *world, const struct sim_mail *mail) {
+    return mail->refusals > 0 ||
+           (world->plan.newest_version >= CLUSTER_VERSION_RETRIES &&
+            (mail->deliveries >= DELIVERIES_MAX || world->plan.old_version != 0));
 }
 
 // --- Producers and the keeper ---
@@ -41,7 +52,9 @@ static bool ask_emit(struct sim_actor *actor) {
     struct codec_writer w;
     buf_init(&value, VALUE_SIZE);
     codec_writer_init(&w, &value);
-    command_emit_encode(&w, &(struct command_emit){.topic = TOPIC, .payload = {&number, 1}});
+    mail->doomed = world->deliveries.keeper_step >= STEP_DELETE && prng_chance(&actor->prng, 1, 6);
+    command_emit_encode(&w, &(struct command_emit){.topic = mail->doomed ? DOOMED_TOPIC : TOPIC,
+                                                   .payload = {&number, 1}});
     const struct command_mutation mutations[] = {
         {COMMAND_PUT, sim_load_key(world, mail->put_shard, 'O', number, keys[0]),
          .value = SLICE_EMPTY},
@@ -51,6 +64,12 @@ static bool ask_emit(struct sim_actor *actor) {
                                                                .mutations = mutations});
     buf_deinit(&value);
     return true;
+}
+
+static bool is_upgraded(const struct sim_world *world) {
+    const struct sim_node *first = &world->nodes[0];
+    return first->up && first->core != NULL &&
+           node_core_cluster_version(first->core) >= CLUSTER_VERSION_RETRIES;
 }
 
 static bool ask_keeper(struct sim_actor *actor) {
@@ -64,8 +83,22 @@ static bool ask_keeper(struct sim_actor *actor) {
                                     &(struct catalog_create_topic){world->keyspace, {&name, 1}});
     } else if (load->keeper_step == TOPIC) {
         catalog_alter_topic_encode(
-            &w, &(struct catalog_alter_topic){
-                    world->keyspace, TOPIC, UINT8_MAX, {false, REFUSALS_MAX, 700, UINT32_MAX}});
+            &w, &(struct catalog_alter_topic){world->keyspace,
+                                              TOPIC,
+                                              UINT8_MAX,
+                                              {false, REFUSALS_MAX, 700, .bytes_max = UINT32_MAX}});
+    } else if (load->keeper_step == STEP_LIMIT && is_upgraded(world)) {
+        struct catalog_alter_topic limit = {world->keyspace, TOPIC, CATALOG_SET_DELIVERIES_MAX,
+                                            COMMAND_TOPIC_DEFAULT};
+        limit.settings.deliveries_max = DELIVERIES_MAX;
+        catalog_alter_topic_encode(&w, &limit);
+    } else if (load->keeper_step == STEP_CREATE_DOOMED) {
+        catalog_create_topic_encode(
+            &w, &(struct catalog_create_topic){world->keyspace, SLICE_LITERAL("doomed")});
+    } else if (load->keeper_step == STEP_DELETE &&
+               (load->count >= MAILS_BEFORE_DELETION || world->clients_stop)) {
+        catalog_delete_topic_encode(&w,
+                                    &(struct catalog_delete_topic){world->keyspace, DOOMED_TOPIC});
     } else if (load->dead.mail != NULL) {
         const struct command_act act = act_on(world, &load->dead, COMMAND_BACK, keys[0]);
         w = sim_call_set(&actor->call, COMMAND_ACTS, act.effect.key);
@@ -99,8 +132,8 @@ static bool has_record(const struct sim_node *node, struct command_effect effect
 static void judge_dead(struct sim_world *world, struct shard_id shard,
                        const struct command_outbox_row *row) {
     const struct command_effect effect = {row->key, TOPIC, row->position};
-    if (mail_of(world, row)->refusals == 0) {
-        sim_fail(world, "deliveries: one is dead without a refusal");
+    if (!may_be_dead(world, mail_of(world, row))) {
+        sim_fail(world, "deliveries: one is dead without a refusal, and below the delivery limit");
     }
     for (const struct sim_node *it = world->nodes; it < world->nodes + world->plan.node_count;
          it++) {
@@ -143,7 +176,7 @@ static enum command_act_kind receive(struct sim_world *world, const struct sim_c
         receiver_by_position(last, copy->position, busy || (poison && !world->clients_stop));
     mail->worked += verdict == RECEIVER_WORKED;
     // A dead letter that is sent back may have been accepted as a late copy: only its id tells.
-    if (mail->worked_by_id > 1 || (mail->worked > 1 && mail->refusals == 0)) {
+    if (mail->worked_by_id > 1 || (mail->worked > 1 && !may_be_dead(world, mail))) {
         sim_fail(world, "deliveries: one was accepted twice");
     }
     if (verdict != RECEIVER_FAILED) { return COMMAND_DONE; }
@@ -170,7 +203,14 @@ static void on_copy(struct sim_world *world, struct sim_event *event) {
              copy->mail - world->deliveries.mails, act.kind, copy->position.commit.v);
     if (act.kind == COMMAND_WORKING) { travel(world, copy); }
     if (!sim_stream_is_open(&consumer->stream)) { return; }
+    const bool retries = world->plan.newest_version >= CLUSTER_VERSION_RETRIES;
+    if (retries && act.kind == COMMAND_LATER && prng_chance(&consumer->stream.prng, 1, 3)) {
+        act.kind = COMMAND_UNSTARTED;
+    }
     subscription_answer(consumer->subscription, &act);
+    if (retries && prng_chance(&consumer->stream.prng, 1, 4)) {
+        subscription_answer(consumer->subscription, &act);
+    }
     sim_node_touch(consumer->stream.node);
 }
 
@@ -182,7 +222,13 @@ static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tr
     struct sim_copy *copy = world->deliveries.copies;
     ASSERT(tries > 0);
     world->seen.features[SIM_FEATURE_DELIVERIES] = true;
-    mail_of(world, row)->delivered = true;
+    struct sim_mail *mail = mail_of(world, row);
+    if (mail->doomed) { sim_fail(world, "deliveries: one came from another topic"); }
+    if (tries <= row->retry.counts.last) { sim_fail(world, "deliveries: a count went back"); }
+    if (row->retry.counts.failures > mail->deliveries && world->plan.old_version == 0) {
+        sim_fail(world, "deliveries: one failed more often than it was delivered");
+    }
+    mail->deliveries++;
     if (self->silences > 0 && prng_chance(&self->stream.prng, 1, 10)) {
         self->silences--;
         return;
@@ -190,8 +236,13 @@ static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tr
     for (; heap_has(&copy->event.heap); copy++) {
         ASSERT(copy + 1 < world->deliveries.copies + SIM_COPIES_MAX);
     }
-    *copy = (struct sim_copy){{.fire = on_copy}, self, mail_of(world, row), row->position};
+    *copy = (struct sim_copy){{.fire = on_copy}, self, mail, row->position, tries};
     travel(world, copy);
+}
+
+// Having this callback makes a subscription reclaim its messages.
+static void on_progress(void *ctx) {
+    (void)ctx;
 }
 
 static void subscribe(struct sim_stream *stream) {
@@ -200,8 +251,9 @@ static void subscribe(struct sim_stream *stream) {
     self->silences = room / 4;
     self->subscription =
         subscription_open(node_core_subscriptions(stream->node->core),
-                          &(struct subscription_config){stream->world->keyspace, TOPIC, room,
-                                                        16 * room, deliver, self});
+                          &(struct subscription_config){
+                              stream->world->keyspace, TOPIC, room, 16 * room, deliver, self,
+                              self == stream->world->deliveries.consumers ? NULL : on_progress});
 }
 
 static void unsubscribe(struct sim_stream *stream) {
@@ -283,8 +335,10 @@ void sim_deliveries_finish(struct sim_world *world) {
         const struct sim_mail *mail = &load->mails[i];
         struct mvcc_version version;
         const bool committed = sim_load_find(world, mail->put_shard, 'O', i, &version);
-        if (committed && mail->worked == 0) { sim_fail(world, "deliveries: mail %u is lost", i); }
-        if (!committed && mail->delivered) {
+        if (committed && !mail->doomed && mail->worked == 0) {
+            sim_fail(world, "deliveries: mail %u is lost", i);
+        }
+        if (!committed && mail->deliveries > 0) {
             sim_fail(world, "deliveries: mail %u came without its commit", i);
         }
     }

@@ -23,7 +23,8 @@ struct sim_mail {
     uint32_t shard;
     uint16_t key;
     uint32_t refusals;
-    bool delivered;
+    uint32_t deliveries;
+    bool doomed;            // it goes to a topic that is deleted, and must be purged
     uint32_t worked;        // times, by the receiver
     uint32_t worked_by_id;  // by a second one that keeps ids
     uint64_t seen_ns;
@@ -41,6 +42,7 @@ struct sim_copy {
     struct sim_consumer *consumer;
     struct sim_mail *mail;
     struct command_position position;
+    uint32_t tries;
 };
 
 struct sim_deliveries {

@@ -174,6 +174,9 @@ NODISCARD enum status apply_records_page(struct apply *self, struct shard_id id,
 struct outbox_index *apply_effects(struct apply *self, struct shard_id id);
 // Returns about how many bytes of the store's files they take, removed ones included.
 uint64_t apply_effects_size(struct apply *self, struct shard_id id);
+// Reads the record of one message. STATUS_NOT_FOUND, STATUS_IO.
+NODISCARD enum status apply_effect_record(struct apply *self, const struct command_effect *effect,
+                                          struct buf *out);
 // Calls `changed` for each effect that an entry adds or removes, dead letters aside. That is in the
 // middle of the entry: the callback must not read the store.
 void apply_on_effect(struct apply *self, apply_effect_fn changed, void *ctx);

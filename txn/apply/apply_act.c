@@ -14,7 +14,7 @@ struct acting {
     const struct apply_shard *shard;
     struct command_position position;  // of a dead letter that the present act sends back
     struct buf record;
-    struct buf burial;
+    struct buf head;
 };
 
 static void remove_effect(const struct acting *self, const struct command_effect *effect) {
@@ -45,14 +45,39 @@ static bool is_locked(const struct acting *self, const struct command_act *act) 
                                      &conflict);
 }
 
+static void decode(const struct acting *self, struct command_outbox_row *out) {
+    if (command_outbox_record_decode(buf_slice(&self->record), false, out) != STATUS_OK) {
+        FATAL("cannot decode an outbox message");
+    }
+}
+
+// The message stays the same one, so neither the index nor the journal is told.
+static void store_retries(struct acting *self, struct slice acts) {
+    struct codec_reader r = command_acts_open(acts);
+    for (struct command_act act; command_acts_next(&r, &act);) {
+        if (act.kind != COMMAND_RETRY || load(self, &act.effect) != STATUS_OK) { continue; }
+        uint8_t key[OUTBOX_KEY_SIZE_MAX];
+        struct command_outbox_row row;
+        decode(self, &row);
+        struct codec_writer w = codec_rewrite(&self->head);
+        command_outbox_retry_encode(&w, row.txn, &act.retry);
+        if (w.status != STATUS_OK) { FATAL("out of memory for an outbox message"); }
+        engine_put_parts(self->apply->batch, ENGINE_EFFECT, outbox_key_encode(&act.effect, key),
+                         buf_slice(&self->head), row.encoded_emit);
+    }
+}
+
+// Drops the retry state, so that a requeued message starts over.
 static void bury(struct acting *self, const struct command_act *act) {
+    struct command_outbox_row row;
+    decode(self, &row);
     const struct command_effect dead = dead_of(act->effect);
-    struct codec_writer w = codec_rewrite(&self->burial);
+    struct codec_writer w = codec_rewrite(&self->head);
     codec_put_u64(&w, self->position.commit.v);
     codec_put_slice(&w, act->reason);
+    codec_put_raw(&w, slice_make(row.txn.v, sizeof(row.txn.v)));
     if (w.status != STATUS_OK) { FATAL("out of memory for a dead letter"); }
-    apply__set_effect(self->apply, self->shard, &dead, buf_slice(&self->burial),
-                      buf_slice(&self->record));
+    apply__set_effect(self->apply, self->shard, &dead, buf_slice(&self->head), row.encoded_emit);
 }
 
 static void send_back(const struct acting *self, struct command_effect effect) {
@@ -68,7 +93,10 @@ static void send_back(const struct acting *self, struct command_effect effect) {
 
 static enum status act_on(struct acting *self, const struct command_act *act) {
     const struct command_effect dead = dead_of(act->effect);
-    if (act->kind == COMMAND_LATER || act->kind == COMMAND_WORKING) { return STATUS_OK; }
+    if (act->kind == COMMAND_LATER || act->kind == COMMAND_WORKING ||
+        act->kind >= COMMAND_UNSTARTED) {
+        return STATUS_OK;
+    }
     if (act->kind == COMMAND_DONE) {
         remove_effect(self, &act->effect);
         if (MUTANT(ANSWER_DIGS)) { remove_effect(self, &dead); }
@@ -102,12 +130,14 @@ void apply__acts(struct apply *self, const struct apply_shard *shard, const stru
     struct acting acting = {self, shard, .position = {.commit = entry->timestamp}};
     struct codec_reader r = command_acts_open(entry->payload);
     buf_init(&acting.record, COMMAND_OUTBOX_PAGE_SIZE);
-    buf_init(&acting.burial, COMMAND_OUTBOX_PAGE_SIZE);
+    buf_init(&acting.head, COMMAND_OUTBOX_PAGE_SIZE);
+    store_retries(&acting, entry->payload);  // first, so that a removal in this entry wins
     struct codec_writer w = codec_rewrite(&self->result);
     for (struct command_act act; command_acts_next(&r, &act); acting.position.ordinal++) {
         codec_put_u8(&w, (uint8_t)act_on(&acting, &act));
     }
+    if (MUTANT(RETRY_REVIVES)) { store_retries(&acting, entry->payload); }
     buf_deinit(&acting.record);
-    buf_deinit(&acting.burial);
+    buf_deinit(&acting.head);
     out->payload = buf_slice(&self->result);
 }

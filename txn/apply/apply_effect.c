@@ -105,6 +105,13 @@ struct outbox_index *apply_effects(struct apply *self, struct shard_id id) {
     return shard->effects;
 }
 
+enum status apply_effect_record(struct apply *self, const struct command_effect *effect,
+                                struct buf *out) {
+    uint8_t key[OUTBOX_KEY_SIZE_MAX];
+    apply__write(self);
+    return engine_get(self->engine, ENGINE_EFFECT, outbox_key_encode(effect, key), out);
+}
+
 uint64_t apply_effects_size(struct apply *self, struct shard_id id) {
     struct apply__spans spans;
     apply__spans(apply__shard(self, id), &spans);

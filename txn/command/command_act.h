@@ -7,23 +7,40 @@
 #pragma once
 
 #include "txn/command/command_effect.h"
+#include "txn/command/command_retry.h"
 
 enum {
-    COMMAND_ACTS_MAX = 4096,  // of a list
-    COMMAND_BACKS_MAX = 64,   // among them: each one copies a record
+    COMMAND_ACTS_MAX = 4096,         // of a list
+    COMMAND_BACKS_MAX = 64,          // among them: each one copies a record
+    COMMAND_FAILURES_MAX = 128,      // likewise
+    COMMAND_UNLOGGED_MS_MAX = 1000,  // an UNSTARTED with a longer delay is logged
 };
+#define COMMAND_TIMED_OUT_TEXT "not acknowledged within the visibility timeout"
 
 // By value in the log: append only.
 enum command_act_kind {
     COMMAND_DONE = 1,  // removes the effect
-    COMMAND_LATER,     // stays out of the log
+    COMMAND_LATER,     // in the log: does nothing
     COMMAND_REFUSED,   // in the log: makes the effect a dead letter
     COMMAND_WORKING,   // stays out of the log
     COMMAND_SKIP,      // removes the effect, and tells whether it was there
     COMMAND_BACK,      // makes a dead letter the last effect of its key
     COMMAND_DROP,      // removes a dead letter
     COMMAND_BURY,      // only in a request: logged as REFUSED, whatever the number of refusals
+    // The rest need CLUSTER_VERSION_RETRIES.
+    COMMAND_UNSTARTED,     // only in a request: a LATER that does not count
+    COMMAND_TIMED_OUT,     // only in a request, from the gateway
+    COMMAND_DISCONNECTED,  // likewise
+    COMMAND_RETRY,         // only in the log: stores the retry state
     COMMAND_ACT_KIND_COUNT
+};
+
+// The delivery that an answer is about. Needs CLUSTER_VERSION_RETRIES.
+struct command_delivery {
+    uint32_t gateway;  // 0 = the act has no delivery
+    uint64_t subscription;
+    uint32_t tries;  // 0 = unknown
+    bool alone;      // TIMED_OUT, DISCONNECTED: the consumer held no other message
 };
 
 struct command_act {
@@ -31,7 +48,15 @@ struct command_act {
     struct command_effect effect;  // without COMMAND_TOPIC_DEAD
     uint32_t later_ms;             // LATER; 0 = the leader chooses
     struct slice reason;           // LATER, REFUSED, BURY
+    struct command_delivery delivery;
+    struct command_retry retry;  // RETRY
 };
+
+// Returns whether the act ends a delivery and leaves the message to be retried.
+static inline bool command_act_retries(enum command_act_kind kind) {
+    return kind == COMMAND_LATER || kind == COMMAND_REFUSED ||
+           (kind >= COMMAND_UNSTARTED && kind <= COMMAND_DISCONNECTED);
+}
 
 // Adds an act to the list that the writer's buffer holds; an empty buffer begins one.
 void command_act_encode(struct codec_writer *w, const struct command_act *self);

@@ -8,6 +8,8 @@
 #include <string.h>
 
 enum { ROW_NONE, ROW_WAITING, ROW_DEAD, ROW_KIND_COUNT };
+enum { RETRY_MARK = 0xFF };
+_Static_assert(COMMAND_OPS_MAX >> 8 < RETRY_MARK, "no emit starts with the mark");
 
 static void put_place(struct codec_writer *w, struct command_outbox_place place) {
     codec_put_slice(w, place.key);
@@ -62,7 +64,21 @@ enum status command_outbox_record_decode(struct slice record, bool dead,
     const struct slice id = codec_get_raw(&r, sizeof(out->txn.v));
     if (r.status != STATUS_OK) { return r.status; }
     memcpy(out->txn.v, id.data, id.size);
-    return command_emit_decode(codec_get_raw(&r, codec_remaining(&r)), &out->emit);
+    out->retry = (struct command_retry){0};
+    struct codec_reader ahead = r;
+    if (codec_get_u8(&ahead) == RETRY_MARK) {
+        r = ahead;
+        out->retry = command_retry_decode(&r);
+    }
+    out->encoded_emit = codec_get_raw(&r, codec_remaining(&r));
+    return r.status == STATUS_OK ? command_emit_decode(out->encoded_emit, &out->emit) : r.status;
+}
+
+void command_outbox_retry_encode(struct codec_writer *w, struct txn_id txn,
+                                 const struct command_retry *retry) {
+    codec_put_raw(w, slice_make(txn.v, sizeof(txn.v)));
+    codec_put_u8(w, RETRY_MARK);
+    command_retry_encode(w, retry);
 }
 
 void command_outbox_row_encode(struct codec_writer *w, const struct command_effect *effect,

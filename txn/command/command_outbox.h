@@ -7,6 +7,7 @@
 #pragma once
 
 #include "txn/command/command_effect.h"
+#include "txn/command/command_retry.h"
 
 enum {
     COMMAND_OUTBOX_EFFECTS_MAX = 10000,  // of a page
@@ -37,12 +38,17 @@ struct command_outbox_row {
     struct txn_id txn;
     struct hlc_ts buried;  // of a dead letter
     struct slice reason;
+    struct command_retry retry;
+    struct slice encoded_emit;
     struct command_emit emit;
 };
-// A record is the id of the transaction and the encoded emit. That of a dead letter has u64 buried
-// and slice reason before these. Leaves `key` and `position` alone.
+// A record is the id of the transaction, any retry state, and the encoded emit. That of a dead
+// letter has u64 buried and slice reason before these. Leaves `key` and `position` alone.
 NODISCARD enum status command_outbox_record_decode(struct slice record, bool dead,
                                                    struct command_outbox_row *out);
+// Writes what precedes the emit in the record of a message that has failed.
+void command_outbox_retry_encode(struct codec_writer *w, struct txn_id txn,
+                                 const struct command_retry *retry);
 
 // A page is rows, and then an end.
 void command_outbox_row_encode(struct codec_writer *w, const struct command_effect *effect,

@@ -44,8 +44,7 @@ static void get_effect(struct codec_reader *key, struct slice value, struct comm
     out->position = command_position_decode(key);
     out->start = get_rest(key);
     const uint32_t topic = out->topic & ~COMMAND_TOPIC_DEAD;
-    if (topic == 0 || topic > COMMAND_TOPICS_MAX || out->start.size == 0 ||
-        out->position.commit.v == 0 ||
+    if (topic == 0 || out->start.size == 0 || out->position.commit.v == 0 ||
         command_outbox_record_decode(value, topic != out->topic, &row) != STATUS_OK) {
         codec_fail(key);
         return;
@@ -201,8 +200,6 @@ enum status command_import_decode(struct slice encoded, struct command_import *o
             hlc_before(out->at, fact.created)) {
             return STATUS_CORRUPT;
         }
-        const uint32_t topic = fact.topic & ~COMMAND_TOPIC_DEAD;
-        if (topic > out->topic_max) { out->topic_max = topic; }
     }
     return codec_finish(&r);
 }

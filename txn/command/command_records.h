@@ -93,7 +93,6 @@ NODISCARD enum status command_export_page_decode(struct slice encoded,
 struct command_import {
     struct hlc_ts at;  // of the backup; no record was created later
     struct slice records;
-    uint32_t topic_max;  // set by decoding
 };
 bool command_is_import(struct slice encoded);
 void command_import_encode(struct codec_writer *w, const struct command_import *self);

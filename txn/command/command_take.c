@@ -3,13 +3,23 @@
 
 #include "txn/command/command_internal.h"
 
+static void put_flags(struct codec_writer *w, bool first, bool second) {
+    codec_put_u8(w, (uint8_t)(first | second << 1));
+}
+
+static void get_flags(struct codec_reader *r, bool *out_first, bool *out_second) {
+    const uint8_t flags = command__get_enum(r, 0, 4);
+    *out_first = (flags & 1) != 0;
+    *out_second = (flags & 2) != 0;
+}
+
 void command_take_encode(struct codec_writer *w, const struct command_take *self) {
     codec_put_u64(w, self->subscription);
     codec_put_varint(w, self->page);
     codec_put_u32(w, self->keyspace);
     codec_put_u32(w, self->topic);
     codec_put_u8(w, (uint8_t)self->kind);
-    codec_put_u8(w, self->again);
+    put_flags(w, self->again, self->reclaims);
     codec_put_u32(w, self->room);
     codec_put_u32(w, self->room_size);
 }
@@ -22,7 +32,7 @@ enum status command_take_decode(struct slice encoded, struct command_take *out) 
     out->keyspace = codec_get_u32(&r);
     out->topic = codec_get_u32(&r);
     out->kind = command__get_enum(&r, COMMAND_TAKE_WAIT, COMMAND_TAKE_KIND_COUNT);
-    out->again = command__get_bool(&r);
+    get_flags(&r, &out->again, &out->reclaims);
     out->room = codec_get_u32(&r);
     out->room_size = codec_get_u32(&r);
     if (out->page == 0 || out->topic == 0 || out->topic > COMMAND_TOPIC_MAX ||
@@ -35,7 +45,7 @@ enum status command_take_decode(struct slice encoded, struct command_take *out) 
 void command_taken_encode(struct codec_writer *w, const struct command_taken *self) {
     codec_put_u64(w, self->subscription);
     codec_put_varint(w, self->page);
-    codec_put_u8(w, self->more);
+    put_flags(w, self->more, self->reclaim);
     codec_put_raw(w, self->rows);
 }
 
@@ -54,7 +64,7 @@ enum status command_taken_decode(struct slice encoded, struct command_taken *out
     codec_reader_init(&r, encoded);
     out->subscription = codec_get_u64(&r);
     out->page = codec_get_varint(&r);
-    out->more = command__get_bool(&r);
+    get_flags(&r, &out->more, &out->reclaim);
     struct codec_reader rest = r;
     out->rows = codec_get_raw(&rest, codec_remaining(&rest));
     while (command_taken_next(&r, &row, &tries)) {}

@@ -30,6 +30,7 @@ struct command_take {
     bool again;  // the page is overdue
     uint32_t room;
     uint32_t room_size;  // the effect that passes it is the page's last
+    bool reclaims;       // a new leader should ask what the consumer holds; CLUSTER_VERSION_RETRIES
 };
 void command_take_encode(struct codec_writer *w, const struct command_take *self);
 NODISCARD enum status command_take_decode(struct slice encoded, struct command_take *out);
@@ -39,6 +40,7 @@ struct command_taken {
     uint64_t page;
     bool more;          // further effects are ready
     struct slice rows;  // of command_outbox_row_encode, each followed by u32 tries
+    bool reclaim;       // the node leads another shard now, and asks for that
 };
 void command_taken_encode(struct codec_writer *w, const struct command_taken *self);
 // Verifies the rows too.

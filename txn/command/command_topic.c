@@ -7,12 +7,19 @@
 #include <stdio.h>
 
 enum { REFUSALS_MAX = 1000, VISIBILITY_MS_MIN = 100, VISIBILITY_MS_MAX = 12 * 3600 * 1000 };
+enum { DELIVERIES_MAX = 1000 };
+enum { IS_PAUSED = 1, HAS_DELIVERIES_MAX = 2, FLAGS_END = 4 };
 
 enum status command_topic_check(const struct command_topic *self, struct err *err) {
     if (self->refusals_max > REFUSALS_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "refusals_max is %u; expected 0 (unlimited) to %d", self->refusals_max,
                        REFUSALS_MAX);
+    }
+    if (self->deliveries_max > DELIVERIES_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "deliveries_max is %u; expected 0 (unlimited) to %d", self->deliveries_max,
+                       DELIVERIES_MAX);
     }
     if (self->visibility_ms < VISIBILITY_MS_MIN || self->visibility_ms > VISIBILITY_MS_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "visibility is %s; expected 100 ms to 12 h",
@@ -26,18 +33,26 @@ enum status command_topic_check(const struct command_topic *self, struct err *er
 
 bool command_topic_equal(const struct command_topic *a, const struct command_topic *b) {
     return a->paused == b->paused && a->refusals_max == b->refusals_max &&
-           a->visibility_ms == b->visibility_ms && a->bytes_max == b->bytes_max;
+           a->visibility_ms == b->visibility_ms && a->bytes_max == b->bytes_max &&
+           a->deliveries_max == b->deliveries_max;
 }
 
 void command_topic_encode(struct codec_writer *w, const struct command_topic *self) {
-    codec_put_u8(w, self->paused);
+    const bool limited = self->deliveries_max != 0;
+    codec_put_u8(w, (uint8_t)((self->paused ? IS_PAUSED : 0) | (limited ? HAS_DELIVERIES_MAX : 0)));
+    if (limited) { codec_put_u32(w, self->deliveries_max); }
     codec_put_u32(w, self->refusals_max);
     codec_put_u32(w, self->visibility_ms);
     codec_put_varint(w, self->bytes_max);
 }
 
 struct command_topic command_topic_decode(struct codec_reader *r) {
-    struct command_topic self = {.paused = command__get_bool(r)};
+    const uint8_t flags = command__get_enum(r, 0, FLAGS_END);
+    struct command_topic self = {.paused = (flags & IS_PAUSED) != 0};
+    if ((flags & HAS_DELIVERIES_MAX) != 0) {
+        self.deliveries_max = codec_get_u32(r);
+        if (self.deliveries_max == 0) { codec_fail(r); }
+    }
     self.refusals_max = codec_get_u32(r);
     self.visibility_ms = codec_get_u32(r);
     self.bytes_max = codec_get_varint(r);

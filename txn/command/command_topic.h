@@ -8,15 +8,22 @@
 
 #include "txn/command/command_outbox.h"
 
-enum { COMMAND_TOPICS_MAX = 64 };  // of a keyspace; their ids count from 1
+enum { COMMAND_TOPICS_MAX = 64 };  // of a keyspace
+
+// A topic's id is 1 + slot + COMMAND_TOPICS_MAX * the number of topics deleted from that slot.
+static inline uint32_t command_topic_slot(uint32_t id) {
+    return (id - 1) % COMMAND_TOPICS_MAX;
+}
 
 struct command_topic {
     bool paused;
-    uint32_t refusals_max;   // make a dead letter; 0 = none ever do
-    uint32_t visibility_ms;  // an effect without an answer for so long is sent again
-    uint64_t bytes_max;      // a shard with more effects, of all topics, takes no emit to this one
+    uint32_t refusals_max;    // make a dead letter; 0 = none ever do
+    uint32_t visibility_ms;   // an effect without an answer for so long is sent again
+    uint64_t bytes_max;       // a shard with more effects, of all topics, takes no emit to this one
+    uint32_t deliveries_max;  // failed deliveries that make a dead letter; 0 = no limit
+    bool deleted;             // derived from the id, and never encoded
 };
-#define COMMAND_TOPIC_DEFAULT ((struct command_topic){false, 10, 30000, 256 << 20})
+#define COMMAND_TOPIC_DEFAULT ((struct command_topic){false, 10, 30000, 256 << 20, 0, false})
 // INVALID_ARGUMENT names the setting and its bounds.
 NODISCARD enum status command_topic_check(const struct command_topic *self, struct err *err);
 bool command_topic_equal(const struct command_topic *a, const struct command_topic *b);
@@ -42,7 +49,7 @@ struct command_tally {
     uint32_t consumers;
     char reason[COMMAND_REASON_SIZE_MAX + 1];  // of a recent failure
 };
-// Writes the tallies of all topics, by id - 1, and the record behind which the next page begins.
+// Writes the tallies of all topics, by slot, and the record behind which the next page begins.
 void command_tally_encode(struct codec_writer *w, const struct command_tally *tallies,
                           const struct command_effect *next);
 // Adds such a page to the tallies, and moves its request on: an empty key ends. STATUS_CORRUPT.

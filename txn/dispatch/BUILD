@@ -9,6 +9,7 @@ lightcone_cc_library(
         "dispatch_internal.h",
         "dispatch_line.c",
         "dispatch_parked.c",
+        "dispatch_retry.c",
         "dispatch_size.c",
         "dispatch_stray.c",
         "dispatch_take.c",

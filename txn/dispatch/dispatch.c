@@ -7,7 +7,8 @@
 #include "txn/dispatch/dispatch_internal.h"
 
 enum { SURVEY_NS = 1000 * DISPATCH_MS, SOON_NS = 10 * DISPATCH_MS, WALL_STEP_US = 250000 };
-#define LINGER_NS UINT64_C(60000000000)  // of a topic without takers
+enum { RECLAIM_NS = 300 * DISPATCH_MS };  // covers a round trip between continents
+#define LINGER_NS UINT64_C(60000000000)   // of a topic without takers
 
 // --- Queues ---
 
@@ -38,12 +39,32 @@ void dispatch__offer(struct dispatch_queue *queue, bool offered) {
     if (offered) { DL_APPEND(topic->offers, queue); }
 }
 
-static void queue_create(struct dispatch_lead *lead, struct dispatch_topic *topic) {
-    struct dispatch_queue *queue = mem_alloc(sizeof(*queue));
-    *queue = (struct dispatch_queue){lead->dispatch, lead, topic, lead->queues,
+// Consumers may hold messages from the shard's previous leader.
+static void await_reclaims(struct dispatch_queue *queue) {
+    struct dispatch *self = queue->dispatch;
+    for (struct dispatch_taker *it = queue->topic->takers; it != NULL; it = it->next) {
+        if (!it->take.reclaims) { continue; }
+        it->reclaim = true;
+        queue->opens_ns = dispatch__now(self) + RECLAIM_NS;
+        timer_by(self->config.timers, &queue->topic->timer, TIMER_AT_ONCE);
+        timer_by(self->config.timers, &self->survey, queue->opens_ns);
+    }
+}
+
+struct dispatch_queue *dispatch__queue_open(struct dispatch_topic *topic, struct shard_id shard) {
+    struct dispatch *self = topic->dispatch;
+    struct dispatch_queue *queue = dispatch__queue(self, shard, topic->id);
+    if (queue != NULL || !replica_is_ready(replica_table_find(self->config.table, shard))) {
+        return queue;
+    }
+    struct dispatch_lead *lead = dispatch__lead(self, shard);
+    queue = mem_alloc(sizeof(*queue));
+    *queue = (struct dispatch_queue){self, lead, topic, lead->queues,
                                      .timer = {.fire = dispatch__walk, .ctx = queue}};
     lead->queues = queue;
     dispatch__walk_plan(queue);
+    if (topic->surveyed) { await_reclaims(queue); }
+    return queue;
 }
 
 static void queue_destroy(struct dispatch_queue *queue) {
@@ -67,7 +88,9 @@ static const struct replica *replica_of(const struct dispatch_lead *lead) {
     return term == lead->term ? replica : NULL;
 }
 
-bool dispatch__may_send(const struct dispatch_lead *lead) {
+bool dispatch__may_send(const struct dispatch_queue *queue) {
+    const struct dispatch_lead *lead = queue->lead;
+    if (queue->opens_ns != 0) { return false; }
     const struct replica *replica = replica_of(lead);
     if (replica == NULL || replica_is_transferring(replica)) { return false; }
     const struct command_fence *fence = apply_fence(lead->dispatch->config.apply, lead->shard);
@@ -154,11 +177,14 @@ static void survey_topic(struct dispatch *self, struct dispatch_topic *topic, bo
         if (replica == NULL || !replica_is_leader(replica)) { continue; }
         struct dispatch_queue *queue = dispatch__queue(self, shard->id, topic->id);
         if (queue != NULL) {
+            if (queue->opens_ns <= dispatch__now(self)) {
+                queue->opens_ns = 0;
+            } else {
+                timer_by(self->config.timers, &self->survey, queue->opens_ns);
+            }
             if (stepped) { dispatch__walk_by(queue, SLICE_EMPTY, 0); }
             if (queue->prev == NULL) { dispatch__offer(queue, queue->ready != NULL); }
-        } else if (replica_is_ready(replica)) {
-            queue_create(dispatch__lead(self, shard->id), topic);
-        } else {
+        } else if (dispatch__queue_open(topic, shard->id) == NULL) {
             timer_by(self->config.timers, &self->survey, dispatch__now(self) + SOON_NS);
         }
     }
@@ -178,6 +204,7 @@ static void survey(void *ctx) {
             topic_destroy(self, topic);
         } else {
             survey_topic(self, topic, stepped);
+            topic->surveyed = true;
         }
     }
     if (self->parked.count == 0 || self->leads == NULL) { dispatch_parked_clear(&self->parked); }
@@ -190,6 +217,7 @@ struct dispatch *dispatch_create(const struct dispatch_config *config) {
     struct dispatch *self = mem_alloc(sizeof(*self));
     *self = (struct dispatch){*config, .parked = {.capacity_max = config->limits.parked_max},
                               .era = 1, .survey = {.fire = survey, .ctx = self}};
+    buf_init(&self->record, COMMAND_OUTBOX_PAGE_SIZE);
     buf_init(&self->rows, COMMAND_PAYLOAD_SIZE_MAX);
     buf_init(&self->message, COMMAND_PAYLOAD_SIZE_MAX);
     apply_on_effect(config->apply, dispatch__on_effect, self);
@@ -208,6 +236,7 @@ void dispatch_destroy(struct dispatch *self) {
     timer_stop(self->config.timers, &self->survey);
     dispatch_parked_clear(&self->parked);
     dispatch__strays_clear(self);
+    buf_deinit(&self->record);
     buf_deinit(&self->rows);
     buf_deinit(&self->message);
     mem_free(self);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // dispatch.h - sends the effects of the shards that this node leads to the gateways that take them.
-// Invariants: of each topic and key one effect is out at a time, the oldest; all of this is memory
-//             that may be lost, at the price of repeats.
+// Invariants: of each topic and key one effect is out at a time, the oldest; only failures are
+//             logged, and the rest may be lost at the price of repeats.
 // Ownership:  borrows what the configuration names.
 // Thread:     the shard loop.
 // See:        txn/dispatch/README.md; docs/internals/protocols/outbox.md
@@ -48,13 +48,15 @@ void dispatch_forget(struct dispatch *self, struct shard_id shard);
 
 // --- For requests at a shard's leader ---
 
-// Writes those of the verified acts that go to the log.
+// Counts the failures among verified acts, and writes their log entry. Safe to repeat.
 void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice acts,
                     struct codec_writer *w);
 // Notes the acts, once that entry is proposed.
 void dispatch_note(struct dispatch *self, struct shard_id shard, struct slice acts);
-// Tells whether a verified commit emits to a topic whose bytes_max the shard has passed.
-bool dispatch_is_full(struct dispatch *self, struct shard_id shard, struct slice commit);
+// Checks the emits of a verified commit. STATUS_NOT_FOUND: a topic was deleted.
+// STATUS_RESOURCE_EXHAUSTED: the shard has passed a topic's bytes_max.
+NODISCARD enum status dispatch_check_emits(struct dispatch *self, struct shard_id shard,
+                                           struct slice commit);
 // Writes a page of the tally. STATUS_CORRUPT, STATUS_IO, STATUS_UNAVAILABLE.
 NODISCARD enum status dispatch_tally(struct dispatch *self, const struct shard_descriptor *shard,
                                      const struct command_outbox *request, struct codec_writer *w);

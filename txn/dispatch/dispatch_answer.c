@@ -8,64 +8,14 @@
 #include <stdio.h>
 
 enum {
-    BACKOFF_TIMES_MAX = 300,
-    DOUBLINGS_MAX = 9,
-    SUSPECT_TIMES = 4,            // of the visibility time
-    BURIALS_SIZE_MAX = 16 << 20,  // of one entry; further effects are buried at their next refusal
+    SUSPECT_TIMES = 4,  // of the visibility time
+    // Of the records that one entry rewrites. Only gateways of release 0.2 send that many failures.
+    COPIED_SIZE_MAX = 2 * COMMAND_FAILURES_MAX * COMMAND_EFFECT_PAYLOAD_SIZE_MAX,
 };
 
-// --- Failures ---
-
-// The term is a part of it: each leader counts anew.
-static uint64_t hash_of(const struct dispatch_lead *lead, const struct command_effect *effect) {
-    const uint64_t parts[] = {lead->term, effect->topic, effect->position.commit.v,
-                              effect->position.ordinal};
-    return hash64(effect->key, hash64(slice_make(parts, sizeof(parts)), 0));
-}
-
-struct dispatch_failure dispatch__failure(const struct dispatch_lead *lead,
-                                          const struct command_effect *effect) {
-    return dispatch_parked_get(&lead->dispatch->parked, hash_of(lead, effect));
-}
-
-void dispatch__unpark(struct dispatch_lead *lead, const struct command_effect *effect) {
-    dispatch_parked_remove(&lead->dispatch->parked, hash_of(lead, effect));
-}
-
-static uint64_t backoff_ns(const struct dispatch *self, uint32_t tries) {
-    const uint64_t full =
-        self->config.limits.backoff_ns * (tries < DOUBLINGS_MAX ? 1U << tries : BACKOFF_TIMES_MAX);
-    return full - env_random(self->config.env) % (full / 4);
-}
-
-void dispatch__park(struct dispatch_line *line, const struct command_act *act) {
-    struct dispatch *self = line->queue->dispatch;
-    struct dispatch_topic *topic = line->queue->topic;
-    const struct command_effect effect = dispatch__effect(line);
-    const uint64_t hash = hash_of(line->queue->lead, &effect);
-    struct dispatch_failure failure = dispatch_parked_get(&self->parked, hash);
-    failure.until_ns =
-        dispatch__now(self) + (act->later_ms > 0 ? (uint64_t)act->later_ms * DISPATCH_MS
-                                                 : backoff_ns(self, failure.tries));
-    failure.tries += line->state == DISPATCH_OUT;
-    failure.refusals += act->kind == COMMAND_REFUSED;
-    dispatch_parked_put(&self->parked, hash, failure);
-    dispatch__sleep(line, dispatch_parked_get(&self->parked, hash).until_ns);
-    if (act->reason.size > 0) {
-        (void)snprintf(topic->reason, sizeof(topic->reason), "%.*s", (int)act->reason.size,
-                       act->reason.data);
-    }
-}
-
-uint64_t dispatch__due_ns(const struct dispatch_lead *lead, const struct command_effect *effect,
-                          struct hlc_ts not_before) {
-    const struct env *env = lead->dispatch->config.env;
-    const uint64_t wall_us = not_before.v == 0 ? 0 : env_wall_us(env);
-    if (wall_us < hlc_wall_us(not_before)) {
-        return env_now(env) + (hlc_wall_us(not_before) - wall_us) * 1000;
-    }
-    const uint64_t until_ns = dispatch__failure(lead, effect).until_ns;
-    return until_ns != 0 && until_ns > env_now(env) && !MUTANT(WOKEN) ? until_ns : 0;
+static void set_reason(struct dispatch_topic *topic, struct slice reason) {
+    if (reason.size == 0) { return; }
+    (void)snprintf(topic->reason, sizeof(topic->reason), "%.*s", (int)reason.size, reason.data);
 }
 
 // --- Silence ---
@@ -81,13 +31,17 @@ void dispatch__await(struct dispatch_line *line) {
     timer_by(self->config.timers, &line->timer, dispatch__now(self) + visibility_ns(line));
 }
 
-void dispatch__timed_out(struct dispatch_line *line) {
+static void note_timeout(const struct dispatch_line *line) {
     metrics_count(METRIC_outbox_deliveries_total, "timed_out");
     line->taker->suspect_ns =
         dispatch__now(line->queue->dispatch) + SUSPECT_TIMES * visibility_ns(line);
-    dispatch__park(line,
-                   &(struct command_act){
-                       .reason = SLICE_LITERAL("not acknowledged within the visibility timeout")});
+}
+
+// The gateway reports the timeout too, and only its report counts as a failure.
+void dispatch__timed_out(struct dispatch_line *line) {
+    note_timeout(line);
+    set_reason(line->queue->topic, SLICE_LITERAL(COMMAND_TIMED_OUT_TEXT));
+    dispatch__park(line, true);
 }
 
 // --- Answers ---
@@ -97,16 +51,29 @@ static struct dispatch_line *line_of(struct dispatch *self, struct shard_id shar
     return dispatch__line(dispatch__queue(self, shard, act->effect.topic), act->effect.key);
 }
 
-// Tells whether the act is the first answer since the line's head was sent.
-static bool is_awaited(const struct dispatch_line *line, const struct command_act *act) {
-    return line != NULL && line->unanswered &&
-           command_position_compare(line->head, act->effect.position) == 0;
+static bool is_out(const struct dispatch_line *line, const struct command_act *act) {
+    return dispatch__is_awaited(line, act) && line->state == DISPATCH_OUT;
 }
 
-static bool buries(const struct dispatch_line *line, const struct command_act *act) {
-    if (act->kind != COMMAND_REFUSED || !is_awaited(line, act)) { return false; }
-    const uint32_t most = dispatch__settings(line->queue->topic).refusals_max;
-    return most != 0 && dispatch__failure(line->queue->lead, &act->effect).refusals + 1 >= most;
+static bool is_held_elsewhere(const struct dispatch_line *line, const struct command_act *act) {
+    return is_out(line, act) && act->delivery.gateway != 0 &&
+           line->taker->name[1] != act->delivery.subscription;
+}
+
+static bool is_superseded(const struct dispatch_line *line, const struct command_act *act) {
+    return is_out(line, act) && act->delivery.tries != 0 && act->delivery.tries < line->tries;
+}
+
+// A subscription can give up only what it still holds, whereas a verdict may come from any.
+static bool is_failure(const struct dispatch_line *line, const struct command_act *act) {
+    return command_act_retries(act->kind) &&
+           (act->kind < COMMAND_UNSTARTED || !is_held_elsewhere(line, act) ||
+            MUTANT(FORMER_HOLDER_RELEASES));
+}
+
+static bool is_removed(const struct dispatch_line *line, const struct command_act *act) {
+    return line != NULL && command_position_compare(act->effect.position, line->after) <= 0 &&
+           (!line->removing || MUTANT(CONFIRMED_EARLY));
 }
 
 // The mutant removes all effects that were sent up to the position of the one that is done.
@@ -120,40 +87,125 @@ static void remove_by_time(const struct dispatch_line *done, struct codec_writer
 void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice acts,
                     struct codec_writer *w) {
     struct codec_reader r = command_acts_open(acts);
-    size_t buried = 0;
+    size_t copied = 0;
     for (struct command_act act; command_acts_next(&r, &act);) {
-        const struct dispatch_line *line = line_of(self, shard, &act);
-        bool logged = act.kind >= COMMAND_SKIP;
-        if (act.kind == COMMAND_DONE) {
-            logged = line == NULL || command_position_compare(line->after, act.effect.position) < 0;
+        struct dispatch_line *line = line_of(self, shard, &act);
+        if (act.kind == COMMAND_DONE && !is_removed(line, &act)) {
             if (MUTANT(REMOVED_BY_TIME) && line != NULL) { remove_by_time(line, w); }
-        } else if (buries(line, &act)) {
-            buried += line->head_size;
-            logged = buried <= BURIALS_SIZE_MAX;
+            command_act_encode(w, &act);
+        } else if (act.kind >= COMMAND_SKIP && act.kind <= COMMAND_BURY) {
+            if (act.kind == COMMAND_BURY) { act.kind = COMMAND_REFUSED; }
+            command_act_encode(w, &act);
+        } else if (is_failure(line, &act) && copied < COPIED_SIZE_MAX) {
+            const bool dead = dispatch__fail(dispatch__lead(self, shard), line, &act, w);
+            if (dead && MUTANT(BURY_EARLY) && is_out(line, &act)) { dispatch__pass(line); }
+            copied += self->record.size;
         }
-        if (act.kind == COMMAND_BURY) { act.kind = COMMAND_REFUSED; }
-        if (logged) { command_act_encode(w, &act); }
+    }
+}
+
+// --- Reclaiming ---
+
+// Reads the retry state of a message, provided that it is the first of its key.
+static bool read_head(struct dispatch_queue *queue, const struct command_effect *effect,
+                      struct dispatch_failure *out) {
+    const struct dispatch_line *line = dispatch__line(queue, effect->key);
+    struct command_effect behind = {.key = effect->key, .topic = effect->topic};
+    struct command_outbox_row row;
+    struct outbox_walk walk;
+    struct slice record;
+    if (line != NULL) { behind.position = line->after; }
+    outbox_walk_open(&walk, apply_effects(queue->dispatch->config.apply, queue->lead->shard),
+                     behind);
+    outbox_walk_confine(&walk);
+    const bool first = outbox_walk_next(&walk) == STATUS_OK &&
+                       command_position_compare(walk.at.position, effect->position) == 0 &&
+                       outbox_walk_read(&walk, &record, &row) == STATUS_OK;
+    if (first) { *out = dispatch__failure(queue->lead, effect, &row.retry); }
+    outbox_walk_close(&walk);
+    return first;
+}
+
+// Assigns a message to the subscription that is working on it, unless that delivery is over.
+static void reclaim(struct dispatch *self, struct shard_id shard, const struct command_act *act) {
+    struct dispatch_topic *topic =
+        dispatch__topic(self, shard_keyspace_of(act->effect.key), act->effect.topic);
+    struct dispatch_taker *taker =
+        dispatch__taker(topic, (struct node_id){act->delivery.gateway}, act->delivery.subscription);
+    struct dispatch_queue *queue = dispatch__queue_open(topic, shard);
+    struct dispatch_failure failure;
+    if (queue == NULL || !read_head(queue, &act->effect, &failure)) { return; }
+    struct dispatch_line *line = dispatch__line(queue, act->effect.key);
+    const uint32_t delivery = dispatch__delivery_of(self, line, act, &failure);
+    if (delivery < failure.tries || !command_retry_is_open(&failure.counts, delivery)) { return; }
+    if (line == NULL) { line = dispatch__line_create(queue, act->effect.key); }
+    dispatch__move(line, DISPATCH_IDLE);  // off the list of its former taker
+    line->head = act->effect.position;
+    line->more = true;
+    line->unanswered = true;
+    line->tries = delivery;
+    line->taker = taker;
+    dispatch__move(line, DISPATCH_OUT);
+    dispatch__await(line);
+}
+
+static void note_working(struct dispatch *self, struct shard_id shard,
+                         const struct command_act *act) {
+    struct dispatch_line *line = line_of(self, shard, act);
+    if (is_out(line, act) && (act->delivery.tries == 0 || !is_held_elsewhere(line, act))) {
+        line->taker->suspect_ns = 0;
+        dispatch__await(line);
+    } else if (act->delivery.gateway != 0 && !is_superseded(line, act) && !MUTANT(NOT_RECLAIMED)) {
+        reclaim(self, shard, act);
+    }
+}
+
+// --- After the proposal ---
+
+static void note_outcome(struct dispatch_line *line, const struct command_act *act) {
+    static const char *const results[COMMAND_ACT_KIND_COUNT] = {[COMMAND_DONE] = "done",
+                                                                [COMMAND_LATER] = "later",
+                                                                [COMMAND_REFUSED] = "refused",
+                                                                [COMMAND_UNSTARTED] = "unstarted",
+                                                                [COMMAND_DISCONNECTED] =
+                                                                    "disconnected"};
+    if (act->kind == COMMAND_TIMED_OUT) {
+        if (line->state == DISPATCH_OUT) { note_timeout(line); }
+        return;
+    }
+    metrics_count(METRIC_outbox_deliveries_total, results[act->kind]);
+    // The gateway hands messages back on its own, so that is no sign of a live consumer.
+    if (line->state == DISPATCH_OUT && act->kind != COMMAND_UNSTARTED) {
+        line->taker->suspect_ns = 0;
+    }
+    line->unanswered = act->kind == COMMAND_DISCONNECTED;
+}
+
+static void note_failure(struct dispatch_queue *queue, const struct command_act *act) {
+    struct dispatch_line *line = dispatch__line(queue, act->effect.key);
+    const uint64_t until_ns = dispatch__failure(queue->lead, &act->effect, NULL).until_ns;
+    set_reason(queue->topic, act->reason);
+    if (line == NULL) {
+        if (until_ns != 0) { dispatch__walk_by(queue, act->effect.key, until_ns); }
+    } else if (command_position_compare(line->head, act->effect.position) == 0 &&
+               !is_superseded(line, act)) {
+        if (line->unanswered) { note_outcome(line, act); }
+        dispatch__sleep(line, until_ns);
     }
 }
 
 void dispatch_note(struct dispatch *self, struct shard_id shard, struct slice acts) {
-    static const char *const results[] = {
-        [COMMAND_DONE] = "done", [COMMAND_LATER] = "later", [COMMAND_REFUSED] = "refused"};
     struct codec_reader r = command_acts_open(acts);
     for (struct command_act act; command_acts_next(&r, &act);) {
-        struct dispatch_line *line = line_of(self, shard, &act);
-        if (!is_awaited(line, &act) || act.kind >= COMMAND_SKIP) { continue; }
-        if (line->state == DISPATCH_OUT) { line->taker->suspect_ns = 0; }
-        if (act.kind != COMMAND_WORKING) {
-            metrics_count(METRIC_outbox_deliveries_total, results[act.kind]);
-        }
-        if (act.kind == COMMAND_DONE || (MUTANT(BURY_EARLY) && buries(line, &act))) {
+        struct dispatch_queue *queue = dispatch__queue(self, shard, act.effect.topic);
+        struct dispatch_line *line = dispatch__line(queue, act.effect.key);
+        if (act.kind == COMMAND_WORKING) {
+            note_working(self, shard, &act);
+        } else if (act.kind == COMMAND_DONE && dispatch__is_awaited(line, &act)) {
+            note_outcome(line, &act);
             dispatch__pass(line);
-        } else if (act.kind != COMMAND_WORKING) {
-            line->unanswered = false;
-            dispatch__park(line, &act);
-        } else if (line->state == DISPATCH_OUT) {
-            dispatch__await(line);
+        } else if (queue != NULL && is_failure(line, &act)) {
+            note_failure(queue, &act);
         }
     }
 }

@@ -37,7 +37,8 @@ struct dispatch_line {
     struct command_position after;  // effects up to here are removed, or their removal is proposed
     struct command_position head;   // the one behind them; zero = not known
     enum dispatch_state state;
-    uint32_t head_size;
+    uint32_t tries;   // the number of the head's latest delivery
+    bool removing;    // the removal of `after` is not applied yet
     bool unanswered;  // the head was sent
     bool more;        // effects may lie behind the head, or without one behind `after`
     uint8_t key[];
@@ -53,6 +54,7 @@ struct dispatch_queue {
     struct dispatch_line *lines;         // by key
     struct dispatch_line *ready;
     uint32_t ready_count;
+    uint64_t opens_ns;  // until then consumers reclaim what they hold, and nothing is sent
     // Its walks.
     struct timer timer;
     struct bytes *walk_key;  // the walk goes on at this key; NULL = none is under way
@@ -91,6 +93,7 @@ struct dispatch_topic {
     struct dispatch_taker *takers;  // the one to be served next is the first
     struct dispatch_queue *offers;  // those with ready lines, likewise
     uint64_t taken_ns;              // of the latest take
+    bool surveyed;                  // so further queues come from leader changes and splits
     struct timer timer;
     char reason[COMMAND_REASON_SIZE_MAX + 1];  // of the latest failure
 };
@@ -105,6 +108,7 @@ struct dispatch_taker {
     struct bytes *page;   // that answers the take; NULL = it waits
     uint64_t suspect_ns;  // it has let an effect time out: others go first until then
     uint64_t gone_ns;     // with a page: when the taker is dropped unless it asks again
+    bool reclaim;         // its next page asks what the consumer holds
     struct timer timer;
     UT_hash_handle hh;
 };
@@ -123,6 +127,7 @@ struct dispatch {
     uint64_t era;
     struct timer survey;
     uint64_t wall_offset_us;  // against the monotonic clock, when sleeps were last reckoned
+    struct buf record;
     struct buf rows;
     struct buf message;
 };
@@ -146,6 +151,13 @@ static inline struct command_effect dispatch__effect(const struct dispatch_line 
         {line->key, line->hh.keylen}, line->queue->topic->id, line->head};
 }
 
+// Tells whether the act is the first answer since the line's head was sent.
+static inline bool dispatch__is_awaited(const struct dispatch_line *line,
+                                        const struct command_act *act) {
+    return line != NULL && line->unanswered &&
+           command_position_compare(line->head, act->effect.position) == 0;
+}
+
 // --- dispatch.c ---
 
 // Finds or makes the lead of a shard that this node leads.
@@ -155,7 +167,9 @@ struct dispatch_topic *dispatch__topic(struct dispatch *self, uint32_t keyspace,
 // NULL = there is none.
 struct dispatch_queue *dispatch__queue(struct dispatch *self, struct shard_id shard,
                                        uint32_t topic);
-bool dispatch__may_send(const struct dispatch_lead *lead);
+// Finds or makes a queue. NULL = the leader is not ready.
+struct dispatch_queue *dispatch__queue_open(struct dispatch_topic *topic, struct shard_id shard);
+bool dispatch__may_send(const struct dispatch_queue *queue);
 // Puts a queue last among its topic's offers, or takes it out.
 void dispatch__offer(struct dispatch_queue *queue, bool offered);
 
@@ -178,16 +192,28 @@ bool dispatch__has_room(const struct dispatch_queue *queue, uint32_t eighths);
 void dispatch__on_effect(void *ctx, struct shard_id shard, const struct command_effect *effect,
                          bool there);
 
-// --- dispatch_answer.c ---
+// --- dispatch_retry.c ---
 
+// Returns a message's retry state: that in memory, completed by that of its record (may be NULL).
 struct dispatch_failure dispatch__failure(const struct dispatch_lead *lead,
-                                          const struct command_effect *effect);
+                                          const struct command_effect *effect,
+                                          const struct command_retry *stored);
 void dispatch__unpark(struct dispatch_lead *lead, const struct command_effect *effect);
-// Counts a try of the line's head, and has the line sleep as the act says.
-void dispatch__park(struct dispatch_line *line, const struct command_act *act);
+// Ends the delivery of a line that is out, without counting a failure.
+void dispatch__park(struct dispatch_line *line, bool backs_off);
 // Returns when an effect may be sent; 0 = now.
 uint64_t dispatch__due_ns(const struct dispatch_lead *lead, const struct command_effect *effect,
-                          struct hlc_ts not_before);
+                          const struct command_outbox_row *row);
+// Returns the number of the delivery that an answer is about. The line may be NULL.
+uint32_t dispatch__delivery_of(const struct dispatch *self, const struct dispatch_line *line,
+                               const struct command_act *act,
+                               const struct dispatch_failure *failure);
+// Counts a failure, and logs the message's state. Returns whether it is being dead-lettered.
+bool dispatch__fail(struct dispatch_lead *lead, const struct dispatch_line *line,
+                    const struct command_act *act, struct codec_writer *w);
+
+// --- dispatch_answer.c ---
+
 // Gives a line that is out the visibility time for its answer.
 void dispatch__await(struct dispatch_line *line);
 void dispatch__timed_out(struct dispatch_line *line);
@@ -211,6 +237,9 @@ void dispatch__strays_clear(struct dispatch *self);
 // --- dispatch_take.c ---
 
 void dispatch__serve(void *topic);
+// Finds or makes a taker. One that never asks for a page is dropped.
+struct dispatch_taker *dispatch__taker(struct dispatch_topic *topic, struct node_id gateway,
+                                       uint64_t subscription);
 void dispatch__taker_destroy(struct dispatch_taker *taker);
 
 // --- dispatch_size.c ---

@@ -115,6 +115,7 @@ void dispatch__wake(struct dispatch_line *line) {
 
 void dispatch__pass(struct dispatch_line *line) {
     line->after = line->head;
+    line->removing = true;
     line->head = (struct command_position){0};
     line->unanswered = false;
     if (line->more) {
@@ -141,6 +142,9 @@ void dispatch__on_effect(void *ctx, struct shard_id shard, const struct command_
     } else if (line->head.commit.v != 0 &&
                command_position_compare(line->head, effect->position) == 0) {
         dispatch__pass(line);
+    }
+    if (!there && command_position_compare(line->after, effect->position) == 0) {
+        line->removing = false;
     }
     if (line->state == DISPATCH_IDLE && !dispatch__is_empty(line)) { dispatch__wake(line); }
 }

@@ -15,6 +15,7 @@ enum {
 struct dispatch_place {
     uint64_t hash;
     uint64_t failure;  // until_ns, with tries and refusals in its low bits; 0 = the place is free
+    struct command_retry_counts counts;
 };
 
 // Counts through the two buckets by turns.
@@ -59,9 +60,10 @@ void dispatch_parked_clear(struct dispatch_parked *self) {
 
 struct dispatch_failure dispatch_parked_get(const struct dispatch_parked *self, uint64_t hash) {
     const struct dispatch_place *place = find(self, hash);
-    const uint64_t failure = place == NULL ? 0 : place->failure;
+    if (place == NULL) { return (struct dispatch_failure){0}; }
+    const uint64_t failure = place->failure;
     return (struct dispatch_failure){failure & ~(uint64_t)COUNTS, failure >> COUNT_BITS & COUNT_MAX,
-                                     failure & COUNT_MAX};
+                                     failure & COUNT_MAX, place->counts};
 }
 
 static uint64_t capped(uint32_t count) {
@@ -73,7 +75,8 @@ void dispatch_parked_put(struct dispatch_parked *self, uint64_t hash,
     dispatch_parked_remove(self, hash);
     if (2 * self->count >= self->capacity && self->capacity < self->capacity_max) { grow(self); }
     const uint64_t counts = capped(failure.tries) << COUNT_BITS | capped(failure.refusals);
-    insert(self, (struct dispatch_place){hash, (failure.until_ns | COUNTS) + 1 + counts});
+    insert(self,
+           (struct dispatch_place){hash, (failure.until_ns | COUNTS) + 1 + counts, failure.counts});
 }
 
 void dispatch_parked_remove(struct dispatch_parked *self, uint64_t hash) {

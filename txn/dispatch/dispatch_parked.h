@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // dispatch_parked.h - how often effects have failed, and until when they wait, by a hash of each.
-// Invariants: takes 16 bytes a place; without room it forgets an effect that is due soon.
+// Invariants: takes 24 bytes a place; without room it forgets an effect that is due soon.
 // Ownership:  owns its places.
 // Thread:     the shard loop.
 // See:        txn/dispatch/README.md
 #pragma once
 
-#include <stdint.h>
+#include "txn/command/command_retry.h"
 
 struct dispatch_failure {
     uint64_t until_ns;  // kept to about a millisecond, rounded up
     uint32_t tries;     // kept up to 1023, as are refusals
     uint32_t refusals;
+    struct command_retry_counts counts;
 };
 
 // Zeroed at first, but for capacity_max.

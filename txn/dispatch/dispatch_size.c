@@ -2,6 +2,7 @@
 // bytes_max. The store's estimate costs little, but it includes removed effects until a compaction,
 // which a shard that refuses emits may never get. So once it is beyond the bound, walks count what
 // waits.
+#include "dataplane/base/mutant.h"
 #include "txn/dispatch/dispatch_internal.h"
 
 enum { JUDGE_NS = 1000 * DISPATCH_MS };
@@ -64,7 +65,8 @@ static bool is_beyond(struct dispatch_lead *lead, uint64_t bytes_max) {
     return lead->counted > bytes_max;
 }
 
-bool dispatch_is_full(struct dispatch *self, struct shard_id shard, struct slice commit) {
+enum status dispatch_check_emits(struct dispatch *self, struct shard_id shard,
+                                 struct slice commit) {
     uint64_t bytes_max = UINT64_MAX;
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
@@ -75,7 +77,9 @@ bool dispatch_is_full(struct dispatch *self, struct shard_id shard, struct slice
         }
         const struct command_topic topic =
             self->config.settings(self->config.ctx, shard_keyspace_of(mutation.key), emit.topic);
+        if (topic.deleted && !MUTANT(EMIT_TO_DELETED)) { return STATUS_NOT_FOUND; }
         if (topic.bytes_max < bytes_max) { bytes_max = topic.bytes_max; }
     }
-    return bytes_max != UINT64_MAX && is_beyond(dispatch__lead(self, shard), bytes_max);
+    const bool full = bytes_max != UINT64_MAX && is_beyond(dispatch__lead(self, shard), bytes_max);
+    return full ? STATUS_RESOURCE_EXHAUSTED : STATUS_OK;
 }

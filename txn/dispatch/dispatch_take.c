@@ -27,13 +27,13 @@ static bool add_head(struct dispatch_line *line, struct outbox_walk *walk, struc
         return false;
     }
     line->head = walk->at.position;
-    line->head_size = (uint32_t)record.size;
-    const uint64_t due_ns = dispatch__due_ns(lead, &walk->at, row.emit.not_before);
+    const uint64_t due_ns = dispatch__due_ns(lead, &walk->at, &row);
     if (due_ns != 0) {
         dispatch__sleep(line, due_ns);
     } else {
         command_outbox_row_encode(w, &walk->at, record);
-        codec_put_u32(w, dispatch__failure(lead, &walk->at).tries + 1);
+        line->tries = dispatch__failure(lead, &walk->at, &row.retry).tries + 1;
+        codec_put_u32(w, line->tries);
     }
     if (!known) { line->more = outbox_walk_next(walk) != STATUS_NOT_FOUND; }
     return due_ns == 0;
@@ -60,7 +60,7 @@ static bool send_line(struct dispatch_line *line, struct dispatch_taker *taker,
 
 // Returns the queue to be served next, or NULL. The survey offers those again that cannot send now.
 static struct dispatch_queue *next_offer(struct dispatch_topic *topic) {
-    while (topic->offers != NULL && !dispatch__may_send(topic->offers->lead)) {
+    while (topic->offers != NULL && !dispatch__may_send(topic->offers)) {
         dispatch__offer(topic->offers, false);
     }
     return topic->offers;
@@ -99,16 +99,18 @@ static void answer(struct dispatch_taker *taker, struct slice rows, bool more) {
     struct dispatch *self = taker->topic->dispatch;
     await_next_take(taker);
     struct codec_writer w = codec_rewrite(&self->message);
-    command_taken_encode(
-        &w, &(struct command_taken){taker->take.subscription, taker->take.page, more, rows});
+    command_taken_encode(&w, &(struct command_taken){taker->take.subscription, taker->take.page,
+                                                     more, rows, taker->reclaim});
     if (w.status != STATUS_OK) { return; }
+    taker->reclaim = false;
     taker->page = buf_steal(&self->message);
     env_send(self->config.env, gateway_of(taker), PEER_EFFECTS, bytes_slice(taker->page));
 }
 
 // A taker that is suspect gets effects only where all are.
 static bool is_served(const struct dispatch_taker *taker) {
-    if (dispatch__settings(taker->topic).paused) { return false; }
+    const struct command_topic settings = dispatch__settings(taker->topic);
+    if (settings.paused || settings.deleted) { return false; }
     const uint64_t now_ns = dispatch__now(taker->topic->dispatch);
     if (taker->suspect_ns <= now_ns) { return true; }
     for (const struct dispatch_taker *it = taker->topic->takers; it != NULL; it = it->next) {
@@ -136,8 +138,9 @@ void dispatch__serve(void *ctx) {
         DL_APPEND(topic->takers, taker);
     }
     for (struct dispatch_taker *taker = topic->takers; taker != NULL; taker = taker->next) {
-        if (taker->page == NULL && taker->take.kind == COMMAND_TAKE_WAIT && has_more(taker)) {
-            answer(taker, SLICE_EMPTY, true);
+        if (taker->page != NULL || taker->take.page == 0) { continue; }
+        if (taker->reclaim || (taker->take.kind == COMMAND_TAKE_WAIT && has_more(taker))) {
+            answer(taker, SLICE_EMPTY, has_more(taker));
         }
     }
 }
@@ -147,7 +150,7 @@ void dispatch__serve(void *ctx) {
 void dispatch__taker_destroy(struct dispatch_taker *taker) {
     struct dispatch *self = taker->topic->dispatch;
     while (taker->out != NULL) {
-        dispatch__park(taker->out, &(struct command_act){.later_ms = 1});
+        dispatch__park(taker->out, false);
     }
     DL_DELETE(taker->topic->takers, taker);
     HASH_DEL(self->takers, taker);
@@ -168,7 +171,9 @@ static bool is_gone(const struct dispatch_taker *taker) {
 
 static void on_timer(void *ctx) {
     struct dispatch_taker *taker = ctx;
-    if (taker->page == NULL) {
+    if (taker->take.page == 0) {  // it has only reclaimed messages
+        dispatch__taker_destroy(taker);
+    } else if (taker->page == NULL) {
         answer(taker, SLICE_EMPTY, has_more(taker));
     } else if (is_gone(taker)) {
         dispatch__taker_destroy(taker);
@@ -180,7 +185,6 @@ static void on_timer(void *ctx) {
 static void take_page(struct dispatch_taker *taker, const struct command_take *take) {
     struct dispatch *self = taker->topic->dispatch;
     const struct env *env = self->config.env;
-    taker->topic->taken_ns = dispatch__now(self);
     if (take->page < taker->take.page) { return; }
     if (take->page > taker->take.page) {
         bytes_unref(taker->page);
@@ -197,24 +201,50 @@ static void take_page(struct dispatch_taker *taker, const struct command_take *t
     }
 }
 
+static struct dispatch_taker *find_taker(struct dispatch *self, struct node_id gateway,
+                                         uint64_t subscription) {
+    const uint64_t name[] = {gateway.v, subscription};
+    struct dispatch_taker *taker;
+    HASH_FIND(hh, self->takers, name, sizeof(name), taker);
+    return taker;
+}
+
+struct dispatch_taker *dispatch__taker(struct dispatch_topic *topic, struct node_id gateway,
+                                       uint64_t subscription) {
+    struct dispatch *self = topic->dispatch;
+    struct dispatch_taker *taker = find_taker(self, gateway, subscription);
+    topic->taken_ns = dispatch__now(self);
+    if (taker != NULL) { return taker; }
+    taker = mem_alloc(sizeof(*taker));
+    *taker = (struct dispatch_taker){
+        {gateway.v, subscription}, topic, .timer = {.fire = on_timer, .ctx = taker}};
+    HASH_ADD(hh, self->takers, name, sizeof(taker->name), taker);
+    DL_APPEND(topic->takers, taker);
+    set_timer(taker, GONE_NS);
+    return taker;
+}
+
+// From version 11 on the gateway has reported what the consumer held, so the rest never reached it.
+static void leave(struct dispatch *self, struct dispatch_taker *taker) {
+    while (taker->out != NULL) {
+        if (env_has_version(self->config.env, CLUSTER_VERSION_RETRIES)) {
+            dispatch__wake(taker->out);
+        } else {
+            dispatch__park(taker->out, true);
+        }
+    }
+    dispatch__taker_destroy(taker);
+}
+
 enum status dispatch_on_take(struct dispatch *self, struct node_id from, struct slice body) {
     struct command_take take;
     if (command_take_decode(body, &take) != STATUS_OK) { return STATUS_CORRUPT; }
-    const uint64_t name[] = {from.v, take.subscription};
-    struct dispatch_taker *taker;
-    HASH_FIND(hh, self->takers, name, sizeof(name), taker);
     if (take.kind == COMMAND_TAKE_LEAVE) {
-        if (taker != NULL) { dispatch__taker_destroy(taker); }
-        return STATUS_OK;
+        struct dispatch_taker *taker = find_taker(self, from, take.subscription);
+        if (taker != NULL) { leave(self, taker); }
+    } else {
+        struct dispatch_topic *topic = dispatch__topic(self, take.keyspace, take.topic);
+        take_page(dispatch__taker(topic, from, take.subscription), &take);
     }
-    if (taker == NULL) {
-        taker = mem_alloc(sizeof(*taker));
-        *taker = (struct dispatch_taker){{name[0], name[1]},
-                                         dispatch__topic(self, take.keyspace, take.topic),
-                                         .timer = {.fire = on_timer, .ctx = taker}};
-        HASH_ADD(hh, self->takers, name, sizeof(name), taker);
-        DL_APPEND(taker->topic->takers, taker);
-    }
-    take_page(taker, &take);
     return STATUS_OK;
 }

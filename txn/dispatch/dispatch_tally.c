@@ -14,21 +14,26 @@ struct tallying {
     struct command_tally tallies[COMMAND_TOPICS_MAX];
 };
 
-static enum command_sum state_of(const struct tallying *self, struct hlc_ts not_before) {
+static enum command_sum state_of(const struct tallying *self,
+                                 const struct command_outbox_row *row) {
     const struct dispatch_lead *lead = self->lead;
     const struct command_effect *head = &self->walk.at;
     const struct dispatch_line *line =
         dispatch__line(dispatch__queue(lead->dispatch, lead->shard, head->topic), head->key);
     if (line != NULL && line->state == DISPATCH_OUT) { return COMMAND_SUM_SENT; }
-    if (dispatch__due_ns(lead, head, HLC_ZERO) != 0) { return COMMAND_SUM_PARKED; }
-    return dispatch__due_ns(lead, head, not_before) != 0 ? COMMAND_SUM_NOT_DUE : COMMAND_SUM_READY;
+    if (dispatch__due_ns(lead, head, row) == 0) { return COMMAND_SUM_READY; }
+    const uint64_t until_ns = dispatch__failure(lead, head, &row->retry).until_ns;
+    return until_ns > dispatch__now(lead->dispatch) ? COMMAND_SUM_PARKED : COMMAND_SUM_NOT_DUE;
 }
 
 static enum status count(struct tallying *self) {
     const struct command_effect *at = &self->walk.at;
-    const uint32_t place = at->topic % COMMAND_TOPIC_DEAD - 1;
-    if (place >= COMMAND_TOPICS_MAX) { return STATUS_OK; }
-    struct command_tally *tally = &self->tallies[place];
+    const struct dispatch_config *config = &self->lead->dispatch->config;
+    const uint32_t topic = at->topic % COMMAND_TOPIC_DEAD;
+    if (config->settings(config->ctx, shard_keyspace_of(at->key), topic).deleted) {
+        return STATUS_OK;
+    }
+    struct command_tally *tally = &self->tallies[command_topic_slot(topic)];
     struct command_outbox_row row;
     struct slice record;
     const enum status st = outbox_walk_read(&self->walk, &record, &row);
@@ -40,7 +45,7 @@ static enum status count(struct tallying *self) {
         return STATUS_OK;
     }
     const uint64_t line = hash64(at->key, at->topic);
-    if (line != self->line) { tally->sums[state_of(self, row.emit.not_before)]++; }
+    if (line != self->line) { tally->sums[state_of(self, &row)]++; }
     self->line = line;
     if (tally->sums[COMMAND_SUM_EFFECTS]++ == 0) { tally->oldest = HLC_MAX; }
     tally->oldest = hlc_smaller(tally->oldest, at->position.commit);
@@ -49,8 +54,8 @@ static enum status count(struct tallying *self) {
 
 static void add_consumers(struct tallying *self) {
     for (const struct dispatch_queue *it = self->lead->queues; it != NULL; it = it->sibling) {
-        if (it->topic->id > COMMAND_TOPICS_MAX) { continue; }
-        struct command_tally *tally = &self->tallies[it->topic->id - 1];
+        if (dispatch__settings(it->topic).deleted) { continue; }
+        struct command_tally *tally = &self->tallies[command_topic_slot(it->topic->id)];
         const struct dispatch_taker *taker;
         DL_COUNT(it->topic->takers, taker, tally->consumers);
         if (tally->sums[COMMAND_SUM_PARKED] > 0) {

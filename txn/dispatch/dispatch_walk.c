@@ -44,7 +44,7 @@ static enum status visit(struct dispatch_queue *queue, struct outbox_walk *walk)
     struct command_outbox_row row;
     const enum status st = outbox_walk_read(walk, &record, &row);
     if (st != STATUS_OK) { return st; }
-    const uint64_t due_ns = dispatch__due_ns(queue->lead, &walk->at, row.emit.not_before);
+    const uint64_t due_ns = dispatch__due_ns(queue->lead, &walk->at, &row);
     if (due_ns == 0) {
         dispatch__move(dispatch__line_create(queue, walk->at.key), DISPATCH_READY);
     } else if (self->sizes[DISPATCH_ASLEEP] < self->config.limits.size_max) {

@@ -215,7 +215,8 @@ NODISCARD bool participant__exec_acts(struct participant_exec *self, struct repl
                                       struct command_response *out);
 // Refuses a verified commit that adds to a full outbox. Returns whether it did.
 NODISCARD bool participant__refuses_emits(const struct participant_exec *self, struct txn_id txn,
-                                          struct slice commit, struct command_response *out);
+                                          struct slice commit, bool relays,
+                                          struct command_response *out);
 // The rows of COMMAND_EXPORT, the locks that it waits for, and COMMAND_IMPORT.
 NODISCARD enum status participant__export_rows(struct participant_exec *self,
                                                const char **out_detail);

@@ -70,20 +70,22 @@ bool participant__exec_acts(struct participant_exec *self, struct replica *repli
 }
 
 bool participant__refuses_emits(const struct participant_exec *self, struct txn_id txn,
-                                struct slice commit, struct command_response *out) {
+                                struct slice commit, bool relays, struct command_response *out) {
     const struct participant_config *config = &self->participant->config;
-    if (!env_has_version(config->env, CLUSTER_VERSION_4) ||
-        !dispatch_is_full(config->dispatch, self->shard, commit) || command_commit_relays(commit)) {
-        return false;
-    }
+    if (!env_has_version(config->env, CLUSTER_VERSION_4)) { return false; }
+    const enum status st = dispatch_check_emits(config->dispatch, self->shard, commit);
+    const bool full = st == STATUS_RESOURCE_EXHAUSTED;
+    if (st == STATUS_OK || (full && (relays || command_commit_relays(commit)))) { return false; }
     // A repeat is told its first outcome.
     struct command_outcome outcome;
     if (lock_table_find(participant__locks(self), txn) != NULL ||
         apply_outcome(config->apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND) {
         return false;
     }
-    participant__refuse(out, STATUS_RESOURCE_EXHAUSTED,
-                        "the shard's outbox exceeds the topic's bytes_max; see `lightcone outbox "
-                        "topics list` for the backlog");
+    participant__refuse(
+        out, st,
+        full ? "the shard's outbox exceeds the topic's bytes_max; see `lightcone outbox "
+               "topics list` for the backlog"
+             : "emit: the topic was deleted");
     return true;
 }

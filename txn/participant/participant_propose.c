@@ -319,7 +319,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     const enum status st = command_commit_open(&reader, self->payload);
     ASSERT(st == STATUS_OK);
     if (participant__fence_stops_write(self, reader.txn, self->payload, out)) { return true; }
-    if (participant__refuses_emits(self, reader.txn, self->payload, out)) { return true; }
+    if (participant__refuses_emits(self, reader.txn, self->payload, false, out)) { return true; }
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
         self->waiter.txn = reader.txn;
@@ -446,7 +446,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
         return true;
     }
     if (participant__fence_stops_write(self, prepare.txn, prepare.part, out)) { return true; }
-    if (!prepare.relays && participant__refuses_emits(self, prepare.txn, prepare.part, out)) {
+    if (participant__refuses_emits(self, prepare.txn, prepare.part, prepare.relays, out)) {
         return true;
     }
     bool ended = false;

@@ -7,6 +7,8 @@ lightcone_cc_library(
         "subscription.c",
         "subscription_answers.c",
         "subscription_answers.h",
+        "subscription_held.c",
+        "subscription_internal.h",
     ],
     hdrs = ["subscription.h"],
     visibility = ["//visibility:public"],

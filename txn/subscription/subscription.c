@@ -6,8 +6,7 @@
 #include "txn/subscription/subscription.h"
 
 #include "dataplane/base/mutant.h"
-#include "dataplane/base/tables.h"
-#include "txn/subscription/subscription_answers.h"
+#include "txn/subscription/subscription_internal.h"
 
 enum { OVERDUE_NS = COMMAND_TAKE_HOLD_NS + 600000000, TAKE_SIZE_MAX = 64 };
 
@@ -21,32 +20,6 @@ struct source {
     bool backlog;
     bool silent;  // the page is overdue, and its room has gone to others
     bool wanted;  // by the map
-};
-
-// An effect that the consumer has not answered for.
-struct held {
-    uint64_t hash;
-    uint32_t copies;
-    size_t size;
-    UT_hash_handle hh;
-};
-
-struct subscription {
-    uint64_t id;
-    struct subscriptions *table;
-    struct subscription_config config;
-    struct source *sources;
-    uint32_t source_count;
-    uint64_t map_version;
-    struct held *held;
-    size_t held_size;
-    uint32_t free;  // room that is neither held nor granted
-    struct subscription_answers answers;
-    struct buf message;
-    struct timer timer;
-    bool closing;
-    void (*closed)(void *ctx, bool kept);
-    UT_hash_handle hh;
 };
 
 // --- Sources ---
@@ -114,6 +87,8 @@ bool subscription_is_stalled(const struct subscription *self) {
 static void send_take(struct subscription *self, const struct source *source,
                       enum command_take_kind kind) {
     const uint32_t size = self->config.room_size / self->source_count;
+    const bool reclaims =
+        self->config.progress != NULL && env_has_version(self->table->env, CLUSTER_VERSION_RETRIES);
     struct codec_writer w = codec_rewrite(&self->message);
     command_take_encode(&w, &(struct command_take){.subscription = self->id,
                                                    .page = source->page,
@@ -121,6 +96,7 @@ static void send_take(struct subscription *self, const struct source *source,
                                                    .topic = self->config.topic,
                                                    .kind = kind,
                                                    .again = source->silent,
+                                                   .reclaims = reclaims,
                                                    .room = source->room,
                                                    .room_size = size < COMMAND_OUTBOX_PAGE_SIZE
                                                                     ? size
@@ -134,7 +110,8 @@ static void send_take(struct subscription *self, const struct source *source,
 static uint32_t share_of(const struct subscription *self, const struct source *source,
                          uint32_t backlogs) {
     if (source->silent || self->held_size >= self->config.room_size) { return 0; }
-    if (backlogs > 0 && !source->backlog) { return 0; }
+    if (self->exclusive != NULL || (backlogs > 0 && !source->backlog)) { return 0; }
+    if (self->expects_exclusive) { return source->backlog && self->free > 0; }
     const uint32_t share = backlogs > 0 ? (self->config.room + backlogs - 1) / backlogs
                                         : self->config.room / (2 * self->source_count);
     return share < self->free ? share : self->free;
@@ -171,48 +148,6 @@ static void take(struct subscription *self) {
 
 // --- Deliveries ---
 
-static uint64_t hash_of(struct slice key, struct command_position position) {
-    return hash64(key, hash64_u64(position.commit.v) + position.ordinal);
-}
-
-static struct held *find_held(const struct subscription *self, uint64_t hash) {
-    struct held *held;
-    HASH_FIND(hh, self->held, &hash, sizeof(hash), held);
-    return held;
-}
-
-static void release(struct subscription *self, struct held *held) {
-    self->free += held->copies;
-    self->held_size -= held->size;
-    HASH_DEL(self->held, held);
-    mem_free(held);
-}
-
-static void deliver(struct subscription *self, const struct command_outbox_row *row,
-                    uint32_t tries) {
-    if (self->free == 0) {  // the page was overdue
-        subscription_answers_add(
-            &self->answers, &(struct command_act){COMMAND_LATER,
-                                                  {row->key, self->config.topic, row->position},
-                                                  .later_ms = 1});
-        return;
-    }
-    const uint64_t hash = hash_of(row->key, row->position);
-    const size_t size =
-        row->key.size + row->emit.payload.size + command_emit_headers_size(&row->emit);
-    struct held *held = find_held(self, hash);
-    if (held == NULL) {
-        held = mem_alloc(sizeof(*held));
-        held->hash = hash;
-        HASH_ADD(hh, self->held, hash, sizeof(hash), held);
-    }
-    held->copies++;
-    held->size += size;
-    self->free--;
-    self->held_size += size;
-    self->config.deliver(self->config.ctx, row, tries);
-}
-
 enum status subscriptions_on_page(struct subscriptions *table, struct node_id from,
                                   struct slice body) {
     struct command_taken page;
@@ -231,17 +166,23 @@ enum status subscriptions_on_page(struct subscriptions *table, struct node_id fr
     struct codec_reader r;
     struct command_outbox_row row;
     codec_reader_init(&r, page.rows);
+    if (page.reclaim) { subscription__reclaim(self); }
+    size_t start = 0;
     for (uint32_t tries; !self->closing && command_taken_next(&r, &row, &tries);) {
-        deliver(self, &row, tries);
+        const size_t end = page.rows.size - codec_remaining(&r);
+        subscription__accept(self, &row, tries, slice_make(page.rows.data + start, end - start));
+        start = end;
     }
     timer_by(table->timers, &self->timer, TIMER_AT_ONCE);
     return STATUS_OK;
 }
 
-void subscription_answer(struct subscription *self, const struct command_act *act) {
-    struct held *held = find_held(self, hash_of(act->effect.key, act->effect.position));
-    if (held != NULL && act->kind != COMMAND_WORKING) { release(self, held); }
-    subscription_answers_add(&self->answers, act);
+uint64_t subscription_confirmed(const struct subscription *self) {
+    return self->answers.confirmed;
+}
+
+bool subscription_has_lost(const struct subscription *self) {
+    return self->answers.lost;
 }
 
 // --- Life ---
@@ -251,9 +192,7 @@ static void destroy(struct subscription *self) {
     while (self->sources != NULL) {
         remove_source(self, self->sources);
     }
-    while (self->held != NULL) {
-        release(self, self->held);
-    }
+    subscription__forget_held(self);
     timer_stop(self->table->timers, &self->timer);
     HASH_DEL(self->table->by_id, self);
     buf_deinit(&self->message);
@@ -263,8 +202,15 @@ static void destroy(struct subscription *self) {
 // The consumer leaves behind its answers: else what it has done would go to another one.
 static void on_timer(void *ctx) {
     struct subscription *self = ctx;
+    const uint64_t confirmed = self->answers.confirmed;
+    if (!self->closing) { subscription__deliver_deferred(self); }
+    if (self->closing) { subscription__abandon(self); }
     subscription_answers_send(&self->answers);
     if (!self->closing) {
+        if (self->config.progress != NULL &&
+            (self->answers.confirmed != confirmed || self->answers.lost)) {
+            self->config.progress(self->config.ctx);
+        }
         follow_map(self);
         take(self);
     } else if (self->answers.outlets == NULL) {
@@ -283,6 +229,7 @@ struct subscription *subscription_open(struct subscriptions *table,
                                   table,
                                   *config,
                                   .free = config->room,
+                                  .received = UINT64_MAX,
                                   .answers = {.table = table, .wake = &self->timer},
                                   .timer = {.fire = on_timer, .ctx = self}};
     buf_init(&self->message, TAKE_SIZE_MAX);
@@ -295,6 +242,11 @@ void subscription_close(struct subscription *self, void (*closed)(void *ctx, boo
     self->closing = true;
     self->closed = closed;
     timer_by(self->table->timers, &self->timer, TIMER_AT_ONCE);
+}
+
+void subscription_interrupt(struct subscription *self) {
+    self->interrupted = true;
+    subscription_close(self, NULL);
 }
 
 void subscriptions_deinit(struct subscriptions *self) {

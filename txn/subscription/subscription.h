@@ -10,6 +10,7 @@
 
 #include "txn/command/command_act.h"
 #include "txn/command/command_take.h"
+#include "txn/command/command_topic.h"
 #include "txn/router/router.h"
 
 struct subscription;
@@ -20,6 +21,9 @@ struct subscriptions {
     struct heap *timers;    // fired between the turns of the replicas
     struct router *router;
     const struct shard_map *map;
+    struct node_id self;
+    struct command_topic (*settings)(void *ctx, uint32_t keyspace, uint32_t topic);
+    void *ctx;
     struct subscription *by_id;  // private; NULL at first
 };
 // Ends all without a callback, before the router ends.
@@ -36,11 +40,23 @@ struct subscription_config {
     // May answer and close. Views live during the call.
     void (*deliver)(void *ctx, const struct command_outbox_row *row, uint32_t tries);
     void *ctx;
+    // Called when subscription_confirmed may have changed. If it is set, the subscription also
+    // reclaims its messages from new leaders.
+    void (*progress)(void *ctx);
 };
 struct subscription *subscription_open(struct subscriptions *table,
                                        const struct subscription_config *config);
 // Takes an answer within the limits of command_act, for any effect of the topic.
 void subscription_answer(struct subscription *self, const struct command_act *act);
+// Returns how many of the first answers have taken effect.
+uint64_t subscription_confirmed(const struct subscription *self);
+// Returns whether an answer was dropped, so that no further one will be confirmed.
+bool subscription_has_lost(const struct subscription *self);
+// Keeps the deliveries after the first `received` alive. They are unstarted if the consumer closes
+// with a callback.
+void subscription_received(struct subscription *self, uint64_t received);
+// Closes with NULL because of the node, so that unanswered deliveries do not count as failures.
+void subscription_interrupt(struct subscription *self);
 // Tells whether most of the nodes that it asks are silent: another gateway may do better.
 bool subscription_is_stalled(const struct subscription *self);
 // Ends deliveries. `closed` tells later whether all answers have reached their leaders, and the

@@ -5,8 +5,9 @@
 
 #include "dataplane/base/tables.h"
 
-enum { CALLS_MAX = 4, SIZE_MAX_OF_ALL = 16 << 20, ACT_OVERHEAD = 32 };
-#define CALL_NS UINT64_C(10000000000)
+enum { CALLS_MAX = 4, SIZE_MAX_OF_ALL = 16 << 20, ACT_OVERHEAD = 64 };
+#define CALL_NS    UINT64_C(10000000000)
+#define UNNUMBERED UINT64_MAX
 
 struct batch {
     struct router_call call;  // first
@@ -15,7 +16,9 @@ struct batch {
     struct batch *prev, *next;
     struct buf acts;
     uint64_t epoch;  // of the shard that they were gathered for
+    uint64_t first;  // no answer in it has a lower number
     uint32_t count;
+    uint32_t failures;
 };
 
 struct subscription_outlet {
@@ -25,6 +28,12 @@ struct subscription_outlet {
     uint32_t sent_count;
     UT_hash_handle hh;
 };
+
+// A failure may become two acts in the log.
+static bool is_full(const struct batch *batch) {
+    return batch->count == COMMAND_ACTS_MAX - COMMAND_FAILURES_MAX ||
+           batch->failures == COMMAND_FAILURES_MAX;
+}
 
 // Returns the batch that takes the next answer for a shard.
 static struct batch *batch_for(struct subscription_answers *self,
@@ -37,10 +46,11 @@ static struct batch *batch_for(struct subscription_answers *self,
         outlet->shard = shard;
         HASH_ADD(hh, self->outlets, shard, sizeof(shard), outlet);
     }
-    if (outlet->gathered == NULL || outlet->gathered->prev->count == COMMAND_ACTS_MAX ||
+    if (outlet->gathered == NULL || is_full(outlet->gathered->prev) ||
         outlet->gathered->prev->epoch != at->epoch) {
         struct batch *batch = mem_alloc(sizeof(*batch));
-        *batch = (struct batch){.answers = self, .outlet = outlet, .epoch = at->epoch};
+        *batch = (struct batch){
+            .answers = self, .outlet = outlet, .epoch = at->epoch, .first = UNNUMBERED};
         buf_init(&batch->acts, COMMAND_PAYLOAD_SIZE_MAX);
         DL_APPEND(outlet->gathered, batch);
     }
@@ -54,14 +64,14 @@ static void batch_destroy(struct batch **list, struct batch *batch) {
     mem_free(batch);
 }
 
-void subscription_answers_add(struct subscription_answers *self, const struct command_act *act) {
+static void add(struct subscription_answers *self, const struct command_act *act, uint64_t number) {
     const struct shard_descriptor *shard = shard_map_find(self->table->map, act->effect.key);
     struct batch *batch =
         shard != NULL && self->size < SIZE_MAX_OF_ALL ? batch_for(self, shard) : NULL;
     timer_by(self->table->timers, self->wake, TIMER_AT_ONCE);
     if (batch == NULL || buf_reserve(&batch->acts, act->effect.key.size + act->reason.size +
                                                        ACT_OVERHEAD) != STATUS_OK) {
-        self->lost = true;
+        self->lost |= number != UNNUMBERED;
         return;
     }
     struct codec_writer w;
@@ -70,6 +80,16 @@ void subscription_answers_add(struct subscription_answers *self, const struct co
     command_act_encode(&w, act);
     self->size += batch->acts.size;
     batch->count++;
+    batch->failures += command_act_retries(act->kind);
+    if (number < batch->first) { batch->first = number; }
+}
+
+void subscription_answers_add(struct subscription_answers *self, const struct command_act *act) {
+    add(self, act, self->count++);
+}
+
+void subscription_answers_report(struct subscription_answers *self, const struct command_act *act) {
+    add(self, act, UNNUMBERED);
 }
 
 static void on_done(struct router_call *call, const struct router_result *result) {
@@ -78,10 +98,10 @@ static void on_done(struct router_call *call, const struct router_result *result
     if (result->status == STATUS_STALE_SHARD_MAP) {
         struct codec_reader r = command_acts_open(buf_slice(&batch->acts));
         for (struct command_act act; command_acts_next(&r, &act);) {
-            subscription_answers_add(self, &act);
+            add(self, &act, batch->first);
         }
     } else if (result->status != STATUS_OK) {
-        self->lost = true;
+        self->lost |= batch->first != UNNUMBERED;
     }
     batch->outlet->sent_count--;
     batch_destroy(&batch->outlet->sent, batch);
@@ -108,6 +128,13 @@ static void send_first(struct subscription_outlet *outlet, const struct subscrip
     router_start(table->router, &batch->call);
 }
 
+static uint64_t lowest_number(const struct batch *list, uint64_t lowest) {
+    for (; list != NULL; list = list->next) {
+        if (list->first < lowest) { lowest = list->first; }
+    }
+    return lowest;
+}
+
 void subscription_answers_send(struct subscription_answers *self) {
     for (struct subscription_outlet *next, *it = self->outlets; it != NULL; it = next) {
         next = it->hh.next;
@@ -117,6 +144,11 @@ void subscription_answers_send(struct subscription_answers *self) {
         if (it->sent != NULL) { continue; }
         HASH_DEL(self->outlets, it);
         mem_free(it);
+    }
+    if (self->lost) { return; }
+    self->confirmed = self->count;
+    for (const struct subscription_outlet *it = self->outlets; it != NULL; it = it->hh.next) {
+        self->confirmed = lowest_number(it->sent, lowest_number(it->gathered, self->confirmed));
     }
 }
 

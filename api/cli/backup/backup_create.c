@@ -270,8 +270,11 @@ static enum status save_records(struct creating *self) {
     struct backup_manifest *backup = self->backup;
     struct backup_records *records = &backup->records;
     if (records->saved || self->order->rows_only) { return STATUS_OK; }
-    // A topic that has an effect at the timestamp exists by now.
+    // A topic that has an effect at the timestamp exists by now, unless it was deleted since.
+    json_t *earlier = json_incref(backup->definition);
     enum status st = backup_definition_read(self->order->session, &backup->definition, self->err);
+    if (st == STATUS_OK) { backup_definition_merge_topics(backup->definition, earlier); }
+    json_decref(earlier);
     struct backup_manifest view = backup_manifest_records(backup);
     records->outcomes_after = outcomes_after(self);
     if (st == STATUS_OK) { st = copy_records(self, &view); }

@@ -41,6 +41,7 @@ static enum status read_topics(const struct session *session, const char *keyspa
     for (size_t i = 0; i < list->n_topics; i++) {
         json_t *topic = admin_json_topic(list->topics[i]);
         (void)json_object_del(topic, "keyspace");
+        (void)json_object_set_new(topic, "id", json_integer(list->topics[i]->id));
         (void)json_object_set_new(topic, "bytes_max",
                                   backup_json_from_number(list->topics[i]->bytes_max));
         (void)json_array_append_new(topics, topic);
@@ -116,17 +117,41 @@ enum status backup_definition_create(struct cli *cli, const struct session *sess
 
 // --- Topics and grants
 
+// Before topics could be deleted, their ids followed from their order.
+static uint32_t id_at(const json_t *topics, size_t index) {
+    const uint64_t id = backup_json_number(json_array_get(topics, index), "id");
+    return (uint32_t)(id != 0 ? id : index + 1);
+}
+
 const char *backup_definition_topic(const json_t *definition, uint32_t id) {
-    const json_t *topic = json_array_get(json_object_get(definition, "topics"), id - 1);
-    return topic != NULL ? backup_json_text(topic, "name") : NULL;
+    const json_t *topics = json_object_get(definition, "topics");
+    for (size_t i = 0; i < json_array_size(topics); i++) {
+        if (id_at(topics, i) == id) { return backup_json_text(json_array_get(topics, i), "name"); }
+    }
+    return NULL;
 }
 
 uint32_t backup_definition_topic_id(const json_t *definition, const char *name) {
-    const char *it = NULL;
-    for (uint32_t id = 1; (it = backup_definition_topic(definition, id)) != NULL; id++) {
-        if (strcmp(it, name) == 0) { return id; }
+    const json_t *topics = json_object_get(definition, "topics");
+    for (size_t i = 0; i < json_array_size(topics); i++) {
+        if (strcmp(backup_json_text(json_array_get(topics, i), "name"), name) == 0) {
+            return id_at(topics, i);
+        }
     }
     return 0;
+}
+
+void backup_definition_merge_topics(json_t *definition, const json_t *other) {
+    const json_t *topics = json_object_get(other, "topics");
+    json_t *merged = json_array();  // the present array may be shared
+    (void)json_array_extend(merged, json_object_get(definition, "topics"));
+    for (size_t i = 0; i < json_array_size(topics); i++) {
+        if (backup_definition_topic(definition, id_at(topics, i)) != NULL) { continue; }
+        json_t *topic = json_copy(json_array_get(topics, i));
+        (void)json_object_set_new(topic, "id", json_integer(id_at(topics, i)));
+        (void)json_array_append_new(merged, topic);
+    }
+    (void)json_object_set_new(definition, "topics", merged);
 }
 
 static enum status add_topic(const struct session *session, const char *keyspace,
@@ -146,6 +171,14 @@ static enum status add_topic(const struct session *session, const char *keyspace
     alter.visibility_ms = (uint32_t)backup_json_number(saved, "visibility_ms");
     alter.set_bytes_max_case = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_BYTES_MAX_BYTES_MAX;
     alter.bytes_max = backup_json_number(saved, "bytes_max");
+    alter.set_deliveries_max_case =
+        LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_DELIVERIES_MAX_DELIVERIES_MAX;
+    alter.deliveries_max = (uint32_t)backup_json_number(saved, "deliveries_max");
+    if (alter.deliveries_max != 0 && !backup_has_version(session, CLUSTER_VERSION_RETRIES)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "topic %s has a delivery limit, which requires cluster version 11",
+                       alter.name);
+    }
     return backup_call_only(session, "TopicAlter", &alter.base, err);
 }
 

@@ -31,3 +31,5 @@ NODISCARD enum status backup_definition_add_grants(const struct session *session
 const char *backup_definition_topic(const json_t *definition, uint32_t id);
 // Returns 0 if there is no such topic.
 uint32_t backup_definition_topic_id(const json_t *definition, const char *name);
+// Adds the topics of the same keyspace at another time whose ids the definition lacks.
+void backup_definition_merge_topics(json_t *definition, const json_t *other);

@@ -130,8 +130,8 @@ static enum status add(struct importing *self, const struct backup_row *row) {
     if (fact.topic != 0) {
         const char *name =
             backup_definition_topic(self->of->definition, fact.topic & ~COMMAND_TOPIC_DEAD);
-        const uint32_t id =
-            name != NULL ? backup_definition_topic_id(self->target.definition, name) : 0;
+        if (name == NULL) { return STATUS_OK; }  // its topic was deleted, but not yet purged
+        const uint32_t id = backup_definition_topic_id(self->target.definition, name);
         if (id == 0) {
             return err_set(self->err, STATUS_NOT_FOUND, "the topic of a saved message is missing");
         }
@@ -148,7 +148,7 @@ static enum status add(struct importing *self, const struct backup_row *row) {
 static enum status import(struct importing *self, struct cli *cli, struct backup_source *records) {
     struct progress progress;
     enum status st = backup_describe(self->session, &self->target, self->err);
-    if (st == STATUS_OK && backup_definition_topic(self->of->definition, 1) != NULL) {
+    if (st == STATUS_OK && json_array_size(json_object_get(self->of->definition, "topics")) > 0) {
         st = pass_backup_time(self);
     }
     progress_init(&progress, cli, "records");

@@ -2,6 +2,7 @@
 // All changes of a transaction have one timestamp, so any time cuts between transactions.
 #include "api/cli/backup/backup_replay.h"
 
+#include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/format/backup_segment.h"
 #include "api/cli/backup/format/backup_sort.h"
@@ -93,7 +94,7 @@ static enum status take_settings(struct backup_manifest *state, const struct bac
         state->retention_ms = (uint64_t)retention_ms;
         state->ttl_ms = (uint64_t)ttl_ms;
     } else if (valid) {
-        (void)json_object_set(state->definition, "topics", json_object_get(definition, "topics"));
+        backup_definition_merge_topics(state->definition, definition);
     }
     json_decref(settings);
     return valid ? STATUS_OK : STATUS_CORRUPT;

@@ -221,5 +221,6 @@ json_t *admin_json_topic(const Lightcone__V1__Topic *topic) {
     cli_json_u64(object, "refusals_max", topic->refusals_max);
     cli_json_u64(object, "visibility_ms", topic->visibility_ms);
     cli_json_u64(object, "bytes_max", topic->bytes_max);
+    cli_json_u64(object, "deliveries_max", topic->deliveries_max);
     return object;
 }

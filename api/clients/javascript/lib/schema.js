@@ -505,6 +505,7 @@ service Admin {
   rpc KeyspaceList(KeyspaceListRequest) returns (KeyspaceListResponse);
   rpc TopicCreate(TopicCreateRequest) returns (TopicCreateResponse);
   rpc TopicAlter(TopicAlterRequest) returns (TopicAlterResponse);
+  rpc TopicDelete(TopicDeleteRequest) returns (TopicDeleteResponse);
   rpc TopicList(TopicListRequest) returns (TopicListResponse);
   rpc ShardList(ShardListRequest) returns (ShardListResponse);
   rpc ShardShow(ShardShowRequest) returns (ShardShowResponse);

@@ -56,8 +56,43 @@ static void test_catalog_topics_are_gated_bounded_and_spread(void **state) {
     catalog_destroy(catalog);
 }
 
+static enum status delete_topic(struct catalog *catalog, uint32_t topic) {
+    struct buf command;
+    buf_init(&command, 1024);
+    struct codec_writer w = codec_rewrite(&command);
+    catalog_delete_topic_encode(&w, &(struct catalog_delete_topic){1, topic});
+    const enum status st = kit_apply(catalog, buf_slice(&command)).status;
+    buf_deinit(&command);
+    return st;
+}
+
+static void test_a_deleted_topic_frees_its_slot_but_not_its_id(void **state) {
+    (void)state;
+    struct catalog *catalog = kit_cluster(1);
+    const struct catalog_create_keyspace keyspace = kit_keyspace("k", 1);
+    struct catalog_alter_topic limit = {1, 1, CATALOG_SET_DELIVERIES_MAX, COMMAND_TOPIC_DEFAULT};
+    limit.settings.deliveries_max = 3;
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_10, 1).status, STATUS_OK);
+    assert_int_equal(kit_create(catalog, &keyspace).status, STATUS_OK);
+    for (uint32_t i = 0; i < CATALOG_TOPICS_MAX; i++) {
+        assert_int_equal(create(catalog, 1, i), STATUS_OK);
+    }
+    assert_int_equal(delete_topic(catalog, 2), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(catalog_alter_topic_check(catalog, &limit, NULL), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_11, 1).status, STATUS_OK);
+    assert_int_equal(delete_topic(catalog, 2), STATUS_OK);
+    assert_false(catalog_topic_settings(catalog, 1, 2 + CATALOG_TOPICS_MAX).deleted);
+    assert_int_equal(create(catalog, 1, 1), STATUS_OK);
+    assert_int_equal(delete_topic(catalog, 2), STATUS_OK);  // a late duplicate
+    assert_true(catalog_topic_settings(catalog, 1, 2).deleted);
+    assert_int_equal(catalog_topic_at(catalog_keyspace_by_id(catalog, 1), 1),
+                     2 + CATALOG_TOPICS_MAX);
+    catalog_destroy(catalog);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_deleted_topic_frees_its_slot_but_not_its_id),
         cmocka_unit_test(test_catalog_topics_are_gated_bounded_and_spread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -222,9 +222,9 @@ static void test_effect_of_the_same_turn_costs_no_merge(void **state) {
 // Acts on the effect of key "a" and topic 1 that was committed at that time.
 static enum status act(enum command_act_kind kind, struct hlc_ts at) {
     struct codec_writer w = writer();
-    command_act_encode(
-        &w, &(struct command_act){
-                kind, {SLICE_LITERAL("\0\0\0\1a"), 1, {at, 0}}, 0, SLICE_LITERAL("why")});
+    command_act_encode(&w, &(struct command_act){kind,
+                                                 {SLICE_LITERAL("\0\0\0\1a"), 1, {at, 0}},
+                                                 .reason = SLICE_LITERAL("why")});
     return fixture_apply(&f, 1, buf_slice(&message)).payload.data[0];
 }
 
@@ -261,8 +261,23 @@ static void test_burial_and_the_way_back_respect_what_is_prepared(void **state) 
     assert_string_equal(dead(), "1bad ");
 }
 
+static void test_retry_state_never_revives_a_message(void **state) {
+    (void)state;
+    const struct hlc_ts at = fixture_run(&f, 1, OPS(EMIT("a", "1job", 0))).timestamp;
+    const struct command_effect job = {SLICE_LITERAL("\0\0\0\1a"), 1, {at, 0}};
+    assert_int_equal(act(COMMAND_RETRY, at), STATUS_OK);
+    assert_string_equal(waiting(), "1job ");
+    struct codec_writer w = writer();
+    command_act_encode(&w, &(struct command_act){COMMAND_DONE, .effect = job});
+    command_act_encode(&w, &(struct command_act){COMMAND_RETRY, .effect = job});
+    (void)fixture_apply(&f, 1, buf_slice(&message));
+    assert_int_equal(act(COMMAND_RETRY, at), STATUS_OK);
+    assert_int_equal(act(COMMAND_SKIP, at), STATUS_NOT_FOUND);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_retry_state_never_revives_a_message, setup, teardown),
         cmocka_unit_test_setup_teardown(test_effect_is_there_once_if_its_transaction_commits, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_effect_locks_conflict_with_each_other_alone, setup,

@@ -52,8 +52,8 @@ static void make_tight(void) {
 }
 
 static void answer(struct consumer *self, uint32_t i, enum command_act_kind kind) {
-    subscription_answer(self->subscription,
-                        &(struct command_act){kind, self->effects[i], 0, SLICE_LITERAL("no")});
+    subscription_answer(self->subscription, &(struct command_act){kind, self->effects[i],
+                                                                  .reason = SLICE_LITERAL("no")});
 }
 
 static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tries) {
@@ -72,7 +72,7 @@ static void subscribe(struct consumer *self, uint32_t node, uint32_t room,
     *self = (struct consumer){.answers = answers};
     self->subscription =
         subscription_open(&world_node(world, node)->subscriptions,
-                          &(struct subscription_config){1, 1, room, 1 << 20, deliver, self});
+                          &(struct subscription_config){1, 1, room, 1 << 20, deliver, self, NULL});
     world_run(world, 20);
 }
 
@@ -175,7 +175,7 @@ static void test_a_key_goes_on_at_the_answer_and_no_other_key_is_touched(void **
 
 static void test_silence_sends_again_and_buries_nothing_and_working_renews(void **state) {
     (void)state;
-    world->topic = (struct command_topic){false, 1, 500, UINT32_MAX};
+    world->topic = (struct command_topic){false, 1, 500, .bytes_max = UINT32_MAX};
     subscribe(&one, GATEWAY, 64, 0);
     emit(KEY("a"), "a");
     for (int i = 0; i < 8; i++) {
@@ -218,7 +218,9 @@ static void test_room_bounds_what_is_out_and_one_place_serves_all_leaders(void *
     subscribe(&two, 3, 1, COMMAND_DONE);
     assert_int_equal(two.count, 15);
     subscription_close(one.subscription, NULL);
-    world_run(world, 20);
+    world_run(world, 700);
+    assert_int_equal(two.count, 15);
+    world_run(world, 400);
     assert_int_equal(two.count, 55);
     assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
 }
@@ -348,7 +350,8 @@ static void test_the_table_of_failures_keeps_a_million(void **state) {
     (void)state;
     struct dispatch_parked parked = {.capacity_max = DISPATCH_LIMITS.parked_max};
     for (uint32_t i = 0; i < 1000000; i++) {
-        dispatch_parked_put(&parked, hash64_u64(i), (struct dispatch_failure){i, 5000, i % 1000});
+        dispatch_parked_put(&parked, hash64_u64(i),
+                            (struct dispatch_failure){i, 5000, .refusals = i % 1000});
     }
     for (uint32_t i = 0; i < 1000000; i++) {
         const struct dispatch_failure failure = dispatch_parked_get(&parked, hash64_u64(i));
@@ -507,6 +510,196 @@ static void test_a_subscription_waits_longer_for_distant_nodes(void **state) {
     assert_true(subscription_is_stalled(one.subscription));
 }
 
+// --- Retries ---
+
+static void ignore_progress(void *ctx) {
+    (void)ctx;
+}
+
+static void subscribe_confirmed(struct consumer *self, uint32_t node) {
+    *self = (struct consumer){0};
+    self->subscription = subscription_open(
+        &world_node(world, node)->subscriptions,
+        &(struct subscription_config){1, 1, 64, 1 << 20, deliver, self, ignore_progress});
+    world_run(world, 20);
+}
+
+// Answers a delivery to `one`, on any subscription.
+static void reply(const struct consumer *via, uint32_t i, enum command_act_kind kind, uint32_t ms) {
+    subscription_answer(via->subscription, &(struct command_act){kind, one.effects[i], ms,
+                                                                 .delivery.tries = one.tries[i]});
+    world_run(world, 20);
+}
+
+// Regression: a new leader forgot delays and refusals.
+static void test_counts_and_delays_survive_a_leader_whose_clock_is_behind(void **state) {
+    (void)state;
+    world->topic.refusals_max = 2;
+    subscribe(&one, 2, 64, 0);
+    emit(KEY("a"), "a");
+    answer(&one, 0, COMMAND_REFUSED);
+    assert_string_equal(after(1100), "aa");
+    reply(&one, 1, COMMAND_LATER, 6000);
+    world_node(world, 2)->wall_offset_us = world_node(world, 3)->wall_offset_us = -3600000000;
+    world->cut = 1;
+    assert_string_equal(after(5900), "aa");
+    assert_string_equal(after(3000), "aaa");
+    assert_int_equal(one.tries[2], 3);
+    reply(&one, 2, COMMAND_REFUSED, 0);
+    world_run(world, 2000);
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 1);
+}
+
+static void test_resent_and_unstarted_answers_do_not_reach_the_limit(void **state) {
+    (void)state;
+    world->topic.deliveries_max = 2;
+    subscribe(&one, GATEWAY, 64, 0);
+    emit(KEY("a"), "a");
+    reply(&one, 0, COMMAND_UNSTARTED, 0);
+    assert_int_equal(one.tries[1], 1);
+    reply(&one, 1, COMMAND_LATER, 1);
+    reply(&one, 1, COMMAND_LATER, 1);
+    assert_string_equal(one.got, "aaa");
+    assert_int_equal(sum(COMMAND_SUM_SENT), 1);
+    world->topic.paused = true;
+    world->cut = 1;
+    reply(&one, 1, COMMAND_LATER, 1);
+    world_run(world, 4000);
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 0);
+    reply(&one, 2, COMMAND_LATER, 1);
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 1);
+}
+
+// Restarts a worker that runs its messages concurrently and dies of "!". Returns its crashes.
+static uint32_t supervise(uint32_t starts) {
+    uint32_t crashes = 0;
+    for (uint32_t start = 0; start < starts; start++) {
+        subscribe(&one, GATEWAY, 64, 0);
+        for (uint32_t step = 0, done = 0; step < 150 && strchr(one.got, '!') == NULL; step++) {
+            for (; done < one.count; done++) {
+                answer(&one, done, COMMAND_DONE);
+            }
+            world_run(world, 20);
+        }
+        crashes += strchr(one.got, '!') != NULL;
+        subscription_close(one.subscription, NULL);
+        world_run(world, 1100U << start);  // longer than the backoff, so that all are due
+    }
+    return crashes;
+}
+
+// Regression: a message that crashed its worker came back with all the others, forever.
+static void test_a_crashing_message_does_not_stall_the_others(void **state) {
+    (void)state;
+    emit_many('b', 5, 0);
+    emit(KEY("a"), "!");
+    assert_int_equal(supervise(2), 2);
+    subscribe(&one, GATEWAY, 64, 0);
+    emit(KEY("c"), "c");
+    assert_int_equal(strlen(after(2000)), 2);
+    assert_int_equal(one.got[1], 'c');
+    subscribe(&two, 3, 64, COMMAND_DONE);
+    world_run(world, 8000);
+    assert_int_equal(two.count, 5);
+}
+
+static void test_only_the_crashing_message_is_dead_lettered(void **state) {
+    (void)state;
+    world->topic.deliveries_max = 2;
+    emit_many('b', 5, 0);
+    emit_many('z', 5, 0);
+    emit(KEY("a"), "!");
+    assert_int_equal(supervise(3), 2);
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 1);
+    assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
+}
+
+static void test_a_last_delivery_waits_for_a_busy_consumer_and_can_time_out(void **state) {
+    (void)state;
+    world->topic = (struct command_topic){false, 0, 500, UINT32_MAX, .deliveries_max = 1};
+    subscribe(&one, GATEWAY, 64, 0);
+    emit(KEY("a"), "a");
+    emit(KEY("b"), "b");
+    for (int i = 0; i < 10; i++) {
+        answer(&one, 1, COMMAND_WORKING);
+        assert_string_equal(after(300), "ab");
+    }
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 0);
+    answer(&one, 1, COMMAND_DONE);
+    emit(KEY("c"), "c");
+    assert_string_equal(after(400), "aba");
+    assert_string_equal(after(200), "abac");
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 1);
+}
+
+static void test_a_resent_done_is_confirmed_only_when_committed(void **state) {
+    (void)state;
+    subscribe_confirmed(&one, GATEWAY);
+    emit(KEY("a"), "a");
+    subscribe_confirmed(&two, 3);
+    lose(PEER_RAFT);
+    reply(&one, 0, COMMAND_WORKING, 0);
+    reply(&one, 0, COMMAND_DONE, 0);
+    reply(&one, 0, COMMAND_WORKING, 0);
+    reply(&two, 0, COMMAND_DONE, 0);
+    assert_int_equal(subscription_confirmed(one.subscription), 1);
+    assert_int_equal(subscription_confirmed(two.subscription), 0);
+    world->lose = NULL;
+    world_run(world, 1000);
+    assert_int_equal(subscription_confirmed(one.subscription), 3);
+    assert_int_equal(subscription_confirmed(two.subscription), 1);
+}
+
+static void test_a_message_is_reclaimed_from_a_new_leader_and_on_a_new_stream(void **state) {
+    (void)state;
+    subscribe_confirmed(&one, 2);
+    emit(KEY("a"), "a");
+    world->cut = 1;
+    assert_string_equal(after(4000), "a");
+    subscribe_confirmed(&two, 3);
+    reply(&two, 0, COMMAND_WORKING, 0);
+    subscription_close(one.subscription, NULL);
+    world_run(world, 3000);
+    assert_int_equal(two.count, 0);
+    assert_int_equal(sum(COMMAND_SUM_SENT), 1);
+}
+
+static void test_unread_deliveries_stay_alive(void **state) {
+    (void)state;
+    world->topic.visibility_ms = 500;
+    subscribe(&one, GATEWAY, 64, 0);
+    emit(KEY("a"), "a");
+    emit(KEY("b"), "b");
+    for (int i = 0; i < 6; i++) {
+        subscription_received(one.subscription, 1);
+        world_run(world, 300);
+    }
+    assert_string_equal(one.got, "aba");
+}
+
+static void test_a_message_returns_if_its_removal_and_its_gateway_are_lost(void **state) {
+    (void)state;
+    subscribe(&one, GATEWAY, 64, 0);
+    world->cut = 3;
+    emit(KEY("a"), "a");
+    assert_int_equal(replica_transfer(replica_table_find(world_node(world, 1)->table, WORLD_LEFT),
+                                      (struct node_id){3}),
+                     STATUS_OK);
+    reply(&one, 0, COMMAND_DONE, 0);
+    subscriptions_deinit(&world_node(world, GATEWAY)->subscriptions);
+    subscribe(&one, 2, 64, 0);
+    assert_string_equal(after(9000), "a");
+}
+
+static void test_a_deleted_topic_rejects_emits_but_not_their_retries(void **state) {
+    (void)state;
+    emit(KEY("a"), "a");
+    world->topic.deleted = true;
+    commits--;
+    emit(KEY("a"), "a");
+    assert_int_equal(emit_in(KEY("b"), "b", 0), STATUS_NOT_FOUND);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -552,6 +745,25 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_subscription_waits_longer_for_distant_nodes, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            test_counts_and_delays_survive_a_leader_whose_clock_is_behind, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_resent_and_unstarted_answers_do_not_reach_the_limit,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_crashing_message_does_not_stall_the_others, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_only_the_crashing_message_is_dead_lettered, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_last_delivery_waits_for_a_busy_consumer_and_can_time_out, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_resent_done_is_confirmed_only_when_committed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_message_is_reclaimed_from_a_new_leader_and_on_a_new_stream, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unread_deliveries_stay_alive, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_message_returns_if_its_removal_and_its_gateway_are_lost, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_deleted_topic_rejects_emits_but_not_their_retries,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

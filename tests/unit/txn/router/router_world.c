@@ -239,7 +239,8 @@ static void create_router(struct world_node *node) {
     };
     node->router = router_create(&config);
     node->subscriptions =
-        (struct subscriptions){&node->env, &node->timers, node->router, node->map, NULL};
+        (struct subscriptions){&node->env, &node->timers,  node->router, node->map,
+                               node->id,   topic_settings, node->world,  NULL};
     node->changes = changes_create(&(struct changes_config){
         &node->env, &node->timers, node->table, node->apply, node->engine, {8000, 4}});
     node->watches = (struct watches){node->id,   &node->env,   &node->timers,

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+// Removes the messages of deleted topics from the shards led here. Passes repeat, because a
+// prepared emit may commit at any later time. They need no durable state.
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/mem.h"
+#include "txn/outbox/outbox.h"
+
+#include <string.h>
+
+enum { STEP_RECORDS = 256, REST_TIMES = 100, STEP_NS = 1000000 };
+#define PASS_NS UINT64_C(5000000000)
+
+struct node_purge {
+    struct router_call call;  // first
+    struct node_core *core;
+    struct timer timer;
+    struct buf acts;
+    bool calling;
+    bool needed;  // some keyspace has deleted a topic
+    uint64_t catalog_version;
+    uint32_t position;         // of the shard in the catalog
+    struct command_effect at;  // the scan resumes after it; an empty key = at the shard's start
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+};
+
+static void rest(struct node_purge *self, uint64_t ns) {
+    timer_by(&self->core->timers, &self->timer,
+             env_now(self->core->config.env) + (ns < PASS_NS ? ns : PASS_NS));
+}
+
+// Returns the shard's keyspace if this node has to scan the shard.
+static const struct catalog_keyspace *keyspace_to_scan(const struct node_core *core,
+                                                       const struct shard_descriptor *shard) {
+    const struct replica *replica = replica_table_find(core->table, shard->id);
+    const struct slice start = bytes_slice(shard->start);
+    if (replica == NULL || !replica_is_ready(replica) || start.size < SHARD_KEYSPACE_PREFIX_SIZE) {
+        return NULL;
+    }
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(core->catalog, shard_keyspace_of(start));
+    return catalog_has_deleted_topics(keyspace) ? keyspace : NULL;
+}
+
+// Collects removals, and returns whether the shard has more records.
+static bool scan(struct node_purge *self, const struct shard_descriptor *shard,
+                 const struct catalog_keyspace *keyspace) {
+    struct codec_writer w = codec_rewrite(&self->acts);
+    struct outbox_walk walk;
+    uint32_t left = STEP_RECORDS;
+    if (self->at.key.size == 0) { self->at.key = bytes_slice(shard->start); }
+    outbox_walk_open(&walk, apply_effects(self->core->apply, shard->id), self->at);
+    for (; left > 0 && outbox_walk_next(&walk) == STATUS_OK; left--) {
+        struct command_act act = {walk.at.topic >= COMMAND_TOPIC_DEAD ? COMMAND_DROP : COMMAND_DONE,
+                                  .effect = walk.at};
+        act.effect.topic %= COMMAND_TOPIC_DEAD;
+        if (catalog_topic_is_deleted(keyspace, act.effect.topic)) {
+            command_act_encode(&w, &act);
+        } else {
+            walk.at.position = COMMAND_POSITION_LAST;
+        }
+    }
+    self->at = walk.at;
+    self->at.key.data = memmove(self->key, walk.at.key.data, walk.at.key.size);
+    outbox_walk_close(&walk);
+    if (w.status != STATUS_OK) { buf_reset(&self->acts); }
+    return left == 0;
+}
+
+// The next pass retries what has failed.
+static void on_removed(struct router_call *call, const struct router_result *result) {
+    struct node_purge *self = (struct node_purge *)call;
+    self->calling = false;
+    rest(self, result->status == STATUS_OK ? STEP_NS : PASS_NS);
+}
+
+static void step(void *ctx) {
+    struct node_purge *self = ctx;
+    const struct node_core *core = self->core;
+    const uint64_t began_ns = env_now(core->config.env);
+    const struct shard_descriptor *shard = NULL;
+    const struct catalog_keyspace *keyspace = NULL;
+    while (keyspace == NULL && self->position < catalog_shard_count(core->catalog)) {
+        shard = catalog_shard_at(core->catalog, self->position);
+        keyspace = keyspace_to_scan(core, shard);
+        if (keyspace != NULL && scan(self, shard, keyspace)) { break; }
+        self->position++;
+        self->at = (struct command_effect){0};
+    }
+    if (keyspace == NULL) {
+        self->position = 0;
+        if (self->needed) { rest(self, PASS_NS); }
+        return;
+    }
+    struct codec_reader r = command_acts_open(buf_slice(&self->acts));
+    struct command_act first;
+    if (!command_acts_next(&r, &first)) {
+        rest(self, STEP_NS + REST_TIMES * (env_now(core->config.env) - began_ns));
+        return;
+    }
+    self->calling = true;
+    self->call = (struct router_call){COMMAND_ACTS,
+                                      first.effect.key,
+                                      .payload = buf_slice(&self->acts),
+                                      .deadline_ns = began_ns + PASS_NS,
+                                      .done = on_removed,
+                                      .epoch = shard->epoch};
+    router_start(core->router, &self->call);
+}
+
+void node_core__purge_turn(struct node_core *self) {
+    struct node_purge *purge = self->purge;
+    if (purge->catalog_version == catalog_version(self->catalog)) { return; }
+    purge->catalog_version = catalog_version(self->catalog);
+    purge->needed = false;
+    for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog) && !purge->needed; i++) {
+        purge->needed = catalog_has_deleted_topics(catalog_keyspace_at(self->catalog, i));
+    }
+    if (purge->needed && !purge->calling) { rest(purge, STEP_NS); }
+}
+
+void node_core__purge_init(struct node_core *self) {
+    struct node_purge *purge = self->purge = mem_alloc(sizeof(*purge));
+    *purge = (struct node_purge){.core = self, .timer = {.fire = step, .ctx = purge}};
+    buf_init(&purge->acts, COMMAND_PAYLOAD_SIZE_MAX);
+}
+
+void node_core__purge_deinit(struct node_core *self) {
+    struct node_purge *purge = self->purge;
+    if (purge == NULL) { return; }
+    if (purge->calling) { router_cancel(self->router, &purge->call); }
+    timer_stop(&self->timers, &purge->timer);
+    buf_deinit(&purge->acts);
+    mem_free(purge);
+    self->purge = NULL;
+}

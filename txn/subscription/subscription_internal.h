@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// subscription_internal.h - the state of a subscription.
+// Invariants: an exclusive message is delivered only while the consumer has no other active one.
+// Ownership:  a subscription owns its sources and held messages.
+// Thread:     the shard loop.
+// See:        txn/subscription/README.md
+#pragma once
+
+#include "dataplane/base/tables.h"
+#include "txn/subscription/subscription_answers.h"
+
+struct subscription {
+    uint64_t id;
+    struct subscriptions *table;
+    struct subscription_config config;
+    struct source *sources;
+    uint32_t source_count;
+    uint64_t map_version;
+    uint32_t free;  // room that is neither held nor granted
+    struct subscription_answers answers;
+    struct buf message;
+    struct timer timer;
+    bool closing;
+    bool interrupted;
+    void (*closed)(void *ctx, bool kept);
+    UT_hash_handle hh;
+
+    // Unanswered messages.
+    struct held *held;
+    size_t held_size;
+    uint32_t active;         // those that have not timed out
+    struct held *suspect;    // the active one that may crash the consumer
+    struct held *exclusive;  // no other message is accepted while this is set
+    bool expects_exclusive;  // the latest message was exclusive, and they come in groups
+    uint64_t delivered;      // deliveries so far
+    uint64_t received;       // as the consumer last reported; UINT64_MAX = it never did
+    uint64_t excused;        // deliveries up to this one may have waited for one that timed out
+    uint64_t renewed_ns;     // when unread deliveries were last kept alive
+};
+
+// Delivers, defers or hands back a row of a page. `encoded` is the row and its tries.
+void subscription__accept(struct subscription *self, const struct command_outbox_row *row,
+                          uint32_t tries, struct slice encoded);
+// Delivers a deferred exclusive message if the consumer has become idle.
+void subscription__deliver_deferred(struct subscription *self);
+// Tells the leaders which messages the consumer holds.
+void subscription__reclaim(struct subscription *self);
+// Reports and forgets the messages of a consumer that has left.
+void subscription__abandon(struct subscription *self);
+void subscription__forget_held(struct subscription *self);
