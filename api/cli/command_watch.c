@@ -16,7 +16,8 @@ struct watching {
     struct range range;
     struct lc_watch_options options;
     uint64_t until;
-    uint64_t resolved;  // all up to here is printed
+    uint64_t resolved;       // all up to here is printed
+    bool lacks_expirations;  // they are wanted, but the cluster does not deliver them
 };
 
 static json_t *event_json(const char *kind, uint64_t timestamp) {
@@ -37,7 +38,8 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
         json_t *object = event_json(kind, row->version);
         cli_json_bytes(object, "key", row->key);
         if (row->found) { cli_json_bytes(object, "value", row->value); }
-        lifetime_json(object, lc_row_expires_at(row));
+        if (row->found) { lifetime_json(object, lc_row_expires_at(row)); }
+        if (lc_change_expired(change)) { json_object_set_new(object, "expired", json_true()); }
         if (change->old.found) { cli_json_bytes(object, "old_value", change->old.value); }
         if (lc_row_expires_at(&change->old) != 0) {
             cli_json_timestamp(object, "old_expires_at", lc_row_expires_at(&change->old));
@@ -56,7 +58,12 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
     }
     if (change->old.found) { cli_add_field(cli, &line, change->old.value, '\n'); }
     line.data[line.size - 1] = '\n';
-    lifetime_add_field(cli, &line, row);
+    if (lc_change_expired(change)) {
+        line.data[line.size - 1] = '\t';
+        text_addf(&line, "expired\n");
+    } else {
+        lifetime_add_field(cli, &line, row);
+    }
     (void)fwrite(line.data, 1, line.size, cli->out);
     buf_deinit(&line);
 }
@@ -90,13 +97,29 @@ static enum cli_exit take(struct watching *self, const struct lc_changes *change
     for (uint32_t i = 0; i < changes->count && changes->items[i].row.version <= self->until; i++) {
         print(cli, changes->items[i].row.found ? "put" : "delete", &changes->items[i]);
     }
-    if (cli->format == CLI_JSON) { print_json(cli, event_json("resolved", self->resolved)); }
+    if (cli->format == CLI_JSON) {
+        json_t *object = event_json("resolved", self->resolved);
+        if (self->lacks_expirations) { json_object_set_new(object, "expirations", json_false()); }
+        print_json(cli, object);
+    }
     (void)fflush(cli->out);
     return cli_written(cli);
 }
 
+static void check_expirations(struct watching *self, const struct lc_watch *watch) {
+    const bool warned = self->lacks_expirations;
+    self->lacks_expirations = !lc_watch_has_expirations(watch);
+    if (self->lacks_expirations && !warned) {
+        cli_warn(self->cli,
+                 "expired keys are not reported below cluster version 11: upgrade all nodes "
+                 "and run `lightcone cluster upgrade`");
+    }
+}
+
 static enum cli_exit follow(struct watching *self) {
-    struct lc_watch *watch = lc_watch_open(self->session.client, &self->options);
+    const bool expirations = !args_flag(&self->cli->args, "no-expirations");
+    struct lc_watch *watch = (expirations ? lc_watch_open_with_expirations
+                                          : lc_watch_open)(self->session.client, &self->options);
     enum cli_exit exit = CLI_OK;
     interrupt_catch();
     while (exit == CLI_OK && self->resolved < self->until && !interrupt_came()) {
@@ -108,6 +131,7 @@ static enum cli_exit follow(struct watching *self) {
         } else if (st != STATUS_OK) {
             exit = cli_fail_err(self->cli, &err, NULL);
         } else if (changes.resolved > self->resolved) {
+            if (expirations) { check_expirations(self, watch); }
             exit = take(self, &changes);
         }
     }
@@ -162,6 +186,7 @@ static const struct args_option options[] = {
      .help = "exit after printing all changes up to this timestamp"},
     {.name = "scan", .kind = ARGS_FLAG, .help = "print the existing rows before streaming changes"},
     {.name = "old", .kind = ARGS_FLAG, .help = "also print the value before each change"},
+    {.name = "no-expirations", .kind = ARGS_FLAG, .help = "do not report keys that expire"},
     LIFETIME_VERBOSE_OPTION,
 };
 
@@ -173,8 +198,9 @@ const struct cli_command commands_watch = {
         "Each line has these tab-separated fields: timestamp, kind (put, delete, or row for the "
         "initial scan), key, value and old value. Each change is printed once, even if nodes fail. "
         "JSON output has one object per line and adds the kind \"resolved\", which means that all "
-        "changes up to its timestamp have been printed. A put includes the key's expiry time, but "
-        "expiry itself produces no event.",
+        "changes up to its timestamp have been printed. A put includes the key's expiry time. "
+        "An expiry is a delete with the extra last field \"expired\", or \"expired\": true in "
+        "JSON.",
     .examples = "  lightcone watch shop --prefix seat/ --scan\n"
                 "  lightcone watch shop --after 2026-11-20T12:00:00Z --old --format json\n",
     .operand_min = 1,

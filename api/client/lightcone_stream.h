@@ -76,6 +76,8 @@ struct lc_change {
     struct lc_row row;  // not found = deleted; the version is the commit's timestamp
     struct lc_row old;  // with old_values
 };
+// Tells whether the change is a deletion by expiry. Its version is then the expiry timestamp.
+bool lc_change_expired(const struct lc_change *change);
 
 // All changes above the last `resolved` up to this one: whole commits, each once.
 struct lc_changes {
@@ -88,6 +90,11 @@ struct lc_watch;
 
 // Makes a watch. It begins at the first lc_watch_next.
 struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_options *options);
+// The same, but the watch also delivers each expiry as a deletion, from cluster version 11 on.
+struct lc_watch *lc_watch_open_with_expirations(struct lc_client *client,
+                                                const struct lc_watch_options *options);
+// Tells whether the latest batch of changes came from a stream that delivers expirations.
+bool lc_watch_has_expirations(const struct lc_watch *self);
 // Waits up to wait_ms for more to be resolved. The changes live until the next call. Errors as
 // those of lc_subscription_next.
 NODISCARD enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_changes *out,

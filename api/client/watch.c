@@ -13,6 +13,7 @@ struct lc_watch {
     struct buf given;  // those that the caller has
     struct buf items;  // of lc_change
     enum status broken;
+    bool has_expirations;
 };
 
 static enum status resume_from(struct lc_watch *self, uint64_t after) {
@@ -23,7 +24,8 @@ static enum status resume_from(struct lc_watch *self, uint64_t after) {
     return w.status != STATUS_OK ? w.status : buf_append(w.buf, buf_slice(&self->options));
 }
 
-struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_options *options) {
+static struct lc_watch *create(struct lc_client *client, const struct lc_watch_options *options,
+                               bool expirations) {
     struct lc_watch *self = mem_alloc(sizeof(*self));
     struct proto_writer w;
     lc__follow_init(&self->follow, client, "/lightcone.v1.Data/Watch", false);
@@ -37,8 +39,27 @@ struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_o
     proto_put_uint(&w, 6, options->old_values);
     proto_put_uint(&w, 7, options->resolved_interval_ms);
     proto_put_uint(&w, 8, true);  // types
+    proto_put_uint(&w, 9, expirations);
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
     return self;
+}
+
+struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_options *options) {
+    return create(client, options, false);
+}
+
+struct lc_watch *lc_watch_open_with_expirations(struct lc_client *client,
+                                                const struct lc_watch_options *options) {
+    return create(client, options, true);
+}
+
+bool lc_watch_has_expirations(const struct lc_watch *self) {
+    return self->has_expirations;
+}
+
+// The layout of lc_change is fixed, so an expiry is stored as a deletion with an expiry time.
+bool lc_change_expired(const struct lc_change *change) {
+    return !change->row.found && lc_row_expires_at(&change->row) != 0;
 }
 
 void lc_watch_close(struct lc_watch *self) {
@@ -73,7 +94,7 @@ static enum status release(struct lc_watch *self, uint64_t resolved) {
             {change.values[3] == 0, .key = change.bytes[1], change.bytes[4], change.values[2]},
             {old.values[1] != 0, .key = change.bytes[1], old.bytes[2], old.values[3]}};
         item.row.type = (enum lc_merge_type)change.values[7];
-        lc__row_set_end(&item.row, change.values[6]);
+        lc__row_set_end(&item.row, change.values[8] != 0 ? item.row.version : change.values[6]);
         lc__row_set_end(&item.old, old.values[4]);
         if (item.row.version > resolved) {
             proto_put_bytes(&w, 1, field.bytes);
@@ -92,6 +113,7 @@ static enum status take(struct lc_watch *self, struct slice message) {
     const uint64_t resolved = fields.values[2];
     enum status st = fields.bytes[1].size > 0 ? buf_append(&self->held, message) : STATUS_OK;
     if (st != STATUS_OK || resolved <= self->resolved) { return st; }
+    self->has_expirations = fields.values[3] != 0;
     st = release(self, resolved);
     if (st == STATUS_OK) { st = resume_from(self, resolved); }
     if (st == STATUS_OK) { self->resolved = resolved; }

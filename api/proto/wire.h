@@ -63,7 +63,7 @@ uint64_t proto_get_fixed64(struct proto_reader *self, const struct proto_field *
 struct slice proto_get_bytes(struct proto_reader *self, const struct proto_field *field);
 
 // The last occurrence of each field with a small number, for messages that a node has written.
-enum { PROTO_FIELDS_END = 8 };
+enum { PROTO_FIELDS_END = 9 };
 struct proto_fields {
     uint64_t values[PROTO_FIELDS_END];
     struct slice bytes[PROTO_FIELDS_END];

@@ -11,6 +11,8 @@ struct watcher {
     struct watch *watch;
     bool old_values;
     bool types;
+    bool expirations;
+    bool awaits_upgrade;     // expirations were requested, but the cluster version was too low
     struct hlc_ts resolved;  // as the client was told
 };
 
@@ -35,6 +37,7 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 6) { config->old_values = proto_get_bool(&r, &field); }
         if (field.number == 7) { out->interval_ms = proto_get_uint32(&r, &field); }
         if (field.number == 8) { out->types = proto_get_bool(&r, &field); }
+        if (field.number == 9) { config->expirations = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
@@ -59,6 +62,10 @@ static struct slice full_key(uint32_t keyspace, struct slice key, uint8_t out[SH
     shard_keyspace_prefix(keyspace, out);
     if (key.size > 0) { memcpy(out + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.size); }
     return slice_make(out, SHARD_KEYSPACE_PREFIX_SIZE + key.size);
+}
+
+static bool supports_expirations(const struct stream *stream) {
+    return node_core_cluster_version(stream->core) >= CLUSTER_VERSION_WATCH_EXPIRY;
 }
 
 static enum status take(struct stream *stream, struct slice message, struct err *err) {
@@ -90,6 +97,9 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     config->end = full_key(keyspace->id + (config->end.size == 0), config->end, bounds[1]);
     self->old_values = config->old_values;
     self->types = request.types;
+    self->awaits_upgrade = config->expirations && !supports_expirations(stream);
+    if (self->awaits_upgrade) { config->expirations = false; }
+    self->expirations = config->expirations;
     self->watch = watch_open(node_core_watches(stream->core), config);
     return STATUS_OK;
 }
@@ -104,6 +114,7 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
     proto_put_bytes(w, 4, change->now.value);
     proto_put_fixed64(w, 6, change->now.expires.v);
     if (self->types) { proto_put_uint(w, 7, change->now.type); }
+    proto_put_uint(w, 8, change->expired);
     if (self->old_values) {
         const size_t old = proto_open(w, 5, change->old.value.size);
         proto_put_uint(w, 1, change->old.found);
@@ -126,6 +137,7 @@ static bool fill(struct stream *stream, struct proto_writer *w) {
     self->resolved = (before.v == 0 ? watch_origin : watch_resolved)(self->watch);
     const bool has_news = w->buf->size > 0 || !hlc_equal(before, self->resolved);
     proto_put_fixed64(w, 2, self->resolved.v);
+    proto_put_uint(w, 3, self->expirations && self->resolved.v != 0);
     return has_news;
 }
 
@@ -134,7 +146,12 @@ static bool is_stalled(const struct stream *stream) {
 }
 
 static enum status check(const struct stream *stream, struct err *err) {
-    if (!watch_is_too_old(((const struct watcher *)stream)->watch)) { return STATUS_OK; }
+    const struct watcher *self = (const struct watcher *)stream;
+    if (self->awaits_upgrade && supports_expirations(stream)) {
+        return err_set(err, STATUS_UNAVAILABLE,
+                       "the cluster was upgraded: resume the watch to receive expirations");
+    }
+    if (!watch_is_too_old(self->watch)) { return STATUS_OK; }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
                    "after: the timestamp is older than the retention period of the keyspace");
 }

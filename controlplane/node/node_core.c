@@ -394,7 +394,7 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
     case PEER_WATCH:
         return changes_on_watch(self->changes, from, body);
     case PEER_CHANGES:
-        return watches_on_page(&self->range_watches, body);
+        return watches_on_page(&self->range_watches, from, body);
     case PEER_JOIN:
     case PEER_ADDRESSES:
     case PEER_MESSAGE_TYPE_COUNT:

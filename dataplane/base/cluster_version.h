@@ -63,6 +63,8 @@ enum cluster_version {
     CLUSTER_VERSION_TOPIC_DELETION = CLUSTER_VERSION_11,   // topic slots have generations
     CLUSTER_VERSION_PLACED_CREATION = CLUSTER_VERSION_11,  // a policy and unfit nodes in a creation
     CLUSTER_VERSION_BACKUP_RECORDS = CLUSTER_VERSION_11,   // journals, exports and imports
+    CLUSTER_VERSION_WATCH_EXPIRY = CLUSTER_VERSION_11,     // expirations in watches
+    CLUSTER_VERSION_WATCH_STANDBY = CLUSTER_VERSION_11,    // all replicas buffer a watched shard
     CLUSTER_VERSION_TOKEN_RESTORE = CLUSTER_VERSION_11,    // a token is added under its old id
     CLUSTER_VERSION_CHANGE_TYPES = CLUSTER_VERSION_11,     // merge types in PEER_CHANGES
 };

@@ -196,6 +196,17 @@
     X(RESOLVED_SPLITS, 47, "a timestamp is resolved before its last change")                   \
     X(STALE_PAGE_TAKEN, 47, "a late page of changes is taken")                                 \
     X(IDLE_NOT_RENEWED, 46, "an idle shard holds the changes of others up")                    \
+    X(CANCELED_EXPIRY_SENT, 46, "a watch reports the expiry of an overwritten value")          \
+    X(EXPIRY_NOT_AWAITED, 46, "an idle shard delays an expiry event")                          \
+    X(EXPIRY_BEHIND_SCAN, 46, "an expiry index misses writes during its scan")                 \
+    X(EXPIRY_BOUND_ASSUMED, 46, "a loaded shard is assumed to have no TTLs")                   \
+    X(INDEX_HIDES_EVICTION, 46, "an index claims positions that it has evicted")               \
+    X(SCANS_UNSHARED, 46, "each watch gets its own catch-up scan")                             \
+    X(SCANS_UNFAIR, 46, "a small catch-up scan waits for a large one")                         \
+    X(SCAN_STARVES_READER, 46, "watches far behind crowd a recent one out")                    \
+    X(NO_WATCH_STANDBY, 46, "only the serving replica buffers changes")                        \
+    X(NO_WATCH_PROBE, 46, "a feed waits for a scan that a peer would spare")                   \
+    X(SPLIT_DROPS_NOTES, 46, "a watch scans the right half after a split")                     \
     X(ORIGIN_NOT_CLOSED, 46, "a watch from now begins where commits may still come")           \
     X(STRAY_FORGOTTEN, 47, "a key without a line is taken for one without effects")            \
     X(SEND_UNCOMMITTED, 45, "a leader applies and sends what it has only appended")            \

@@ -129,10 +129,13 @@ def expiry(model: Model) -> Iterator[str]:
 
 
 def watches(model: Model) -> Iterator[str]:
-    """Between two resolved marks a watch shows exactly the model's changes, in timestamp order."""
+    """Between two resolved marks a watch shows exactly the model's changes and expirations, in timestamp order."""
     # Merges of a key that share a timestamp make one version.
     rows = {(version.timestamp, key): version.row for key, versions in model.versions.items() for version in versions[1:]}
-    changes = [Change(timestamp, key, row) for (timestamp, key), row in sorted(rows.items())]
+    changes = [Change(timestamp, key, row) for (timestamp, key), row in rows.items()]
+    changes += [Change(row.expires_at, key, None, expired=True) for (timestamp, key), row in rows.items()
+                if row and row.expires_at and model.version(key, row.expires_at).timestamp == timestamp]
+    changes.sort(key=lambda change: change.timestamp)
     timestamps = [change.timestamp for change in changes]
     for batch in model.history.of(WatchBatch):
         between = changes[bisect.bisect_right(timestamps, batch.after):bisect.bisect_right(timestamps, batch.resolved)]

@@ -102,6 +102,13 @@ class CheckersTest(unittest.TestCase):
             self.bad("watches", *writes, WatchBatch(K, 1, ts(2), changes))
         self.bad("watches", WatchBatch(K, ts(2), ts(1), []))
 
+    def test_a_watch_shows_an_expiry_unless_the_key_was_overwritten(self):
+        put, expiry = commit(1, Put(K, A, 10000)), Change(ts(11), K, None, expired=True)
+        self.good(put, WatchBatch(K, ts(5), ts(20), [expiry]))
+        for changes in ([], [expiry, expiry], [expiry._replace(expired=False)]):
+            self.bad("watches", put, WatchBatch(K, ts(5), ts(20), changes))
+        self.bad("watches", put, commit(2, Put(K, B)), WatchBatch(K, ts(5), ts(20), [expiry]))
+
     def test_effects_are_delivered_in_order(self):
         base = commit(1, Emit(K, A)), commit(2, Emit(K, B)), commit(2, Emit(K, b"c"), outcome=ABORTED), *delivered(3, A, 1)
         second, consume = delivered(4, B, 2), Consume(K, "2")

@@ -235,7 +235,7 @@ class Watches(Feature):
 
     def follow(self, db: lightcone.Database, prefix: bytes, until: int) -> None:
         for changes, resolved in db.watch(prefix, after=self.resolved).batches():
-            found = [Change(it.timestamp, it.key, None if it.value is None else Row(it.value, it.expires_at)) for it in changes]
+            found = [Change(it.timestamp, it.key, None if it.value is None else Row(it.value, it.expires_at), it.expired) for it in changes]
             self.load.history.append(WatchBatch(prefix, self.resolved, resolved, found))
             self.resolved = resolved
             if changes:

@@ -91,6 +91,7 @@ class Change(NamedTuple):
     timestamp: int
     key: bytes
     row: Row | None
+    expired: bool = False
 
 
 class WatchBatch(NamedTuple):

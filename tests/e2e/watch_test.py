@@ -59,6 +59,22 @@ class WatchTest(TopicCase):
         rest = self.cli("watch", self.name, "--prefix", "i", "--after", done.stderr.split()[-1], "--until", times[3])
         self.assertRegex(rest.stdout, r"^\S+\tdelete\ti\n$")
 
+    def test_an_expiry_is_a_marked_delete(self):
+        # Regression: a watch reported nothing when a key expired.
+        live = self.watch(old_values=True, expirations=True, resolved_interval_ms=3600000)
+        written = self.commit(pb.Mutation(put_expiring={"key": b"k", "value": b"v", "ttl_ms": 700})).timestamp
+        expiry = written + 700000 * 4096
+        old = {"found": True, "value": b"v", "version": written, "expires_at": expiry}
+        self.assertEqual(until(live, expiry)[1:], [pb.Change(key=b"k", timestamp=expiry, deleted=True, expired=True, old=old)])
+        self.assertTrue(next(live).expirations)
+
+        def printed(*words):
+            return self.cli("watch", self.name, "--after", written, "--until", expiry, *words).stdout
+        self.assertRegex(printed("--verbose"), r"^\S+\tdelete\tk\texpired\n$")
+        self.assertRegex(printed("--old"), r"^\S+\tdelete\tk\t\tv\texpired\n$")
+        self.assertRegex(printed("--format", "json"), r'"kind":"delete".*"key":"k","expired":true}')
+        self.assertEqual(printed("--no-expirations"), "")
+
     def test_the_largest_values_reach_a_stock_client(self):
         live, values = self.watch(old_values=True), [os.urandom(1 << 20) for _ in range(2)]
         for value in values:

@@ -237,8 +237,9 @@ static void run_stream(struct slice in) {
         &node->subscriptions,
         &(struct subscription_config){1, 1, 8, 100, answer_later, &subscription, NULL});
     struct watch *watch = watch_open(
-        &node->watches, &(struct watch_config){
-                            KEY(""), KEY("z"), {in.size % 4 != 3}, true, UINT32_MAX, ignore, NULL});
+        &node->watches,
+        &(struct watch_config){
+            KEY(""), KEY("z"), {in.size % 4 != 3}, true, UINT32_MAX, ignore, NULL, true});
     world_turn(node);
     codec_reader_init(&r, in);
     for (int i = 0; i < PIECES_MAX; i++) {

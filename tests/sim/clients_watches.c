@@ -18,7 +18,7 @@ static uint64_t hash_row(const struct command_row *row, uint64_t seed) {
 // A delete that has been collected has no timestamp any more.
 static uint64_t hash_change(const struct sim_world *world, struct command_change change) {
     if (sim_plan_collects(&world->plan) && !change.old.found) { change.old.version = HLC_ZERO; }
-    return hash_row(&change.old, hash_row(&change.now, hash64(change.key, 0)));
+    return hash_row(&change.old, hash_row(&change.now, hash64(change.key, change.expired)));
 }
 
 // --- Watchers ---
@@ -34,12 +34,17 @@ static void resolve(struct sim_watcher *self) {
     self->open_sum = 0;
 }
 
+static struct sim_watch_spell current_spell(const struct sim_watcher *self) {
+    return (struct sim_watch_spell){self->origin, self->resolved, self->sum,
+                                    self->expirations_after};
+}
+
 static void begin_anew(struct sim_watcher *self) {
     ASSERT(self->spell_count < SIM_WATCH_SPELLS_MAX);
-    self->spells[self->spell_count++] =
-        (struct sim_watch_spell){self->origin, self->resolved, self->sum};
+    self->spells[self->spell_count++] = current_spell(self);
     self->origin = self->resolved = self->latest = HLC_ZERO;
     self->sum = 0;
+    self->expirations_after = HLC_MAX;
     self->stream.close(&self->stream);
     self->stream.open(&self->stream);
 }
@@ -74,9 +79,14 @@ static void wake(void *ctx) {
 static void open_watch(struct sim_stream *stream) {
     struct sim_watcher *self = (struct sim_watcher *)stream;
     self->open_sum = 0;
+    if (self->wants_expirations &&
+        node_core_cluster_version(stream->node->core) >= CLUSTER_VERSION_WATCH_EXPIRY) {
+        self->expirations_after = hlc_smaller(self->expirations_after, self->resolved);
+    }
+    const bool expirations = !hlc_equal(self->expirations_after, HLC_MAX);
     self->watch = watch_open(node_core_watches(stream->node->core),
                              &(struct watch_config){self->start, self->end, self->resolved, true,
-                                                    INTERVAL_NS, wake, self});
+                                                    INTERVAL_NS, wake, self, expirations});
 }
 
 static void close_watch(struct sim_stream *stream) {
@@ -88,6 +98,8 @@ void sim_watches_start(struct sim_world *world) {
         struct sim_watcher *self = &world->watches.watchers[i];
         *self = (struct sim_watcher){
             {.open = open_watch, .close = close_watch}, {.fire = on_take}, .resolved = {i == 0}};
+        self->wants_expirations = world->plan.seed % 3 != i;
+        self->expirations_after = HLC_MAX;
         self->start = i == 0 ? sim_shard_start(world, 0, self->bounds[0])
                              : sim_load_key(world, 0, 'K', 0, self->bounds[0]);
         self->end = sim_shard_start(world, world->plan.shard_count, self->bounds[1]);
@@ -111,6 +123,26 @@ static struct command_row row_at(struct apply *state, struct slice key, struct h
                                 .expires = version.expires};
 }
 
+// Returns the hash of the change at a timestamp, or 0 if that is outside the spell.
+static uint64_t hash_at(const struct sim_world *world, const struct sim_watch_spell *spell,
+                        struct apply *state, struct command_place at, bool expired) {
+    if (!hlc_before(spell->origin, at.ts) || hlc_before(spell->resolved, at.ts)) { return 0; }
+    // The store in memory keeps both values where they are.
+    return hash_change(world, (struct command_change){
+                                  at.key, row_at(state, at.key, at.ts),
+                                  row_at(state, at.key, (struct hlc_ts){at.ts.v - 1}), expired});
+}
+
+// Returns when a version expires; zero if it never does, or is overwritten by then.
+static struct hlc_ts expiry_of(struct apply *state, struct slice key, struct hlc_ts ts) {
+    const struct hlc_ts expires = row_at(state, key, ts).expires;
+    struct mvcc_version last;
+    const bool stays = expires.v != 0 &&
+                       mvcc_read_stored(apply_reader(state), key, expires, &last) == STATUS_OK &&
+                       hlc_equal(last.ts, ts);
+    return stays ? expires : HLC_ZERO;
+}
+
 // Returns the sum that a shard's versions add to the watcher's, and raises the goal to the latest.
 static uint64_t history_of(struct sim_world *world, const struct sim_watch_spell *self,
                            struct slice start, struct slice end) {
@@ -128,11 +160,11 @@ static uint64_t history_of(struct sim_world *world, const struct sim_watch_spell
         ASSERT(st == STATUS_OK);
         if (slice_compare(key, end) >= 0) { break; }
         world->watches.goal = hlc_larger(world->watches.goal, ts);
-        if (!hlc_before(self->origin, ts) || hlc_before(self->resolved, ts)) { continue; }
-        // The store in memory keeps both values where they are.
-        sum += hash_change(world,
-                           (struct command_change){key, row_at(state, key, ts),
-                                                   row_at(state, key, (struct hlc_ts){ts.v - 1})});
+        sum += hash_at(world, self, state, (struct command_place){ts, key}, false);
+        const struct hlc_ts expires = expiry_of(state, key, ts);
+        if (hlc_before(self->expirations_after, expires)) {
+            sum += hash_at(world, self, state, (struct command_place){expires, key}, true);
+        }
     }
     engine_cursor_destroy(cursor);
     return sum;
@@ -153,8 +185,8 @@ static void judge(struct sim_world *world) {
     sim_archive_give_back(&world->archive);
     for (uint32_t i = 0; i < SIM_WATCHERS && !world->failed; i++) {
         const struct sim_watcher *self = &world->watches.watchers[i];
-        bool same = is_true(world, self,
-                            &(struct sim_watch_spell){self->origin, self->resolved, self->sum});
+        const struct sim_watch_spell current = current_spell(self);
+        bool same = is_true(world, self, &current);
         for (uint32_t k = 0; k < self->spell_count && same; k++) {
             same = is_true(world, self, &self->spells[k]);
         }

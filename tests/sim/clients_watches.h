@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // clients_watches.h - watchers of what all other loads write.
-// Invariants: over all its gateways, a watcher gets exactly the versions of its range, in the order
-//             of their timestamps.
+// Invariants: over all its gateways, a watcher gets exactly the versions of its range, and their
+//             expirations if it asks for them, in timestamp order.
 // Ownership:  the world owns the load.
 // Thread:     confined to the world.
 // See:        tests/sim/README.md; docs/internals/protocols/watch.md
@@ -16,6 +16,7 @@ struct sim_watch_spell {
     struct hlc_ts origin;
     struct hlc_ts resolved;
     uint64_t sum;
+    struct hlc_ts expirations_after;
 };
 
 struct sim_watcher {
@@ -28,6 +29,8 @@ struct sim_watcher {
     struct hlc_ts origin;
     struct hlc_ts resolved;
     struct hlc_ts latest;  // of the changes of the present stream
+    bool wants_expirations;
+    struct hlc_ts expirations_after;  // HLC_MAX until the cluster version allows them
     // Sums of the hashes of changes: those up to `resolved`, and those above.
     uint64_t sum;
     uint64_t open_sum;

@@ -527,6 +527,23 @@ class UpgradeTest(RollingCase):
                 self.assertEqual({nodes[it.node].number for shard in Cluster.shards("some", node) for it in shard.replicas}, {2})
                 self.assertEqual(get(node, "some", b"a"), b"good")
 
+    def test_a_watch_gets_expirations_after_the_upgrade(self):
+        with begin([NEW, NEW, FORMER[10].daemon()]) as cluster:
+            new, _, old = cluster.found().create("some", 1).nodes
+            written = int(json.loads(cli(*"kv put some k v --ttl 100ms --format json".split(), address=old.rpc).stdout)["timestamp"])
+            watch = f"watch some --after {written} --until {written + 100000 * 4096}".split()
+            for node in new, old:
+                self.assertIn("expired keys are not reported", cli(*watch, address=node.rpc).stderr)
+                self.assertIn('"expirations":false', cli(*watch, "--format", "json", address=node.rpc).stdout)
+            call = new.data_service.Watch(pb.WatchRequest(keyspace="some", expirations=True), timeout=90)
+            self.assertFalse(next(call).expirations)
+            restart(cluster, old, NEW)
+            self.assertEqual(upgrade(new).returncode, 0)
+            with self.assertRaisesRegex(grpc.RpcError, "resume the watch"):
+                list(call)
+            for node in new, old:
+                self.assertRegex(cli(*watch, address=node.rpc).stdout, r"^\S+\tdelete\tk\texpired\n$")
+
     def test_a_creation_with_a_policy_waits_for_the_upgrade(self):
         create = "keyspace create resident --regions region2 --voters 1".split()
         with begin([NEW, NEW, FORMER[10].daemon()]) as cluster:

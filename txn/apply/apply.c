@@ -13,6 +13,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
 #include "txn/apply/apply_warm.h"
@@ -46,6 +47,7 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     ASSERT(entry->index == shard->applied + 1);
     *out = (struct apply_result){.status = STATUS_OK, .payload = SLICE_EMPTY};
     self->applying = id;
+    if (entry->index == 1) { shard->expiry_bound_known = true; }  // a log starts with no versions
     self->effects_at = entry->timestamp;
     if (entry->kind == LOG_ENTRY_COMMAND) { apply__command(self, shard, entry, out); }
     // Only now: if evaluating wrote the batch, the store must say that this entry is still to come.
@@ -83,9 +85,14 @@ void apply_on_resolved(struct apply *self,
     self->on_resolved_ctx = ctx;
 }
 
-void apply_on_version(struct apply *self, apply_version_fn written, void *ctx) {
-    self->on_version = written;
-    self->on_version_ctx = ctx;
+void apply_set_observer(struct apply *self, const struct apply_observer *observer) {
+    self->observer = *observer;
+}
+
+struct hlc_ts apply_expiry_bound(struct apply *self, struct shard_id shard) {
+    const struct apply_shard *state = apply__shard(self, shard);
+    return state->expiry_bound_known || MUTANT(EXPIRY_BOUND_ASSUMED) ? state->expiry_bound
+                                                                     : HLC_MAX;
 }
 
 struct hlc_ts apply_latest(struct apply *self, struct shard_id shard) {
@@ -96,9 +103,9 @@ void apply__forget(struct apply *self, struct apply_shard *shard) {
     outbox_index_destroy(shard->effects);
     shard->effects = NULL;
     shard->life = 0;
-    if (self->on_version != NULL) {
-        self->on_version(self->on_version_ctx, shard->id, SLICE_EMPTY, HLC_ZERO);
-    }
+    if (self->splitting) { return; }
+    shard->expiry_bound_known = false;
+    if (self->observer.reset != NULL) { self->observer.reset(self->observer.ctx, shard->id); }
 }
 
 void apply__resolved(struct apply *self, struct shard_id shard, struct txn_id txn) {

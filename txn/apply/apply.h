@@ -27,8 +27,17 @@
 struct apply;
 typedef void (*apply_effect_fn)(void *ctx, struct shard_id shard,
                                 const struct command_effect *effect, bool there);
-typedef void (*apply_version_fn)(void *ctx, struct shard_id shard, struct slice key,
-                                 struct hlc_ts ts);
+
+// Follows the versions of all shards. The calls come in the middle of an entry.
+struct apply_observer {
+    void (*written)(void *ctx, struct shard_id shard, struct slice key, struct hlc_ts ts,
+                    struct hlc_ts expires);
+    // The shard's state was dropped, or its range changed in another way than below.
+    void (*reset)(void *ctx, struct shard_id shard);
+    // The versions from `key` on now belong to `right`, in this store.
+    void (*split)(void *ctx, struct shard_id shard, struct slice key, struct shard_id right);
+    void *ctx;
+};
 
 // How long an outcome is kept, in the shard's own commit timestamps. A repeat that comes later is
 // a new transaction.
@@ -109,9 +118,11 @@ const struct lock_table *apply_locks(struct apply *self, struct shard_id shard);
 void apply_on_resolved(struct apply *self,
                        void (*resolved)(void *ctx, struct shard_id shard, struct txn_id txn),
                        void *ctx);
-// Calls `written` for each version that an entry writes, in the middle of the entry; and without a
-// key when a shard's state is dropped or gets another range. NULL ends that.
-void apply_on_version(struct apply *self, apply_version_fn written, void *ctx);
+// Copies the observer. A zeroed one observes nothing.
+void apply_set_observer(struct apply *self, const struct apply_observer *observer);
+// Returns a timestamp at or above every expiry time in the shard. After a restart or a snapshot it
+// is HLC_MAX until a GC sweep has seen all versions.
+struct hlc_ts apply_expiry_bound(struct apply *self, struct shard_id shard);
 // Returns a timestamp at or above all versions of a shard.
 struct hlc_ts apply_latest(struct apply *self, struct shard_id shard);
 // Where what is applied is noted; NULL = nowhere.

@@ -19,10 +19,15 @@
 
 enum { SPACE_KEY = 1 };
 
-static void note_written(struct apply *self, struct slice key, struct hlc_ts ts) {
+static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
+                         struct hlc_ts expires) {
     apply_touched_add(&self->touched, SPACE_KEY, key);
-    if (self->on_version != NULL) {
-        self->on_version(self->on_version_ctx, self->applying, key, ts);
+    if (expires.v != 0) {
+        struct apply_shard *shard = apply__shard(self, self->applying);
+        shard->expiry_bound = hlc_larger(shard->expiry_bound, expires);
+    }
+    if (self->observer.written != NULL) {
+        self->observer.written(self->observer.ctx, self->applying, key, ts, expires);
     }
 }
 
@@ -42,7 +47,7 @@ static bool range_visit(void *ctx, struct slice key, const struct mvcc_version *
     pass->count++;
     if (pass->deletes) {
         mvcc_delete(pass->apply->batch, key, pass->timestamp, pass->prepared);
-        note_written(pass->apply, key, pass->timestamp);
+        note_written(pass->apply, key, pass->timestamp, HLC_ZERO);
     }
     return pass->count <= COMMAND_OPS_MAX;
 }
@@ -278,7 +283,11 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
         ASSERT(false);
         return;
     }
-    note_written(self, mutation->key, ts);
+    struct mvcc_version written = version;
+    if (mutation->kind == COMMAND_MERGE) {
+        (void)apply_merged_at(&self->merged, mutation->key, ts, &written);
+    }
+    note_written(self, mutation->key, ts, written.expires);
     // Merges that follow in this turn look there, not in the store.
     if (mutation->kind != COMMAND_MERGE && apply_merged_has(&self->merged, mutation->key)) {
         apply_merged_put(&self->merged, mutation->key, &version, false);

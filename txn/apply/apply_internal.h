@@ -67,8 +67,8 @@ struct apply {
     void *on_resolved_ctx;
     apply_effect_fn on_effect;
     void *on_effect_ctx;
-    apply_version_fn on_version;
-    void *on_version_ctx;
+    struct apply_observer observer;
+    bool splitting;              // the observer has been told of the range change in progress
     struct shard_id applying;    // of the present entry
     struct hlc_ts effects_at;    // the timestamp at which it changes effects
     struct trace *trace;         // may be NULL
@@ -109,7 +109,9 @@ struct apply_shard {
     struct hlc_ts timestamp;   // largest of its applied commands
     struct command_held held;  // of a sealed shard: that of its snapshot
     struct apply_garbage garbage;
-    struct bytes *range_start;  // NULL = not told
+    struct hlc_ts expiry_bound;  // the largest expiry time that was written or swept
+    bool expiry_bound_known;     // it covers all stored versions
+    struct bytes *range_start;   // NULL = not told
     struct bytes *range_end;
     bool dirty;
     struct apply_shard *next_dirty;

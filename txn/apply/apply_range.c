@@ -264,6 +264,11 @@ static void make_right(struct apply *self, const struct apply_shard *left,
     ASSERT(right->held.pin_count == left->held.pin_count || MUTANT(PINS_NOT_SPLIT));
     apply__put_base(self, right->id, order->base);
     apply__mark_dirty(self, right);
+    right->expiry_bound = left->expiry_bound;
+    right->expiry_bound_known = left->expiry_bound_known;
+    if (self->observer.split != NULL) {
+        self->observer.split(self->observer.ctx, left->id, order->split->key, right->id);
+    }
 }
 
 static void port_split(void *ctx, struct shard_id id, const struct state_split *order,
@@ -285,12 +290,14 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
     // A right half that is here already holds no keys, and takes a snapshot.
     if (order->base.size > 0 && !apply_is_ranged(self, order->split->right)) {
         make_right(self, left, order);
+        self->splitting = true;
     } else {
         apply__erase(self, key, bytes_slice(left->range_end));
     }
     apply__forget_stage(self, left);
     set_range(self, left,
               &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start), key});
+    self->splitting = false;
     // Both ranges and the applied index go into one batch, so a crash cannot leave half a split.
     ASSERT(left->written + 1 == order->entry->index);
     apply__write(self);

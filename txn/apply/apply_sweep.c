@@ -34,6 +34,8 @@ struct apply_sweep {
     bool row_expired;    // that version had expired at the frontier
     struct hlc_ts expiry_first;
     struct hlc_ts expiry_last;
+    struct hlc_ts expiry_bound;  // of all versions; HLC_MAX after a read error
+    uint64_t life;               // of the shard; 0 = it had no state
     struct command_census census;
 };
 
@@ -77,6 +79,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
     struct apply_sweep *sweep = mem_alloc(sizeof(*sweep));
     sweep->engine = self->engine;
     sweep->shard = shard->id;
+    sweep->life = shard->hollow ? 0 : apply_life(self, shard->id);
     apply__spans(shard, &sweep->spans);
     sweep->age = apply__age_of(self, shard, garbage->flushed.timestamp);
     (void)bytes_ref(sweep->age.start);
@@ -143,6 +146,11 @@ void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     } else if (whole && sweep->expiry_last.v != 0) {
         share_expiries(self, sweep);
     }
+    if (whole && sweep->life == apply_life(self, shard->id) &&
+        !hlc_equal(sweep->expiry_bound, HLC_MAX)) {
+        shard->expiry_bound = hlc_larger(shard->expiry_bound, sweep->expiry_bound);
+        shard->expiry_bound_known = true;
+    }
     bytes_unref(sweep->age.start);
     bytes_unref(sweep->age.end);
     bytes_unref(sweep->next);
@@ -174,6 +182,7 @@ static bool version_counts(struct apply_sweep *self, struct stretch *stretch, st
     const bool newest = !slice_equal(row, buf_slice(&self->row));
     const bool deletes = mvcc_version_decode(value, mvcc_key_ts(key), &version) == STATUS_OK &&
                          version.kind == MVCC_DELETE;
+    self->expiry_bound = hlc_larger(self->expiry_bound, version.expires);
     if (newest) {
         keep_key(&self->row, row);
         self->row_expired = false;
@@ -218,6 +227,7 @@ static void walk(struct apply_sweep *self, const struct snapshot_span *span, str
         keep_key(&out->last, key);
         out->dead_size += key.size + value.size;
     }
+    if (engine_cursor_status(cursor) != STATUS_OK) { self->expiry_bound = HLC_MAX; }
     engine_cursor_destroy(cursor);
 }
 

@@ -5,14 +5,17 @@ lightcone_cc_library(
     name = "changes",
     srcs = [
         "changes.c",
+        "changes_cache.c",
+        "changes_index.c",
+        "changes_index.h",
         "changes_internal.h",
-        "changes_list.c",
-        "changes_list.h",
         "changes_reader.c",
-        "changes_walk.c",
-        "changes_walk.h",
+        "changes_set.c",
     ],
-    hdrs = ["changes.h"],
+    hdrs = [
+        "changes.h",
+        "changes_set.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps notes of the shards that were asked for within the last minute, and wakes their readers.
+// Keeps notes of the shards that were asked for recently, and wakes their readers.
 // The replica does not tell when `closed` moves: while a reader needs that, the shard is polled.
 #include "txn/changes/changes.h"
 
 #include "dataplane/base/mutant.h"
 #include "txn/changes/changes_internal.h"
 
-enum { POLL_NS = 2000000, SHARES_MIN = 8 };
-#define KEPT_NS UINT64_C(60000000000)  // notes, and what a walk has found
-#define GONE_NS UINT64_C(3000000000)   // a reader with nothing to keep
+enum { POLL_NS = 2000000 };
+#define GONE_NS UINT64_C(3000000000)  // a reader with nothing to keep
 
 static void reader_destroy(struct changes_reader *reader) {
-    changes__drop_walk(reader);
+    changes__release_indexes(reader);
     HASH_DEL(reader->shard->readers, reader);
     bytes_unref(reader->asked);
     mem_free(reader);
@@ -21,11 +20,11 @@ static void shard_destroy(struct changes *self, struct changes_shard *shard) {
     while (shard->readers != NULL) {
         reader_destroy(shard->readers);
     }
-    changes_list_clear(&shard->notes);
+    changes__cache_clear(shard);
+    changes_set_clear(&shard->notes);
     timer_stop(self->config.timers, &shard->timer);
     HASH_DEL(self->shards, shard);
     mem_free(shard);
-    if (self->shards == NULL) { apply_on_version(self->config.apply, NULL, NULL); }
 }
 
 static struct changes_shard *find_shard(const struct changes *self, struct shard_id id) {
@@ -52,24 +51,35 @@ static void refuse_readers(struct changes *self, const struct changes_shard *sha
     }
 }
 
-static void on_version(void *ctx, struct shard_id id, struct slice key, struct hlc_ts ts) {
+static void trim_notes(struct changes_shard *shard) {
+    const struct changes *self = shard->changes;
+    struct changes_set *notes = &shard->notes;
+    const size_t share =
+        changes__share(self, self->notes_size - notes->size, HASH_COUNT(self->shards));
+    while (notes->size > share || notes->size > self->config.limits.shard_size_max) {
+        if (!MUTANT(NOTES_HIDE_LOSS)) { shard->floor = changes_set_first(notes).ts; }
+        changes_set_drop_first(notes);
+    }
+}
+
+static void on_reset(void *ctx, struct shard_id id) {
     struct changes *self = ctx;
     struct changes_shard *shard = find_shard(self, id);
     if (shard == NULL) { return; }
-    if (key.size == 0) {
-        if (env_has_version(self->config.env, CLUSTER_VERSION_6)) { refuse_readers(self, shard); }
-        if (!MUTANT(NOTES_OUTLIVE_STATE)) { shard_destroy(self, shard); }
-        return;
-    }
-    const uint32_t count = HASH_COUNT(self->shards);
-    const size_t share = self->config.limits.size_max / (count > SHARES_MIN ? count : SHARES_MIN);
+    if (env_has_version(self->config.env, CLUSTER_VERSION_6)) { refuse_readers(self, shard); }
+    if (!MUTANT(NOTES_OUTLIVE_STATE)) { shard_destroy(self, shard); }
+}
+
+static void on_version(void *ctx, struct shard_id id, struct slice key, struct hlc_ts ts,
+                       struct hlc_ts expires) {
+    struct changes *self = ctx;
+    struct changes_shard *shard = find_shard(self, id);
+    if (shard == NULL) { return; }
     if (hlc_before(shard->floor, ts)) {
-        changes_list_add(&shard->notes, (struct command_place){ts, key});
+        changes_set_add(&shard->notes, (struct command_place){ts, key});
+        trim_notes(shard);
     }
-    while (shard->notes.size > share) {
-        const struct hlc_ts gone = changes_list_trim(&shard->notes);
-        if (!MUTANT(NOTES_HIDE_LOSS)) { shard->floor = gone; }
-    }
+    if (expires.v != 0) { changes__cache_add_expiry(shard, (struct command_place){expires, key}); }
     if (shard->awaited && !shard->urgent) {
         shard->urgent = true;
         timer_by(self->config.timers, &shard->timer, env_now(self->config.env) + POLL_NS / 2);
@@ -86,14 +96,18 @@ static bool follow(struct changes_shard *shard, struct replica *replica) {
         frontiers.closed =
             hlc_larger(frontiers.closed, apply_latest(shard->changes->config.apply, shard->id));
     }
-    if (hlc_before(shard->closed, frontiers.closed)) {
-        shard->closed = frontiers.closed;
-        changes_list_settle(&shard->notes, shard->closed);
-    }
+    shard->closed = hlc_larger(shard->closed, frontiers.closed);
     return frontiers.leader.v != 0;
 }
 
 // --- Readers ---
+
+// A slow client keeps the index that it is reading.
+static uint64_t lifetime_ns(const struct changes_reader *reader) {
+    const struct changes_handle *writes = &reader->handles[CHANGES_WRITES];
+    if (reader->request.mode != COMMAND_WATCH_FETCH) { return COMMAND_WATCH_STANDBY_NS + GONE_NS; }
+    return writes->entry != NULL && !writes->waiting ? CHANGES_KEPT_NS : GONE_NS;
+}
 
 // Returns when the reader is to be looked at again.
 static uint64_t tend(struct changes_reader *reader, bool led, uint64_t now_ns) {
@@ -105,12 +119,13 @@ static uint64_t tend(struct changes_reader *reader, bool led, uint64_t now_ns) {
     }
     if (reader->waits) {
         shard->awaited = true;
-        shard->urgent = shard->urgent || shard->notes.sorted < shard->notes.count ||
-                        hlc_before(shard->closed, hlc_larger(shard->floor, reader->request.need));
+        const struct hlc_ts latest =
+            shard->notes.count > 0 ? changes_set_last(&shard->notes).ts : shard->floor;
+        shard->urgent =
+            shard->urgent || hlc_before(shard->closed, hlc_larger(latest, reader->request.need));
         return shard->urgent ? now_ns + POLL_NS : due_ns;
     }
-    const uint64_t end_ns =
-        reader->asked_ns + (reader->walk != NULL && reader->walk->ended ? KEPT_NS : GONE_NS);
+    const uint64_t end_ns = reader->asked_ns + lifetime_ns(reader);
     if (now_ns < end_ns) { return end_ns; }
     reader_destroy(reader);
     return UINT64_MAX;
@@ -121,18 +136,22 @@ static void on_timer(void *ctx) {
     struct changes *self = shard->changes;
     struct replica *replica = replica_of(self, shard->id);
     const uint64_t now_ns = env_now(self->config.env);
-    if (replica == NULL || now_ns >= shard->asked_ns + KEPT_NS) {
+    if (replica == NULL || now_ns >= shard->asked_ns + CHANGES_KEPT_NS) {
         shard_destroy(self, shard);
         return;
     }
     const bool led = follow(shard, replica);
     shard->urgent = false;
     shard->awaited = false;
-    timer_by(self->config.timers, &shard->timer, shard->asked_ns + KEPT_NS);
+    timer_by(self->config.timers, &shard->timer, shard->asked_ns + CHANGES_KEPT_NS);
+    struct hlc_ts slowest = shard->closed;
     for (struct changes_reader *next, *reader = shard->readers; reader != NULL; reader = next) {
         next = reader->hh.next;
+        slowest = hlc_smaller(slowest, reader->request.after.ts);
         timer_by(self->config.timers, &shard->timer, tend(reader, led, now_ns));
     }
+    trim_notes(shard);
+    changes__cache_evict(shard, slowest);
 }
 
 static struct changes_shard *shard_for(struct changes *self, struct shard_id id) {
@@ -140,14 +159,34 @@ static struct changes_shard *shard_for(struct changes *self, struct shard_id id)
     if (shard == NULL) {
         const struct hlc_ts floor = apply_latest(self->config.apply, id);
         shard = mem_alloc(sizeof(*shard));
-        *shard = (struct changes_shard){self, id, .floor = floor, .first_floor = floor,
+        *shard = (struct changes_shard){self,
+                                        id,
+                                        .notes = {.total = &self->notes_size},
+                                        .floor = floor,
+                                        .first_floor = floor,
                                         .timer = {.fire = on_timer, .ctx = shard}};
         HASH_ADD(hh, self->shards, id, sizeof(id), shard);
-        apply_on_version(self->config.apply, on_version, self);
     }
     shard->asked_ns = env_now(self->config.env);
     timer_by(self->config.timers, &shard->timer, TIMER_AT_ONCE);
     return shard;
+}
+
+static void on_split(void *ctx, struct shard_id id, struct slice key, struct shard_id right_id) {
+    struct changes *self = ctx;
+    struct changes_shard *left = find_shard(self, id);
+    if (left == NULL) { return; }
+    refuse_readers(self, left);
+    while (left->readers != NULL) {
+        reader_destroy(left->readers);
+    }
+    on_reset(self, right_id);
+    struct changes_shard *right = shard_for(self, right_id);
+    right->asked_ns = left->asked_ns;
+    if (!MUTANT(SPLIT_DROPS_NOTES)) { right->floor = left->floor; }
+    right->first_floor = left->first_floor;
+    changes_set_split(&left->notes, key, &right->notes);
+    changes__cache_split(left, key, right);
 }
 
 static struct changes_reader *reader_for(struct changes_shard *shard, struct node_id from,
@@ -197,7 +236,9 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
 
 struct changes *changes_create(const struct changes_config *config) {
     struct changes *self = mem_alloc(sizeof(*self));
-    *self = (struct changes){*config, .walk_timer = {.fire = changes__walk, .ctx = self}};
+    *self = (struct changes){*config, .scan_timer = {.fire = changes__cache_scan, .ctx = self}};
+    apply_set_observer(config->apply,
+                       &(struct apply_observer){on_version, on_reset, on_split, self});
     buf_init(&self->rows, COMMAND_PAYLOAD_SIZE_MAX);
     buf_init(&self->message, COMMAND_PAYLOAD_SIZE_MAX);
     return self;
@@ -208,7 +249,8 @@ void changes_destroy(struct changes *self) {
     while (self->shards != NULL) {
         shard_destroy(self, self->shards);
     }
-    timer_stop(self->config.timers, &self->walk_timer);
+    timer_stop(self->config.timers, &self->scan_timer);
+    apply_set_observer(self->config.apply, &(struct apply_observer){0});
     buf_deinit(&self->rows);
     buf_deinit(&self->message);
     mem_free(self);

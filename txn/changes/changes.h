@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // changes.h - tells gateways what has changed in the shards that this node has a replica of.
-// Invariants: answers only up to the replica's closed timestamp; reads nothing of the store while
-//             nothing changes.
+// Invariants: answers only up to the replica's closed timestamp; an idle watch causes no store
+//             reads once its indexes are loaded.
 // Ownership:  borrows what the configuration names.
 // Thread:     the shard loop.
 // See:        txn/changes/README.md; docs/internals/protocols/watch.md
@@ -14,10 +14,11 @@
 struct changes;
 
 struct changes_limits {
-    size_t size_max;  // of all notes, and again of all that walks have found; one gets an eighth
-    uint32_t slice;   // versions that a walk looks at in one go, and changes of a page
+    size_t size_max;  // of all notes, and again of all indexes; one index gets at most an eighth
+    uint32_t slice;   // versions that a scan visits in one turn, and changes of a page
+    size_t shard_size_max;  // of one shard's notes
 };
-#define CHANGES_LIMITS ((struct changes_limits){64 << 20, 2048})
+#define CHANGES_LIMITS ((struct changes_limits){64 << 20, 2048, 32 << 20})
 
 struct changes_config {
     const struct env *env;  // sends to this node too

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Pages: the places come from the notes or from a walk, the values from the versions. A node runs
-// one walk at a time.
+// Builds pages. Positions come from the notes and indexes; the store says what happened at each.
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
@@ -8,7 +7,7 @@
 #include "txn/changes/changes_internal.h"
 #include "txn/command/command_merge.h"
 
-enum { WALK_PAUSE_NS = 1000000, CROWDED_SIZE = 16 << 10, SHARES = 8, SHARES_WHEN_FULL = 1024 };
+enum { CROWDED_SIZE = 16 << 10, LOOKAHEAD_MAX = 256 };
 
 void changes__send(struct changes *self, struct node_id to, const struct command_changes *page) {
     struct codec_writer w = codec_rewrite(&self->message);
@@ -18,67 +17,83 @@ void changes__send(struct changes *self, struct node_id to, const struct command
     }
 }
 
-// --- Walks ---
+// --- Positions ---
 
-static void leave_line(struct changes_reader *reader) {
-    if (reader->prev != NULL) { DL_DELETE(reader->shard->changes->walkers, reader); }
-    reader->prev = NULL;
-}
+// The sets that have all of a reader's positions up to `to`.
+struct sources {
+    const struct changes_set *writes;
+    const struct changes_index *expiries;
+    struct command_place to;
+    bool scanning;
+    bool failed;
+};
 
-void changes__drop_walk(struct changes_reader *reader) {
-    leave_line(reader);
-    if (reader->walk == NULL) { return; }
-    if (reader->walk->ended) { reader->shard->changes->found_size -= reader->walk->found.size; }
-    changes_walk_destroy(reader->walk);
-    reader->walk = NULL;
-}
-
-void changes__walk(void *ctx) {
-    struct changes *self = ctx;
-    const struct changes_config *config = &self->config;
-    struct changes_reader *reader = self->walkers;
-    if (reader == NULL) { return; }
-    if (reader->walk == NULL) {
-        const size_t all = config->limits.size_max;
-        const size_t left = self->found_size < all ? all - self->found_size : 0;
-        reader->walk = changes_walk_create(&reader->request, reader->shard->closed,
-                                           left / SHARES + all / SHARES_WHEN_FULL);
+void changes__release_indexes(struct changes_reader *reader) {
+    for (int kind = 0; kind < CHANGES_KIND_COUNT; kind++) {
+        changes__cache_release(&reader->handles[kind]);
     }
-    if (changes_walk_step(reader->walk, config->engine, config->limits.slice) != STATUS_OK) {
-        reader->broken = true;
-        changes__drop_walk(reader);
-    } else if (reader->walk->ended) {
-        self->found_size += reader->walk->found.size;
-        leave_line(reader);
-    }
-    if (reader->prev == NULL) { timer_by(config->timers, &reader->shard->timer, TIMER_AT_ONCE); }
-    timer_by(config->timers, &self->walk_timer, env_now(config->env) + WALK_PAUSE_NS);
 }
 
-// Returns the places behind the reader's, all up to *out_to; NULL while there are none.
-static const struct changes_list *places_for(struct changes_reader *reader,
-                                             struct command_place *out_to) {
+static bool precedes(struct command_place place, struct hlc_ts ts) {
+    return command_place_compare(place, (struct command_place){.ts = ts}) < 0;
+}
+
+static bool is_in_range(const struct command_watch *request, struct slice key) {
+    return slice_compare(request->start, key) <= 0 && slice_compare(key, request->end) < 0;
+}
+
+static const struct changes_index *use_index(struct changes_reader *reader, enum changes_kind kind,
+                                             struct sources *sources) {
+    const struct command_watch *request = &reader->request;
+    const struct changes_query query = {kind, request->start, request->end, request->after};
+    const struct changes_index *index =
+        changes__cache_acquire(reader->shard, &reader->handles[kind], &query);
+    const struct command_place to = index->state == CHANGES_LOADED ? *index->to : request->after;
+    if (command_place_compare(to, sources->to) < 0) { sources->to = to; }
+    sources->failed |= index->state == CHANGES_FAILED;
+    sources->scanning |=
+        index->state < CHANGES_LOADED && precedes(request->after, reader->shard->closed);
+    return index;
+}
+
+static struct sources sources_of(struct changes_reader *reader) {
     const struct changes_shard *shard = reader->shard;
-    const struct changes_walk *walk = reader->walk;
     const struct command_place after = reader->request.after;
-    const bool noted =
-        command_place_compare((struct command_place){.ts = shard->floor}, after) <= 0;
-    if (!noted && walk != NULL && command_place_compare(*walk->from, after) <= 0 &&
-        command_place_compare(after, walk->to) < 0) {
-        *out_to = walk->to;
-        return walk->ended ? &walk->found : NULL;
+    struct sources sources = {&shard->notes, .to = {.ts = shard->closed}};
+    if (reader->request.expirations) {
+        sources.expiries = use_index(reader, CHANGES_EXPIRIES, &sources);
     }
-    if (noted || walk != NULL) { changes__drop_walk(reader); }
-    *out_to = (struct command_place){.ts = shard->closed};
-    if (command_place_compare(after, *out_to) >= 0) { return NULL; }
-    if (noted) { return &shard->notes; }
-    // A walk that ended below the first note would need a second one.
-    if (reader->prev == NULL && !hlc_before(shard->closed, shard->first_floor)) {
-        struct changes *self = shard->changes;
-        DL_APPEND(self->walkers, reader);
-        timer_by(self->config.timers, &self->walk_timer, env_now(self->config.env) + WALK_PAUSE_NS);
+    if (!precedes(after, shard->floor)) {
+        changes__cache_release(&reader->handles[CHANGES_WRITES]);
+    } else if (precedes(after, shard->closed) && !hlc_before(shard->closed, shard->first_floor)) {
+        sources.writes = &use_index(reader, CHANGES_WRITES, &sources)->positions;
+    } else {
+        sources.to = after;  // a scan that ended below the first note would need a second one
     }
-    return NULL;
+    return sources;
+}
+
+// Takes the earlier position of two iterators; NULL when both have ended.
+static const struct command_place *take_earlier(struct changes_iterator its[2]) {
+    const struct command_place *a = changes_iterator_get(&its[0]);
+    const struct command_place *b = changes_iterator_get(&its[1]);
+    if (a == NULL && b == NULL) { return NULL; }
+    const bool second = a == NULL || (b != NULL && command_place_compare(*b, *a) < 0);
+    changes_iterator_next(&its[second]);
+    return second ? b : a;
+}
+
+// Returns a time at or before the range's next expiry; zero = there is none, or it is unknown yet.
+static struct hlc_ts next_expiry(const struct command_watch *request,
+                                 const struct changes_index *index, struct command_place after) {
+    if (index == NULL || index->state != CHANGES_LOADED) { return HLC_ZERO; }
+    struct changes_iterator it = changes_set_after(&index->positions, after);
+    const struct command_place *place;
+    for (int i = 0; (place = changes_iterator_get(&it)) != NULL; i++) {
+        if (i == LOOKAHEAD_MAX || is_in_range(request, place->key)) { return place->ts; }
+        changes_iterator_next(&it);
+    }
+    return hlc_equal(index->to->ts, HLC_MAX) ? HLC_ZERO : index->to->ts;
 }
 
 // --- Pages ---
@@ -99,13 +114,15 @@ static bool sends_types(const struct changes_shard *shard) {
 }
 
 static enum status read_row(const struct changes_reader *reader, struct slice key, struct hlc_ts ts,
-                            struct command_row *out) {
+                            struct command_row *out, bool *out_expired) {
     struct mvcc_version version = {0};
     const enum status st =
-        mvcc_read(apply_reader(reader->shard->changes->config.apply), key, ts, &version);
+        mvcc_read_stored(apply_reader(reader->shard->changes->config.apply), key, ts, &version);
+    mvcc_expire(&version, ts);
+    *out_expired = st == STATUS_OK && version.kind == MVCC_DELETE;
     mvcc_forget_delete(&version, gc_of(reader));
     MARK("changes.read");
-    *out = (struct command_row){.found = st == STATUS_OK,
+    *out = (struct command_row){.found = st == STATUS_OK && !*out_expired,
                                 .value = version.value,
                                 .version = version.ts,
                                 .expires = version.expires};
@@ -119,45 +136,54 @@ static enum status read_row(const struct changes_reader *reader, struct slice ke
 static enum status add_change(const struct changes_reader *reader, struct command_place place,
                               struct codec_writer *w) {
     struct command_row row;
-    enum status st = read_row(reader, place.key, hlc_larger(place.ts, reader->floor), &row);
-    // A merge that found no room has a note and no version.
+    bool expired;
+    enum status st =
+        read_row(reader, place.key, hlc_larger(place.ts, reader->floor), &row, &expired);
+    if (MUTANT(CANCELED_EXPIRY_SENT) && !hlc_equal(row.version, place.ts)) {
+        row = (struct command_row){.version = place.ts};
+    }
+    // A later write has canceled the expiry, or a merge that found no room left no version.
     if (st != STATUS_OK || !hlc_equal(row.version, place.ts)) { return st; }
-    codec_put_slice(w, place.key);
+    if (expired && !reader->request.expirations) { return STATUS_OK; }
+    command_change_begin(w, place.key, expired);
     command_read_row_encode(w, &row);
     row = (struct command_row){0};
     if (reader->request.old_values && hlc_before(reader->floor, place.ts)) {
-        st = read_row(reader, place.key, (struct hlc_ts){place.ts.v - 1}, &row);
+        st = read_row(reader, place.key, (struct hlc_ts){place.ts.v - 1}, &row, &expired);
     }
     command_read_row_encode(w, &row);
     return st == STATUS_OK ? w->status : st;
 }
 
-static enum status fill(struct changes_reader *reader, struct command_changes *page) {
+static enum status fill(const struct changes_reader *reader, const struct sources *sources,
+                        struct command_changes *page) {
     struct changes *self = reader->shard->changes;
     const struct command_watch *request = &reader->request;
-    struct command_place to;
-    const struct changes_list *list = places_for(reader, &to);
-    if (list == NULL) { return STATUS_OK; }
+    if (command_place_compare(sources->to, request->after) <= 0) { return STATUS_OK; }
     // A gateway behind a slow link asks again before its page has come.
     const bool crowded =
         request->page_size > CROWDED_SIZE && env_crowded(self->config.env, gateway_of(reader));
     const uint32_t page_size = crowded ? CROWDED_SIZE : request->page_size;
     uint32_t room = self->config.limits.slice;
     struct codec_writer w = codec_rewrite(&self->rows);
-    for (uint32_t i = changes_list_behind(list, request->after); i < list->sorted; i++) {
-        const struct command_place place = *list->items[i];
-        if (slice_compare(place.key, request->start) < 0 ||
-            slice_compare(place.key, request->end) >= 0) {
+    struct changes_iterator its[2] = {changes_set_after(sources->writes, request->after)};
+    if (sources->expiries != NULL) {
+        its[1] = changes_set_after(&sources->expiries->positions, request->after);
+    }
+    for (const struct command_place *next; (next = take_earlier(its)) != NULL;) {
+        const struct command_place place = *next;
+        if (command_place_compare(sources->to, place) < 0) { break; }
+        // A key that is written exactly at its expiry time is in both sets.
+        if (!is_in_range(request, place.key) || command_place_compare(place, page->next) == 0) {
             continue;
         }
-        if (command_place_compare(place, page->next) == 0) { continue; }  // merges at one timestamp
         if (room-- == 0 || self->rows.size > page_size) { return STATUS_OK; }
         const enum status st = add_change(reader, place, &w);
         if (st != STATUS_OK) { return st; }
         page->next = place;
         page->rows = buf_slice(&self->rows);
     }
-    page->next = to;
+    page->next = sources->to;
     return STATUS_OK;
 }
 
@@ -175,26 +201,53 @@ static bool is_too_old(struct changes_reader *reader) {
            (after.key.size == 0 && command_fence_predates_creation(fence, after.ts));
 }
 
-void changes__serve(struct changes_reader *reader, enum command_changes_state state, bool due) {
+// Keeps the expiry index loaded for a failover, but never scans for writes. Returns whether this
+// replica could serve the position from memory.
+static bool stand_by(struct changes_reader *reader) {
+    const bool noted = !precedes(reader->request.after, reader->shard->floor);
+    if (!noted) { reader->request.after = (struct command_place){.ts = reader->shard->floor}; }
+    const struct sources sources = sources_of(reader);
+    if (sources.failed) { changes__release_indexes(reader); }
+    return noted && command_place_compare(reader->request.after, sources.to) < 0;
+}
+
+// Returns whether the page should be sent now.
+static bool fetch(struct changes_reader *reader, struct command_changes *page, bool due) {
     struct command_watch *request = &reader->request;
-    struct command_changes page = {request->feed, request->number, state, .next = request->after};
-    if (is_too_old(reader) && !MUTANT(STREAM_UNCHECKED)) {
-        MARK("changes.too_old");
-        changes__drop_walk(reader);
-        page.state = COMMAND_CHANGES_TOO_OLD;
-    } else if (reader->broken || fill(reader, &page) != STATUS_OK) {
-        page = (struct command_changes){request->feed, request->number,
-                                        .state = COMMAND_CHANGES_REFUSED};
-        reader->broken = false;
-    } else if (!due && page.rows.size == 0) {
-        const struct command_place closed = {.ts = reader->shard->closed};
-        const bool needed =
-            request->need.v != 0 &&
-            command_place_compare((struct command_place){.ts = request->need}, page.next) <= 0;
-        if (command_place_compare(page.next, closed) == 0) { request->after = closed; }
-        if (!needed && command_place_compare(page.next, request->after) == 0) { return; }
+    const struct sources sources = sources_of(reader);
+    if (sources.failed || fill(reader, &sources, page) != STATUS_OK) {
+        changes__release_indexes(reader);
+        *page = (struct command_changes){request->feed, request->number,
+                                         .state = COMMAND_CHANGES_REFUSED};
+        return true;
     }
-    if (reader->prev != NULL) { page.state = COMMAND_CHANGES_WALKING; }
+    if (!due && page->rows.size == 0 && sources.scanning == reader->scanning) {
+        const struct command_place closed = {.ts = reader->shard->closed};
+        const bool needed = request->need.v != 0 && !precedes(page->next, request->need);
+        if (command_place_compare(page->next, closed) == 0) { request->after = closed; }
+        if (!needed && command_place_compare(page->next, request->after) == 0) { return false; }
+    }
+    reader->scanning = sources.scanning;
+    if (sources.scanning) { page->state = COMMAND_CHANGES_WALKING; }
+    page->next_expiry = next_expiry(request, sources.expiries, page->next);
+    return true;
+}
+
+void changes__serve(struct changes_reader *reader, enum command_changes_state state, bool due) {
+    const struct command_watch *request = &reader->request;
+    struct command_changes page = {request->feed, request->number, state, .next = request->after};
+    if (request->mode != COMMAND_WATCH_FETCH) {
+        reader->waits = reader->scanning = false;
+        const bool ready = stand_by(reader) && state == COMMAND_CHANGES_SERVED;
+        if (!ready || request->mode != COMMAND_WATCH_PROBE || is_too_old(reader)) { return; }
+        page.state = COMMAND_CHANGES_READY;
+    } else if (is_too_old(reader) && !MUTANT(STREAM_UNCHECKED)) {
+        MARK("changes.too_old");
+        changes__release_indexes(reader);
+        page.state = COMMAND_CHANGES_TOO_OLD;
+    } else if (!fetch(reader, &page, due)) {
+        return;
+    }
     reader->waits = false;
     changes__send(reader->shard->changes, gateway_of(reader), &page);
 }

@@ -3,6 +3,8 @@
 
 #include "txn/command/command_internal.h"
 
+enum { WATCH_OLD_VALUES = 1, WATCH_EXPIRATIONS = 2, WATCH_MODE_SHIFT = 2, PAGE_HAS_EXPIRY = 0x80 };
+
 int command_place_compare(struct command_place a, struct command_place b) {
     if (!hlc_equal(a.ts, b.ts)) { return hlc_before(a.ts, b.ts) ? -1 : 1; }
     if (a.key.size == 0 || b.key.size == 0) { return (a.key.size == 0) - (b.key.size == 0); }
@@ -28,7 +30,9 @@ void command_watch_encode(struct codec_writer *w, const struct command_watch *se
     put_place(w, self->after);
     codec_put_varint(w, self->need.v);
     codec_put_u32(w, self->page_size);
-    codec_put_u8(w, self->old_values);
+    codec_put_u8(w, (uint8_t)((self->old_values ? WATCH_OLD_VALUES : 0U) |
+                              (self->expirations ? WATCH_EXPIRATIONS : 0U) |
+                              self->mode << WATCH_MODE_SHIFT));
 }
 
 enum status command_watch_decode(struct slice encoded, struct command_watch *out) {
@@ -42,9 +46,13 @@ enum status command_watch_decode(struct slice encoded, struct command_watch *out
     out->after = get_place(&r);
     out->need.v = codec_get_varint(&r);
     out->page_size = codec_get_u32(&r);
-    out->old_values = command__get_bool(&r);
-    if (out->number == 0 || out->shard.v <= SHARD_CATALOG.v ||
-        out->page_size > COMMAND_WATCH_PAGE_SIZE || slice_compare(out->start, out->end) >= 0) {
+    const uint8_t flags = codec_get_u8(&r);
+    out->old_values = (flags & WATCH_OLD_VALUES) != 0;
+    out->expirations = (flags & WATCH_EXPIRATIONS) != 0;
+    out->mode = (enum command_watch_mode)(flags >> WATCH_MODE_SHIFT);
+    if (out->mode >= COMMAND_WATCH_MODE_COUNT || out->number == 0 ||
+        out->shard.v <= SHARD_CATALOG.v || out->page_size > COMMAND_WATCH_PAGE_SIZE ||
+        slice_compare(out->start, out->end) >= 0) {
         codec_fail(&r);
     }
     return codec_finish(&r);
@@ -53,13 +61,22 @@ enum status command_watch_decode(struct slice encoded, struct command_watch *out
 void command_changes_encode(struct codec_writer *w, const struct command_changes *self) {
     codec_put_u64(w, self->feed);
     codec_put_varint(w, self->number);
-    codec_put_u8(w, (uint8_t)self->state);
+    codec_put_u8(w, (uint8_t)(self->state | (self->next_expiry.v != 0 ? PAGE_HAS_EXPIRY : 0)));
+    if (self->next_expiry.v != 0) { codec_put_u64(w, self->next_expiry.v); }
     put_place(w, self->next);
     codec_put_raw(w, self->rows);
 }
 
+void command_change_begin(struct codec_writer *w, struct slice key, bool expired) {
+    if (expired) { codec_put_slice(w, SLICE_EMPTY); }
+    codec_put_slice(w, key);
+}
+
 bool command_change_next(struct codec_reader *rows, struct command_change *out) {
     if (codec_remaining(rows) == 0) { return false; }
+    struct codec_reader marked = *rows;
+    out->expired = codec_get_slice(&marked, SHARD_KEY_SIZE_MAX).size == 0;
+    if (out->expired) { *rows = marked; }
     out->key = command__get_key(rows);
     return command_read_row_decode(rows, &out->now) == STATUS_OK &&
            command_read_row_decode(rows, &out->old) == STATUS_OK;
@@ -70,13 +87,17 @@ enum status command_changes_decode(struct slice encoded, struct command_changes 
     codec_reader_init(&r, encoded);
     out->feed = codec_get_u64(&r);
     out->number = codec_get_varint(&r);
-    out->state = command__get_enum(&r, COMMAND_CHANGES_SERVED, COMMAND_CHANGES_STATE_COUNT);
+    const uint8_t state = codec_get_u8(&r);
+    out->state = (enum command_changes_state)(state & ~PAGE_HAS_EXPIRY);
+    if (out->state >= COMMAND_CHANGES_STATE_COUNT) { codec_fail(&r); }
+    out->next_expiry.v = (state & PAGE_HAS_EXPIRY) != 0 ? codec_get_u64(&r) : 0;
     out->next = get_place(&r);
     struct codec_reader rest = r;
     out->rows = codec_get_raw(&rest, codec_remaining(&rest));
     out->latest = HLC_ZERO;
     for (struct command_change change; command_change_next(&r, &change);) {
         if (hlc_before(change.now.version, out->latest)) { codec_fail(&r); }
+        if (change.expired && change.now.found) { codec_fail(&r); }
         out->latest = change.now.version;
     }
     if (hlc_before(out->next.ts, out->latest) || hlc_equal(out->next.ts, HLC_MAX)) {

@@ -15,6 +15,7 @@ enum {
     COMMAND_WATCH_HOLD_NS =
         500000000,  // a request that finds nothing gets an empty page after this
 };
+#define COMMAND_WATCH_STANDBY_NS UINT64_C(5000000000)  // between standby requests
 
 // Changes sort by timestamp, then by key.
 struct command_place {
@@ -22,6 +23,14 @@ struct command_place {
     struct slice key;  // empty = behind all keys
 };
 int command_place_compare(struct command_place a, struct command_place b);
+
+// All but the first need CLUSTER_VERSION_WATCH_STANDBY.
+enum command_watch_mode {
+    COMMAND_WATCH_FETCH,
+    COMMAND_WATCH_STANDBY,  // be prepared to take over the feed; there is no reply
+    COMMAND_WATCH_PROBE,    // the same, but reply with READY if that would need no scan
+    COMMAND_WATCH_MODE_COUNT
+};
 
 // A further request of the same number raises the `need` of the one before.
 struct command_watch {
@@ -35,16 +44,19 @@ struct command_watch {
     struct hlc_ts need;  // answer as soon as this is closed; zero = only changes are urgent
     uint32_t page_size;  // the change that passes it is the page's last
     bool old_values;
+    bool expirations;  // needs CLUSTER_VERSION_WATCH_EXPIRY
+    enum command_watch_mode mode;
 };
 void command_watch_encode(struct codec_writer *w, const struct command_watch *self);
 NODISCARD enum status command_watch_decode(struct slice encoded, struct command_watch *out);
 
 enum command_changes_state {
     COMMAND_CHANGES_SERVED,
-    COMMAND_CHANGES_WALKING,  // the replica is looking through its versions
+    COMMAND_CHANGES_WALKING,  // the replica has closed more, but has to scan first
     COMMAND_CHANGES_UNLED,    // it knows of no leader, so its silence means nothing
     COMMAND_CHANGES_REFUSED,  // it has no whole copy of the range
     COMMAND_CHANGES_TOO_OLD,  // the place lies below its frontier gc; from cluster version 8 on
+    COMMAND_CHANGES_READY,    // the reply to a probe
     COMMAND_CHANGES_STATE_COUNT
 };
 
@@ -54,7 +66,8 @@ struct command_changes {
     enum command_changes_state state;
     struct command_place next;
     struct slice rows;
-    struct hlc_ts latest;  // of the rows; decoding finds it
+    struct hlc_ts latest;       // of the rows; decoding finds it
+    struct hlc_ts next_expiry;  // with expirations: when to have the shard close more; zero = never
 };
 void command_changes_encode(struct codec_writer *w, const struct command_changes *self);
 // Verifies the rows too.
@@ -65,6 +78,9 @@ struct command_change {
     struct slice key;
     struct command_row now;
     struct command_row old;  // not found, unless old values were asked for
+    bool expired;
 };
+// Writes what precedes the two rows. An empty key before the real one marks an expiry.
+void command_change_begin(struct codec_writer *w, struct slice key, bool expired);
 // Returns false behind the last row, and when the reader has failed.
 bool command_change_next(struct codec_reader *rows, struct command_change *out);

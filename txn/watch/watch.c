@@ -6,7 +6,7 @@
 #include "dataplane/base/mutant.h"
 #include "txn/watch/watch_internal.h"
 
-enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000 };
+enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000, EXPIRY_MARGIN_US = 1000 };
 #define STALLED_NS UINT64_C(3000000000)
 
 static void choose_origin(struct watch *self) {
@@ -26,7 +26,9 @@ static void choose_origin(struct watch *self) {
 // A leader whose clock is behind could still commit at or below the origin.
 static void open_when_closed(struct watch *self) {
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
-        if (hlc_equal(feed->after, self->origin) && !MUTANT(ORIGIN_NOT_CLOSED)) { return; }
+        if (hlc_equal(feed->after, self->origin) && !feed->scanning && !MUTANT(ORIGIN_NOT_CLOSED)) {
+            return;
+        }
     }
     self->phase = WATCH_OPEN;
     self->config.wake(self->config.ctx);
@@ -61,12 +63,25 @@ static void follow_clock(struct watch *self) {
     self->phase = WATCH_NOTING;
 }
 
+// An expiry writes no log entry, so idle shards must be asked to close its time.
+static void await_expiries(struct watch *self, uint64_t now_ns) {
+    for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
+        if (!hlc_before(self->clock, feed->next_expiry)) {
+            self->need = hlc_larger(self->need, feed->next_expiry);
+            continue;
+        }
+        const uint64_t wait_us = hlc_wall_us(feed->next_expiry) - hlc_wall_us(self->clock);
+        timer_by(self->table->timers, &self->timer, now_ns + (wait_us + EXPIRY_MARGIN_US) * 1000);
+    }
+}
+
 static void on_timer(void *ctx) {
     struct watch *self = ctx;
     const uint64_t now_ns = env_now(self->table->env);
     follow_clock(self);
     if (self->phase == WATCH_NOTING) { choose_origin(self); }
     if (self->phase == WATCH_CLOSING) { open_when_closed(self); }
+    if (!MUTANT(EXPIRY_NOT_AWAITED)) { await_expiries(self, now_ns); }
     if (now_ns >= self->tick_ns) {
         self->need = hlc_larger(self->need, self->clock);
         self->tick_ns = now_ns + self->config.interval_ns;

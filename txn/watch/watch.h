@@ -28,7 +28,7 @@ struct watches {
 // Closes all, before the router ends.
 void watches_deinit(struct watches *self);
 // Takes a PEER_CHANGES. STATUS_CORRUPT.
-NODISCARD enum status watches_on_page(struct watches *self, struct slice body);
+NODISCARD enum status watches_on_page(struct watches *self, struct node_id from, struct slice body);
 
 struct watch_config {
     struct slice start;  // bounds in one keyspace, copied
@@ -39,6 +39,7 @@ struct watch_config {
     // Tells that there may be changes to take, or more is resolved. Must not call the watch.
     void (*wake)(void *ctx);
     void *ctx;
+    bool expirations;  // needs CLUSTER_VERSION_WATCH_EXPIRY
 };
 struct watch *watch_open(struct watches *table, const struct watch_config *config);
 void watch_close(struct watch *self);

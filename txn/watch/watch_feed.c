@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A feed stays with its replica while that is of use, since another one has no notes yet. It begins
-// with this node's own.
+// A feed begins with this node's replica, and stays with a replica while that is of use. The others
+// stand by: they buffer the same changes, so that a failover needs no scan.
 #include "dataplane/base/mutant.h"
 #include "txn/watch/watch_internal.h"
 
@@ -49,11 +49,27 @@ void watch__feed_move(struct watch_feed *feed, struct command_place after) {
     watch__feed_step(feed);
 }
 
-enum status watches_on_page(struct watches *table, struct slice body) {
+// Switches to a replica that needs no scan.
+static void on_ready(struct watch_feed *feed, struct node_id from) {
+    const struct watches *table = feed->watch->table;
+    if (!feed->scanning || MUTANT(NO_WATCH_PROBE)) { return; }
+    feed->node = from;
+    feed->scanning = feed->refused = false;
+    feed->chosen_ns = env_now(table->env);
+    feed->first_number = feed->number + 1;
+    feed->ask_ns = feed->standby_ns = 0;  // which also ends the scan
+    timer_by(table->timers, &feed->watch->timer, TIMER_AT_ONCE);
+}
+
+enum status watches_on_page(struct watches *table, struct node_id from, struct slice body) {
     struct command_changes page;
     struct watch_feed *feed;
     if (command_changes_decode(body, &page) != STATUS_OK) { return STATUS_CORRUPT; }
     HASH_FIND(hh, table->feeds, &page.feed, sizeof(page.feed), feed);
+    if (feed != NULL && page.state == COMMAND_CHANGES_READY) {
+        on_ready(feed, from);
+        return STATUS_OK;
+    }
     if (feed == NULL || (page.number < feed->first_number && !MUTANT(STALE_PAGE_TAKEN))) {
         return STATUS_OK;
     }
@@ -75,6 +91,9 @@ enum status watches_on_page(struct watches *table, struct slice body) {
         (page.state == COMMAND_CHANGES_SERVED && feed->need.v == 0)) {
         feed->good_ns = now_ns;
     }
+    if (page.state == COMMAND_CHANGES_WALKING && !feed->scanning) { feed->standby_ns = 0; }
+    feed->scanning = page.state == COMMAND_CHANGES_WALKING;
+    feed->next_expiry = page.next_expiry;
     set_page(feed, page.rows);
     watch__feed_move(feed, page.next);
     watch->latest = hlc_larger(watch->latest, page.latest);
@@ -111,7 +130,8 @@ static void choose(struct watch_feed *feed, const struct shard_descriptor *shard
     feed->refused = false;
 }
 
-static void ask(struct watch_feed *feed, struct shard_id shard) {
+static void ask(struct watch_feed *feed, struct shard_id shard, struct node_id node,
+                enum command_watch_mode mode) {
     struct watch *watch = feed->watch;
     const uint32_t share = watch->table->size < NODE_SIZE ? WATCH_SIZE / watch->order.count : 0;
     feed->need = lacks(feed, watch->need) ? watch->need : HLC_ZERO;
@@ -127,9 +147,26 @@ static void ask(struct watch_feed *feed, struct shard_id shard) {
                 .need = feed->need,
                 .page_size = share < COMMAND_WATCH_PAGE_SIZE ? share : COMMAND_WATCH_PAGE_SIZE,
                 .old_values = watch->config.old_values,
+                .expirations = watch->config.expirations,
+                .mode = mode,
             });
     if (w.status == STATUS_OK) {
-        env_send(watch->table->env, feed->node, PEER_WATCH, buf_slice(&watch->message));
+        env_send(watch->table->env, node, PEER_WATCH, buf_slice(&watch->message));
+    }
+}
+
+static void ask_standbys(struct watch_feed *feed, const struct shard_descriptor *shard,
+                         uint64_t now_ns) {
+    if (now_ns < feed->standby_ns || feed->watch->phase == WATCH_NOTING ||
+        MUTANT(NO_WATCH_STANDBY) ||
+        !env_has_version(feed->watch->table->env, CLUSTER_VERSION_WATCH_STANDBY)) {
+        return;
+    }
+    feed->standby_ns = now_ns + COMMAND_WATCH_STANDBY_NS;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        if (node_id_equal(shard->replicas[i].node, feed->node)) { continue; }
+        ask(feed, shard->id, shard->replicas[i].node,
+            feed->scanning ? COMMAND_WATCH_PROBE : COMMAND_WATCH_STANDBY);
     }
 }
 
@@ -180,8 +217,9 @@ void watch__feed_tend(struct watch_feed *feed, uint64_t now_ns) {
             choose(feed, shard, now_ns);
             feed->number++;
             feed->ask_ns = now_ns + OVERDUE_NS;
+            ask_standbys(feed, shard, now_ns);
         }
-        ask(feed, shard->id);
+        ask(feed, shard->id, feed->node, COMMAND_WATCH_FETCH);
     }
     timer_by(watch->table->timers, &watch->timer, feed->ask_ns);
 }

@@ -24,14 +24,17 @@ struct watch_feed {
     bool has_head;
     // Asking.
     struct node_id node;
-    uint64_t number;        // of the latest request
-    uint64_t first_number;  // the first that asked from this place
-    struct hlc_ts need;     // that it has named
-    uint64_t ask_ns;        // when the next request is due
-    uint64_t good_ns;       // of the latest answer that was of use
-    uint64_t chosen_ns;     // of the node
-    bool refused;           // by the node
-    bool too_old;           // its place lies below the shard's frontier
+    uint64_t number;            // of the latest request
+    uint64_t first_number;      // the first that asked from this place
+    struct hlc_ts need;         // that it has named
+    uint64_t ask_ns;            // when the next request is due
+    uint64_t good_ns;           // of the latest answer that was of use
+    uint64_t chosen_ns;         // of the node
+    bool refused;               // by the node
+    bool too_old;               // its place lies below the shard's frontier
+    bool scanning;              // the node has closed more than its place, but has to scan first
+    uint64_t standby_ns;        // when the other replicas are next asked to stand by
+    struct hlc_ts next_expiry;  // from the latest page
     struct router_call renewal;
     uint64_t renew_ns;  // none begins earlier; UINT64_MAX = one is under way
     UT_hash_handle hh;

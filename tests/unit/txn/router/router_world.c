@@ -242,7 +242,7 @@ static void create_router(struct world_node *node) {
         (struct subscriptions){&node->env, &node->timers,  node->router, node->map,
                                node->id,   topic_settings, node->world,  NULL};
     node->changes = changes_create(&(struct changes_config){
-        &node->env, &node->timers, node->table, node->apply, node->engine, {8000, 4}});
+        &node->env, &node->timers, node->table, node->apply, node->engine, {8000, 4, 1000}});
     node->watches = (struct watches){node->id,   &node->env,   &node->timers,
                                      &node->hlc, node->router, .map = node->map};
 }
@@ -374,7 +374,7 @@ enum status world_receive(struct world_node *to, const struct world_letter *lett
     case PEER_BEAT:
     case PEER_RECOVER:
     case PEER_DEBT:
-        return watches_on_page(&to->watches, body);
+        return watches_on_page(&to->watches, letter->from, body);
     default:
         return replica_table_on_message(to->table, letter->from, letter->type, letter->body, body);
     }

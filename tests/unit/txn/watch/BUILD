@@ -8,6 +8,7 @@ lightcone_cc_test(
     srcs = ["watch_test.c"],
     deps = [
         "//tests/unit/txn/router:router_world",
+        "//txn/apply",
         "//txn/watch",
     ],
 )

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replicas of two shards and a gateway with a watch. Each change shows as its value, a delete as
-// "-" and the old value.
+// "-" and the old value, and an expiry as "~" and the old value.
 #include "dataplane/base/mark.h"
 #include "tests/unit/txn/router/router_world.h"
+#include "txn/apply/apply_sweep.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -35,9 +36,9 @@ static void wake(void *ctx) {
 }
 
 static void open_at(uint32_t node, uint64_t after) {
-    watch = watch_open(
-        &world_node(world, node)->watches,
-        &(struct watch_config){KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, wake, NULL});
+    watch = watch_open(&world_node(world, node)->watches,
+                       &(struct watch_config){
+                           KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, wake, NULL, false});
     for (int ms = 0; (resolved = watch_origin(watch)).v == 0; ms++) {
         assert_true(ms < 100);
         world_run(world, 1);
@@ -52,7 +53,7 @@ static const char *within(uint32_t ms) {
         world_run(world, 1);
         for (struct command_change change; watch_next(watch, &change);) {
             assert_true(hlc_before(resolved, change.now.version) && at + 2 < text + sizeof(text));
-            if (!change.now.found) { *at++ = '-'; }
+            if (!change.now.found) { *at++ = change.expired ? '~' : '-'; }
             *at++ = (char)(change.now.found ? change.now : change.old).value.data[0];
         }
         resolved = watch_resolved(watch);
@@ -191,9 +192,9 @@ static void test_a_watch_from_now_has_the_next_commit_of_a_leader_whose_clock_is
 // Opens a watch on a node whose clock is three hours ahead, and then corrects that clock.
 static void expect_recovery_from_a_wrong_clock(uint64_t after) {
     world_node(world, 4)->wall_offset_us = INT64_C(10800000000);
-    watch = watch_open(
-        &world_node(world, 4)->watches,
-        &(struct watch_config){KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, wake, NULL});
+    watch = watch_open(&world_node(world, 4)->watches,
+                       &(struct watch_config){
+                           KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, wake, NULL, false});
     assert_string_equal(within(100), "");
     world_node(world, 4)->wall_offset_us = 0;
     assert_string_equal(within(5000), "");
@@ -226,7 +227,8 @@ static void test_a_lost_page_is_asked_for_again_and_counts_once(void **state) {
     assert_string_equal(within(100), "");
     world->lose = NULL;
     assert_string_equal(within(1200), "1");
-    assert_int_equal(watches_on_page(&world_node(world, 4)->watches, slice_make(lost, lost_size)),
+    assert_int_equal(watches_on_page(&world_node(world, 4)->watches, (struct node_id){1},
+                                     slice_make(lost, lost_size)),
                      STATUS_OK);
     assert_string_equal(within(100), "");
 }
@@ -274,6 +276,255 @@ static void test_a_watch_from_below_the_frontier_cannot_go_on(void **state) {
     assert_true(watch_is_too_old(watch) && mark_count("changes.too_old") > 0);
 }
 
+// --- Expirations ---
+
+static void open_range(uint32_t node, uint64_t after, struct slice start, struct slice end) {
+    watch = watch_open(&world_node(world, node)->watches,
+                       &(struct watch_config){
+                           start, end, {after}, true, UINT64_MAX / 2, wake, .expirations = true});
+    for (int ms = 0; (resolved = watch_origin(watch)).v == 0; ms++) {
+        assert_true(ms < 100);
+        world_run(world, 1);
+    }
+}
+
+static void open_expiring(uint32_t node, uint64_t after) {
+    open_range(node, after, KEY("b"), KEY("y"));
+}
+
+static uint64_t put_for(struct slice key, const char *letter, uint64_t ttl_ms) {
+    return mutate((struct command_mutation){
+        COMMAND_PUT, key, slice_make(letter, 1), {COMMAND_EXPIRES_AFTER, .ttl_ms = ttl_ms}});
+}
+
+enum { FILLER_KEYS = 600 };
+
+// Writes keys between "f" and "g", which take a scan 150 ms. Returns the last timestamp.
+static uint64_t write_filler(void) {
+    uint64_t last = 0;
+    for (uint32_t i = 0; i < FILLER_KEYS; i++) {
+        last = put(slice_make((uint8_t[]){0, 0, 0, 1, 'f', (uint8_t)(i >> 8), (uint8_t)i}, 7), ".");
+    }
+    return last;
+}
+
+static void test_expirations_arrive_in_order_on_idle_shards(void **state) {
+    (void)state;
+    const uint64_t first = put_for(KEY("c"), "1", 3000);
+    (void)put_for(KEY("a"), "outside", 1000);
+    open_expiring(4, 0);
+    (void)put_for(KEY("x"), "2", 2000);
+    assert_string_equal(within(1990), "2");
+    assert_string_equal(within(100), "~2");
+    assert_string_equal(within(1000), "~1");
+    (void)put(KEY("c"), "3");
+    assert_string_equal(within(2000), "3");
+    struct replica *replica = replica_table_find(world_node(world, 1)->table, WORLD_LEFT);
+    const uint64_t mark = replica_mark(replica);
+    assert_string_equal(within(6000), "");
+    assert_int_equal(replica_mark(replica), mark);
+    const uint64_t expiry = hlc_add_us((struct hlc_ts){first}, 3000000).v;
+    for (uint32_t node = 1; node <= WORLD_REPLICAS; node++) {
+        open_expiring(node, 1);
+        assert_string_equal(within(100), "12~2~13");
+        open_expiring(node, expiry - 1);
+        assert_string_equal(within(100), "~13");
+        open_expiring(node, expiry);
+        assert_string_equal(within(100), "3");
+    }
+}
+
+static void test_an_overwritten_value_does_not_expire(void **state) {
+    (void)state;
+    open_expiring(1, 0);
+    (void)put_for(KEY("c"), "1", 100);
+    (void)put_for(KEY("d"), "2", 100);
+    (void)put_for(KEY("e"), "3", 100);
+    (void)put(KEY("c"), "4");
+    (void)put_for(KEY("d"), "5", 200);
+    (void)mutate((struct command_mutation){COMMAND_DELETE, .key = KEY("e")});
+    assert_string_equal(within(500), "12345-3~5");
+    assert_int_equal(mark_count("changes.visit"), 0);
+}
+
+static void test_a_commit_at_the_expiry_time_replaces_the_expiry(void **state) {
+    (void)state;
+    open_expiring(3, 0);
+    const struct hlc_ts written = {put_for(KEY("c"), "1", 100)};
+    const struct world_part part = {1000, 1, written, KEY("c"), .value = SLICE_LITERAL("2")};
+    struct world_call calls[2];
+    world_prepare(world_node(world, 1), &calls[0], &part, 1000);
+    assert_string_equal(within(400), "1");
+    world_resolve(world_node(world, 1), &calls[1], &part, COMMAND_DECIDE_COMMIT,
+                  hlc_add_us(written, 100000));
+    assert_string_equal(within(400), "2");
+    world_call_deinit(&calls[0]);
+    world_call_deinit(&calls[1]);
+}
+
+static void test_more_expirations_than_fit_in_memory(void **state) {
+    (void)state;
+    char expected[2 * sizeof(LETTERS)] = "";
+    uint64_t times[sizeof(LETTERS)];
+    for (size_t i = 0; i < strlen(LETTERS); i++) {
+        const uint8_t key[] = {0, 0, 0, 1, 'c', (uint8_t)(i * 37)};
+        const struct hlc_ts at = {put_for(slice_make(key, sizeof(key)), LETTERS + i, 500 + 20 * i)};
+        times[i] = hlc_add_us(at, (500 + 20 * i) * 1000).v;
+        expected[2 * i] = '~';
+        expected[2 * i + 1] = LETTERS[i];
+    }
+    open_expiring(1, 0);
+    assert_string_equal(within(2000), expected);
+    assert_true(mark_count("changes.prefetch") > 0);
+    for (uint32_t i = 0; i < strlen(LETTERS); i += 13) {
+        open_expiring(1 + i % WORLD_REPLICAS, times[i]);
+        assert_string_equal(within(300), expected + 2 * (i + 1));
+    }
+}
+
+static void test_a_watch_opens_during_its_expiry_scan_and_misses_no_write(void **state) {
+    (void)state;
+    (void)write_filler();
+    (void)put_for(KEY("h"), "1", 600);
+    world_run(world, 50);  // so that no replica buffers it
+    open_expiring(1, 0);
+    assert_string_equal(within(20), "");
+    assert_in_range(mark_count("changes.visit"), 1, FILLER_KEYS);
+    (void)put_for(KEY("c"), "2", 300);
+    assert_string_equal(within(800), "2~2~1");
+}
+
+static void test_a_restart_forgets_the_expiry_bound_until_a_sweep(void **state) {
+    (void)state;
+    const struct hlc_ts at = {put_for(KEY("c"), "1", 60000)};
+    (void)put(KEY("c"), "2");
+    world_frontier(world, WORLD_LEFT, at);
+    struct apply *restarted = apply_create(world_node(world, 1)->engine);
+    apply_set_epoch(restarted, WORLD_LEFT, WORLD_EPOCH);
+    apply_set_range(restarted, WORLD_LEFT, KEY(""), KEY("m"));
+    assert_int_equal(apply_expiry_bound(restarted, WORLD_LEFT).v, HLC_MAX.v);
+    apply_flush_begin(restarted);
+    apply_flush_done(restarted, true);
+    struct apply_sweep *sweep = apply_sweep_begin(restarted);
+    assert_non_null(sweep);
+    while (!apply_sweep_is_over(sweep)) {
+        (void)apply_sweep_step(sweep);
+    }
+    apply_sweep_end(restarted, sweep);
+    assert_int_equal(apply_expiry_bound(restarted, WORLD_LEFT).v, hlc_add_us(at, 60000000).v);
+    apply_destroy(restarted);
+}
+
+// --- The cost of catching up ---
+
+// Regression: each watcher got its own scan of the range.
+static void test_watchers_share_a_scan(void **state) {
+    (void)state;
+    enum { WATCHERS = 20 };
+    struct watch *watches[WATCHERS];
+    uint64_t times[WATCHERS];
+    (void)write_filler();
+    for (size_t i = 0; i < WATCHERS; i++) {
+        times[i] = put(KEY("c"), LETTERS + i);
+    }
+    world_run(world, 50);  // so that no replica buffers them
+    // Each arrives later than the previous one, with an older checkpoint.
+    for (size_t i = WATCHERS; i-- > 0;) {
+        open_expiring(1, times[i] - 1);
+        watches[i] = watch;
+        world_run(world, 3);
+    }
+    world_run(world, 120);
+    for (size_t i = 0; i < WATCHERS; i++) {
+        watch = watches[i];
+        resolved = watch_origin(watch);
+        assert_string_equal(within(20), &"abcdefghijklmnopqrst"[i]);
+    }
+    assert_int_equal(mark_count("changes.walk"), 1);
+    assert_int_equal(mark_count("changes.visit"), FILLER_KEYS + WATCHERS);
+}
+
+// Regression: scans ran in order of arrival.
+static void test_a_one_key_watch_overtakes_a_large_scan(void **state) {
+    (void)state;
+    const uint64_t after = write_filler();
+    (void)put_for(KEY("h"), "1", 10);
+    world_run(world, 50);  // so that no replica buffers it
+    open_expiring(1, after);
+    assert_string_equal(within(30), "");
+    open_range(1, after, KEY("h"), KEY("h\0"));
+    assert_string_equal(within(10), "1~1");
+    assert_true(mark_count("changes.visit") < FILLER_KEYS);
+}
+
+static void test_watchers_far_behind_do_not_starve_a_recent_one(void **state) {
+    (void)state;
+    const uint64_t after = write_filler();
+    (void)put(KEY("c"), "1");
+    world_run(world, 50);  // so that no replica buffers it
+    open_expiring(1, after);
+    struct watch *recent = watch;
+    struct command_change change;
+    // Every scan is joined by a watcher that is further behind than all before it.
+    for (uint64_t i = 0; !watch_next(recent, &change); i++) {
+        assert_true(mark_count("changes.visit") < 5 * FILLER_KEYS);
+        if (i % 50 == 0) { open_expiring(1, after - hlc_from_wall((i + 1) * 1000000).v); }
+        world_run(world, 1);
+    }
+}
+
+// Watches a large range at node 1 and disconnects. Returns the checkpoint, after which "34~4~1~2"
+// happens within two seconds.
+static uint64_t watch_and_leave(void) {
+    (void)write_filler();
+    (void)put_for(KEY("c"), "1", 2000);
+    (void)put_for(KEY("h"), "2", 2000);
+    open_expiring(1, 0);
+    assert_string_equal(within(500), "");
+    watch_close(watch);
+    (void)put(KEY("d"), "3");
+    (void)put_for(KEY("i"), "4", 1000);
+    mark_reset_all();
+    return resolved.v;
+}
+
+// Regression: only the serving replica buffered changes.
+static void test_a_failover_needs_no_scan(void **state) {
+    (void)state;
+    const uint64_t checkpoint = watch_and_leave();
+    world->cut = 1;
+    world_run(world, 60000);
+    open_expiring(3, checkpoint);
+    assert_string_equal(within(1000), "34~4~1~2");
+    assert_int_equal(mark_count("changes.visit"), 0);
+    assert_int_equal(mark_count("changes.read"), 2 * 5);
+}
+
+// Regression: a split discarded the buffer.
+static void test_a_split_needs_no_scan(void **state) {
+    (void)state;
+    struct world_call call;
+    const uint64_t checkpoint = watch_and_leave();
+    world_split(world_node(world, 1), &call, KEY("f\1"));
+    world_run(world, 500);
+    assert_int_equal(call.status, STATUS_OK);
+    world_call_deinit(&call);
+    open_expiring(2, checkpoint);
+    assert_string_equal(within(2000), "34~4~1~2");
+    assert_int_equal(mark_count("changes.visit"), 0);
+}
+
+static void test_a_feed_leaves_a_replica_that_has_to_scan(void **state) {
+    (void)state;
+    const uint64_t checkpoint = watch_and_leave();
+    world_run(world, 100);
+    apply_set_range(world_node(world, 3)->apply, WORLD_LEFT, KEY(""), KEY("m"));
+    open_expiring(3, checkpoint);
+    assert_string_equal(within(50), "34");
+    assert_true(mark_count("changes.visit") < FILLER_KEYS);
+    assert_string_equal(within(2000), "~4~1~2");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -299,6 +550,25 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_notes_end_with_the_state_that_they_are_of, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_watch_from_below_the_frontier_cannot_go_on, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_expirations_arrive_in_order_on_idle_shards, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_an_overwritten_value_does_not_expire, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_commit_at_the_expiry_time_replaces_the_expiry, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_more_expirations_than_fit_in_memory, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_watch_opens_during_its_expiry_scan_and_misses_no_write, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_restart_forgets_the_expiry_bound_until_a_sweep,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_watchers_share_a_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_one_key_watch_overtakes_a_large_scan, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_watchers_far_behind_do_not_starve_a_recent_one, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_failover_needs_no_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_split_needs_no_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_feed_leaves_a_replica_that_has_to_scan, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+// Versions are stored by key, so a scan visits the whole range. A full index keeps the earliest
+// wanted positions, so each scan makes progress however many there are.
+#include "txn/changes/changes_index.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "storage/mvcc/mvcc.h"
+
+enum { STEPS_BEFORE_SEEK = 8, STEP_SIZE_MAX = 4 << 20, SLACK_US = 10000000 };
+
+// --- The window ---
+
+static void assign(struct command_place **field, struct command_place place) {
+    struct command_place *copy = changes_place_copy(place);
+    mem_free(*field);
+    *field = copy;
+}
+
+void changes_index_init(struct changes_index *self, const struct changes_query *query,
+                        struct hlc_ts to, size_t *total_size) {
+    *self = (struct changes_index){.kind = query->kind,
+                                   .start = bytes_copy(query->start),
+                                   .end = bytes_copy(query->end),
+                                   .wanted = changes_place_copy(query->after)};
+    self->positions.total = total_size;
+    changes_index_widen(self, query->after, to);
+}
+
+void changes_index_deinit(struct changes_index *self) {
+    changes_set_clear(&self->positions);
+    bytes_unref(self->start);
+    bytes_unref(self->end);
+    bytes_unref(self->resume);
+    mem_free(self->from);
+    mem_free(self->to);
+    mem_free(self->wanted);
+}
+
+void changes_index_skip_scan(struct changes_index *self, struct hlc_ts last) {
+    ASSERT(self->state == CHANGES_QUEUED);
+    assign(&self->from, (struct command_place){.ts = last});
+    self->state = CHANGES_LOADED;
+}
+
+void changes_index_want(struct changes_index *self, struct command_place after) {
+    if (command_place_compare(after, *self->wanted) < 0) { assign(&self->wanted, after); }
+}
+
+void changes_index_widen(struct changes_index *self, struct command_place after, struct hlc_ts to) {
+    ASSERT(self->state == CHANGES_QUEUED);
+    changes_index_want(self, after);
+    const uint64_t slack = hlc_smaller(self->wanted->ts, hlc_from_wall(SLACK_US)).v;
+    assign(&self->from, (struct command_place){.ts = {self->wanted->ts.v - slack}});
+    assign(&self->to, (struct command_place){.ts = to});
+}
+
+bool changes_index_covers(const struct changes_index *self, const struct changes_query *query) {
+    return self->kind == query->kind && command_place_compare(*self->from, query->after) <= 0 &&
+           command_place_compare(query->after, *self->to) < 0 &&
+           slice_compare(bytes_slice(self->start), query->start) <= 0 &&
+           slice_compare(query->end, bytes_slice(self->end)) <= 0;
+}
+
+bool changes_index_add(struct changes_index *self, struct command_place place) {
+    const bool inside = command_place_compare(*self->from, place) < 0 &&
+                        command_place_compare(place, *self->to) <= 0 &&
+                        slice_compare(bytes_slice(self->start), place.key) <= 0 &&
+                        slice_compare(place.key, bytes_slice(self->end)) < 0;
+    if (inside) { changes_set_add(&self->positions, place); }
+    return inside;
+}
+
+static void evict_first(struct changes_index *self) {
+    if (!MUTANT(INDEX_HIDES_EVICTION)) { assign(&self->from, changes_set_first(&self->positions)); }
+    changes_set_drop_first(&self->positions);
+}
+
+void changes_index_shrink(struct changes_index *self, size_t size_max) {
+    struct changes_set *positions = &self->positions;
+    while (positions->size > size_max && positions->count > 1) {
+        if (command_place_compare(changes_set_first(positions), *self->wanted) <= 0) {
+            evict_first(self);
+        } else {
+            changes_set_drop_last(positions);
+            if (!MUTANT(WALK_CLAIMS_ALL)) { assign(&self->to, changes_set_last(positions)); }
+        }
+    }
+}
+
+void changes_index_trim(struct changes_index *self, struct hlc_ts up_to) {
+    while (self->positions.count > 0 &&
+           !hlc_before(up_to, changes_set_first(&self->positions).ts)) {
+        evict_first(self);
+    }
+}
+
+void changes_index_split(struct changes_index *self, struct slice key,
+                         struct changes_index *right) {
+    ASSERT(self->state == CHANGES_LOADED);
+    *right = (struct changes_index){.kind = self->kind,
+                                    .state = CHANGES_LOADED,
+                                    .start = bytes_copy(key),
+                                    .end = self->end,
+                                    .from = changes_place_copy(*self->from),
+                                    .to = changes_place_copy(*self->to),
+                                    .wanted = changes_place_copy(*self->wanted),
+                                    .positions = {.total = self->positions.total}};
+    self->end = bytes_ref(right->start);
+    changes_set_split(&self->positions, key, &right->positions);
+}
+
+// --- The scan ---
+
+struct scan {
+    struct engine_cursor *cursor;
+    uint32_t steps;       // within the current key
+    struct hlc_ts newer;  // a newer version of that key; HLC_MAX = none was seen
+};
+
+static enum status add_expiry(struct changes_index *self, const struct scan *scan,
+                              struct command_place place) {
+    struct mvcc_version version;
+    const enum status st =
+        mvcc_version_decode(engine_cursor_value(scan->cursor), place.ts, &version);
+    if (st == STATUS_OK && version.expires.v != 0 && hlc_before(version.expires, scan->newer)) {
+        (void)changes_index_add(self, (struct command_place){version.expires, place.key});
+    }
+    return st;
+}
+
+// Moves on from the version at `place`. Of those before the window, only a key's newest can expire
+// inside it. A few steps cost less than a seek.
+static void advance(const struct changes_index *self, struct scan *scan,
+                    struct command_place place) {
+    uint8_t sought[MVCC_KEY_SIZE_MAX];
+    const bool early = command_place_compare(place, *self->from) <= 0;
+    const struct hlc_ts next = early ? HLC_ZERO : self->to->ts;
+    const size_t size = mvcc_key_encode(place.key, next, sought);
+    if (scan->steps >= STEPS_BEFORE_SEEK && hlc_before(next, place.ts)) {
+        engine_cursor_seek(scan->cursor, slice_make(sought, size));
+    } else {
+        engine_cursor_next(scan->cursor);
+    }
+    const bool same_key = engine_cursor_valid(scan->cursor) &&
+                          slice_has_prefix(engine_cursor_key(scan->cursor),
+                                           slice_make(sought, size - ENGINE_VERSION_SUFFIX_SIZE));
+    scan->steps = same_key ? scan->steps + 1 : 0;
+    scan->newer = same_key ? place.ts : HLC_MAX;
+}
+
+static enum status visit(struct changes_index *self, struct scan *scan) {
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    struct command_place place = {.key = {key, 0}};
+    enum status st =
+        mvcc_key_decode(engine_cursor_key(scan->cursor), key, &place.key.size, &place.ts);
+    if (st != STATUS_OK) { return st; }
+    MARK("changes.visit");
+    if (self->kind == CHANGES_WRITES) {
+        (void)changes_index_add(self, place);
+    } else {
+        st = add_expiry(self, scan, place);
+    }
+    advance(self, scan, place);
+    return st;
+}
+
+static struct slice encode_bound(const struct bytes *key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
+    return slice_make(out, mvcc_key_encode(bytes_slice(key), HLC_MAX, out));
+}
+
+uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, uint32_t count) {
+    ASSERT(self->state < CHANGES_LOADED);
+    uint8_t bounds[2][MVCC_KEY_SIZE_MAX];
+    const struct slice end = encode_bound(self->end, bounds[1]);
+    struct scan scan = {engine_cursor_create_below(engine, ENGINE_VERSION, end), .newer = HLC_MAX};
+    // Pages will soon read the values of writes, but few values that expire.
+    if (self->kind == CHANGES_EXPIRIES) { engine_cursor_reach(scan.cursor, ENGINE_REACH_BULK); }
+    engine_cursor_seek(scan.cursor, self->resume != NULL ? bytes_slice(self->resume)
+                                                         : encode_bound(self->start, bounds[0]));
+    bytes_unref(self->resume);
+    self->resume = NULL;
+    enum status st = STATUS_OK;
+    uint32_t visited = 0;
+    size_t size = 0;
+    while (st == STATUS_OK && engine_cursor_valid(scan.cursor) &&
+           slice_compare(engine_cursor_key(scan.cursor), end) < 0) {
+        if (visited == count || size > STEP_SIZE_MAX) {
+            self->resume = bytes_copy(engine_cursor_key(scan.cursor));
+            break;
+        }
+        visited++;
+        size += engine_cursor_value(scan.cursor).size;
+        st = visit(self, &scan);
+    }
+    if (st == STATUS_OK) { st = engine_cursor_status(scan.cursor); }
+    engine_cursor_destroy(scan.cursor);
+    self->state = self->resume != NULL ? CHANGES_SCANNING : CHANGES_LOADED;
+    if (st != STATUS_OK) { self->state = CHANGES_FAILED; }
+    return visited;
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// changes_index.h - a key range's writes or expiry times in timestamp order, loaded by a scan.
+// Invariants: a loaded index has every position of its kind in (from, to]. It may also have expiry
+//             times that a later write has canceled.
+// Ownership:  owns its bounds and positions; holds no cursor between steps.
+// Thread:     the shard loop.
+// See:        txn/changes/README.md
+#pragma once
+
+#include "storage/engine/engine.h"
+#include "txn/changes/changes_set.h"
+
+enum changes_kind { CHANGES_WRITES, CHANGES_EXPIRIES, CHANGES_KIND_COUNT };
+enum changes_index_state { CHANGES_QUEUED, CHANGES_SCANNING, CHANGES_LOADED, CHANGES_FAILED };
+
+// What a reader needs: the positions after one, in [start, end).
+struct changes_query {
+    enum changes_kind kind;
+    struct slice start;
+    struct slice end;
+    struct command_place after;
+};
+
+struct changes_index {
+    enum changes_kind kind;
+    enum changes_index_state state;
+    struct bytes *start;
+    struct bytes *end;
+    struct command_place *from;
+    struct command_place *to;
+    struct command_place *wanted;  // the earliest position that a reader has asked for
+    struct changes_set positions;
+    struct bytes *resume;  // the encoded key at which the scan continues
+};
+
+// The window starts a little before the query, for readers with a slightly older checkpoint.
+void changes_index_init(struct changes_index *self, const struct changes_query *query,
+                        struct hlc_ts to, size_t *total_size);
+void changes_index_deinit(struct changes_index *self);
+// Marks a queued index as loaded, because nothing of its kind lies above `last`.
+void changes_index_skip_scan(struct changes_index *self, struct hlc_ts last);
+// Extends the window of a queued index to another reader.
+void changes_index_widen(struct changes_index *self, struct command_place after, struct hlc_ts to);
+// Protects the positions after this one from being evicted first.
+void changes_index_want(struct changes_index *self, struct command_place after);
+bool changes_index_covers(const struct changes_index *self, const struct changes_query *query);
+// Returns false for a position outside the range or the window.
+bool changes_index_add(struct changes_index *self, struct command_place place);
+// Evicts positions and narrows the window. One wanted position always stays.
+void changes_index_shrink(struct changes_index *self, size_t size_max);
+// Evicts the positions up to a timestamp.
+void changes_index_trim(struct changes_index *self, struct hlc_ts up_to);
+// Cuts a loaded index at a key inside its range, and initializes `right` with the rest.
+void changes_index_split(struct changes_index *self, struct slice key, struct changes_index *right);
+// Scans up to `count` versions, and returns how many it visited.
+uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, uint32_t count);
