@@ -75,6 +75,13 @@ class WatchTest(TopicCase):
         self.assertRegex(printed("--format", "json"), r'"kind":"delete".*"key":"k","expired":true}')
         self.assertEqual(printed("--no-expirations"), "")
 
+    def test_a_counter_expires_once(self):
+        live = self.watch(old_values=True, expirations=True, resolved_interval_ms=3600000)
+        increment = pb.Mutation(increment={"key": b"n", "amount": 1, "ttl_ms": 500, "returns_value": True})
+        last_values = {it.expires_at: b"%d" % it.value for _ in range(3) for it in self.commit(increment).counters}
+        for call in live, self.watch(old_values=True, expirations=True, after=1):
+            self.assertEqual([(it.timestamp, it.old.value) for it in until(call, max(last_values)) if it.expired], list(last_values.items()))
+
     def test_the_largest_values_reach_a_stock_client(self):
         live, values = self.watch(old_values=True), [os.urandom(1 << 20) for _ in range(2)]
         for value in values:
