@@ -90,6 +90,19 @@ cluster_test(
 )
 
 cluster_test(
+    name = "recipes_test",
+    data = [
+        ":fixtures",
+        "//:docs/how-to/cache.md",
+        "//:docs/how-to/job-queue.md",
+        "//:docs/how-to/pagination.md",
+        "//:docs/how-to/rate-limiter.md",
+        "//:docs/how-to/secondary-indexes.md",
+    ],
+    slow = ["FaultTest"],
+)
+
+cluster_test(
     name = "ruby_test",
     data = [":fixtures"],
     tags = ["full"],

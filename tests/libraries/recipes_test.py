@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The manual's recipes as printed, from the installed packages, in both languages at once, under kills, freezes and splits."""
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import random
+import re
+import sys
+import threading
+import unittest
+
+import lightcone
+from apart import cluster_apart
+from cluster import ROOT, cli, wait
+from job_case import Job
+from library_case import CLIENTS, HERE, NODE, node_project, run
+from stubs import pb, rpc
+
+
+def source(page, language):
+    return re.search(rf"(?s)```{language}\n(.*?)```", (ROOT / f"docs/how-to/{page}.md").read_text())[1]
+
+
+class Recipe(Job):
+    def begin(self, *words):
+        self.wait_for(1)
+        self.expected = len(self.lines) + 1
+        self.send(json.dumps(words))
+
+    def result(self):
+        self.wait_for(self.expected)
+        return self.lines[-1]["result"]
+
+    def call(self, *words):
+        self.begin(*words)
+        return self.result()
+
+
+class LengthTest(unittest.TestCase):
+    def test_the_recipes_are_short(self):
+        for language in "python", "js":
+            for page, most in ("job-queue", 24), ("pagination", 24), ("cache", 24), ("rate-limiter", 5):
+                self.assertLessEqual(source(page, language).count("\n"), most, page)
+
+
+class FaultTest(unittest.TestCase):
+    """Each workload is a generator that yields after a round, and makes its final checks once `stop` is set."""
+
+    def setUp(self):
+        self.cluster = self.enterContext(cluster_apart(15)).create("app", shards=1)
+        self.url = f"lightcone://{self.cluster.addresses}/app"
+        self.db = self.enterContext(lightcone.connect(self.url, timeout=120))
+        self.stop = threading.Event()
+        self.site = node_project() / "site"
+        run(sys.executable, "-m", "pip", "--isolated", "install", "--no-index", "--no-deps", "--target", self.site, CLIENTS / "python")
+
+    def load(self, page):
+        recipes = []
+        for language, suffix, program in ("python", "py", [sys.executable, "-P"]), ("js", "mjs", [NODE]):
+            file = node_project() / f"{page}.{suffix}"
+            if not file.exists():
+                file.write_text(source(page, language))
+            recipe = Recipe([*program, HERE / f"recipe_host.{suffix}", file], {"LIGHTCONE_URL": self.url, "PYTHONPATH": str(self.site)})
+            recipes.append(self.enterContext(contextlib.closing(recipe)))
+        return recipes
+
+    def rounds(self):
+        return itertools.takewhile(lambda _: not self.stop.is_set(), itertools.count())
+
+    def job_queue(self):
+        producers, workers = self.load("job-queue"), self.load("job-queue")
+        for worker in workers:
+            worker.begin("run_worker")
+        producers[0].call("submit", "poison", "not a number")
+        for number in self.rounds():
+            producers[number % 2].call("submit", number, str(number))
+            wait(lambda: self.db.get(f"job/{number}") == b"done: %d" % number ** 2, 120, f"job {number}")
+            yield
+        outbox = rpc.OutboxStub(self.cluster.nodes[0].channel)
+
+        def keys(**more):
+            request = pb.OutboxShowRequest(keyspace="app", topic="jobs", **more)
+            return [it.effect.key for it in outbox.Show(request, timeout=60, wait_for_ready=True).effects]
+        wait(lambda: not keys(), 180, "an empty topic")
+        self.assertEqual(keys(dead=True), [b"job/poison"])
+        for worker in workers:
+            worker.process.terminate()
+            worker.result()
+            worker.finish()
+
+    def pagination(self):
+        recipes = self.load("pagination")
+        for neighbor in "an", "ann\0", "anna":
+            recipes[0].call("add_post", neighbor, 5, "of another user")
+        for number in self.rounds():
+            writer, reader = recipes[number % 2], recipes[1 - number % 2]
+            writer.call("add_post", "ann", number, f"post {number}")
+            posts = reader.call("page", "ann")
+            self.assertEqual(len(posts), min(10, number + 1))
+            while more := reader.call("page", "ann", posts[-1][0]):
+                posts += more
+            self.assertEqual(posts, [[n, f"post {n}"] for n in range(number, -1, -1)])
+            yield
+
+    def rate_limiter(self):
+        recipes = self.load("rate-limiter")
+        for number in self.rounds():
+            allowed = []
+            for _ in range(3):
+                for recipe in recipes:
+                    recipe.begin("allow", number, 3, 3600)
+                allowed.append(sum(recipe.result() for recipe in recipes))
+            self.assertEqual((allowed, self.db.get(f"rate/{number}")), ([2, 1, 0], b"6"))
+            wait(lambda: recipes[number % 2].call("allow", "returning", 1, 0.5), 120, "the next window")
+            yield
+        wait(lambda: self.db.get("rate/returning") is None, 60, "the expiry of the counter")
+
+    def cache(self):
+        recipes = self.load("cache")
+        for number in self.rounds():
+            writer, reader = recipes[number % 2], recipes[1 - number % 2]
+            writer.call("set_flag", number % 7, "on", 3600)
+            self.assertTrue(writer.call("is_enabled", number % 7))
+            wait(lambda: reader.call("is_enabled", number % 7), 120, "the write in the other cache")
+            writer.call("set_flag", number % 7, "on", 0.3)
+            wait(lambda: not any(recipe.call("is_enabled", number % 7) for recipe in recipes), 120, "the expiry in both caches")
+            yield
+
+    def secondary_indexes(self):
+        recipes, choice = self.load("secondary-indexes"), random.Random(1).choice
+        for number in self.rounds():
+            names = choice(list(itertools.permutations("abcd", 2)))
+            for recipe, name in zip(recipes, names):
+                recipe.begin("save", name, {"email": f"{number}@example.org", "city": choice(["Oslo", "Rome"])})
+            self.assertCountEqual([recipe.result() for recipe in recipes], [True, False])
+            choice(recipes).call("save", choice("abcd"), None)
+            users = {lightcone.unpack(key)[1]: json.loads(value) for key, value in self.db.scan(("user",))}
+            self.assertEqual({lightcone.unpack(key)[1]: value.decode() for key, value in self.db.scan(("email",))},
+                             {user["email"]: name for name, user in users.items()})
+            for recipe, city in zip(recipes, ["Oslo", "Rome"]):
+                self.assertEqual(recipe.call("in_city", city), [user for user in users.values() if user["city"] == city])
+            yield
+
+    def split(self, key):
+        def done():
+            shard = [it for it in self.cluster.shards("app", self.cluster.nodes[0]) if it.start[4:] <= key][-1]
+            if shard.start[4:] != key:
+                cli("shard", "split", str(shard.id), "".join(f"\\x{byte:02x}" for byte in key), address=self.cluster.addresses, check=False)
+            return shard.start[4:] == key
+        wait(done, 120, f"the split at {key}")
+
+    def test_all_recipes_run_together_between_regions(self):
+        counts = dict.fromkeys([self.job_queue, self.pagination, self.rate_limiter, self.cache, self.secondary_indexes], 0)
+
+        def drive(workload):
+            for _ in workload():
+                counts[workload] += 1
+
+        def progress():
+            before = dict(counts)
+            wait(lambda: any(it.done() for it in runs) or all(counts[it] >= before[it] + 2 for it in counts), 180, "progress")
+            for ended in filter(concurrent.futures.Future.done, runs):
+                ended.result()
+
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(len(counts)))
+        self.addCleanup(self.stop.set)
+        runs = [pool.submit(drive, workload) for workload in counts]
+        faults = [(node.kill, node.start) for node in self.cluster.nodes] + [(node.pause, node.resume) for node in self.cluster.nodes]
+        keys = [b"job/3", b"flag/3", lightcone.pack(("post", "ann", 4)), b"rate/2", lightcone.pack(("city", "Rome")), b"job/p"]
+        for (harm, heal), key in zip(faults, keys, strict=True):
+            progress()
+            self.split(key)
+            harm()
+            try:
+                progress()
+            finally:
+                heal()
+            self.cluster.wait_until_whole(120)
+        self.stop.set()
+        for ended in runs:
+            ended.result()
