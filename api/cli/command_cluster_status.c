@@ -239,6 +239,47 @@ static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *statu
 
 // --- Waiting. One node's word is not enough: it takes a dead node for alive during two seconds.
 
+enum { REDUNDANT_VOTERS = 3 };  // the fewest whose quorum survives a restart
+
+static bool is_redundant(const Lightcone__V1__Shard *shard) {
+    size_t voters = 0;
+    for (size_t i = 0; i < shard->n_replicas; i++) {
+        voters += shard->replicas[i]->role == LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER;
+    }
+    return voters >= REDUNDANT_VOTERS;
+}
+
+// Returns false also if the shards cannot be listed.
+static bool all_redundant(const struct session_addresses *addresses) {
+    Lightcone__V1__ShardListRequest request = LIGHTCONE__V1__SHARD_LIST_REQUEST__INIT;
+    const struct lc_admin_call call = {"ShardList", &request.base, .timeout_ms = WAIT_CALL_MS};
+    Lightcone__V1__ShardListResponse *page = NULL;
+    bool redundant = true;
+    do {
+        ProtobufCMessage *message = NULL;
+        struct err err = {0};
+        const enum status st = session_try(addresses, &call, &message, &err);
+        lightcone__v1__shard_list_response__free_unpacked(page, NULL);
+        if (st != STATUS_OK) { return false; }
+        page = (void *)message;
+        for (size_t i = 0; redundant && i < page->n_shards; i++) {
+            redundant = is_redundant(page->shards[i]);
+        }
+        request.resume = page->resume;
+    } while (redundant && page->more);
+    lightcone__v1__shard_list_response__free_unpacked(page, NULL);
+    return redundant;
+}
+
+// A keyspace may want more replicas than there are nodes, so this finding can last forever. Voters
+// that are down or impaired have findings of their own.
+static bool is_tolerable_shortage(const struct session_addresses *addresses, uint32_t node_count,
+                                  const Lightcone__V1__HealthFinding *finding) {
+    return strcmp(finding->check, "replication") == 0 &&
+           strstr(finding->text, "under-replicated") != NULL &&
+           (node_count < REDUNDANT_VOTERS || all_redundant(addresses));
+}
+
 // The exceptions do not affect whether a quorum survives a restart, and a restart may be their fix.
 static bool blocks_restart(const Lightcone__V1__HealthFinding *finding) {
     static const char *const harmless[] = {"capacity", "cluster_time", "locks", "placement",
@@ -259,7 +300,11 @@ static enum status check_node(const struct session_addresses *addresses, struct 
     const Lightcone__V1__ClusterStatusResponse *status = (const void *)message;
     const char *fault = fault_of(status, status->n_incomplete);
     for (size_t i = 0; i < status->n_findings && fault == NULL; i++) {
-        if (blocks_restart(status->findings[i])) { fault = status->findings[i]->text; }
+        const Lightcone__V1__HealthFinding *finding = status->findings[i];
+        if (blocks_restart(finding) &&
+            !is_tolerable_shortage(addresses, status->node_count, finding)) {
+            fault = finding->text;
+        }
     }
     if (fault != NULL) { st = err_set(err, STATUS_UNAVAILABLE, "%s", fault); }
     protobuf_c_message_free_unpacked(message, NULL);

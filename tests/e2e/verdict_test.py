@@ -118,6 +118,17 @@ class VerdictTest(unittest.TestCase):
         self.command("shard place 16 --voters 1,2,3 --wait")
         self.command("cluster status --wait-healthy --timeout 60s")
 
+    # Regression: --wait-healthy hung on a cluster with fewer nodes than a keyspace wants replicas.
+    def test_wait_healthy_does_not_wait_for_more_nodes(self):
+        self.options = []
+        for count, replicas in ((2, 3), (3, 5)):
+            with Cluster(count, http=True) as self.cluster:
+                self.cluster.found(3 if count == 3 else 1)
+                self.cluster.create("t", 1, replicas=0)
+                self.command(f"keyspace alter t --voters {replicas}")
+                self.expect("degraded", replication="under-replicated")
+                self.command("cluster status --wait-healthy --timeout 30s")
+
     # Regression: the health verdict was only `degraded` when a quorum had full disks.
     def test_full_disks_count_towards_no_quorum(self):
         _, two, three = self.begin()
