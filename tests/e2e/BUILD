@@ -96,6 +96,7 @@ SLOW = {
         "SendTest.test_a_request_that_spans_a_failover_is_not_repeated",
         "SendTest.test_a_sender_that_cannot_connect_says_why_and_leaves_the_topic_to_others",
         "SendTest.test_an_outage_dead_letters_nothing",
+        "SendTest.test_an_outage_with_one_key_pending_dead_letters_nothing",
         "SendTest.test_bad_messages_do_not_stall_other_keys",
         "SendTest.test_kafka_has_every_effect_after_kills",
         "SendTest.test_senders_share_a_file_while_they_die",
@@ -111,6 +112,7 @@ SLOW = {
     "verdict_test": [
         "VerdictTest.test_a_certificate_expires",
         "VerdictTest.test_a_lock_is_stuck",
+        "VerdictTest.test_wait_healthy_does_not_wait_for_more_nodes",
         "VerdictTest.test_wait_healthy_waits_for_an_under_replicated_shard",
         "VerdictTest.test_a_replica_falls_behind",
         "VerdictTest.test_a_wrong_clock_and_cluster_time_that_is_ahead",

@@ -156,6 +156,20 @@ class SendTest(TopicCase):
         for status in (404, 400):
             self.check_outage(status)
 
+    # Regression: the last success before an outage got the only pending key's message dead-lettered.
+    def test_an_outage_with_one_key_pending_dead_letters_nothing(self):
+        self.alter(refusals_max=1, deliveries_max=1)
+        for status in (308, 401, 403, 404, 410):
+            server = self.serve(lambda body: 200 if body == b"0" else status)
+            self.commit(emit(b"a", b"0"), emit(b"b", b"1"), emit(b"b", b"2"))
+            sender = self.hook()
+            wait(lambda: len(server.posts) >= 4, 60, "retries")
+            self.assertEqual(self.show(dead=True), [], status)
+            server.judge = lambda body: 200
+            self.drained()
+            self.stop(sender)
+            self.assertEqual([body for _, body in server.posts[-2:]], [b"1", b"2"])
+
     def test_only_a_bad_message_reaches_the_delivery_limit(self):
         self.alter(deliveries_max=1)
         self.check_outage(500)

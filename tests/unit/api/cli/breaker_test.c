@@ -101,12 +101,14 @@ static void test_breaker_an_outage_that_starts_amid_successes_counts_nothing(voi
     struct breaker_attempt first = start(f, 1);
     const struct breaker_attempt second = start(f, 2);
     succeed(f);
-    first.result = BREAKER_DENIED;
+    first.result = BREAKER_REJECTED;
     assert_int_equal(step(f, &first), BREAKER_WAIT);
-    assert_int_equal(finish(f, second, BREAKER_DENIED), BREAKER_RELEASE);
+    assert_int_equal(finish(f, second, BREAKER_REJECTED), BREAKER_RELEASE);
     assert_int_equal(decide(f, &first), BREAKER_RELEASE);
-    for (uint64_t i = 0; i < 10; i++) {
-        assert_int_equal(deliver(f, 1 + i % 2, BREAKER_DENIED), BREAKER_RELEASE);
+    // Regression: the second HTTP 400 counted, although every pending key was failing.
+    for (uint64_t i = 0; i < 20; i++) {
+        assert_int_equal(deliver(f, 1 + i % 2, i < 10 ? BREAKER_REJECTED : BREAKER_DENIED),
+                         BREAKER_RELEASE);
     }
 }
 
@@ -134,10 +136,36 @@ static void test_breaker_an_isolated_failure_counts_until_others_fail(void **sta
     struct fixture *f = *state;
     const struct breaker_attempt bad = start(f, 1);
     succeed(f);
-    assert_int_equal(finish(f, bad, BREAKER_FAILED), BREAKER_RETRY);
-    assert_int_equal(deliver(f, 1, BREAKER_FAILED), BREAKER_RETRY);
+    assert_int_equal(finish(f, bad, BREAKER_REJECTED), BREAKER_REFUSE);
+    assert_int_equal(deliver(f, 1, BREAKER_REJECTED), BREAKER_REFUSE);
     assert_int_equal(deliver(f, 2, BREAKER_UNAVAILABLE), BREAKER_RELEASE);
-    assert_int_equal(deliver(f, 1, BREAKER_FAILED), BREAKER_RELEASE);
+    assert_int_equal(deliver(f, 1, BREAKER_REJECTED), BREAKER_RELEASE);
+}
+
+// Regression: the last success before an outage made every failure of the only pending key count.
+static void test_breaker_an_outage_with_one_key_pending_counts_nothing(void **state) {
+    struct fixture *f = *state;
+    for (enum breaker_result result = BREAKER_DENIED; result <= BREAKER_UNAVAILABLE; result++) {
+        const struct breaker_attempt first = start(f, 1);
+        succeed(f);
+        assert_int_equal(finish(f, first, result), BREAKER_RELEASE);
+        for (int i = 0; i < 20; i++) {
+            assert_int_equal(deliver(f, 1, result), BREAKER_RELEASE);
+        }
+        const struct breaker_attempt last = start(f, 1);
+        succeed(f);
+        assert_int_equal(finish(f, last, result), BREAKER_RELEASE);
+        assert_int_equal(deliver(f, 1, BREAKER_DELIVERED), BREAKER_ACKNOWLEDGE);
+    }
+}
+
+static void test_breaker_one_bad_message_counts_only_between_successes(void **state) {
+    struct fixture *f = *state;
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(deliver(f, 1, BREAKER_FAILED), i < 2 ? BREAKER_RELEASE : BREAKER_RETRY);
+        assert_int_equal(deliver(f, 1, BREAKER_FAILED), BREAKER_RELEASE);
+        succeed(f);
+    }
 }
 
 static void test_breaker_several_bad_messages_count_only_between_successes(void **state) {
@@ -221,6 +249,8 @@ int main(void) {
         CASE(test_breaker_a_failure_that_outlasts_its_outage_does_not_count),
         CASE(test_breaker_without_other_traffic_only_a_rejection_counts),
         CASE(test_breaker_an_isolated_failure_counts_until_others_fail),
+        CASE(test_breaker_an_outage_with_one_key_pending_counts_nothing),
+        CASE(test_breaker_one_bad_message_counts_only_between_successes),
         CASE(test_breaker_several_bad_messages_count_only_between_successes),
         CASE(test_breaker_bad_messages_do_not_stall_others),
         CASE(test_breaker_messages_that_time_out_get_half_of_the_slots),
