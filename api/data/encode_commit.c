@@ -6,7 +6,7 @@ enum { FIELD_COUNTERS = 6, FIELD_FAILED_KEY = 7, COUNTER_OVERHEAD = 24 };
 
 static const char text_permanent[] =
     "increment: the counter exists without a TTL and cannot be given one, so delete the key "
-    "or omit the TTL; or the key holds a value of another type, or the sum overflows";
+    "or omit the TTL";
 
 static void put_counters(struct proto_writer *w, struct slice commit,
                          const struct command_outcome *outcome) {
@@ -80,6 +80,7 @@ void data__explain_merge(const struct data_answer *answer, struct rpc_error *err
         outcome.status != STATUS_FAILED_PRECONDITION) {
         return;
     }
+    const bool is_permanent_counter = outcome.failed_condition != 0;
     const struct slice key = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);  // empty = it may be any
     struct command_commit_reader reader = command_commit_mutations(answer->commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
@@ -89,7 +90,7 @@ void data__explain_merge(const struct data_answer *answer, struct rpc_error *err
             continue;
         }
         if (key.size > 0) { error->key = shard_user_key(key); }
-        if (merge.expiry.kind != COMMAND_EXPIRES_NEVER) {
+        if (is_permanent_counter) {
             error->message = slice_from_string(text_permanent);
             return;
         }

@@ -124,6 +124,19 @@ class IncrementTest(CounterCase):
         self.assertEqual(self.scan(), {b"a": (b"1", 1, 0), b"b": (b"100", 0, 0)})
         self.assertEqual(len(self.commit(*many[:8]).counters), 8)
 
+    # Regression: an increment with a TTL blamed a permanent counter, another type and an overflow all at once.
+    def test_a_rejected_ttl_is_told_apart_from_other_causes(self):
+        self.commit(add(b"a"), put(b"b"), increment(b"c", (1 << 63) - 1, ttl_ms=HOUR_MS))
+        for first in b"d", b"z":
+            for key in b"a", b"b", b"c":
+                txn_id = os.urandom(16)
+                for retry in False, True:
+                    with self.subTest(first=first, key=key, retry=retry):
+                        with self.assertRaises(grpc.RpcError) as caught:
+                            self.commit(add(first), increment(key, ttl_ms=HOUR_MS), txn_id=txn_id)
+                        message = caught.exception.details()
+                        self.assertEqual(("without a TTL" in message, "another type" in message), (key == b"a", key != b"a"), message)
+
     # Regression: a commit with two additions to one counter was rejected.
     def test_additions_to_one_key_add_up(self):
         for send in self.commit, self.batch:

@@ -138,7 +138,9 @@ static void put_outcome(const struct gateway_txn *txn, struct command_resolution
     } else if (why->reason == COMMAND_REASON_TOO_MANY) {
         out->outcome = STATUS_RESOURCE_EXHAUSTED;
     } else if (why->failed_condition == 0) {
+        const bool is_permanent_counter = why->timestamp.v != 0;
         out->outcome = STATUS_FAILED_PRECONDITION;
+        out->failed_condition = is_permanent_counter ? 1 : 0;
     } else if (txn->why_place != GATEWAY_NO_PLACE) {
         out->outcome = STATUS_CONDITION_FAILED;
         out->failed_condition = txn->why_place;
