@@ -76,9 +76,12 @@ cluster_test(
     name = "javascript_test",
     data = [":fixtures"],
     slow = [
+        "JavaScriptTest.test_a_consumer_outlasts_an_outage_during_a_job",
         "JavaScriptTest.test_a_new_mirror_has_all_acknowledged_writes",
+        "JavaScriptTest.test_a_retry_needs_no_write_access_to_a_key_that_it_only_reads",
         "JavaScriptTest.test_a_reverse_scan_resumes_with_the_rest_of_its_limit",
         "JavaScriptTest.test_a_settled_increment_returns_its_value",
+        "JavaScriptTest.test_a_slow_transaction_is_not_starved",
         "JavaScriptTest.test_an_acknowledgment_is_sent_before_the_next_handler_blocks",
     ],
 )

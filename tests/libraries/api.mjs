@@ -121,7 +121,7 @@ test('every call rejects unknown options and surplus arguments', async () => {
     () => db.commit([put('k', 'v')], { ttlMs: 1 }), () => db.commit(put('k', 'v')), () => db.commit([absent('k')]), () => db.put('k', 'v', absent('k')),
     () => db.put('k', 'v', { when: absent('k') }), () => db.put('k', 'v', { when: [put('k', 'v')] }), () => db.scan({ limit: 1 }), () => db.deletePrefix(),
     () => db.scan('', { reverse: 'false' }), () => db.get('k', { signal: new AbortController() }), () => versionEquals('k', undefined),
-    () => emit('mails', 'k', '', { headers: new Map() }), () => emit('mails', 'k', '', { headers: { n: 1 } }), () => emit('mails', 'k', '', { notBefore: 5 }),
+    () => emit('mails', 'k', '', { headers: new Map() }), () => emit('mails', 'k', '', { headers: { n: undefined } }), () => emit('mails', 'k', '', { notBefore: 5 }),
   ]) await assert.rejects(async () => act(), TypeError, String(act));
   for (const act of [
     () => db.get('k', { at: BigInt(Date.now()) }), () => emit('mails', 'k', '', { notBefore: new Date(Date.now() / 1000) }), () => db.scan('', { limit: 0 }),
@@ -131,6 +131,13 @@ test('every call rejects unknown options and surplus arguments', async () => {
     () => db.createTopic('k', { visibilityMs: 30 }), () => db.watch('a', { start: 'b' }),
   ]) await assert.rejects(async () => act(), InvalidArgument, String(act));
   await db.commit(['k'].map(lightcone.delete), { when: ['k'].map(absent) });
+});
+
+// Regression: the argument checks rejected these programs of release 0.2.
+test('numeric headers and bound listeners work', async () => {
+  assert.deepEqual(emit('mails', 'k', '', { headers: { n: 1, id: 2n, ok: true } }), emit('mails', 'k', '', { headers: { n: '1', id: '2', ok: 'true' } }));
+  assert.equal(await (await db.lock('k')).release('SIGTERM', 15), true);
+  await db.watch().close(new Event('abort'));
 });
 
 test('a signal aborts every call, before it starts or while it waits', async (t) => {

@@ -7,6 +7,7 @@ import threading
 import unittest
 
 import lightcone
+from cluster import wait
 from job_case import JobCase
 from lightcone import aio, emit, put
 
@@ -44,7 +45,7 @@ class CallsTest(JobCase):
         async def increment(txn):
             txn.put("i", str(int(await txn.get("i") or 0) + 1))
         for name in ("Database", "Transaction", "Consumer", "Watch", "Mirror", "Lock"):
-            self.assertLessEqual({it for it in dir(getattr(lightcone, name)) if it[0] != "_"}, set(dir(getattr(aio, name))))
+            self.assertLessEqual({it for it in dir(getattr(lightcone, name)) if it[0] != "_"} - {"send", "throw"}, set(dir(getattr(aio, name))))
         await db.commit(*(put(("n", number), str(number)) for number in range(200)))
         self.assertEqual(await db.transact(total), (list(range(200)), [b"x"]))
         await asyncio.gather(*(db.transact(increment) for _ in range(4)))
@@ -87,6 +88,30 @@ class CallsTest(JobCase):
         stop.set()
         await worker
         self.assertEqual(self.waiting(), [])
+
+    # Regression: a handler that awaited a canceled task stopped the worker.
+    @in_loop
+    async def test_a_stray_cancellation_is_a_handler_failure(self, db, relay):
+        async def handle(message):
+            future = asyncio.Future()
+            future.cancel()
+            await future
+        stop, causes = asyncio.Event(), []
+        await db.commit(emit("mails", "a"))
+        worker = asyncio.create_task(db.work("mails", handle, stop=stop, on_error=lambda error, _: causes.append(error.__cause__) or stop.set()))
+        await asyncio.wait([worker])
+        self.assertEqual((worker.cancelled(), list(map(type, causes))), (False, [asyncio.CancelledError]))
+
+    # Regression: while messages were prefetched, a loop body without `await` let no acknowledgment or renewal out.
+    @in_loop
+    async def test_an_acknowledgment_is_sent_before_the_next_job_blocks(self, db, relay):
+        await db.commit(emit("mails", "a"), emit("mails", "b"))
+        async with db.consume("mails") as consumer:
+            first = await anext(consumer)
+            await db.get("a")
+            first.done()
+            await anext(consumer)
+            wait(lambda: len(self.waiting()) == 1, 60, "the acknowledgment")
 
 
 class FaultTest(JobCase):

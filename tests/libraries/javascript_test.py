@@ -55,6 +55,52 @@ class JavaScriptTest(JobCase):
         self.addCleanup(Job([NODE, program], {"LIGHTCONE_URL": self.url()}).close)
         wait(lambda: len(self.waiting()) == 1, 120, "two acknowledgments")
 
+    def test_a_slow_transaction_is_not_starved(self):
+        # Regression: a transaction that read more than 8 contended keys never committed.
+        self.node(self.url(), "--input-type=module", "-e", PRELUDE + """
+            import { setTimeout as sleep } from 'node:timers/promises';
+            const keys = Array.from({ length: 16 }, (_, n) => `a${n}`);
+            let isDone = false;
+            db.transact(async (txn) => {
+              await txn.getMany(keys);
+              await sleep(200);
+              await txn.put('b', 'done');
+            }).then(() => { isDone = true; });
+            keys.forEach(async (key) => { while (!isDone) await db.put(key, '').then(() => sleep(100)); });""")
+        self.assertEqual(self.db.get("b"), b"done")
+
+    def test_a_retry_needs_no_write_access_to_a_key_that_it_only_reads(self):
+        # Regression: the retry locked the contended key, which the node denied.
+        relay = self.relay()
+        relay.rules["Transact.get"] = iter([relay.passes, lambda forward, context: fail_with("PERMISSION_DENIED", context)])
+        result = self.evaluate(relay, """say(await db.transact(async (txn) => {
+              const value = await txn.get('a') ?? await db.put('a', 'conflict');
+              await txn.put('b', '');
+              return String(value);
+            }))""")
+        self.assertEqual(result, "conflict")
+
+    def test_a_consumer_outlasts_an_outage_during_a_job(self):
+        # Regression: the loop failed afterward, although the cluster was back.
+        self.db.commit(lightcone.emit("mails", "a"), lightcone.emit("mails", "a"))
+        self.node(self.url(), "--input-type=module", "-e", PRELUDE + """
+            import { setTimeout as sleep } from 'node:timers/promises';
+            import { startProxy } from './helpers.mjs';
+            const proxy = await startProxy({ after() {} });
+            let count = 0;
+            for await (const effect of proxy.db.consume('mails', { timeoutMs: 3000 })) {
+              if ((count += 1) === 1) {
+                proxy.drops = 'responses';
+                await sleep(7000);
+                proxy.reset();
+                await sleep(1000);
+              }
+              effect.done();
+              if (count === 2) break;
+            }
+            process.exit();""")
+        self.assertEqual(self.waiting(), [])
+
     def test_a_reverse_scan_resumes_with_the_rest_of_its_limit(self):
         relay = self.relay()
         self.db.commit(*(lightcone.put(key, "") for key in "abijxy"))

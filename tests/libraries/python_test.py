@@ -2,7 +2,9 @@
 """The blocking Python client: tuples, argument checks, ranges, counters, consumers, workers, mirrors and fork."""
 import asyncio
 import concurrent.futures
+import copy
 import datetime
+import inspect
 import itertools
 import json
 import math
@@ -13,6 +15,7 @@ import threading
 import time
 import unittest
 import uuid
+from collections.abc import Generator
 
 import grpc
 
@@ -47,6 +50,16 @@ class LocalTest(unittest.TestCase):
             self.assertEqual(repr(unpack(bytes.fromhex(text))), repr(element(items)))
         for text in (*vectors["invalid"], "05" * 4096):
             self.assertRaisesRegex(InvalidArgument, "not a packed tuple", unpack, bytes.fromhex(text))
+
+    # Regression: these imports of release 0.2 failed.
+    def test_classes_stay_in_their_modules(self):
+        self.assertEqual((lightcone.lock.Lock, lightcone.transaction.Transaction, lightcone.watch.Watch, lightcone.expiry.End),
+                         (lightcone.Lock, lightcone.Transaction, lightcone.Watch, int | datetime.datetime))
+
+    # Regression: tools that unwrap methods, such as Mock(spec=...) in newer Pythons, took them for async.
+    def test_blocking_methods_do_not_look_async(self):
+        self.assertEqual([name for name, it in vars(lightcone.Database).items() if inspect.iscoroutinefunction(inspect.unwrap(it))], [])
+        self.assertIn("ttl", inspect.signature(lightcone.Database.put).parameters)
 
     def test_implausible_arguments_are_errors(self):
         async def coroutine(_=None):
@@ -174,6 +187,22 @@ class ApiTest(JobCase):
         second.done()
         self.assertEqual(self.waiting(), [])
 
+    # Regression: it was a generator in release 0.2, and accepted room=None.
+    def test_a_consumer_is_a_generator(self):
+        self.db.commit(emit("mails", "a"))
+        consumer = self.db.consume("mails", room=None)
+        self.assertIsInstance(consumer, Generator)
+        consumer.send(None).done()
+        self.assertRaises(KeyError, consumer.throw, KeyError())
+        self.assertEqual((self.waiting(), list(consumer)), ([], []))
+
+    # Regression: the assignment was ignored, so writes went to the URL's keyspace.
+    def test_the_keyspace_can_be_assigned(self):
+        other = copy.copy(self.db)
+        other.keyspace = "missing"
+        self.assertRaises(lightcone.NotFound, other.put, "a", "")
+        self.assertIsNone(self.db.get("a"))
+
     # Regression: closing from another thread raised ValueError.
     def test_another_thread_closes_a_stream(self):
         self.db.commit(emit("mails", "a"))
@@ -227,6 +256,7 @@ class VersionElevenTest(JobCase):
         self.assertRaises(lightcone.NotFound, db.delete_topic, "t")
         self.assertEqual([db.create_keyspace(ttl=3600) for _ in range(2)], [True, False])
         self.assertRaisesRegex(lightcone.FailedPrecondition, "ttl", db.create_keyspace, ttl=60)
+        self.assertRaisesRegex(lightcone.FailedPrecondition, "ttl", db.create_keyspace, ttl=math.inf)  # Regression: it was ignored.
         self.assertEqual([db.create_topic("t", deliveries_max=3) for _ in range(2)], [True, False])
         db.commit(emit("t", "a"), emit("t", "b"))
         for _ in range(2):
@@ -236,6 +266,15 @@ class VersionElevenTest(JobCase):
             self.assertEqual(message.tries, 1)  # The second was handed back unstarted.
         self.assertRaises(lightcone.FailedPrecondition, db.delete_topic, "t")
         self.assertEqual([db.delete_topic("t", force=True) for _ in range(2)], [True, False])
+
+    # Regression: closing had already answered the message, so the node ignored the application's answer.
+    def test_a_refusal_after_closing_counts(self):
+        self.db.create_topic("mails", refusals_max=1)
+        self.db.commit(emit("mails", "a"))
+        with self.db.consume("mails") as consumer:
+            message = next(consumer)
+        message.refuse("bad")
+        wait(lambda: not self.waiting(), 60, "the dead letter")
 
 
 class SlowTest(JobCase):

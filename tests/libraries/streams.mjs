@@ -135,6 +135,22 @@ test('a worker reports outages and outlasts them', async (t) => {
   assert.deepEqual(events, ['a', 'DeadlineExceeded', 'b']);
 });
 
+// Regression: the running message was released, so another consumer ran it too.
+test('closing a consumer lets its loop finish the current message', async () => {
+  await fill('closing', 'a');
+  const [consumer, stop, repeats] = [db.consume('closing'), new AbortController(), []];
+  let rival;
+  for await (const effect of consumer) {
+    await consumer.close();
+    rival = db.work('closing', ({ id }) => repeats.push(id), { signal: stop.signal });
+    await sleep(2000);
+    effect.done();
+  }
+  stop.abort();
+  await rival;
+  assert.deepEqual(repeats, []);
+});
+
 test('closing an idle stream ends its loop', async () => {
   for (const stream of [db.consume('mails'), db.watch('none')]) {
     const loop = take(stream);

@@ -277,7 +277,10 @@ export interface Transaction {
 
 /** Keeps the current and the prefetched messages alive. Leaving the loop closes it. */
 export interface Consumer extends AsyncGenerator<Effect, void, undefined> {
-  /** Ends the loop, hands back prefetched messages, and waits until all acknowledgments have taken effect. */
+  /**
+   * Ends the loop, hands back prefetched messages, and waits until all acknowledgments have taken effect.
+   * If the loop is processing a message, this returns immediately and the loop closes the consumer after that message.
+   */
   close(): Promise<void>;
 }
 

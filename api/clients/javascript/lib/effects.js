@@ -69,9 +69,15 @@ function consume(call, topic, { room, keepaliveMs }) {
     subscription.stop();
     return finish(value);
   };
+  let hasLoop = false;
+  generator[Symbol.asyncIterator] = () => {
+    hasLoop = true;
+    return generator;
+  };
   generator.close = async (...rest) => {
     optionsOf('close', rest);
-    await generator.return();
+    if (hasLoop && subscription.isBusy) subscription.stop(); // The loop does the rest. Waiting for it would deadlock a call from its body.
+    else await generator.return();
   };
   return generator;
 }

@@ -59,8 +59,8 @@ function setCounter(key, value, ...rest) {
 
 function toHeaders(headers) {
   if (!isRecord(headers)) throw new TypeError(`headers must be a plain object, not ${kindOf(headers)}`);
-  Object.entries(headers).forEach(([name, value]) => checkType(value, 'string', `the header "${name}"`));
-  return { ...headers };
+  const toText = (value) => (Number.isFinite(value) || ['bigint', 'boolean'].includes(typeof value) ? String(value) : value);
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, checkType(toText(value), 'string', `the header "${name}"`)]));
 }
 
 function emit(topic, key, payload = '', ...rest) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rejects unknown options and surplus arguments, which JavaScript would ignore.
 'use strict';
+const { signals } = require('node:os').constants;
 const { isGeneratorFunction } = require('node:util').types;
 const { InvalidArgument } = require('./errors.js');
 
@@ -17,7 +18,8 @@ const isRecord = (value) => kindOf(value) === 'Object';
 // Returns the options of the function `name`. `rest` holds the arguments after its positional ones.
 function optionsOf(name, rest, known = []) {
   const isArrayCallback = rest.length === 2 && Number.isInteger(rest[0]) && Array.isArray(rest[1]); // as in keys.map(absent)
-  if (isArrayCallback) return {};
+  const isSignalListener = typeof rest[0] === 'string' && Object.hasOwn(signals, rest[0]); // as in process.on('SIGTERM', lock.release.bind(lock))
+  if (isArrayCallback || isSignalListener || rest[0] instanceof Event) return {};
   const options = rest[0] ?? {};
   const expected = known.length > 0 ? `its options are ${known.join(', ')}` : 'it has no options';
   if (rest.slice(1).some((surplus) => surplus !== undefined)) throw new TypeError(`${name} got too many arguments; ${expected}`);

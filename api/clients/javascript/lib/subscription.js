@@ -30,6 +30,7 @@ class Subscription {
   #ticker;
   #deadline;
   #hasConnected = false;
+  #waiting = 0; // calls of `take`
   #isStopped = false; // the application gets no more messages
   #isLeaving = false;
   #isClosed = false; // nobody is left to throw a failure to
@@ -56,9 +57,16 @@ class Subscription {
       this.#dropLapsed();
       const lease = this.#leases.take(performance.now());
       if (lease) return lease;
+      this.#waiting += 1;
       await this.#changed.wait();
+      this.#waiting -= 1;
     }
     return undefined;
+  }
+
+  // The application is working on a message, and not waiting for another.
+  get isBusy() {
+    return this.#waiting === 0 && this.#leases.hasRunning;
   }
 
   detach(lease) {
@@ -182,7 +190,8 @@ class Subscription {
       if (!this.#isFinished) await this.#call.recover(failure);
     } catch (error) {
       if (this.#isFinished) return;
-      if (!this.#onOutage || !this.#hasConnected || this.#isLeaving || !mayRepeat(error)) throw error;
+      const outlastsOutage = this.#onOutage || this.isBusy; // It may be over before the application asks for its next message.
+      if (!outlastsOutage || !this.#hasConnected || this.#isLeaving || !mayRepeat(error)) throw error;
       Promise.resolve(error).then(this.#onOutage).catch((thrown) => this.#fail(thrown)); // Not awaited: it may wait for `close`.
       this.#call.renew();
     }

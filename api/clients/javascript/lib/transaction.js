@@ -5,7 +5,7 @@ const { randomBytes } = require('node:crypto');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
-const { AbortedRetry, DeadlineExceeded, FailedPrecondition, ResourceExhausted, fromDetail } = require('./errors.js');
+const { AbortedRetry, DeadlineExceeded, FailedPrecondition, InvalidArgument, PermissionDenied, ResourceExhausted, fromDetail } = require('./errors.js');
 const { optionsOf, toFlag } = require('./options.js');
 const { Cursor, RANGE, SCAN } = require('./range.js');
 const { pairOf, rowsOf } = require('./row.js');
@@ -13,7 +13,8 @@ const { toKeys } = require('./values.js');
 
 const UNSENT_BYTES_MAX = 1 << 20;
 const UNSENT_MAX = 1000;
-const CONTENDED_MAX = 8;
+const LOCKS_MAX = 100; // the node's limit
+const STARVING_AFTER = 8; // conflicts
 const GET_KEYS_MAX = 1000;
 const PAGE_ROWS = 1000;
 
@@ -118,7 +119,7 @@ class Attempt {
     if (this.#call.left() <= 0) throw new DeadlineExceeded('the transaction took longer than its timeout');
     if (!this.#stream) {
       const { txnId, begin, contended } = this.#tries;
-      if (contended.length > 0) requests.unshift({ get: { keys: [...contended].sort(Buffer.compare), forUpdate: true } });
+      if (contended.length > 0) requests.unshift({ get: { keys: [...contended].sort().map((key) => Buffer.from(key, 'hex')), forUpdate: true } });
       requests.unshift({ begin: { keyspace: this.#call.keyspace, txnId, begin, hlc: String(this.#call.nodes.newest) } });
       this.#stream = this.#call.open('Transact');
     }
@@ -231,9 +232,25 @@ class Transaction {
   }
 }
 
+// Merged reads and automatic locks can exceed a limit or grant that the application's own calls would not. Returns whether to retry.
+function dropOptimization(tries, { failure, isCommitSent, hasMergedReads }) {
+  if (isCommitSent || ![InvalidArgument, PermissionDenied, ResourceExhausted].some((kind) => failure instanceof kind)) return false;
+  if (hasMergedReads && failure instanceof ResourceExhausted) tries.mergesReads = false;
+  else if (tries.contended.length > 0) Object.assign(tries, { contended: [], locksKeys: false });
+  else return false;
+  return true;
+}
+
+function noteConflict(tries, { read }, error) {
+  if (!(error instanceof AbortedRetry && read.has(error.key.toString('hex')) && tries.locksKeys)) return;
+  tries.conflicts += 1;
+  const others = tries.conflicts >= STARVING_AFTER ? read : [];
+  tries.contended = [...new Set([error.key.toString('hex'), ...tries.contended, ...others])].slice(0, LOCKS_MAX);
+}
+
 async function run(call, fn, conditions) {
   // What one try leaves to the next. `begin` is that of the first: the older of two in conflict wins. Contended keys are locked first.
-  const tries = { txnId: randomBytes(16), begin: undefined, contended: [], mergesReads: true };
+  const tries = { txnId: randomBytes(16), begin: undefined, conflicts: 0, contended: [], mergesReads: true, locksKeys: true };
   for (;;) {
     call.signal?.throwIfAborted();
     const attempt = new Attempt(call, tries);
@@ -249,10 +266,7 @@ async function run(call, fn, conditions) {
       // The function may have caught the failure, or wrapped it: the transaction's own record decides.
       error = attempt.failure;
       if (!attempt.isCommitSent) call.signal?.throwIfAborted();
-      if (error instanceof ResourceExhausted && attempt.hasMergedReads && !attempt.isCommitSent) { // Together, the values may exceed one response.
-        tries.mergesReads = false;
-        continue;
-      }
+      if (dropOptimization(tries, attempt)) continue;
       if (!error || !(attempt.isCommitSent || mayRepeat(error))) throw thrown;
     } finally {
       await attempt.end();
@@ -268,9 +282,7 @@ async function run(call, fn, conditions) {
     } else if (isSettled(error)) { // An operator has settled the id.
       [tries.txnId, error] = [randomBytes(16), new AbortedRetry(error.message)];
     }
-    if (error instanceof AbortedRetry && attempt.read.has(error.key.toString('hex')) && !tries.contended.some((key) => key.equals(error.key))) {
-      tries.contended = [...tries.contended, error.key].slice(-CONTENDED_MAX);
-    }
+    noteConflict(tries, attempt, error);
     await call.recover(error);
   }
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Client for Lightcone, a sharded transactional key-value database. Start with `connect`, or `aio.connect` for asyncio."""
 from . import aio as aio  # noqa: F401
-from .database import Consumer, Database, Lock, Mirror, Transaction, Watch, connect
+from .database import Consumer, Database, Mirror, connect
 from .effects import Effect
 from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument, LightconeError,
                      LockBusy, NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated,
@@ -9,10 +9,12 @@ from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, Deadl
 from .expiry import time_of
 from .holder import Leader
 from .lightcone_pb2 import Condition, Mutation
+from .lock import Lock
 from .mutations import absent, add, consume, delete, delete_prefix, delete_range, emit, equals, exists, put, set_counter, version_equals
 from .row import Row
+from .transaction import Transaction
 from .tuples import pack, unpack
-from .watch import Change
+from .watch import Change, Watch
 
 __all__ = [
     "connect", "Database", "Transaction", "Consumer", "Effect", "Change", "Watch", "Mirror", "Row", "time_of", "Lock", "Leader", "LockBusy",

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creating keyspaces, and creating and deleting topics. All of it is idempotent."""
+import math
 from typing import Any
 
 from . import lightcone_pb2 as pb
@@ -17,13 +18,13 @@ async def _create(call: Call, method: str, request: Any) -> bool:
     return True
 
 
-async def create_keyspace(call: Call, request: pb.KeyspaceCreateRequest) -> bool:
+async def create_keyspace(call: Call, request: pb.KeyspaceCreateRequest, checks_ttl: bool) -> bool:
     is_new = await _create(call, "KeyspaceCreate", request)
-    if request.replicas or request.ttl_ms:
+    if request.replicas or checks_ttl:
         listing = await call.ask("KeyspaceList", pb.KeyspaceListRequest())
-        for keyspace in (keyspace for keyspace in listing.keyspaces if keyspace.name == request.name):
+        for keyspace in (keyspace for keyspace in listing.keyspaces if keyspace.name == request.name and not keyspace.HasField("deletion")):
             for name, wanted, actual in (("replicas", request.replicas, keyspace.policy.voters or keyspace.replicas),
-                                         ("ttl", request.ttl_ms / 1000, keyspace.ttl_ms / 1000)):
+                                         ("ttl", checks_ttl and (request.ttl_ms / 1000 or math.inf), keyspace.ttl_ms / 1000 or math.inf)):
                 if wanted and wanted != actual:
                     raise FailedPrecondition(f'keyspace "{request.name}" exists with {name}={actual}, not {wanted}; see `lightcone keyspace alter`')
     return is_new

@@ -8,7 +8,7 @@ from typing import Any, Concatenate, TypeVar, overload
 
 from . import lightcone_pb2 as pb
 from .attempt import Attempt
-from .client import Client
+from .client import BaseDatabase, Client
 from .cursor import Cursor
 from .effects import Effect
 from .expiry import Duration
@@ -186,12 +186,8 @@ class Lock(BaseLock):
         await self.release()
 
 
-class Database(_Closing):
+class Database(_Closing, BaseDatabase):
     """A handle to a keyspace, shared by the tasks of one event loop. A canceled commit is applied either completely or not at all."""
-
-    def __init__(self, core: Client) -> None:
-        self.keyspace = core.keyspace
-        self._core = core
 
     def __await__(self) -> Generator[Any, None, "Database"]:
         return self.__aenter__().__await__()

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The operations on a keyspace. `database` exposes them as blocking calls, and `aio` as coroutines."""
+import copy
 import math
 import os
 from collections.abc import Callable, Iterable
@@ -28,6 +29,20 @@ from .worker import Worker
 
 _ROOM_MAX = 4096
 _KEEPALIVE = 3600
+
+
+class BaseDatabase:
+    def __init__(self, core: "Client") -> None:
+        self._core = core
+
+    @property
+    def keyspace(self) -> str:
+        return self._core.keyspace
+
+    @keyspace.setter
+    def keyspace(self, name: str) -> None:
+        self._core = copy.copy(self._core)  # Copies of this handle keep their keyspace.
+        self._core.keyspace = name
 
 
 class Client:
@@ -173,14 +188,14 @@ class Client:
 
     # --- Streams ---
 
-    def consume(self, topic: str, *, room: int = 16, keepalive: Duration = _KEEPALIVE,
+    def consume(self, topic: str, *, room: int | None = 16, keepalive: Duration = _KEEPALIVE,
                 timeout: Duration | None = None, traceparent: str | None = None) -> Subscription:
         """Yields a topic's outbox messages at least once. Acknowledge each one; `room` is the prefetch limit.
 
         Prefetched messages are kept alive, and so is the current one, for up to `keepalive` seconds.
         """
-        return Subscription(self._call(timeout, traceparent), expect(topic, str, "the topic"), to_int(room, "room", 0, _ROOM_MAX),
-                            check_timeout(keepalive, "keepalive"))
+        room = 0 if room is None else to_int(room, "room", 0, _ROOM_MAX)  # 0 = the node's default
+        return Subscription(self._call(timeout, traceparent), expect(topic, str, "the topic"), room, check_timeout(keepalive, "keepalive"))
 
     async def work(self, topic: str, handler: Callable[[Effect], object], *, concurrency: int = 1, room: int | None = None,
                    keepalive: Duration = _KEEPALIVE, stop: Event | None = None, on_error: Callable[[Exception, Effect], object] | None = None,
@@ -249,7 +264,7 @@ class Client:
                                            splits=to_keys(splits, "splits"), ttl_ms=to_optional_ttl_ms(ttl))
         if request.shard_count and request.splits:
             raise InvalidArgument("a keyspace takes shards or splits, not both")
-        return await admin.create_keyspace(self._call(timeout, traceparent), request)
+        return await admin.create_keyspace(self._call(timeout, traceparent), request, checks_ttl=ttl is not None)
 
     async def create_topic(self, name: str, *, deliveries_max: int | None = None, refusals_max: int | None = None, visibility: Duration | None = None,
                            bytes_max: int | None = None, timeout: Duration | None = None, traceparent: str | None = None) -> bool:

@@ -1,25 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """The blocking API."""
-import contextlib
 import os
 import sys
 import threading
-from collections.abc import Callable, Coroutine, Generator, Iterable, Iterator
+from collections.abc import Callable, Coroutine, Generator, Iterable
 from typing import Any, Concatenate
 
 from . import lightcone_pb2 as pb
-from .attempt import Attempt
-from .client import Client
-from .cursor import Cursor
+from .client import BaseDatabase, Client
 from .effects import Effect
 from .expiry import Duration
-from .facade import P, T, U, blocking, wrapped
-from .lock import BaseLock, Ownership
+from .facade import P, T, U, blocking, iterating, wrapped
+from .lock import Lock
 from .mirror import BaseMirror, Replica
 from .runtime_threads import Threads, run
 from .subscription import Subscription
-from .transaction import BaseTransaction
-from .watch import Batch, Change, Feed
+from .transaction import Transaction
+from .watch import Watch
 
 
 def connect(url: str | None = None, *, timeout: Duration = 30, certs: str | os.PathLike[str] | None = None, token: str | None = None) -> "Database":
@@ -32,45 +29,30 @@ def connect(url: str | None = None, *, timeout: Duration = 30, certs: str | os.P
     return Database(Client(Threads(), url, timeout, certs, token))
 
 
-def _iterate(cursor: Cursor[T]) -> Generator[T, None, None]:
-    with contextlib.closing(cursor):
-        while (items := run(cursor.next())) is not None:
-            yield from items
-
-
-def _iterating(method: Callable[Concatenate[Any, P], Cursor[T]]) -> Callable[Concatenate[Any, P], Generator[T, None, None]]:
-    return wrapped(method, lambda cursor: _iterate(cursor))
-
-
 def _opening(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]], kind: Callable[[T], U]) -> Callable[Concatenate[Any, P], U]:
     return wrapped(method, lambda coroutine: kind(run(coroutine)))
 
 
-class Transaction(BaseTransaction):
-    __doc__ = BaseTransaction.__doc__
-
-    get = blocking(Attempt.get)
-    get_many = blocking(Attempt.get_many)
-    get_row = blocking(Attempt.get_row)
-    get_rows = blocking(Attempt.get_rows)
-    scan = _iterating(Attempt.scan)
-    count = blocking(Attempt.count)
-
-
-class Consumer(Iterator[Effect]):
+class Consumer(Generator[Effect, None, None]):
     """An iterator over outbox messages. It unsubscribes when it is closed or no longer referenced."""
 
     def __init__(self, core: Subscription) -> None:
         self._core = core
 
-    close = blocking(Subscription.close)
+    def close(self) -> None:
+        """Stops the loop. If another thread is processing a message, that message stays alive until it is finished."""
+        run(self._core.close())
 
-    def __next__(self) -> Effect:
+    def send(self, value: None) -> Effect:
         if (message := run(self._core.next())) is None:
             raise StopIteration
         return message
 
-    def __iter__(self) -> Iterator[Effect]:
+    def throw(self, *error: Any) -> Effect:
+        self.close()
+        return self.__iter__().throw(*error)
+
+    def __iter__(self) -> Generator[Effect, None, None]:
         try:
             while (message := run(self._core.next())) is not None:
                 yield message
@@ -91,38 +73,6 @@ class Consumer(Iterator[Effect]):
                 run(self._core.finish())
 
 
-class Watch:
-    """A change stream. Iterate it or `batches()` once; it then closes."""
-
-    def __init__(self, core: Feed) -> None:
-        self._core = core
-
-    start = blocking(Feed.start)
-
-    def batches(self) -> Iterator[Batch]:
-        """Yields batches of zero or more whole commits, and the timestamp up to which delivery is complete."""
-        with self:
-            while (batch := run(self._core.next_batch())) is not None:
-                yield batch
-
-    def __iter__(self) -> Iterator[Change]:
-        for changes, _ in self.batches():
-            yield from changes
-
-    def close(self) -> None:
-        """Closes the watch, from any thread. A loop stops after its current batch."""
-        self._core.close()
-
-    def __enter__(self) -> "Watch":
-        return self
-
-    def __exit__(self, *error: object) -> None:
-        self.close()
-
-    def __del__(self) -> None:
-        self.close()
-
-
 class Mirror(BaseMirror):
     __doc__ = BaseMirror.__doc__
 
@@ -138,25 +88,8 @@ class Mirror(BaseMirror):
         self.close()
 
 
-class Lock(BaseLock):
-    __doc__ = BaseLock.__doc__
-
-    lost: threading.Event
-    release = blocking(Ownership.release)
-
-    def __enter__(self) -> "Lock":
-        return self
-
-    def __exit__(self, *error: object) -> None:
-        self.release()
-
-
-class Database:
+class Database(BaseDatabase):
     """A thread-safe handle to a keyspace. Each call accepts its own `timeout` and a W3C `traceparent`."""
-
-    def __init__(self, core: Client) -> None:
-        self.keyspace = core.keyspace
-        self._core = core
 
     def __enter__(self) -> "Database":
         return self
@@ -178,7 +111,7 @@ class Database:
     get_many = blocking(Client.get_many)
     get_row = blocking(Client.get_row)
     get_rows = blocking(Client.get_rows)
-    scan = _iterating(Client.scan)
+    scan = iterating(Client.scan)
     count = blocking(Client.count)
     put = blocking(Client.put)
     delete = blocking(Client.delete)
@@ -196,7 +129,7 @@ class Database:
     lock = _opening(Client.lock, Lock)
     campaign = _opening(Client.campaign, Lock)
     leader = blocking(Client.leader)
-    observe = _iterating(Client.observe)
+    observe = iterating(Client.observe)
     create_keyspace = blocking(Client.create_keyspace)
     create_topic = blocking(Client.create_topic)
     delete_topic = blocking(Client.delete_topic)

@@ -7,6 +7,7 @@ from .errors import InvalidArgument
 
 Duration = float | datetime.timedelta  # A number is seconds.
 Instant = int | datetime.datetime  # A number is a cluster timestamp.
+End = Instant  # its name in release 0.2
 
 _EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
 _MICROSECOND = datetime.timedelta(microseconds=1)

@@ -92,8 +92,11 @@ class Leases:
             self._queue(message, answer, is_explicit=True)
 
     def release_all(self) -> None:
-        for lease in list(self.started.values()):
-            self._queue(lease.message, pb.Answer(later_ms=0, reason="the consumer closed without acknowledging the message"))
+        """Leaves the started messages unanswered if possible, since a node counts only the first answer to a delivery."""
+        if not self._node_confirms:  # Release 0.2 would redeliver them without backoff.
+            for lease in list(self.started.values()):
+                self._queue(lease.message, pb.Answer(later_ms=0, reason="the consumer closed without acknowledging the message"))
+        self.started.clear()
         for lease in list(self.prefetched.values()):
             self._hand_back(lease.message)
 

@@ -14,6 +14,7 @@ from . import lightcone_pb2 as pb
 from .call import Call, may_repeat
 from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound
 from .expiry import Duration, to_seconds
+from .facade import blocking
 from .runtime import Flag
 
 _TTL_MIN, _TTL_MAX = 0.1, 86400
@@ -153,6 +154,19 @@ class Ownership:
             self._lose()
             if on_lost and self.lost.is_set():
                 await self._call.nodes.runtime.invoke(on_lost)
+
+
+class Lock(BaseLock):
+    __doc__ = BaseLock.__doc__
+
+    lost: threading.Event
+    release = blocking(Ownership.release)
+
+    def __enter__(self) -> "Lock":
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.release()
 
 
 async def _await_free(call: Call, key: bytes, end: float) -> None:

@@ -105,5 +105,5 @@ async def increment(call: Call, request: pb.CommitRequest) -> int:
         with contextlib.suppress(LightconeError):
             response = await call.sequel().ask("Commit", request)
     if isinstance(response, pb.CommitResponse) and response.counters:
-        return response.counters[0].value
+        return int(response.counters[0].value)
     raise UnknownOutcome("the increment was applied, but its result was lost", key=home_of(request.mutations), txn_id=request.txn_id)

@@ -18,6 +18,7 @@ _ANSWERS_MAX = 1000  # per request
 _FLUSH_WAIT = 30.0  # seconds that closing waits for the application's answers
 _LEAVE_WAIT = 5.0  # the same, if there are none
 _RETRY_PAUSE = 0.25
+_FLUSH_TURNS = 8  # of the event loop, for grpc.aio to finish one write and start the next
 
 
 class Subscription:
@@ -42,6 +43,8 @@ class Subscription:
         def has_failed() -> bool:
             return self._error is not None and not (outlasts_outages and self._has_connected and may_repeat(self._error))
         self._start()
+        for _ in range(_FLUSH_TURNS):  # Answers and renewals go out before the next job can block the loop.
+            await self._runtime.yield_now()
         while True:
             with self._monitor:
                 if self._error is not None and has_failed():

@@ -11,6 +11,7 @@ from .call import Call, is_settled, leaves_doubt, may_repeat
 from .effects import Effect
 from .errors import AbortedRetry, InvalidArgument, LightconeError, PermissionDenied, ResourceExhausted
 from .expiry import Duration, Instant
+from .facade import blocking, iterating
 from .values import Data, Key
 
 _LOCKS_MAX = 100  # the node's limit
@@ -54,6 +55,17 @@ class BaseTransaction:
 
     def _write(self, mutation: pb.Mutation) -> None:
         self._core.write(mutation)
+
+
+class Transaction(BaseTransaction):
+    __doc__ = BaseTransaction.__doc__
+
+    get = blocking(Attempt.get)
+    get_many = blocking(Attempt.get_many)
+    get_row = blocking(Attempt.get_row)
+    get_rows = blocking(Attempt.get_rows)
+    scan = iterating(Attempt.scan)
+    count = blocking(Attempt.count)
 
 
 def _drop_optimization(history: History, attempt: Attempt) -> bool:

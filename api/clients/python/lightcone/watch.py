@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Change streams. Each change arrives once, in commit order, even across node failures."""
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from . import lightcone_pb2 as pb
 from .call import HEARTBEAT, Call
 from .cursor import Resumable
 from .errors import Cancelled, LightconeError, NotSupported
+from .facade import blocking
+from .runtime_threads import run
 
 
 class _Triple(NamedTuple):
@@ -75,3 +78,35 @@ class Feed(Resumable):
     async def next(self) -> list[Change] | None:
         batch = await self.next_batch()
         return None if batch is None else batch[0]
+
+
+class Watch:
+    """A change stream. Iterate it or `batches()` once; it then closes."""
+
+    def __init__(self, core: Feed) -> None:
+        self._core = core
+
+    start = blocking(Feed.start)
+
+    def batches(self) -> Iterator[Batch]:
+        """Yields batches of zero or more whole commits, and the timestamp up to which delivery is complete."""
+        with self:
+            while (batch := run(self._core.next_batch())) is not None:
+                yield batch
+
+    def __iter__(self) -> Iterator[Change]:
+        for changes, _ in self.batches():
+            yield from changes
+
+    def close(self) -> None:
+        """Closes the watch, from any thread. A loop stops after its current batch."""
+        self._core.close()
+
+    def __enter__(self) -> "Watch":
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
+
+    def __del__(self) -> None:
+        self.close()

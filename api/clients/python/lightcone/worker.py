@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The worker loop: concurrent handlers on one subscription, with graceful shutdown."""
+import asyncio
 import contextlib
 import signal
 import threading
@@ -7,6 +8,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .effects import Effect
+from .errors import Cancelled
 from .runtime import Event, Runtime, log
 from .subscription import Subscription
 
@@ -68,6 +70,7 @@ class Worker:
         self._handles_signals = stop is None and threading.current_thread() is threading.main_thread()
         self._monitor = runtime.monitor()
         self._exits: list[BaseException | None] = []  # one per finished thread or task
+        self._is_canceled = False
 
     async def run(self, concurrency: int) -> None:
         cancels = []
@@ -81,6 +84,7 @@ class Worker:
                     await self._monitor.until(lambda: self._exits, _POLL)
                 await self._join(len(cancels))
             except BaseException as error:
+                self._is_canceled = True
                 for cancel in cancels:
                     cancel()
                 if not (self._stop.is_set() and isinstance(error, KeyboardInterrupt)):  # A second Ctrl-C does not wait.
@@ -100,16 +104,24 @@ class Worker:
         try:
             while (message := await self._subscription.take(True, lambda: not self._stop.is_set())) is not None:
                 await self._handle(message)
-                await self._runtime.yield_now()
         except BaseException as error:  # `run` raises it.
             failure = error
         with self._monitor:
             self._exits.append(failure)
             self._monitor.notify()
 
-    async def _handle(self, message: Effect) -> None:
+    async def _invoke(self, message: Effect) -> None:
         try:
             await self._runtime.invoke(self._handler, message)
+        except asyncio.CancelledError as error:
+            await self._runtime.yield_now()  # If all tasks were canceled together, `run` notices now.
+            if self._is_canceled:
+                raise
+            raise Cancelled("the handler awaited something that was canceled") from error
+
+    async def _handle(self, message: Effect) -> None:
+        try:
+            await self._invoke(message)
         except Exception as error:
             if not message._is_answered:
                 message.later(reason=f"{type(error).__name__}: {error}")
