@@ -123,11 +123,14 @@ static void on_timer(void *ctx) {
         set_timer(held, visibility_ns(self) / 3);
         return;
     }
-    const bool alone = self->active == 1 && held->number > self->excused;
+    // A hung consumer is stuck on its oldest message, and never starts the others.
+    const bool alone =
+        self->active == 1 && held->number > self->excused && (!self->hung || held == self->held);
     report_held(held, (struct command_act){COMMAND_TIMED_OUT,
                                            .reason = SLICE_LITERAL(COMMAND_TIMED_OUT_TEXT),
                                            .delivery.alone = alone});
     self->excused = self->delivered;
+    self->hung = true;
     give_up(self, held);
 }
 
@@ -220,6 +223,7 @@ void subscription_answer(struct subscription *self, const struct command_act *ac
     uint32_t *tries = &answer.delivery.tries;
     struct held *held = find(self, &act->effect);
     const bool working = act->kind == COMMAND_WORKING;
+    self->hung = false;
     if (held == NULL && working && *tries != 0 && HASH_COUNT(self->held) < HELD_MAX) {
         held = hold(self, &act->effect);
         held->tries = *tries;
@@ -229,6 +233,10 @@ void subscription_answer(struct subscription *self, const struct command_act *ac
         if (held->deferred == NULL) { activate(held); }
     } else if (held != NULL &&
                (act->kind == COMMAND_DONE || *tries >= held->tries || !is_claimed(held))) {
+        release(self, held);
+    } else if (held != NULL && held->deferred != NULL) {
+        // This late answer may delay or dead-letter the message, so the leader decides again.
+        report_held(held, (struct command_act){.kind = COMMAND_UNSTARTED});
         release(self, held);
     }
     (void)address(self, &answer);

@@ -26,12 +26,13 @@ struct subscription {
     UT_hash_handle hh;
 
     // Unanswered messages.
-    struct held *held;
+    struct held *held;  // oldest first
     size_t held_size;
     uint32_t active;         // those that have not timed out
     struct held *suspect;    // the active one that may crash the consumer
     struct held *exclusive;  // no other message is accepted while this is set
     bool expects_exclusive;  // the latest message was exclusive, and they come in groups
+    bool hung;               // the consumer has not answered anything since a timeout
     uint64_t delivered;      // deliveries so far
     uint64_t received;       // as the consumer last reported; UINT64_MAX = it never did
     uint64_t excused;        // deliveries up to this one may have waited for one that timed out

@@ -632,6 +632,40 @@ static void test_a_last_delivery_waits_for_a_busy_consumer_and_can_time_out(void
     assert_int_equal(sum(COMMAND_SUM_DEAD), 1);
 }
 
+// Regression: the messages that waited behind the one on which a worker hung were dead-lettered.
+static void test_a_hung_consumer_dead_letters_only_its_oldest_message(void **state) {
+    (void)state;
+    world->topic = (struct command_topic){false, 0, 500, UINT32_MAX, .deliveries_max = 2};
+    subscribe(&one, GATEWAY, 64, 0);
+    emit(KEY("a"), "!");
+    emit(KEY("b"), "b");
+    emit(KEY("c"), "c");
+    world_run(world, 5000);
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 1);
+    answer(&one, 1, COMMAND_DONE);  // so it is not hung, and it ignores "c"
+    world_run(world, 6000);
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 2);
+    assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
+}
+
+// Regression: a message was delivered again after a late answer had dead-lettered it.
+static void test_a_late_answer_cancels_a_deferred_delivery(void **state) {
+    (void)state;
+    world->topic = (struct command_topic){false, 0, 500, UINT32_MAX, .deliveries_max = 1};
+    subscribe(&one, GATEWAY, 3, 0);
+    emit(KEY("a"), "a");
+    emit(KEY("b"), "b");
+    for (int i = 0; i < 7; i++) {
+        assert_string_equal(after(300), "ab");
+        answer(&one, 1, COMMAND_WORKING);
+    }
+    reply(&one, 0, COMMAND_LATER, 0);
+    assert_int_equal(sum(COMMAND_SUM_DEAD), 1);
+    reply(&one, 1, COMMAND_DONE, 0);
+    emit_many('c', 4, 0);
+    assert_string_equal(after(100), "abxxx");
+}
+
 static void test_a_resent_done_is_confirmed_only_when_committed(void **state) {
     (void)state;
     subscribe_confirmed(&one, GATEWAY);
@@ -755,6 +789,10 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(
             test_a_last_delivery_waits_for_a_busy_consumer_and_can_time_out, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_hung_consumer_dead_letters_only_its_oldest_message,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_late_answer_cancels_a_deferred_delivery, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_resent_done_is_confirmed_only_when_committed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(
