@@ -194,6 +194,8 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
 // Returns OK while the caller need not hear of it.
 static enum status broke(struct lc_follow *self, struct err *err) {
     const enum status st = hang_up(self, err);
+    // An invalid answer would end every later call too.
+    if (st == STATUS_INVALID_ARGUMENT) { lc__follow_confirm(self, UINT64_MAX); }
     const uint64_t now_ns = lc__now_ns();
     self->retry_ns = now_ns + self->failures * PAUSE_NS;
     self->failures += self->failures < PAUSES_MAX;

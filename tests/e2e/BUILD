@@ -32,6 +32,7 @@ DATA = {
     "lock_faults_test": ["//tests/libraries:fixtures"],
     "lock_test": ["//:docs/how-to/locks.md"],
     "outbox_test": ["//tests/bench:load"],
+    "queue_test": [":visit"],
     "survivor_test": ["//tests/upgrade:clock_shim.so"],
     "tls_client_test": [":visit"],
     "tutorial_test": [

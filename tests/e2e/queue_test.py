@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Delivery limits, durable retries, confirmed answers and topic deletion, through a stock client."""
 import json
+import subprocess
 
 import grpc
 
-from cluster import wait
+from cluster import ROOT, wait
 from consumer import Consumer
 from stubs import pb, rpc
 from topic_case import TopicCase, consume, emit, put
@@ -56,6 +57,14 @@ class QueueTest(TopicCase):
         self.assertEqual(Consumer(self).take(later_ms=0, reason="ü" * 128)[0].tries, 1)
         wait(lambda: self.show(dead=True))
         self.assertRegex(self.show(dead=True)[0].reason, "^delivery limit of 1 reached: ü+$")
+
+    # Regression: liblightcone resent a rejected answer on every new stream, and never recovered.
+    def test_a_c_consumer_recovers_from_an_invalid_answer(self):
+        self.commit(emit(b"a"))
+        output = subprocess.check_output([ROOT / "bazel-bin/tests/e2e/visit", self.node().rpc, self.name, "unary"],
+                                         input="misanswer mail\n", text=True, timeout=90)
+        self.assertEqual([line.split()[0] for line in output.splitlines()], ["OK", "OK", "INVALID_ARGUMENT", "OK"])
+        self.assertEqual(self.show(), [])
 
     # Regression: a split ended the delay of `later`.
     def test_confirmed_answers_survive_a_split_and_a_restart(self):

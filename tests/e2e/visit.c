@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A client of liblightcone that lives as long as its input, for tls_client_test.py.
+// A client of liblightcone that lives as long as its input, for end-to-end tests.
 //
 //   visit HOST:PORT KEYSPACE batch|unary [CERTS TOKEN]     without the last two: by lc_connect
 //
@@ -105,6 +105,22 @@ static void subscribe(const struct visit *self, struct slice key) {
     tell_err(st, &err);
 }
 
+// Answers the topic's first delivery without its position, and then waits for two more results.
+static void misanswer(const struct visit *self, struct slice key) {
+    const struct lc_subscribe_options options = {self->keyspace, (const char *)key.data, .room = 1};
+    struct lc_subscription *stream = lc_subscribe(self->client, &options);
+    for (int i = 0; i < 3; i++) {
+        struct err err = {0};
+        struct lc_delivery *delivery = NULL;
+        tell_err(lc_subscription_next(stream, VISIT_TIMEOUT_MS, &delivery, &err), &err);
+        if (delivery == NULL) { continue; }
+        if (i == 0) { delivery->position = SLICE_EMPTY; }
+        lc_answer(stream, &(struct lc_answer){delivery, .kind = LC_DONE}, 1);
+        lc_delivery_free(delivery);
+    }
+    (void)lc_subscription_close(stream);
+}
+
 static void serve(const struct visit *self) {
     static const struct {
         const char *name;
@@ -115,7 +131,8 @@ static void serve(const struct visit *self) {
                  {"once", once},
                  {"scan", scan},
                  {"watch", watch},
-                 {"subscribe", subscribe}};
+                 {"subscribe", subscribe},
+                 {"misanswer", misanswer}};
     char verb[16];
     char key[64];
     while (scanf("%15s %63s", verb, key) == 2) {
