@@ -734,74 +734,44 @@ static void test_a_deleted_topic_rejects_emits_but_not_their_retries(void **stat
     assert_int_equal(emit_in(KEY("b"), "b", 0), STATUS_NOT_FOUND);
 }
 
+#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            test_a_key_goes_on_at_the_answer_and_no_other_key_is_touched, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_silence_sends_again_and_buries_nothing_and_working_renews, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_refusal_parks_the_key_and_it_goes_on_when_the_burial_is_applied, setup,
-            teardown),
-        cmocka_unit_test_setup_teardown(
-            test_room_bounds_what_is_out_and_one_place_serves_all_leaders, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_effects_of_a_lost_gateway_and_of_a_frozen_consumer_go_to_others, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_effects_of_a_frozen_gateway_move_when_its_support_lapses, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_lost_page_comes_again_and_a_new_leader_sends_anew,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_removal_that_a_failed_transfer_refused_is_made_later,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_keys_without_room_are_found_by_walks, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_parked_keys_without_room_come_at_their_time, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_skip_frees_a_parked_key_and_pause_holds_all, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_not_before_follows_a_step_of_the_clock, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_full_outbox_refuses_new_emits_until_it_drains, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_the_table_of_failures_keeps_a_million, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_no_effect_overtakes_a_parked_one_whose_line_has_gone,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_nothing_is_sent_that_a_majority_lacks, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(
-            test_positions_grow_under_a_new_leader_whose_clock_is_an_hour_behind, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_removals_pass_on_a_full_disk, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_an_export_waits_for_what_was_prepared_by_its_time,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_page_of_effects_waits_for_a_prepared_emit, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_subscription_waits_longer_for_distant_nodes, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(
-            test_counts_and_delays_survive_a_leader_whose_clock_is_behind, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_resent_and_unstarted_answers_do_not_reach_the_limit,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_crashing_message_does_not_stall_the_others, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_only_the_crashing_message_is_dead_lettered, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_last_delivery_waits_for_a_busy_consumer_and_can_time_out, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_hung_consumer_dead_letters_only_its_oldest_message,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_late_answer_cancels_a_deferred_delivery, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_resent_done_is_confirmed_only_when_committed, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_message_is_reclaimed_from_a_new_leader_and_on_a_new_stream, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_unread_deliveries_stay_alive, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_message_returns_if_its_removal_and_its_gateway_are_lost, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_deleted_topic_rejects_emits_but_not_their_retries,
-                                        setup, teardown),
+        CASE(test_a_key_goes_on_at_the_answer_and_no_other_key_is_touched),
+        CASE(test_silence_sends_again_and_buries_nothing_and_working_renews),
+        CASE(test_a_refusal_parks_the_key_and_it_goes_on_when_the_burial_is_applied),
+        CASE(test_room_bounds_what_is_out_and_one_place_serves_all_leaders),
+        CASE(test_effects_of_a_lost_gateway_and_of_a_frozen_consumer_go_to_others),
+        CASE(test_effects_of_a_frozen_gateway_move_when_its_support_lapses),
+        CASE(test_a_lost_page_comes_again_and_a_new_leader_sends_anew),
+        CASE(test_a_removal_that_a_failed_transfer_refused_is_made_later),
+        CASE(test_keys_without_room_are_found_by_walks),
+        CASE(test_parked_keys_without_room_come_at_their_time),
+        CASE(test_skip_frees_a_parked_key_and_pause_holds_all),
+        CASE(test_not_before_follows_a_step_of_the_clock),
+        CASE(test_a_full_outbox_refuses_new_emits_until_it_drains),
+        CASE(test_the_table_of_failures_keeps_a_million),
+        CASE(test_no_effect_overtakes_a_parked_one_whose_line_has_gone),
+        CASE(test_nothing_is_sent_that_a_majority_lacks),
+        CASE(test_positions_grow_under_a_new_leader_whose_clock_is_an_hour_behind),
+        CASE(test_a_copy_from_a_deposed_leader_an_hour_later_changes_nothing),
+        CASE(test_removals_pass_on_a_full_disk),
+        CASE(test_an_export_waits_for_what_was_prepared_by_its_time),
+        CASE(test_a_page_of_effects_waits_for_a_prepared_emit),
+        CASE(test_a_subscription_waits_longer_for_distant_nodes),
+        CASE(test_counts_and_delays_survive_a_leader_whose_clock_is_behind),
+        CASE(test_resent_and_unstarted_answers_do_not_reach_the_limit),
+        CASE(test_a_crashing_message_does_not_stall_the_others),
+        CASE(test_only_the_crashing_message_is_dead_lettered),
+        CASE(test_a_last_delivery_waits_for_a_busy_consumer_and_can_time_out),
+        CASE(test_a_hung_consumer_dead_letters_only_its_oldest_message),
+        CASE(test_a_late_answer_cancels_a_deferred_delivery),
+        CASE(test_a_resent_done_is_confirmed_only_when_committed),
+        CASE(test_a_message_is_reclaimed_from_a_new_leader_and_on_a_new_stream),
+        CASE(test_unread_deliveries_stay_alive),
+        CASE(test_a_message_returns_if_its_removal_and_its_gateway_are_lost),
+        CASE(test_a_deleted_topic_rejects_emits_but_not_their_retries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
