@@ -32,6 +32,7 @@ struct node_config_memory node_config_fit_memory(struct node_config *self, uint6
     return (struct node_config_memory){
         .limit_mb = limit_mb,
         .log_write_buffer_size = mb / 32 * MIB,
+        .changes_size = mb / 32 * MIB,
         .requests_size = max_u64(mb / 8, REQUESTS_MB_MIN) * MIB,
     };
 }

@@ -318,6 +318,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.tells_waits = true;
     config.samples_heat = true;
     config.operates = true;
+    if (self->options.changes_size != 0) { config.changes.size_max = self->options.changes_size; }
     config.clock_floor = self->mark.mark;
     if (hlc_before(hlc_from_wall(env_wall_us(&self->machine)), self->mark.mark)) {
         LOG_WARN("node.clock.behind", LOG_U64("mark_us", hlc_wall_us(self->mark.mark)));
