@@ -199,7 +199,7 @@ void admin__read(struct admin_call *call, enum command_kind kind, struct slice k
 
 struct admin_call *admin__told(struct router_call *router, const struct router_result *result) {
     struct admin_call *call =
-        (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
+        (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router));
     if (result->status == STATUS_OK) { return call; }
     rpc_fail(call->call, &(struct rpc_error){.status = result->status, .message = result->detail});
     return NULL;
@@ -261,7 +261,7 @@ static bool is_current(struct admin_call *call) {
 
 static void on_loop(struct loop_task *task) {
     struct admin_call *call =
-        (struct admin_call *)((char *)task - offsetof(struct admin_call, task));
+        (struct admin_call *)(void *)((char *)task - offsetof(struct admin_call, task));
     if (admin__core(call) == NULL && !call->method->without_core) {
         admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
                     "this node has not joined a cluster yet: run `lightcone cluster init` once");

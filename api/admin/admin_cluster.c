@@ -199,7 +199,7 @@ static void reply_status(struct admin_call *call) {
 static void catalog_answered(struct node_status_call *status,
                              const struct node_replica_status *items, uint32_t count) {
     struct admin_call *call =
-        (struct admin_call *)((char *)status - offsetof(struct admin_call, status));
+        (struct admin_call *)(void *)((char *)status - offsetof(struct admin_call, status));
     for (uint32_t i = 0; i < count; i++) {
         if (!node_id_equal(items[i].node, status->members.leader)) { continue; }
         router_on_leader(node_core_router(admin__core(call)), SHARD_CATALOG, items[i].node,

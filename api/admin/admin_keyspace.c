@@ -61,7 +61,7 @@ static void mark_creation(struct admin_call *call) {
 
 struct admin_call *admin__proposed(struct router_call *router, const struct router_result *result) {
     struct admin_call *call =
-        (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
+        (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router));
     struct catalog_result decoded = {0};
     if (result->payload.size > 0 && catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
         decoded.detail = SLICE_EMPTY;

@@ -195,7 +195,7 @@ static bool was_taken(struct admin_call *call, const struct router_result *resul
 }
 
 static struct admin_call *call_of(struct router_call *router) {
-    return (struct admin_call *)((char *)router - offsetof(struct admin_call, router));
+    return (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router));
 }
 
 // A repeat of what stands there already changes nothing, so only a little while is waited for it.
@@ -212,7 +212,7 @@ static void cancelled(struct router_call *router, const struct router_result *re
 static void asked(struct node_status_call *status, const struct node_replica_status *items,
                   uint32_t count) {
     struct admin_call *call =
-        (struct admin_call *)((char *)status - offsetof(struct admin_call, status));
+        (struct admin_call *)(void *)((char *)status - offsetof(struct admin_call, status));
     (void)items, (void)count;
     const Lightcone__V1__ShardPlaceRequest *request = (const void *)call->request;
     const struct shard_descriptor *shard = shard_here(call);

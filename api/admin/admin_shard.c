@@ -176,7 +176,7 @@ static void mark_outrun(const Lightcone__V1__ShardShowResponse *response,
 static void shown(struct node_status_call *status, const struct node_replica_status *items,
                   uint32_t count) {
     struct admin_call *call =
-        (struct admin_call *)((char *)status - offsetof(struct admin_call, status));
+        (struct admin_call *)(void *)((char *)status - offsetof(struct admin_call, status));
     const struct shard_descriptor *shard =
         catalog_shard(node_core_catalog(admin__core(call)), status->shard);
     if (shard == NULL) {

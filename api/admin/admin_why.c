@@ -186,7 +186,7 @@ static void finish(struct why *self) {
 
 static void look_on(struct loop_task *task) {
     struct admin_call *call =
-        (struct admin_call *)((char *)task - offsetof(struct admin_call, task));
+        (struct admin_call *)(void *)((char *)task - offsetof(struct admin_call, task));
     struct why *self = call->progress;
     for (uint32_t i = 0; i < WHY_PORTION && self->at < self->shard_count; i++) {
         look_at(self, self->shards[self->at++]);

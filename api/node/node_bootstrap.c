@@ -130,7 +130,7 @@ static struct node_joiner *joiner_of(struct node *self, uint64_t incarnation) {
 
 static void registered(struct router_call *call, const struct router_result *result) {
     struct node_joiner *joiner =
-        (struct node_joiner *)((char *)call - offsetof(struct node_joiner, call));
+        (struct node_joiner *)(void *)((char *)call - offsetof(struct node_joiner, call));
     joiner->asking = false;
     struct catalog_result decoded;
     if (result->status != STATUS_OK ||

@@ -68,7 +68,7 @@ static void report_next(struct node_core *self, uint64_t now_ns);
 
 static void report_done(struct router_call *call, const struct router_result *result) {
     struct node_core *self =
-        (struct node_core *)((char *)call - offsetof(struct node_core, report_call));
+        (struct node_core *)(void *)((char *)call - offsetof(struct node_core, report_call));
     self->reporting = false;
     // The catalogue itself tells whether it worked, a moment later on a node that follows it.
     if (result->status == STATUS_OK) { report_next(self, env_now(self->config.env)); }

@@ -10,7 +10,7 @@ enum { REGISTER_RETRY_NS = 200000000 };
 
 static void register_done(struct router_call *call, const struct router_result *result) {
     struct node_core *self =
-        (struct node_core *)((char *)call - offsetof(struct node_core, register_call));
+        (struct node_core *)(void *)((char *)call - offsetof(struct node_core, register_call));
     (void)
         // the catalogue itself tells whether it worked; a refusal is repeated, so that an operator
         // can mend the cause

@@ -159,7 +159,7 @@ enum status node_core_upgrade(struct node_core *self, struct node_upgrade_call *
 
 static void raised(struct router_call *router, const struct router_result *result) {
     struct node_core *self =
-        (struct node_core *)((char *)router - offsetof(struct node_core, upgrade_call));
+        (struct node_core *)(void *)((char *)router - offsetof(struct node_core, upgrade_call));
     struct catalog_result decoded = {0};
     const bool told =
         result->payload.size > 0 && catalog_result_decode(result->payload, &decoded) == STATUS_OK;

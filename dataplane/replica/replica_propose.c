@@ -44,8 +44,8 @@ static void gather_give_back(struct replica *self) {
     struct replica_table *table = self->table;
     if (self->gathered == NULL) { return; }
     struct replica_gather *room =
-        (struct replica_gather *)((char *)self->gathered -
-                                  offsetof(struct replica_gather, entries));
+        (struct replica_gather *)(void *)((char *)self->gathered -
+                                          offsetof(struct replica_gather, entries));
     self->gathered = NULL;
     if (table->gather_free_count == FREE_MAX) {
         mem_free(room);

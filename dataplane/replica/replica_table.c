@@ -353,7 +353,7 @@ void replica_table_on_time(struct replica_table *self) {
         struct heap_node *first = heap_peek(&self->deadlines);
         if (first == NULL || first->key > now) { break; }
         struct replica *replica =
-            (struct replica *)((char *)first - offsetof(struct replica, deadline));
+            (struct replica *)(void *)((char *)first - offsetof(struct replica, deadline));
         bool leads = raft_is_leader(replica->raft);
         if (!leads && !replica__may_begin_election(replica, now)) { continue; }
         struct raft_event event = {.type = RAFT_EVENT_TICK};

@@ -105,7 +105,8 @@ static void on_done(struct sim_call *call, const struct router_result *result) {
 }
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
-    struct sim_actor *self = (struct sim_actor *)((char *)event - offsetof(struct sim_actor, step));
+    struct sim_actor *self =
+        (struct sim_actor *)(void *)((char *)event - offsetof(struct sim_actor, step));
     if (world->clients_stop && !world->actors_go_on && !self->outlasts) { return; }
     struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
     if (gateway == NULL) {

@@ -50,7 +50,8 @@ static void span_keys(struct router_call *call) {
 }
 
 static void on_start(struct sim_world *world, struct sim_event *event) {
-    struct sim_call *self = (struct sim_call *)((char *)event - offsetof(struct sim_call, start));
+    struct sim_call *self =
+        (struct sim_call *)(void *)((char *)event - offsetof(struct sim_call, start));
     struct sim_node *node = self->node;
     if (!node->up || node->boot != self->node_boot) {
         finish(self, NULL);

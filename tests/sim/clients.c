@@ -600,7 +600,7 @@ static void final_step(struct sim_client *self) {
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_client *self =
-        (struct sim_client *)((char *)event - offsetof(struct sim_client, step));
+        (struct sim_client *)(void *)((char *)event - offsetof(struct sim_client, step));
     if (world->clients_stop && !self->final) { return; }
     if (draw_gateway(self) == NULL) {  // all nodes are down, or know too little
         sim_world_put(world, &self->step, world->now_ns + 50000000);

@@ -134,7 +134,8 @@ static void call_done(struct sim_call *call, const struct router_result *result)
 }
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
-    struct sim_ids *self = (struct sim_ids *)((char *)event - offsetof(struct sim_ids, step));
+    struct sim_ids *self =
+        (struct sim_ids *)(void *)((char *)event - offsetof(struct sim_ids, step));
     if (world->clients_stop || self->count == SIM_IDS_MAX) { return; }
     struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
     if (gateway == NULL) {

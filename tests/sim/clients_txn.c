@@ -636,7 +636,7 @@ static void final_step(struct sim_txn_client *self, struct sim_node *gateway) {
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_txn_client *self =
-        (struct sim_txn_client *)((char *)event - offsetof(struct sim_txn_client, step));
+        (struct sim_txn_client *)(void *)((char *)event - offsetof(struct sim_txn_client, step));
     if (self->phase == SIM_TXN_TALKING) {
         sim_txn__talk_step(self);
         return;

@@ -51,7 +51,7 @@ static void begin_anew(struct sim_watcher *self) {
 
 static void on_take(struct sim_world *world, struct sim_event *event) {
     struct sim_watcher *self =
-        (struct sim_watcher *)((char *)event - offsetof(struct sim_watcher, take));
+        (struct sim_watcher *)(void *)((char *)event - offsetof(struct sim_watcher, take));
     if (!sim_stream_is_open(&self->stream)) { return; }
     if (watch_is_too_old(self->watch)) { begin_anew(self); }
     if (self->origin.v == 0) { self->origin = watch_origin(self->watch); }

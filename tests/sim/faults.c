@@ -54,15 +54,15 @@ static void end_partition(struct sim_world *world, struct sim_partition *self) {
 
 static void on_flap(struct sim_world *world, struct sim_event *event) {
     struct sim_partition *self =
-        (struct sim_partition *)((char *)event - offsetof(struct sim_partition, flap));
+        (struct sim_partition *)(void *)((char *)event - offsetof(struct sim_partition, flap));
     set_blocking(world, self, !self->blocking);
     uint64_t after = prng_between(&world->faults.prng, self->flap_ns / 4, self->flap_ns);
     sim_world_put(world, &self->flap, world->now_ns + after);
 }
 
 static void on_partition_end(struct sim_world *world, struct sim_event *event) {
-    end_partition(world,
-                  (struct sim_partition *)((char *)event - offsetof(struct sim_partition, end)));
+    end_partition(world, (struct sim_partition *)(void *)((char *)event -
+                                                          offsetof(struct sim_partition, end)));
 }
 
 static struct sim_partition *free_partition(struct sim_faults *self) {

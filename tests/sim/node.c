@@ -262,7 +262,8 @@ static void on_kept(struct sim_world *world, struct sim_event *event) {
 // --- Life ---
 
 static void on_restart(struct sim_world *world, struct sim_event *event) {
-    struct sim_node *self = (struct sim_node *)((char *)event - offsetof(struct sim_node, restart));
+    struct sim_node *self =
+        (struct sim_node *)(void *)((char *)event - offsetof(struct sim_node, restart));
     world->acting = self;
     sim_node_start(self);
 }

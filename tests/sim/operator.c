@@ -183,7 +183,7 @@ static void joined(struct sim_operator *self, struct sim_node *node,
 
 static void call_done(struct sim_call *call, const struct router_result *result) {
     struct sim_operator *self =
-        (struct sim_operator *)((char *)call - offsetof(struct sim_operator, call));
+        (struct sim_operator *)(void *)((char *)call - offsetof(struct sim_operator, call));
     struct sim_world *world = self->world;
     bool known =
         result != NULL && (result->status == STATUS_OK || result->status == STATUS_ALREADY_EXISTS);

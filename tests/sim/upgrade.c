@@ -13,7 +13,7 @@
 
 static void upgraded(struct node_upgrade_call *call, enum status status, struct slice text) {
     struct sim_upgrade *self =
-        (struct sim_upgrade *)((char *)call - offsetof(struct sim_upgrade, call));
+        (struct sim_upgrade *)(void *)((char *)call - offsetof(struct sim_upgrade, call));
     (void)text;
     self->asked = NULL;
     self->raised += status == STATUS_OK;
@@ -84,7 +84,7 @@ bool sim_upgrade_is_complete(struct sim_world *world) {
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_upgrade *self =
-        (struct sim_upgrade *)((char *)event - offsetof(struct sim_upgrade, step));
+        (struct sim_upgrade *)(void *)((char *)event - offsetof(struct sim_upgrade, step));
     if (self->raised > 0) { return; }
     sim_world_put(world, &self->step, world->now_ns + STEP_NS);
     const bool resumes = world->plan.completes_upgrade && world->steward.last_client_done;

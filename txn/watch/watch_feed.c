@@ -172,7 +172,7 @@ static void ask_standbys(struct watch_feed *feed, const struct shard_descriptor 
 
 static void on_renewed(struct router_call *call, const struct router_result *result) {
     struct watch_feed *feed =
-        (struct watch_feed *)((char *)call - offsetof(struct watch_feed, renewal));
+        (struct watch_feed *)(void *)((char *)call - offsetof(struct watch_feed, renewal));
     struct watch *watch = feed->watch;
     (void)result;
     feed->renew_ns = env_now(watch->table->env) + PAUSE_NS;

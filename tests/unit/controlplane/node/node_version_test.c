@@ -186,7 +186,7 @@ static int teardown(void **state) {
 }
 
 static void upgrade_done(struct node_upgrade_call *call, enum status status, struct slice text) {
-    struct world *self = (struct world *)((char *)call - offsetof(struct world, upgrade));
+    struct world *self = (struct world *)(void *)((char *)call - offsetof(struct world, upgrade));
     (void)text;
     self->ended = true;
     self->status = status;
