@@ -20,9 +20,9 @@ from cluster import LIGHTCONE, LIGHTCONED, Cluster, channel, free_ports, get, pu
 from stubs import pb, rpc
 
 
-def limited(files):
-    """For preexec_fn: soft and hard limit of descriptors."""
-    return lambda: resource.setrlimit(resource.RLIMIT_NOFILE, files)
+def limited(soft, hard):
+    """Returns a wrapper that limits descriptors. A preexec_fn would run gRPC's fork handler, which can hang."""
+    return "prlimit", f"--nofile={soft}:{hard}"
 
 
 class ProcessTest(unittest.TestCase):
@@ -42,9 +42,9 @@ class ProcessTest(unittest.TestCase):
         self.config.write_text("\n".join([f"data_dir: {self.path / 'data'}", "listen:", f"  peer: 127.0.0.1:{self.peer}",
                                           f"  rpc: {self.address}", "limits: {cache_mb: 16}", *more]) + "\n")
 
-    def start(self, **options):
+    def start(self, *wrapper, **options):
         with options.pop("stderr", None) or open(self.path / "log", "ab") as log:
-            process = subprocess.Popen([LIGHTCONED, "--config", str(self.config)], stderr=log,
+            process = subprocess.Popen([*wrapper, LIGHTCONED, "--config", str(self.config)], stderr=log,
                                        **{"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, **options})
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -81,14 +81,14 @@ class ProcessTest(unittest.TestCase):
 
     def test_the_soft_limit_of_descriptors_is_raised(self):
         hard = min(4096, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
-        process = self.start(preexec_fn=limited((256, hard)))
+        process = self.start(*limited(256, hard))
         self.found()
         limits = pathlib.Path(f"/proc/{process.pid}/limits").read_text()
         self.assertRegex(limits, rf"Max open files +{hard} +{hard}\b")
         self.end(process)
 
     def test_too_few_descriptors_are_named(self):
-        done = subprocess.run([LIGHTCONED, "--config", str(self.config)], preexec_fn=limited((64, 100)), capture_output=True,
+        done = subprocess.run([*limited(64, 100), LIGHTCONED, "--config", str(self.config)], capture_output=True,
                               text=True, timeout=20, check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn("at most 100 files may be open", done.stderr)
@@ -96,7 +96,7 @@ class ProcessTest(unittest.TestCase):
 
     # Regression: gRPC closed its port when accept ran out of file descriptors.
     def test_more_clients_than_descriptors_cost_connections_not_the_node(self):
-        process = self.start(preexec_fn=limited((256, 256)))
+        process = self.start(*limited(256, 256))
         self.found()
         held = []
         for _ in range(400):
@@ -174,8 +174,7 @@ class ProcessTest(unittest.TestCase):
 
     def test_a_closed_terminal_stops_nothing(self):
         terminal, inner = os.openpty()
-        process = self.start(stdin=inner, stdout=inner, stderr=os.fdopen(inner, "wb"), start_new_session=True,
-                             preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
+        process = self.start("setsid", "--ctty", stdin=inner, stdout=inner, stderr=os.fdopen(inner, "wb"))
         self.found()
         os.close(terminal)  # the kernel sends SIGHUP, and writes fail from now on
         time.sleep(0.2)
