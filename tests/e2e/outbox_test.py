@@ -105,7 +105,7 @@ class OutboxTest(TopicCase):
         self.assertRegex(self.cli("outbox", "show", self.name, "mail").stdout, r"PAYLOAD\nz +[0-9a-f]{20} .* second\n$")
         self.assertIn("KEYSPACE TOPIC", self.cli("help", "outbox", "topics", "create").stdout)
         complete = "COMP_WORDS=(lightcone outbox topics ''); COMP_CWORD=3; _lightcone; echo ${COMPREPLY[*]}"
-        self.assertEqual(subprocess.check_output(["bash", "-c", self.cli("completion", "bash").stdout + complete]), b"create list alter\n")
+        self.assertEqual(subprocess.check_output(["bash", "-c", self.cli("completion", "bash").stdout + complete]), b"create list alter delete\n")
 
     def test_a_replica_that_returns_by_a_snapshot_has_the_effects(self):
         with Cluster() as self.cluster:
