@@ -137,8 +137,47 @@ class JavaScriptTest(JobCase):
             await until(() => mirror.has('new'));
             const keys = [...mirror.keys()].join();
             await db.put('deny', 'yes');
-            say([keys, await until(() => mirror.size === 0).catch((error) => error.name)]);""")
+            say([keys, await until(() => mirror.size === 0).catch((error) => error.name)]);
+            await mirror.close();""")
         self.assertEqual((result, relay.calls["Scan"]), (["new", "PermissionDenied"], 2))
+
+    def test_a_mirror_follows_a_swap_and_recovers_from_a_denial(self):
+        # Regression: either one closed it.
+        def swap(forward, context):
+            self.db.put("new", "")
+            fail_with("NOT_FOUND", context)
+
+        def deny_on_request(forward, context):
+            return fail_with("PERMISSION_DENIED", context) if self.db.get("deny") else forward()
+        relay = self.relay()
+        until_loaded = itertools.takewhile(lambda _: not self.db.get("loaded"), itertools.repeat(relay.passes))
+        relay.rules["Watch"] = itertools.chain(until_loaded, [swap], itertools.repeat(deny_on_request))
+        result = self.evaluate(relay, """
+            const mirror = await db.mirror();
+            await db.put('loaded', 'yes');
+            await until(() => mirror.has('new'));
+            const denial = await mirror.waitFor(await db.put('deny', 'yes')).catch((error) => error.name);
+            const allowed = await db.delete('deny');
+            await until(() => mirror.timestamp >= allowed);
+            say([denial, mirror.size]);
+            await mirror.close();""")
+        self.assertEqual(result, ["PermissionDenied", 2])
+
+    def test_a_late_refusal_counts(self):
+        # Regression: the client had answered the overdue message, so the node ignored the refusal as a duplicate.
+        self.db.create_topic("mails", visibility=1, refusals_max=1)
+        self.db.commit(lightcone.emit("mails", "a"), lightcone.emit("mails", "b"))
+        self.node(self.url(), "--input-type=module", "-e", PRELUDE + """
+            const consumer = db.consume('mails', { room: 1 });
+            const [overdue, following] = [await consumer.next(), await consumer.next()];
+            overdue.value.refuse('bad');
+            following.value.done();
+            await db.close();""")
+        wait(lambda: not self.waiting(), 20, "the dead letter")
+
+    def test_a_key_of_the_wrong_type_names_the_option(self):
+        message = self.evaluate(self.relay(), "try { await take(db.scan('', { after: 9 }), 1); } catch (error) { say(error.message); }")
+        self.assertEqual(message, "the `after` key must be a string, bytes or a tuple (array), not number")
 
 
 if __name__ == "__main__":

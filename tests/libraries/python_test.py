@@ -8,6 +8,7 @@ import inspect
 import itertools
 import json
 import math
+import os
 import signal
 import sys
 import textwrap
@@ -20,7 +21,7 @@ from collections.abc import Generator
 import grpc
 
 import lightcone
-from cluster import wait
+from cluster import cli, wait
 from job_case import JobCase
 from library_case import HERE, run
 from lightcone import InvalidArgument, emit, pack, put, unpack
@@ -122,6 +123,13 @@ class LeasesTest(unittest.TestCase):
         self.confirm(1)
         self.assertEqual(self.leases.unconfirmed(), 0)
 
+    # Regression: the refusal was dropped if the message had come back.
+    def test_a_late_answer_settles_the_redelivery(self):
+        self.sent_at(100)
+        self.leases.on_delivery(lightcone.Effect("t", pb.WaitingEffect(effect=pb.Effect(key=b"a"), tries=3), None), 101)
+        self.leases.answer(self.message, pb.Answer(refused="bad"), 102)
+        self.assertEqual(([(it.refused, it.tries) for it in self.leases.outgoing(102, 100)], self.leases.prefetched), ([("bad", 3)], {}))
+
     def test_a_duplicate_delivery_does_not_run(self):
         self.deliver(b"a", b"b")
         self.assertEqual(len(self.leases.prefetched), 1)
@@ -186,6 +194,9 @@ class ApiTest(JobCase):
         self.assertEqual(len(self.waiting()), 1)
         second.done()
         self.assertEqual(self.waiting(), [])
+
+    def test_a_key_of_the_wrong_type_names_the_option(self):
+        self.assertRaisesRegex(TypeError, "`after` key must be a string, bytes or a tuple, not int", lambda: list(self.db.scan(after=9)))
 
     # Regression: it was a generator in release 0.2, and accepted room=None.
     def test_a_consumer_is_a_generator(self):
@@ -316,6 +327,31 @@ class SlowTest(JobCase):
         first, second = itertools.islice(self.db.consume("mails", room=1), 2)
         self.assertEqual(first.id, second.id)
 
+    # Regression: the client had answered the overdue message, so the node ignored the refusal as a duplicate.
+    def test_a_late_refusal_counts(self):
+        self.db.create_topic("mails", visibility=1, refusals_max=1)
+        self.db.commit(emit("mails", "a"), emit("mails", "b"))
+        with self.db.consume("mails", room=1) as consumer:
+            overdue, following = next(consumer), next(consumer)
+            overdue.refuse("bad")
+            following.done()
+        wait(lambda: not self.waiting(), 20, "the dead letter")
+
+    # Regression: reads raised NotFound until the reload.
+    def test_a_mirror_follows_a_swap(self):
+        self.cluster.create(other := self.name + "-new")
+        self.enterContext(lightcone.connect(self.url() + "-new", timeout=120)).put("new", "")
+        with self.db.mirror() as mirror:
+            cli("keyspace", "alter", other, "--name", self.name, "--replace", address=self.cluster.addresses)
+            wait(lambda: "new" in mirror, 60, "the reload")
+
+    def test_a_mirror_takes_bounds(self):
+        self.db.commit(*(put(key, "") for key in "abd"))
+        with self.db.mirror(start="b", end="d") as mirror:
+            mirror.wait_for(self.db.commit(*(put(key, "") for key in "acd")))
+            self.assertEqual(list(mirror), [b"b", b"c"])
+        self.assertRaises(InvalidArgument, self.db.mirror, "a", start="b")
+
     def test_an_acknowledgment_survives_a_failover_and_an_exit(self):
         self.db.commit(emit("mails", "a"), emit("mails", "a"))
         relay = self.relay()
@@ -384,6 +420,49 @@ class ForkTest(JobCase):
             """
         output = run(sys.executable, "-c", textwrap.dedent(program), self.url())
         self.assertEqual(output.split(), ["works", *["raises"] * 5, "parent", "works", "works"])
+
+    # Regression: gRPC's fork handler deadlocked with its own threads.
+    def test_the_parent_survives_forks_during_calls(self):
+        program = """
+            import contextlib, os, signal, socket, threading, grpc, lightcone
+
+            def call():
+                db = lightcone.connect(f"lightcone://127.0.0.1:{refusing.getsockname()[1]}/x")
+                with contextlib.suppress(lightcone.LightconeError):
+                    db.get("a", timeout=0.003)
+                return db
+
+            def churn():
+                while True:
+                    call().close()
+
+            refusing = socket.socket()
+            refusing.bind(("127.0.0.1", 0))
+            db = call()
+            threading.Thread(target=churn, daemon=True).start()
+            for _ in range(200):
+                signal.alarm(20)
+                if not os.fork():
+                    os._exit(0)
+                assert os.wait()[1] == 0
+            os._exit(0)
+            """
+        run(sys.executable, "-c", textwrap.dedent(program), env=dict(os.environ))  # without what this process passed to putenv
+
+    def test_fork_warns_if_the_handlers_cannot_be_turned_off(self):
+        program = """
+            import logging, os, sys, grpc
+            {}
+            import lightcone
+            logging.basicConfig(stream=sys.stdout)
+            with lightcone.connect(sys.argv[1]) as db:
+                db.get("a")
+                lightcone.fork._before_fork()  # A real fork could hang.
+            """
+        setups = ("", "os.environ['GRPC_ENABLE_FORK_SUPPORT'] = '1'", "grpc.channel_ready_future(own := grpc.insecure_channel(sys.argv[2])).result()")
+        outputs = [run(sys.executable, "-c", textwrap.dedent(program).format(setup), self.url(), self.cluster.nodes[0].rpc, env=dict(os.environ))
+                   for setup in setups]
+        self.assertEqual(["deadlock" in output for output in outputs], [False, True, True])
 
 
 if __name__ == "__main__":

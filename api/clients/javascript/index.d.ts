@@ -322,7 +322,7 @@ export interface Change {
   readonly oldValue: Buffer | undefined;
 }
 
-/** A read-only copy of a range. Reads throw once it is closed or has failed, and while an outage exceeds its timeout. */
+/** A read-only copy of a range. Reads throw once it is closed, and while it cannot follow the database. */
 export interface Mirror extends Iterable<[key: Buffer, value: Buffer]> {
   /** The contents equal the snapshot at this timestamp. */
   readonly timestamp: bigint;

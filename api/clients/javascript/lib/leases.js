@@ -84,7 +84,7 @@ class Leases {
     this.#heard = now;
     for (const delivery of effects) {
       const name = delivery.position + delivery.effect.key.toString('latin1');
-      const lease = { name, delivery, received: now, renewed: now, touched: Infinity, isDetached: false, isAnswered: false };
+      const lease = { name, delivery, received: now, renewed: now, touched: Infinity, isDetached: false, isOverdue: false, isAnswered: false };
       const owed = this.unconfirmed.get(name);
       const held = this.#held.get(name);
       if (owed?.outcome.done || (confirms && owed?.lease.delivery.tries >= delivery.tries)) {
@@ -124,11 +124,14 @@ class Leases {
 
   answer(lease, outcome, now) {
     const current = this.#held.get(lease.name);
+    const isDone = this.unconfirmed.get(lease.name)?.outcome.done;
     if (outcome.working) {
       if (current !== lease) return;
       lease.touched = now;
       this.#send(lease, outcome);
-    } else if (outcome.done || (!lease.isAnswered && (current ?? lease) === lease && !this.unconfirmed.get(lease.name)?.outcome.done)) {
+    } else if (outcome.done || (!lease.isAnswered && (lease.isOverdue || (current ?? lease) === lease) && !isDone)) {
+      // A node counts one answer per delivery, so answer the next one.
+      if (lease.isOverdue && !outcome.done) lease.delivery.tries = Math.max(lease.delivery.tries + 1, current?.delivery.tries ?? 0);
       lease.isAnswered = true;
       this.#forget(lease);
       this.#sendReliably(lease, outcome, now);
@@ -139,6 +142,7 @@ class Leases {
   renew(now) {
     for (const lease of this.#held.values()) {
       if (now - lease.touched >= (lease.isDetached ? this.visibilityMs : this.#keepaliveMs)) {
+        lease.isOverdue = true;
         this.#release(lease, ABANDONED); // Silence would occupy its prefetch slot forever.
       } else if (this.#prefetched.has(lease) && now - Math.max(this.#taken, lease.received) >= this.visibilityMs) {
         this.#release(lease, UNSTARTED);

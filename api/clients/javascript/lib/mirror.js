@@ -3,7 +3,7 @@
 'use strict';
 const { Notifier, onAbort, sleep } = require('./abort.js');
 const { checkCallOptions, mayRepeat } = require('./call.js');
-const { Cancelled, DeadlineExceeded, SnapshotTooOld } = require('./errors.js');
+const { Cancelled, DeadlineExceeded, LightconeError, NotFound, SnapshotTooOld } = require('./errors.js');
 const { checkType, optionsOf } = require('./options.js');
 const { Cursor } = require('./range.js');
 const { rows } = require('./scan.js');
@@ -11,7 +11,7 @@ const { toKey, toTimestamp } = require('./values.js');
 const { follow } = require('./watch.js');
 
 const RESOLVED_INTERVAL_MS = 1000;
-const RETRY_MS = 100;
+const RETRY_MS = 500;
 
 const toBuffer = (text) => Buffer.from(text, 'latin1');
 
@@ -46,7 +46,7 @@ class Mirror {
   #range;
   #table;
   #timestamp = 0n;
-  #outage; // why the watch has made no progress for a whole timeout
+  #outage; // why the table is stale
   #closed = new AbortController();
   #changed = new Notifier();
   #running;
@@ -113,6 +113,7 @@ class Mirror {
       signal?.throwIfAborted();
       this.#closed.signal.throwIfAborted();
       if (this.#timestamp >= timestamp && !this.#outage) return;
+      if (this.#outage && !mayRepeat(this.#outage)) throw this.#outage;
       const leftMs = deadline - performance.now();
       if (leftMs <= 0) throw this.#outage ?? new DeadlineExceeded(`the mirror did not reach timestamp ${timestamp} within ${timeoutMs} ms`);
       await this.#changed.wait(signal, leftMs);
@@ -131,12 +132,14 @@ class Mirror {
     const unsubscribe = onAbort(signal, () => this.#closed.abort(signal.reason));
     nodes.atClose.add(atClose);
     if (nodes.isClosed) atClose();
-    for (let tooOld = 0n; !this.#closed.signal.aborted; await sleep(RETRY_MS, this.#closed.signal)) {
-      const needsLoad = this.#timestamp === tooOld;
+    for (let brokenAt = 0n; !this.#closed.signal.aborted; await sleep(RETRY_MS, this.#closed.signal)) {
+      const needsLoad = this.#timestamp === brokenAt;
       await this.#follow(needsLoad).catch((error) => {
-        if (error instanceof SnapshotTooOld && this.#timestamp !== tooOld) tooOld = this.#timestamp;
-        else if (this.#table && (error instanceof SnapshotTooOld || mayRepeat(error))) this.#outage = error;
-        else this.#closed.abort(error);
+        const mayReload = error instanceof SnapshotTooOld || error instanceof NotFound; // Another keyspace may have taken the name.
+        if (!this.#table || !(error instanceof LightconeError)) this.#closed.abort(error);
+        else if (!mayReload || this.#timestamp === brokenAt) this.#outage = error;
+        if (!this.#closed.signal.aborted && !mayRepeat(error)) brokenAt = this.#timestamp;
+        this.#changed.notify();
       });
     }
     unsubscribe();

@@ -34,7 +34,7 @@ function rangeOf(prefix = '', { start = '', end = '' } = {}) {
 class Cursor {
   constructor(prefix, options) {
     const { after = '', limit = Infinity, reverse } = options;
-    const last = toKey(after, 'cursor `after`');
+    const last = toKey(after, '`after` key');
     this.range = { ...rangeOf(prefix, options), reverse: toFlag(reverse, 'reverse') };
     this.left = limit === Infinity ? limit : toInteger(limit, 'limit', 1);
     if (last.length === 0) return;

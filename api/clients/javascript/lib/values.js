@@ -17,7 +17,11 @@ function toBytes(data, name) {
   throw new TypeError(`the ${name} must be a string or bytes, not ${kindOf(data)}`);
 }
 
-const toKey = (key, name = 'key') => (Array.isArray(key) ? pack(key) : toBytes(key, name));
+function toKey(key, name = 'key') {
+  if (Array.isArray(key)) return pack(key);
+  if (typeof key === 'string' || isUint8Array(key)) return toBytes(key, name);
+  throw new TypeError(`the ${name} must be a string, bytes or a tuple (array), not ${kindOf(key)}`);
+}
 
 function toKeys(keys) {
   if (!Array.isArray(keys)) throw new TypeError('the keys must be an array');

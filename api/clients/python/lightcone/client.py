@@ -23,7 +23,7 @@ from .runtime import Event, Runtime
 from .scan import Remainder, Scan
 from .subscription import Subscription
 from .url import parse
-from .values import Data, Key, expect, range_of, to_int, to_key, to_keys, to_txn_id
+from .values import Data, Key, expect, range_of, to_int, to_key, to_keys, to_txn_id, watched_range
 from .watch import Feed
 from .worker import Worker
 
@@ -215,16 +215,16 @@ class Client:
 
         Expiry is delivered as a deletion if the cluster supports that. `expirations=True` requires it, and False turns it off.
         """
-        if (bounds := range_of(prefix, start, end)) is None:
-            raise InvalidArgument("the range to watch is empty")
+        bounds = watched_range(prefix, start, end)
         request = pb.WatchRequest(keyspace=self.keyspace, start=bounds[0], end=bounds[1], after=to_timestamp(after, "after", sentinel_max=1),
                                   old_values=expect(old_values, bool, "old_values"),
                                   expirations=expirations is None or expect(expirations, bool, "expirations"))
         return Feed(self._call(timeout, traceparent), request, needs_expirations=bool(expirations))
 
-    async def mirror(self, prefix: Key = b"", *, timeout: Duration | None = None, traceparent: str | None = None) -> Replica:
-        """Loads the keys with a prefix into a read-only map that keeps itself up to date. Its reads fail after `timeout` without progress."""
-        replica = Replica(self._call(timeout, traceparent), prefix)
+    async def mirror(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, timeout: Duration | None = None,
+                     traceparent: str | None = None) -> Replica:
+        """Loads a key range into a read-only map that keeps itself up to date. Its reads fail after `timeout` without progress."""
+        replica = Replica(self._call(timeout, traceparent), *watched_range(prefix, start, end))
         await replica.open()
         return replica
 

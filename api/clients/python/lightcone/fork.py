@@ -2,6 +2,7 @@
 """Fork safety. A child shares gRPC's sockets and poller with its parent, so using gRPC there can hang or crash either process."""
 import contextlib
 import ctypes
+import logging
 import os
 import pathlib
 import time
@@ -14,12 +15,14 @@ T = TypeVar("T")
 
 _GRPC_THREADS = ("grpc", "event_engine", "lifeguard", "default-execut", "resolver-execut")
 _SHUTDOWN_WAIT = 3.0
+_FORK_SUPPORT = "GRPC_ENABLE_FORK_SUPPORT"
 
 connected: set[object] = set()  # one token per database that has been used and not closed
 is_unsafe = False  # this process was forked while gRPC was in use
 _objects: weakref.WeakSet[Any] = weakref.WeakSet()
 _may_be_running = False  # gRPC was used, and has not been seen to shut down
 _wait = 0.0  # seconds that the next fork waits for that
+_has_warned = False
 
 
 def protect(grpc_object: T) -> T:
@@ -43,10 +46,30 @@ def _has_shut_down() -> bool:
     return False
 
 
+def _disable_grpc_handlers() -> bool:
+    """gRPC's fork handler blocks gRPC's threads and then joins them, which can deadlock the parent. Returns False if it is too late.
+
+    gRPC reads the variable when it starts, not when it is imported. Bypassing os.environ leaves the application free to set it.
+    """
+    if _FORK_SUPPORT in os.environ:
+        return True
+    os.putenv(_FORK_SUPPORT, "0")
+    return _has_shut_down() or not os.path.exists("/proc/self/task")
+
+
+def _warn_about_handlers() -> None:
+    global _has_warned
+    if not _has_warned and (not _was_in_time or os.environ.get(_FORK_SUPPORT, "").lower() in ("1", "t", "true", "y", "yes")):
+        _has_warned = True
+        logging.getLogger("lightcone").warning("gRPC's fork handlers can deadlock a process that has a database open: "
+                                               "start it with %s=0, or use the 'spawn' start method", _FORK_SUPPORT)
+
+
 def _before_fork() -> None:
     """gRPC shuts down in the background after its last channel closes. A child that is forked before then hangs."""
     global _may_be_running, _wait
     if connected or is_unsafe:
+        _warn_about_handlers()
         return
     deadline, _wait = time.monotonic() + _wait, 0
     while _may_be_running:
@@ -64,4 +87,5 @@ def _in_child() -> None:
 
 
 if hasattr(os, "register_at_fork"):
+    _was_in_time = _disable_grpc_handlers()
     os.register_at_fork(before=_before_fork, after_in_child=_in_child)

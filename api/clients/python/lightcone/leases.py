@@ -2,6 +2,7 @@
 """A consumer's state, without I/O: the messages that it holds, and the answers that no node has confirmed."""
 import collections
 import dataclasses
+import weakref
 from typing import NamedTuple
 
 from . import lightcone_pb2 as pb
@@ -42,6 +43,7 @@ class Leases:
         self._keepalive = keepalive
         self._taken_at = 0.0
         self._pending: dict[_Id, _Pending] = {}
+        self._overdue: weakref.WeakSet[Effect] = weakref.WeakSet()  # given up by `renew`, and not yet answered by the application
         self._unsent: list[pb.Answer] = []
         self._sent: collections.deque[_Sent] = collections.deque()
         self._sent_count = 0
@@ -84,11 +86,15 @@ class Leases:
 
     def answer(self, message: Effect, answer: pb.Answer, now: float) -> None:
         lease, pending = self._lease_of(message), self._pending.get(_id(message))
-        is_superseded = not lease and (_id(message) in self.started or _id(message) in self.prefetched or (pending and pending.answer.done))
+        held, is_done = self.started.get(_id(message)) or self.prefetched.get(_id(message)), pending and pending.answer.done
         if answer.working:
             if lease:
                 lease.deadline = max(lease.deadline, now + self.visibility)
-        elif answer.done or not is_superseded:
+        elif message in self._overdue and not (answer.done or is_done):  # A node counts one answer per delivery, so answer the next one.
+            self._overdue.remove(message)
+            message.tries = max(message.tries + 1, held.message.tries if held else 0)
+            self._queue(message, answer, is_explicit=True)
+        elif answer.done or lease or not (held or is_done):
             self._queue(message, answer, is_explicit=True)
 
     def release_all(self) -> None:
@@ -105,6 +111,7 @@ class Leases:
         for lease in list(self.started.values()):
             if now >= lease.deadline:  # A timeout at the node would not free the prefetch slot.
                 self._queue(lease.message, pb.Answer(later_ms=0, reason="not acknowledged in time"))
+                self._overdue.add(lease.message)
         for lease in list(self.prefetched.values()):
             if now >= max(lease.deadline, self._taken_at + self.visibility):
                 self._hand_back(lease.message)

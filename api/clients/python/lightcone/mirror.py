@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An in-memory copy of a key prefix: a scan, followed by a watch."""
+"""An in-memory copy of a key range: a scan, followed by a watch."""
 import contextlib
 import copy
 import heapq
@@ -10,11 +10,11 @@ from typing import Any
 from . import fork
 from . import lightcone_pb2 as pb
 from .call import Call, check_timeout, may_repeat
-from .errors import Cancelled, DeadlineExceeded, LightconeError, SnapshotTooOld
+from .errors import Cancelled, DeadlineExceeded, LightconeError, NotFound, SnapshotTooOld
 from .expiry import Duration, Instant, to_timestamp
 from .row import Row
 from .scan import Remainder, Scan
-from .values import Key, prefix_range, to_key
+from .values import Key, to_key
 from .watch import Change, Feed
 
 _RESOLVED_INTERVAL_MS = 1000
@@ -50,8 +50,8 @@ class _Table:
 
 
 class Replica:
-    def __init__(self, call: Call, prefix: Key) -> None:
-        self._call, self._prefix = call, prefix
+    def __init__(self, call: Call, start: bytes, end: bytes) -> None:
+        self._call, self._range = call, (start, end)
         self._monitor = call.nodes.runtime.monitor()
         self._table = _Table()
         self._error: LightconeError | None = None  # why the table is stale
@@ -59,7 +59,7 @@ class Replica:
         self._feed = self._new_feed()
 
     def _new_feed(self) -> Feed:
-        start, end = prefix_range(self._prefix)
+        start, end = self._range
         return Feed(self._call.sequel(), pb.WatchRequest(keyspace=self._call.keyspace, start=start, end=end, expirations=True,
                                                          resolved_interval_ms=_RESOLVED_INTERVAL_MS))
 
@@ -73,7 +73,7 @@ class Replica:
         try:
             # The watch starts first, so that it need not catch up. The scan takes its own, later snapshot, which has all acknowledged writes.
             snapshot = {"at_least": await self._feed.start(), "hlc": self._call.nodes.newest}
-            with contextlib.closing(Scan(self._call.sequel(), Remainder(self._prefix), snapshot)) as scan:
+            with contextlib.closing(Scan(self._call.sequel(), Remainder(b"", *self._range), snapshot)) as scan:
                 while not self._is_closed and (rows := await scan.next()) is not None:
                     table.apply(rows, scan.timestamp)
         except BaseException:
@@ -111,7 +111,7 @@ class Replica:
                     elif progress.left() < -_RESOLVED_INTERVAL_MS / 1000:  # A node still sends heartbeats while a shard has no quorum.
                         self._fail(DeadlineExceeded(f"the mirror has not advanced for {progress.timeout:g} s"))
                 except LightconeError as error:
-                    if must_reload or not isinstance(error, SnapshotTooOld):
+                    if must_reload or not isinstance(error, (SnapshotTooOld, NotFound)):  # Another keyspace may have taken the name.
                         self._fail(error)
                     must_reload = must_reload or not may_repeat(error)
                     await self._monitor.until(lambda: self._is_closed, _RETRY_PAUSE)

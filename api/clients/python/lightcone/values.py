@@ -23,6 +23,8 @@ def to_bytes(data: Data, name: str) -> bytes:
 
 
 def to_key(key: Key, name: str = "key") -> bytes:
+    if not isinstance(key, (str, bytes, bytearray, memoryview, tuple)):
+        raise TypeError(f"the {name} must be a string, bytes or a tuple, not {type(key).__name__}")
     return to_bytes(pack(key) if isinstance(key, tuple) else key, name)
 
 
@@ -73,7 +75,7 @@ def prefix_range(prefix: Key) -> tuple[bytes, bytes]:
 
 def range_of(prefix: Key, start: Key | None, end: Key | None, after: Key | None = None, reverse: bool = False) -> tuple[bytes, bytes] | None:
     """Intersects a prefix, [start, end) and the keys beyond a cursor. Returns None if no key can match."""
-    first, last, cursor = (b"" if key is None else to_key(key, name) for key, name in ((start, "start"), (end, "end"), (after, "cursor")))
+    first, last, cursor = (b"" if key is None else to_key(key, name) for key, name in ((start, "start"), (end, "end"), (after, "`after` key")))
     if last and first > last:
         raise InvalidArgument("start is greater than end; start is the lower bound, even in a reverse scan")
     low, high = prefix_range(prefix)
@@ -84,3 +86,9 @@ def range_of(prefix: Key, start: Key | None, end: Key | None, after: Key | None 
         low = max(low, following)
     low, high = max(low, first), min(filter(None, (high, last, cursor if reverse else b"")), default=b"")
     return None if high and low >= high else (low, high)
+
+
+def watched_range(prefix: Key, start: Key | None, end: Key | None) -> tuple[bytes, bytes]:
+    if (bounds := range_of(prefix, start, end)) is None:
+        raise InvalidArgument("the range to watch is empty")
+    return bounds
