@@ -25,8 +25,8 @@ class FollowCase(TopicCase):
     def ask(self, *words):
         return json.loads(self.cli("--format", "json", *words).stdout)
 
-    def follow(self, **more):
-        self.follower = self.command("--format", "json", "backup", "follow", self.name, "--to", self.saved, "--interval", "1s", *self.options,
+    def follow(self, interval="1s", **more):
+        self.follower = self.command("--format", "json", "backup", "follow", self.name, "--to", self.saved, "--interval", interval, *self.options,
                                      stdout=subprocess.PIPE, **more)
         self.wait_until_saved(0)
 
@@ -91,6 +91,33 @@ class LogTest(FollowCase):
         self.stop()
         self.name = self.restore(before)
         self.assertEqual(self.payloads(), b"job")
+
+    # Regression: a topic that no segment's end had seen was omitted without a word.
+    def test_a_topic_created_and_deleted_within_a_segment_is_restored(self):
+        self.follow(interval="10m")
+        self.cli("outbox", "topics", "create", self.name, "brief")
+        before = self.commit(emit(b"a", b"job", topic="brief")).timestamp
+        self.cli("outbox", "topics", "delete", self.name, "brief", "--force")
+        self.stop()
+        self.name = self.restore(before)
+        self.assertIn("restored to topic deleted-2", self.warnings)
+        self.assertEqual(self.payloads(topic="deleted-2"), b"job")
+
+    # Regression: the new topic also got the messages of the old one that were not purged yet.
+    def test_a_topic_recreated_within_a_segment_is_not_merged(self):
+        self.cli("outbox", "topics", "create", self.name, "ballast")
+        self.alter(deliveries_max=7)
+        self.follow(interval="10m")
+        self.commit(*(emit(b"x%d" % number, topic="ballast") for number in range(9000)))  # The purge scans these first, slowly.
+        before = self.commit(emit(b"z", b"old")).timestamp
+        self.node().admin.TopicDelete(pb.TopicDeleteRequest(keyspace=self.name, name="mail", force=True), timeout=30)
+        self.node().admin.TopicCreate(pb.TopicCreateRequest(keyspace=self.name, name="mail"), timeout=30)
+        after = self.commit(emit(b"z", b"new")).timestamp
+        self.stop()
+        for until, expected in ((after, (b"new", 0)), (before, (b"old", 7))):
+            self.name = self.restore(until)
+            limits = {it["name"]: it["deliveries_max"] for it in self.ask("outbox", "topics", "list", self.name)["topics"]}
+            self.assertEqual((self.payloads(), limits["mail"]), expected)
 
     def test_a_failed_write_and_a_kill_leave_no_gap(self):
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)

@@ -32,6 +32,7 @@ lightcone_cc_library(
         "backup_restore_live.c",
         "backup_resume.c",
         "backup_staging.c",
+        "backup_topics.c",
     ],
     hdrs = [
         "backup_access.h",
@@ -56,6 +57,7 @@ lightcone_cc_library(
         "backup_restore.h",
         "backup_resume.h",
         "backup_staging.h",
+        "backup_topics.h",
     ],
     visibility = ["//api/cli:__subpackages__"],
     deps = [

@@ -5,6 +5,7 @@
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "txn/command/command_records.h"
@@ -19,6 +20,8 @@ struct importing {
     struct buf request;
     struct buf start;  // of the range that is being sent
     struct buf end;    // empty = unbounded
+    json_t *saved;     // of->definition, with the deleted topics that were needed so far
+    struct cli *cli;
     struct err *err;
 };
 
@@ -120,6 +123,29 @@ static enum status send_batch(struct importing *self) {
     return st;
 }
 
+// Creates a message's topic if it was deleted around the time that is restored (backup_topics.h).
+static enum status add_deleted_topic(struct importing *self, uint32_t id) {
+    if (backup_definition_topic(self->saved, id) != NULL) { return STATUS_OK; }
+    const json_t *topics = json_object_get(json_object_get(self->saved, "deleted"), "topics");
+    for (size_t i = 0; i < json_array_size(topics); i++) {
+        json_t *topic = json_array_get(topics, i);
+        if (backup_json_number(topic, "id") != id) { continue; }
+        cli_warn(self->cli,
+                 "warning: a topic was deleted close to that time; "
+                 "its stored messages are restored to topic %s",
+                 backup_json_text(topic, "name"));
+        json_t *definition = json_pack("{s:[O]}", "topics", topic);
+        enum status st = backup_definition_add_topics(self->session, definition, false, self->err);
+        backup_definition_merge_topics(self->saved, definition);
+        json_decref(definition);
+        if (st == STATUS_OK) {
+            st = backup_definition_read(self->session, &self->target.definition, self->err);
+        }
+        return st == STATUS_OK ? pass_backup_time(self) : st;
+    }
+    return STATUS_OK;
+}
+
 static enum status add(struct importing *self, const struct backup_row *row) {
     struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
@@ -128,8 +154,9 @@ static enum status add(struct importing *self, const struct backup_row *row) {
     }
     uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
     if (fact.topic != 0) {
-        const char *name =
-            backup_definition_topic(self->of->definition, fact.topic & ~COMMAND_TOPIC_DEAD);
+        const enum status st = add_deleted_topic(self, fact.topic & ~COMMAND_TOPIC_DEAD);
+        if (st != STATUS_OK) { return st; }
+        const char *name = backup_definition_topic(self->saved, fact.topic & ~COMMAND_TOPIC_DEAD);
         if (name == NULL) { return STATUS_OK; }  // its topic was deleted, but not yet purged
         const uint32_t id = backup_definition_topic_id(self->target.definition, name);
         if (id == 0) {
@@ -145,13 +172,13 @@ static enum status add(struct importing *self, const struct backup_row *row) {
     return self->batch.size >= BATCH_SIZE ? send_batch(self) : STATUS_OK;
 }
 
-static enum status import(struct importing *self, struct cli *cli, struct backup_source *records) {
+static enum status import(struct importing *self, struct backup_source *records) {
     struct progress progress;
     enum status st = backup_describe(self->session, &self->target, self->err);
     if (st == STATUS_OK && json_array_size(json_object_get(self->of->definition, "topics")) > 0) {
         st = pass_backup_time(self);
     }
-    progress_init(&progress, cli, "records");
+    progress_init(&progress, self->cli, "records");
     for (uint64_t count = 0; st == STATUS_OK; count++) {
         struct backup_row row;
         st = records->next(records, &row, self->err);
@@ -174,15 +201,17 @@ enum status backup_records_import(struct cli *cli, const struct session *session
     if (of->records.inexact) {
         cli_warn(cli, "warning: backup %s: " BACKUP_RECORDS_INEXACT, of->id);
     }
-    struct importing self = {session, of, .err = err};
+    struct importing self = {session, of, .saved = json_copy(of->definition), .cli = cli,
+                             .err = err};
     struct buf *const bufs[] = {&self.batch, &self.request, &self.start, &self.end, NULL};
     for (size_t i = 0; bufs[i] != NULL; i++) {
         buf_init(bufs[i], TEXT_BUF_MAX);
     }
-    const enum status st = import(&self, cli, records);
+    const enum status st = import(&self, records);
     for (size_t i = 0; bufs[i] != NULL; i++) {
         buf_deinit(bufs[i]);
     }
+    json_decref(self.saved);
     backup_manifest_deinit(&self.target);
     if (st == STATUS_CLOCK_AHEAD) { err_wrap(err, "correct the clocks, or use --rows-only"); }
     return st;

@@ -2,8 +2,8 @@
 // All changes of a transaction have one timestamp, so any time cuts between transactions.
 #include "api/cli/backup/backup_replay.h"
 
-#include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_topics.h"
 #include "api/cli/backup/format/backup_segment.h"
 #include "api/cli/backup/format/backup_sort.h"
 #include "api/cli/base/text.h"
@@ -77,11 +77,13 @@ struct replaying {
     uint64_t after;  // earlier changes have been taken
     struct backup_sort *rows;
     struct backup_sort *records;
+    struct backup_topics topics;
 };
 
 // Settings are saved at the end of a segment. Of later ones only the topics count: an effect may
 // need one that was created during the segment.
-static enum status take_settings(struct backup_manifest *state, const struct backup_row *row) {
+static enum status take_settings(struct replaying *self, const struct backup_row *row) {
+    struct backup_manifest *state = self->state;
     json_t *settings = json_loadb((const char *)row->value.data, row->value.size, 0, NULL);
     json_t *definition = NULL;
     json_int_t retention_ms = 0;
@@ -89,12 +91,16 @@ static enum status take_settings(struct backup_manifest *state, const struct bac
     const bool valid = json_unpack(settings, "{s:o,s:I,s:I}", "definition", &definition,
                                    "retention_ms", &retention_ms, "ttl_ms", &ttl_ms) == 0;
     if (valid && row->version <= state->timestamp) {
-        json_decref(state->definition);
+        json_decref(self->topics.earlier);
+        self->topics.earlier = state->definition;
+        self->topics.earlier_at = self->topics.current_at;
+        self->topics.current_at = row->version;
         state->definition = json_incref(definition);
         state->retention_ms = (uint64_t)retention_ms;
         state->ttl_ms = (uint64_t)ttl_ms;
     } else if (valid) {
-        backup_definition_merge_topics(state->definition, definition);
+        json_decref(self->topics.later);
+        self->topics.later = json_incref(definition);
     }
     json_decref(settings);
     return valid ? STATUS_OK : STATUS_CORRUPT;
@@ -103,12 +109,15 @@ static enum status take_settings(struct backup_manifest *state, const struct bac
 static enum status take(void *ctx, enum backup_entry kind, const struct backup_row *row,
                         struct err *err) {
     struct replaying *self = ctx;
-    if (kind == BACKUP_ENTRY_SETTINGS) { return take_settings(self->state, row); }
+    if (kind == BACKUP_ENTRY_SETTINGS) { return take_settings(self, row); }
     if (kind == BACKUP_ENTRY_FENCE || row->version <= self->after ||
         row->version > self->state->timestamp) {
         return STATUS_OK;
     }
-    if (kind == BACKUP_ENTRY_RECORD) { return backup_sort_add(self->records, row, err); }
+    if (kind == BACKUP_ENTRY_RECORD) {
+        backup_topics_note(&self->topics, row);
+        return backup_sort_add(self->records, row, err);
+    }
     self->state->ending_rows += row->expires_at != 0;
     return backup_sort_add(self->rows, row, err);
 }
@@ -119,6 +128,7 @@ static enum status take_saved_records(struct replaying *self, struct backup_sour
     enum status st = STATUS_OK;
     while (st == STATUS_OK && (st = records->next(records, &row, err)) == STATUS_OK &&
            row.key.size > 0) {
+        backup_topics_note(&self->topics, &row);
         st = backup_sort_add(self->records, &row, err);
     }
     records->close(records);
@@ -128,9 +138,11 @@ static enum status take_saved_records(struct replaying *self, struct backup_sour
 enum status backup_replay_open(const struct backup_shelf *shelf,
                                const struct backup_manifest *backup, uint64_t until,
                                struct backup_replay *out, struct err *err) {
-    struct replaying self = {&out->state, backup->timestamp,
+    struct replaying self = {&out->state,
+                             backup->timestamp,
                              backup_sort_create(backup, SORT_MEMORY_SIZE),
-                             backup_sort_create(backup, SORT_MEMORY_SIZE)};
+                             backup_sort_create(backup, SORT_MEMORY_SIZE),
+                             {.earlier_at = backup->timestamp, .current_at = backup->timestamp}};
     struct backup_log log = {0};
     struct backup_source *saved = NULL;
     out->state = *backup;
@@ -147,6 +159,7 @@ enum status backup_replay_open(const struct backup_shelf *shelf,
         st = backup_segment_read(&log, it, take, &self, err);
         out->state.state.rows = 0;  // no longer known
     }
+    backup_topics_finish(&self.topics, out->state.definition);
     out->rows = backup_sort_finish(self.rows, saved, out->state.timestamp);
     out->records = backup_sort_finish(self.records, NULL, out->state.timestamp);
     backup_log_deinit(&log);
