@@ -153,10 +153,10 @@ const struct cli_command commands_outbox_dead_list = {
     .noun = "outbox",
     .verb = "dead list",
     .operands = "KEYSPACE TOPIC",
-    .summary = "list dead letters and why they were refused",
+    .summary = "list dead letters and why they failed",
     .details =
-        "A dead letter is a message that was refused too many times. It is kept until you run "
-        "`outbox dead back` or `outbox dead drop`.",
+        "A dead letter is a message that reached its topic's --deliveries-max or --refusals-max. "
+        "It is kept until you run `outbox dead back` or `outbox dead drop`.",
     .examples = "  lightcone outbox dead list shop mail\n",
     .operand_min = 2,
     .operand_max = 2,

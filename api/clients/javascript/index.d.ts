@@ -243,7 +243,10 @@ export interface Database {
   createKeyspace(options: KeyspaceOptions): Promise<boolean>;
   /** Creates a topic, or returns false if it exists. Applies the given settings in either case. */
   createTopic(name: string, options?: TopicOptions): Promise<boolean>;
-  /** Deletes a topic, or returns false if there is none. Without `force`, it must be empty. */
+  /**
+   * Deletes a topic, or returns false if there is none. Without `force`, it fails if it finds messages.
+   * Stop producers first: a message emitted during the call can be discarded either way.
+   */
   deleteTopic(name: string, options?: CallOptions & { force?: boolean }): Promise<boolean>;
   /** Stops all streams, loses all locks and fails pending calls. Resolves once consumers have flushed their acknowledgments. */
   close(): Promise<void>;

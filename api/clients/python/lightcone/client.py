@@ -276,5 +276,8 @@ class Client:
         return await admin.create_topic(self._call(timeout, traceparent), expect(name, str, "the name"), settings)
 
     async def delete_topic(self, name: str, *, force: bool = False, timeout: Duration | None = None, traceparent: str | None = None) -> bool:
-        """Deletes a topic, or returns False if there is none. Without `force`, it must have no messages or dead letters."""
+        """Deletes a topic, or returns False if there is none. Without `force`, it fails if it finds messages or dead letters.
+
+        Stop producers first: a message emitted during the call can be discarded either way.
+        """
         return await admin.delete_topic(self._call(timeout, traceparent), expect(name, str, "the name"), expect(force, bool, "force"))
