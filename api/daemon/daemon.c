@@ -14,6 +14,7 @@
 #include "api/proto/services.descriptor.h"
 #include "api/stream/stream.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/catalog/catalog_topic.h"
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -55,15 +56,17 @@ struct daemon {
 // --- the loop's side
 
 static void add_topics(struct directory *directory, const struct catalog_keyspace *keyspace) {
-    struct directory_entry entries[CATALOG_TOPICS_MAX];
+    struct directory_entry entries[CATALOG_TOPICS_MAX] = {0};
     uint32_t count = 0;
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
         const uint32_t id = catalog_topic_at(keyspace, i);
         if (id == 0) { continue; }
         entries[count++] = (struct directory_entry){id, slice_from_string(keyspace->topics[i])};
     }
-    if (count == 0) { return; }
-    directory_set_topics(directory, keyspace->id, directory_create(entries, count));
+    if (keyspace->topic_count == 0) { return; }
+    struct directory *topics = directory_create(entries, count);
+    directory_set_placeholder(topics, catalog_topic_placeholder(keyspace));
+    directory_set_topics(directory, keyspace->id, topics);
 }
 
 static void publish_directory(struct daemon *self) {

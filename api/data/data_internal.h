@@ -26,7 +26,7 @@ enum {
 
 #define DATA_COUNTER_TEXT \
     COMMAND_TYPE_TEXT     \
-        "; to replace a plain value with a counter, use set_counter (Assign) or delete the key"
+    "; to replace a plain value with a counter, use set_counter (Assign) or delete the key"
 
 // Why a request is refused before it reaches the loop.
 struct data_refusal {
@@ -121,7 +121,8 @@ NODISCARD enum status data__decode_operations(struct data_scratch *scratch, uint
 // decode_effect.c. Of `count` mutations, the emits and consumes have their message as value. Gives
 // them their user key, and as value a position in scratch->merges.
 NODISCARD enum status data__decode_effects(struct data_scratch *scratch, uint32_t keyspace,
-                                           uint32_t count, struct data_refusal *refusal);
+                                           uint32_t count, bool may_be_resent,
+                                           struct data_refusal *refusal);
 
 // decode_expiry.c. Takes the end of a PutExpiring. "Never" is COMMAND_EXPIRES_AT zero until
 // data__settle_ends has told it from a plain put.
@@ -224,6 +225,8 @@ struct data_answer {
 void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome);
 // encode_commit.c. Adds the key and the remedy to the error of a rejected merge.
 void data__explain_merge(const struct data_answer *answer, struct rpc_error *error);
+// Makes a reused id UNKNOWN_OUTCOME if a topic deletion may be all that changed the request.
+void data__explain_reuse(const struct data_answer *answer, struct rpc_error *error);
 // Whether the result is a message rather than an error.
 bool data__is_success(const struct data_answer *answer);
 // Appends the fields of the response of its method in DATA_METHODS. CORRUPT when the rows do

@@ -551,7 +551,8 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", COMMAND_OPS_MAX,
                             "the commit has no reads, conditions or mutations");
     }
-    st = data__decode_effects(scratch, keyspace, fields.mutation_count, refusal);
+    st = data__decode_effects(scratch, keyspace, fields.mutation_count, fields.txn.size > 0,
+                              refusal);
     if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
     data__settle_ends(scratch, keyspace, fields.mutation_count);
@@ -590,7 +591,7 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     }
     if (st != STATUS_OK) { return st; }
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
-    st = data__decode_effects(scratch, keyspace, fields.mutation_count, refusal);
+    st = data__decode_effects(scratch, keyspace, fields.mutation_count, false, refusal);
     if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
     data__settle_ends(scratch, keyspace, fields.mutation_count);

@@ -15,6 +15,7 @@ struct effect {
     struct command_mutation *mutation;
     uint32_t place;
     struct slice topic;
+    bool may_be_resent;
     bool crowded;              // it has too many headers
     struct command_emit emit;  // a consume has its position in `payload`: both are field 3
     char field[DATA_FIELD_SIZE];
@@ -114,6 +115,10 @@ static enum status decode(struct effect *self, struct data_scratch *scratch, uin
             refusal, STATUS_UNAVAILABLE, NULL, 0,
             "this node does not know the topic, but its catalog may be out of date");
     }
+    // Only the leader knows whether the commit was applied before its topic was deleted.
+    if (self->emit.topic == 0 && self->may_be_resent) {
+        self->emit.topic = directory_topic_placeholder(scratch->directory, keyspace);
+    }
     if (self->emit.topic == 0) {
         struct err err;
         (void)err_not_found(&err, "topic", self->topic);
@@ -131,11 +136,12 @@ static enum status decode(struct effect *self, struct data_scratch *scratch, uin
 }
 
 enum status data__decode_effects(struct data_scratch *scratch, uint32_t keyspace, uint32_t count,
-                                 struct data_refusal *refusal) {
+                                 bool may_be_resent, struct data_refusal *refusal) {
     uint16_t emits = 0;
     for (uint32_t i = 0; i < count; i++) {
         if (!command_is_of_effect(scratch->mutations[i].kind)) { continue; }
-        struct effect effect = {.mutation = &scratch->mutations[i], .place = i};
+        struct effect effect = {
+            .mutation = &scratch->mutations[i], .place = i, .may_be_resent = may_be_resent};
         if (effect.mutation->kind == COMMAND_EMIT) { effect.emit.ordinal = emits++; }
         const enum status st = decode(&effect, scratch, keyspace, refusal);
         if (st != STATUS_OK) { return st; }

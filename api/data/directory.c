@@ -17,6 +17,7 @@ struct directory {
     uint8_t *text;
     struct directory **topics;  // as ids; NULL = none
     uint64_t *ttls_ms;          // as ids
+    uint32_t placeholder;
     bool stale;
 };
 
@@ -135,6 +136,16 @@ uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, s
     const uint32_t *id = directory_id(self, keyspace);
     const struct directory *topics = id == NULL ? NULL : self->topics[id - self->ids];
     return topics == NULL ? 0 : directory_find(topics, name);
+}
+
+void directory_set_placeholder(struct directory *self, uint32_t id) {
+    self->placeholder = id;
+}
+
+uint32_t directory_topic_placeholder(const struct directory *self, uint32_t keyspace) {
+    const uint32_t *id = directory_id(self, keyspace);
+    const struct directory *topics = id == NULL ? NULL : self->topics[id - self->ids];
+    return topics == NULL ? 0 : topics->placeholder;
 }
 
 void directory_holder_init(struct directory_holder *self) {

@@ -40,6 +40,10 @@ void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_m
 uint64_t directory_ttl_ms(const struct directory *self, uint32_t keyspace);
 // 0 = no such topic.
 uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, struct slice name);
+// Gives a directory of topics the id that stands for deleted ones, before it is shared.
+void directory_set_placeholder(struct directory *self, uint32_t id);
+// 0 = the keyspace has never deleted a topic.
+uint32_t directory_topic_placeholder(const struct directory *self, uint32_t keyspace);
 
 // The current directory of a process.
 struct directory_holder {

@@ -134,6 +134,7 @@ static void data_conflict(const struct data_answer *answer, struct rpc_error *er
 
 struct rpc_error data__result_error(const struct data_answer *answer) {
     struct rpc_error error = {.status = answer->result->status, .message = answer->result->detail};
+    if (error.status == STATUS_INVALID_ARGUMENT) { data__explain_reuse(answer, &error); }
     const bool settled = error.status == STATUS_CANCELLED && answer->kind == COMMAND_COMMIT &&
                          answer->result->certificate.method != COMMAND_METHOD_NONE;
     if (settled || error.status == STATUS_UNKNOWN_OUTCOME) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The response to a commit. An outcome has positions and hashes; the request supplies their keys.
 #include "api/data/data_internal.h"
+#include "txn/command/command_topic_use.h"
 
 enum { FIELD_COUNTERS = 6, FIELD_FAILED_KEY = 7, COUNTER_OVERHEAD = 24 };
 
@@ -95,5 +96,19 @@ void data__explain_merge(const struct data_answer *answer, struct rpc_error *err
             return;
         }
         if (command_merge_is_counter(&merge)) { error->message = SLICE_LITERAL(DATA_COUNTER_TEXT); }
+    }
+}
+
+void data__explain_reuse(const struct data_answer *answer, struct rpc_error *error) {
+    if (answer->kind != COMMAND_COMMIT || answer->commit.size == 0 ||
+        answer->result->certificate.method == COMMAND_METHOD_NONE) {
+        return;
+    }
+    struct command_commit_reader reader = command_commit_mutations(answer->commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (command_topic_of(&mutation) <= COMMAND_TOPICS_MAX) { continue; }
+        error->status = STATUS_UNKNOWN_OUTCOME;
+        error->message = SLICE_LITERAL("transaction id: already used, possibly by this commit "
+                                       "before a topic was deleted; TxnStatus returns the outcome");
     }
 }

@@ -35,6 +35,7 @@ lightcone_cc_library(
         "catalog_recover.h",
         "catalog_removal.h",
         "catalog_settings.h",
+        "catalog_topic.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topics of the outbox are a part of their keyspace, so they are stored and spread with it.
+#include "controlplane/catalog/catalog_topic.h"
+
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/mutant.h"
 
 #include <string.h>
 
-enum { GENERATIONS_MAX = COMMAND_TOPIC_MAX / CATALOG_TOPICS_MAX };
+enum { GENERATIONS_MAX = COMMAND_TOPIC_MAX / CATALOG_TOPICS_MAX - 1 };  // placeholders have it
 
 uint32_t catalog_topic_at(const struct catalog_keyspace *keyspace, uint32_t slot) {
     if (slot >= keyspace->topic_count || keyspace->topics[slot][0] == '\0') { return 0; }
@@ -75,6 +77,10 @@ enum status catalog__apply_create_topic(struct catalog *self,
                        CATALOG_TOPICS_MAX, CATALOG_ALL_TOPICS_MAX);
     }
     struct catalog_keyspace keyspace = *held;
+    // Generation 0 proves that the topic has no predecessor with the same name.
+    if (slot == held->topic_count && catalog_has_deleted_topics(held)) {
+        keyspace.generations[slot] = 1;
+    }
     keyspace.topic_count += slot == keyspace.topic_count;
     keyspace.settings[slot] = COMMAND_TOPIC_DEFAULT;
     memcpy(keyspace.topics[slot], command->name.data, command->name.size);
@@ -151,8 +157,15 @@ enum status catalog__apply_alter_topic(struct catalog *self,
 // --- Deletion ---
 
 bool catalog_topic_is_deleted(const struct catalog_keyspace *keyspace, uint32_t topic) {
-    return keyspace != NULL &&
-           (topic - 1) / CATALOG_TOPICS_MAX < keyspace->generations[command_topic_slot(topic)];
+    const uint32_t generation = (topic - 1) / CATALOG_TOPICS_MAX;
+    return generation == GENERATIONS_MAX ||
+           (keyspace != NULL && generation < keyspace->generations[command_topic_slot(topic)]);
+}
+
+uint32_t catalog_topic_placeholder(const struct catalog_keyspace *keyspace) {
+    if (!catalog_has_deleted_topics(keyspace)) { return 0; }
+    const uint32_t slot = free_slot(keyspace) % CATALOG_TOPICS_MAX;
+    return 1 + slot + CATALOG_TOPICS_MAX * GENERATIONS_MAX;
 }
 
 bool catalog_has_deleted_topics(const struct catalog_keyspace *keyspace) {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Delivery limits, durable retries, confirmed answers and topic deletion, through a stock client."""
 import json
+import os
 import subprocess
 
 import grpc
@@ -115,6 +116,35 @@ class QueueTest(TopicCase):
             consumer.take()
         wait(lambda: b"obsolete" not in stored())
         self.assertEqual(Consumer(self).take()[0].effect.payload, b"current")
+
+    # Regression: the resent commit got a definite error, although it had been applied.
+    def test_a_commit_resent_after_a_deletion_gets_its_outcome(self):
+        self.commit(emit(b"c"))
+        commits = {os.urandom(16): it for it in ([emit(b"a")], [put(b"z"), emit(b"b")], [consume(self.show()[0])])}
+
+        def send():
+            return [self.commit(*mutations, txn_id=txn).timestamp for txn, mutations in commits.items()]
+        first = send()
+        self.topics("delete", "mail", "--force")
+        self.assertEqual(send(), first)
+        for mutations in commits.values():
+            with self.assertRaisesRegex(grpc.RpcError, "(?s)NOT_FOUND.*no such topic"):
+                self.commit(*mutations, txn_id=os.urandom(16))
+        self.topics("create", "mail")
+        self.assertEqual((send(), self.show()), (first, []))
+        commits[os.urandom(16)] = [emit(b"d")]
+        second = send()
+        self.topics("delete", "mail", "--force")
+        self.assertEqual(send(), second)
+        for name in ("takes-the-slot", "mail"):
+            self.topics("create", name)
+        for txn, mutations in commits.items():
+            with self.assertRaisesRegex(grpc.RpcError, "(?s)UNKNOWN.*before a topic was deleted"):
+                self.commit(*mutations, txn_id=txn)
+        self.assertEqual(self.show(), [])
+
+    def test_the_help_for_dead_letters_names_the_delivery_limit(self):
+        self.assertIn("--deliveries-max", self.cli("outbox", "dead", "list", "--help").stdout)
 
     def test_a_backup_after_deletions_keeps_topics_limits_and_delays(self):
         for name in ("unused", "audit"):

@@ -49,6 +49,7 @@ lightcone_cc_library(
         "command_split.h",
         "command_take.h",
         "command_topic.h",
+        "command_topic_use.h",
         "command_trace.h",
         "command_txn.h",
         "command_versions.h",

@@ -18,6 +18,7 @@
 #include "txn/command/command_effect.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_topic_use.h"
 #include "txn/command/command_trace.h"
 
 #include <stdlib.h>
@@ -517,6 +518,15 @@ uint64_t command_commit_plain_hash(struct slice commit) {
     size_t start = 0;  // of what is not copied yet
     enum status st = STATUS_OK;
     while (st == STATUS_OK && command_commit_each(&reader, &put)) {
+        if (command_topic_of(&put) > COMMAND_TOPICS_MAX) {  // omit the generation
+            const size_t end = (size_t)(put.value.data - bytes.data) + sizeof(uint32_t) +
+                               (put.kind == COMMAND_EMIT ? COMMAND_ORDINAL_SIZE : 0);
+            st = buf_append(&plain, slice_make(bytes.data + start, end - start));
+            if (st != STATUS_OK) { break; }
+            codec_store_u32(plain.data + plain.size - sizeof(uint32_t),
+                            1 + command_topic_slot(command_topic_of(&put)));
+            start = end;
+        }
         if (put.expiry.kind != COMMAND_EXPIRES_BY_DEFAULT || MUTANT(DEFAULT_TTL_HASHED)) {
             continue;
         }
@@ -530,6 +540,23 @@ uint64_t command_commit_plain_hash(struct slice commit) {
         buf_append(&plain, slice_make(bytes.data + start, bytes.size - start)) == STATUS_OK;
     const uint64_t hash = hash64(copied ? buf_slice(&plain) : bytes, 0);
     buf_deinit(&plain);
+    return hash;
+}
+
+// Omits the generation of a topic, which may be deleted before the commit is resent.
+static uint64_t mutation_hash(const struct command_mutation *self) {
+    const uint64_t kind = mutation_kind_hash(self);
+    const uint32_t topic = command_topic_of(self);
+    struct slice value = self->value;
+    if (self->kind == COMMAND_EMIT) {  // its ordinal tells the order
+        value.data += COMMAND_ORDINAL_SIZE;
+        value.size -= COMMAND_ORDINAL_SIZE;
+    }
+    if (topic <= COMMAND_TOPICS_MAX) { return operation_hash(kind, self->key, value); }
+    uint8_t *copy = memcpy(mem_alloc(value.size), value.data, value.size);
+    codec_store_u32(copy, 1 + command_topic_slot(topic));
+    const uint64_t hash = operation_hash(kind, self->key, slice_make(copy, value.size));
+    mem_free(copy);
     return hash;
 }
 
@@ -552,11 +579,7 @@ uint64_t command_commit_name(struct slice encoded) {
     for (uint32_t i = 0; st == STATUS_OK && i < reader.mutation_count; i++) {
         struct command_mutation mutation = {0};
         st = command_commit_next_mutation(&reader, &mutation);
-        if (mutation.kind == COMMAND_EMIT) {  // its ordinal tells the order
-            mutation.value.data += COMMAND_ORDINAL_SIZE;
-            mutation.value.size -= COMMAND_ORDINAL_SIZE;
-        }
-        sum += operation_hash(mutation_kind_hash(&mutation), mutation.key, mutation.value);
+        if (st == STATUS_OK) { sum += mutation_hash(&mutation); }
     }
     ASSERT(st == STATUS_OK);
     return hash64_u64(sum);

@@ -3,6 +3,7 @@
 // which a shard that refuses emits may never get. So once it is beyond the bound, walks count what
 // waits.
 #include "dataplane/base/mutant.h"
+#include "txn/command/command_topic_use.h"
 #include "txn/dispatch/dispatch_internal.h"
 
 enum { JUDGE_NS = 1000 * DISPATCH_MS };
@@ -70,15 +71,14 @@ enum status dispatch_check_emits(struct dispatch *self, struct shard_id shard,
     uint64_t bytes_max = UINT64_MAX;
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        struct command_emit emit;
-        if (mutation.kind != COMMAND_EMIT ||
-            command_emit_decode(mutation.value, &emit) != STATUS_OK) {
-            continue;
-        }
+        const uint32_t id = command_topic_of(&mutation);
+        if (id == 0) { continue; }
         const struct command_topic topic =
-            self->config.settings(self->config.ctx, shard_keyspace_of(mutation.key), emit.topic);
+            self->config.settings(self->config.ctx, shard_keyspace_of(mutation.key), id);
         if (topic.deleted && !MUTANT(EMIT_TO_DELETED)) { return STATUS_NOT_FOUND; }
-        if (topic.bytes_max < bytes_max) { bytes_max = topic.bytes_max; }
+        if (mutation.kind == COMMAND_EMIT && topic.bytes_max < bytes_max) {
+            bytes_max = topic.bytes_max;
+        }
     }
     const bool full = bytes_max != UINT64_MAX && is_beyond(dispatch__lead(self, shard), bytes_max);
     return full ? STATUS_RESOURCE_EXHAUSTED : STATUS_OK;

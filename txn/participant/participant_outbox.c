@@ -86,6 +86,6 @@ bool participant__refuses_emits(const struct participant_exec *self, struct txn_
         out, st,
         full ? "the shard's outbox exceeds the topic's bytes_max; see `lightcone outbox "
                "topics list` for the backlog"
-             : "emit: the topic was deleted");
+             : "no such topic: the topic was deleted or never created");
     return true;
 }

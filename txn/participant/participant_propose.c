@@ -15,6 +15,7 @@
 #include "dataplane/replica/replica_debt.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_reach.h"
+#include "txn/command/command_topic_use.h"
 #include "txn/participant/participant_internal.h"
 
 #include <stddef.h>
@@ -294,11 +295,18 @@ static void latch(struct participant_exec *self, const struct command_prepare_vi
     participant_latches_add(latches, self->shard, &holder);
 }
 
-// The entry of a commit whose operations may come in another order when it is repeated.
+static bool has_topic_generation(struct slice commit) {
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    struct command_mutation only;
+    return command_commit_each(&reader, &only) && command_topic_of(&only) > COMMAND_TOPICS_MAX;
+}
+
+// The entry of a commit that may be repeated in another order, or with another topic generation.
 static void name_request(struct participant_exec *self, const struct command_commit_reader *commit,
                          struct buf *entry) {
     const uint32_t count = commit->read_count + commit->condition_count + commit->mutation_count;
-    if (count < 2 || !env_has_version(self->participant->config.env, CLUSTER_VERSION_2)) { return; }
+    if (count < 2 && !has_topic_generation(self->payload)) { return; }
+    if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_2)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, entry);
     command_named_encode(&w, command_commit_name(self->payload), self->payload);
