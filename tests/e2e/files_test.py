@@ -121,6 +121,9 @@ class ImportTest(CommandCase):
     # Regression: an expired row deleted the live key, and counted as imported.
     def test_expired_rows_are_skipped(self):
         put(self.node, self.keyspace, b"a", b"live")
+        # The shard is idle, so the timestamp of a read would lie before the expiry.
+        feed = "{ sleep 3; cat; echo a,old,,$(date +%s.%6N),; } | "
+        self.assertIn(b"already expired: 1", self.sh(feed + IMPORT, EXPORT_HEADER))
         self.assertIn(b"already expired: 1", self.sh(IMPORT, b'{"key":"a","value":"old","expires_at":"2020-01-01T00:00:00Z"}'))
         # The last row expires after the import has first read the cluster's time.
         feed = "cat; until lightcone kv get $KS b &>/dev/null; do sleep 0.05; done; echo a,old,,$(date +%s.%6N),; "

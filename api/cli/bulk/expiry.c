@@ -11,17 +11,20 @@ static bool is_in_doubt(const struct expiry *self, uint64_t expires_at) {
            expires_at <= hlc_add_us((struct hlc_ts){self->timestamp}, elapsed_us).v;
 }
 
+// Uses a commit that writes nothing, because a read of an idle shard has an old timestamp.
 static enum status read_time(struct expiry *self, struct slice key, struct err *err) {
-    const struct lc_read read = {self->session->keyspace, &key, .key_count = 1};
+    const struct lc_condition always = {LC_TIMESTAMP_AT_MOST, key, .timestamp = HLC_MAX.v};
+    const struct lc_commit commit = {self->session->keyspace, .conditions = &always,
+                                     .condition_count = 1};
     struct lc_reply reply;
     self->asked_ns = progress_now_ns();
-    const enum status st = lc_read_wait(self->session->client, &read, self->timeout_ms, &reply);
+    const enum status st = lc_commit_wait(self->session->client, &commit, self->timeout_ms, &reply);
     if (st != STATUS_OK) {
         (void)err_set(err, st, "%.*s", (int)reply.result.message.size,
                       (const char *)reply.result.message.data);
     }
+    self->timestamp = reply.result.timestamp;
     lc_reply_free(&reply);
-    self->timestamp = lc_session_token(self->session->client);
     return st;
 }
 

@@ -12,10 +12,10 @@ struct expiry {
     const struct session *session;
     uint32_t timeout_ms;
     // private
-    uint64_t timestamp;  // of the last read; 0 = none yet
-    uint64_t asked_ns;   // when that read began
+    uint64_t timestamp;  // of the last request; 0 = none yet
+    uint64_t asked_ns;   // when that request began
 };
 
-// May read the key, and fails if that read does. An `expires_at` of 0 means never.
+// May ask the key's shard for the time, which can fail. An `expires_at` of 0 means never.
 NODISCARD enum status expiry_check(struct expiry *self, struct slice key, uint64_t expires_at,
                                    bool *out_expired, struct err *err);
