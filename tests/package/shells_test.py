@@ -55,7 +55,7 @@ class Completion:
         for words in map(str.split, commands()):
             for i, word in enumerate(words):
                 following.setdefault("".join(w + " " for w in words[:i]), set()).add(word)
-        self.assertEqual(following["outbox topics "], {"create", "list", "alter"})
+        self.assertEqual(following["outbox topics "], {"create", "list", "alter", "delete"})
         for line, words in following.items():
             self.assertEqual(self.offers(line), words, line)
 
