@@ -14,9 +14,8 @@
 #include <string.h>
 
 #define MS UINT64_C(1000000)
-// Where outcomes are forgotten: walls are never further apart, and no message takes longer.
+// Where outcomes are forgotten: walls are never further apart.
 #define WALLS_APART_NS (1000 * MS)
-#define UNDER_WAY_NS   (500 * MS)
 
 static const char *const fault_names[SIM_FAULT_COUNT] = {
     "drop",       "duplicate", "reorder",  "slow_net",  "halves",    "one_way",    "bridge",
@@ -292,8 +291,8 @@ static void draw_storm(struct sim_plan *self) {
     draw_storm_world(self, &prng);
     if (self->storm == SIM_STORM_COMMITS) { draw_commits_world(self, &last); }
     if (self->tokens) { draw_tokens_world(self, &ahead); }
-    const bool late = self->kept_us != 0 && self->slow_ns_max > UNDER_WAY_NS;
-    if (late) { self->slow_ns_max = UNDER_WAY_NS; }
+    const bool late = self->kept_us != 0 && self->slow_ns_max > SIM_DELAY_NS_MAX;
+    if (late) { self->slow_ns_max = SIM_DELAY_NS_MAX; }
     // Little beside it: no more kinds than three, and rarely.
     uint64_t kept = 0;
     for (uint32_t i = 0; i < 3; i++) {
@@ -507,7 +506,7 @@ uint64_t sim_plan_final_budget_ns(const struct sim_plan *self) {
 
 uint64_t sim_plan_budget(const struct sim_plan *self, uint64_t after_ns, uint64_t budget_ns) {
     if (self->kept_us == 0) { return budget_ns; }
-    const uint64_t lost_ns = after_ns + WALLS_APART_NS + UNDER_WAY_NS;
+    const uint64_t lost_ns = after_ns + WALLS_APART_NS + SIM_DELAY_NS_MAX;
     const uint64_t kept_ns = self->kept_us * 1000;
     // Deadlines are counted by clocks that may be a tenth too slow.
     const uint64_t left_ns = kept_ns > lost_ns ? (kept_ns - lost_ns) / 10 * 9 : 0;

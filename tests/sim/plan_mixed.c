@@ -141,7 +141,7 @@ static void resolve_conflicts(struct sim_plan *self) {
         self->ids = self->merges = self->effects = self->traces = self->sleeper = false;
         self->clock_error_us_max = 0;
         // So must a replayed commit (seed 140988). In production, it would have to be a day late.
-        if (self->replay_ns_max > 500 * MS) { self->replay_ns_max = 500 * MS; }
+        if (self->replay_ns_max > SIM_DELAY_NS_MAX) { self->replay_ns_max = SIM_DELAY_NS_MAX; }
     }
     // These workloads rely on some neighbouring keys staying in one shard.
     self->halves = !self->effects && !self->streams && !self->ids && self->txn_client_count == 0;

@@ -9,6 +9,9 @@
 
 #include "tests/sim/plan.h"
 
+// The longest that a message takes in a run whose outcomes expire.
+#define SIM_DELAY_NS_MAX UINT64_C(500000000)
+
 enum { SIM_ALL_FEATURES_ONE_OF = 10 };
 
 // Completes a plan whose cluster, basic workload, network and storm have been drawn.
