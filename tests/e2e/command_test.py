@@ -16,6 +16,7 @@ import time
 import unittest
 
 from cluster import LIGHTCONE, LIGHTCONED, wait
+from ports import dev_port
 
 OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
 
@@ -40,7 +41,7 @@ class CommandTest(unittest.TestCase):
         cls.path = pathlib.Path(directory.name)
         cls.environment = dict(base(), LIGHTCONE_DEV_DIR=str(cls.path / "dev"), LIGHTCONED=LIGHTCONED)
         cls.addClassCleanup(cls.call, "dev", "down")
-        done = cls.call("dev", "up")
+        done = cls.call("dev", "up", "--port", str(dev_port()))
         assert done.returncode == OK, done.stderr
 
     @classmethod
@@ -410,6 +411,17 @@ class CommandTest(unittest.TestCase):
 
 
 class DevTest(unittest.TestCase):
+    # Other tests pass --port, since a new cluster may take the default ports of a node that is down.
+    def test_two_clusters_start_at_once_on_the_default_ports(self):
+        runs = []
+        for _ in range(2):
+            environment = dict(base(), LIGHTCONE_DEV_DIR=self.enterContext(tempfile.TemporaryDirectory()), LIGHTCONED=LIGHTCONED)
+            self.addCleanup(subprocess.run, [LIGHTCONE, "dev", "down"], env=environment, capture_output=True, check=True)
+            runs.append(subprocess.Popen([LIGHTCONE, "--format", "json", "dev", "up"], env=environment, stdout=subprocess.PIPE))
+        printed = [run.communicate(timeout=90)[0] for run in runs]
+        self.assertEqual([run.returncode for run in runs], [OK, OK])
+        self.assertEqual(len({node["rpc_address"] for text in printed for node in json.loads(text)["nodes"]}), 6)
+
     def test_a_cluster_goes_down_and_comes_up_with_its_data(self):
         with tempfile.TemporaryDirectory(prefix="lightcone-dev-") as directory:
             environment = dict(base(), LIGHTCONE_DEV_DIR=directory + "/dev", LIGHTCONED=LIGHTCONED)
@@ -420,7 +432,7 @@ class DevTest(unittest.TestCase):
                 return done.stdout
 
             try:
-                call("dev", "up", "--nodes", "3", "--regions", "north,south")
+                call("dev", "up", "--nodes", "3", "--regions", "north,south", "--port", str(dev_port()))
                 pids = [node["pid"] for node in json.loads(call("--format", "json", "dev", "status"))["nodes"]]
                 call("keyspace", "create", "t", "--shards", "3")
                 call("kv", "put", "t", "k", "kept")

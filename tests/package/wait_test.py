@@ -5,6 +5,7 @@ import subprocess
 import tempfile
 import unittest
 
+from ports import dev_port
 from programs import LIGHTCONE, PATIENCE_S, run
 
 
@@ -14,7 +15,7 @@ class Wait(unittest.TestCase):
         environment = {"PATH": os.environ["PATH"], "LIGHTCONE_DEV_DIR": folder}
         wait = [LIGHTCONE, "cluster", "status", "--wait-healthy"]
         self.addCleanup(run, LIGHTCONE, "dev", "down", env=environment)
-        run(LIGHTCONE, "dev", "up", env=environment)
+        run(LIGHTCONE, "dev", "up", "--port", str(dev_port()), env=environment)
         self.assertRegex(run(*wait, env=environment), "nodes live +3 of 3")
         run(LIGHTCONE, "dev", "kill", "3", env=environment)
         self.assertRegex(run(*wait, "--timeout", "1", env=environment, code=1), "node 3: |not every")

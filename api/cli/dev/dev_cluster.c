@@ -178,6 +178,9 @@ enum status dev_cluster_open(struct dev_cluster *self, const char *dir, struct e
 void dev_cluster_close(struct dev_cluster *self) {
     if (self->lock_fd >= 0) { (void)close(self->lock_fd); }
     self->lock_fd = -1;
+    while (self->reservation_count > 0) {
+        (void)close(self->reservation_fds[--self->reservation_count]);
+    }
 }
 
 static json_t *state_json(const struct dev_cluster *self) {

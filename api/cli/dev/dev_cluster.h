@@ -16,6 +16,7 @@
 
 enum {
     DEV_NODES_MAX = 9,
+    DEV_PORTS_PER_NODE = 4,
     DEV_PATH_SIZE = 3072,  // of the directory; names inside it are short
     DEV_FILE_SIZE = DEV_PATH_SIZE + 128,
     DEV_REGION_SIZE = 64,
@@ -41,7 +42,9 @@ struct dev_cluster {
     uint16_t first_port;  // as chosen; 0 = free ports are looked for
     uint32_t node_count;
     struct dev_node nodes[DEV_NODES_MAX];
-    int lock_fd;  // private
+    int lock_fd;  // private, as are the following
+    uint32_t reservation_count;
+    int reservation_fds[DEV_NODES_MAX * DEV_PORTS_PER_NODE];
 };
 
 // `given` (may be NULL), else $LIGHTCONE_DEV_DIR, else $XDG_STATE_HOME/lightcone/dev, else

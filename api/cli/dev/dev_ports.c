@@ -6,17 +6,20 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
-enum { DEFAULT_FIRST_PORT = 7401, USE_COUNT = DEV_PORT_RELAY + 1 };
+enum { DEFAULT_FIRST_PORT = 7401 };
 
-static const char *const use_names[USE_COUNT] = {"clients", "peers", "metrics", "the relay"};
+static const char *const use_names[DEV_PORTS_PER_NODE] = {"clients", "peers", "metrics",
+                                                          "the relay"};
 
 static uint16_t port_of(const struct dev_node *node, enum dev_port_use use) {
-    const uint16_t ports[USE_COUNT] = {node->rpc_port, node->peer_port, node->http_port,
-                                       node->relay_port};
+    const uint16_t ports[DEV_PORTS_PER_NODE] = {node->rpc_port, node->peer_port, node->http_port,
+                                                node->relay_port};
     return ports[use];
 }
 
@@ -66,9 +69,23 @@ enum status dev_ports_check_node(const struct dev_node *node, struct err *err) {
     return st;
 }
 
+// A port looks free until its node has started. Meanwhile an abstract socket that is named after
+// the port keeps other `dev up` runs from choosing or probing it.
+static bool reserve(struct dev_cluster *cluster, uint16_t port) {
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) { return false; }
+    struct sockaddr_un name = {.sun_family = AF_UNIX};
+    (void)snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "lightcone-dev-port-%u", port);
+    if (bind(fd, (const struct sockaddr *)&name, sizeof(name)) != 0 || try_listen(port) != 0) {
+        (void)close(fd);
+        return false;
+    }
+    cluster->reservation_fds[cluster->reservation_count++] = fd;
+    return true;
+}
+
 // Returns the chosen port, or else the first free one of the use's range; 0 when there is none.
-static uint16_t find_port(const struct dev_cluster *cluster, uint32_t place,
-                          enum dev_port_use use) {
+static uint16_t find_port(struct dev_cluster *cluster, uint32_t place, enum dev_port_use use) {
     const uint32_t offset = (uint32_t)use * DEV_PORTS_APART;
     if (cluster->first_port != 0) { return (uint16_t)(cluster->first_port + offset + place); }
     uint32_t port = DEFAULT_FIRST_PORT + offset;
@@ -78,16 +95,16 @@ static uint16_t find_port(const struct dev_cluster *cluster, uint32_t place,
         if (taken >= port) { port = taken + 1; }
     }
     for (; port < DEFAULT_FIRST_PORT + offset + DEV_PORTS_APART; port++) {
-        if (try_listen((uint16_t)port) == 0) { return (uint16_t)port; }
+        if (reserve(cluster, (uint16_t)port)) { return (uint16_t)port; }
     }
     return 0;
 }
 
 enum status dev_ports_assign(struct dev_cluster *cluster, uint32_t place, struct err *err) {
     struct dev_node *node = &cluster->nodes[place];
-    uint16_t *const ports[USE_COUNT] = {&node->rpc_port, &node->peer_port, &node->http_port,
-                                        &node->relay_port};
-    const uint32_t count = cluster->distance ? USE_COUNT : DEV_PORT_RELAY;
+    uint16_t *const ports[DEV_PORTS_PER_NODE] = {&node->rpc_port, &node->peer_port,
+                                                 &node->http_port, &node->relay_port};
+    const uint32_t count = cluster->distance ? DEV_PORTS_PER_NODE : DEV_PORT_RELAY;
     for (uint32_t use = 0; use < count; use++) {
         *ports[use] = find_port(cluster, place, (enum dev_port_use)use);
         if (*ports[use] == 0) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // dev_ports.h - the ports of a development cluster: which a new node gets, and which are in use.
 // Invariants: no two nodes get the same port; a chosen port is never exchanged for another.
-// Ownership:  nothing is kept; a port is bound only for the moment of the check.
+// Ownership:  a default port is reserved against other `dev up` runs until the cluster is closed.
 // Thread:     one.
 // See:        docs/how-to/local-cluster.md; tests/unit/api/cli/dev_cluster_test.c
 #pragma once

@@ -3,6 +3,7 @@
 // read by the node's own reader.
 #include "api/cli/dev/dev_cluster.h"
 
+#include "api/cli/dev/dev_ports.h"
 #include "api/cli/dev/dev_region.h"
 #include "api/node/config.h"
 #include "dataplane/base/mem.h"
@@ -72,6 +73,25 @@ static void test_dev_cluster_plan_adds_nodes(void **state) {
         }
     }
     dev_cluster_close(&cluster);
+}
+
+// Regression: two `dev up` that ran at once chose the same ports, and both failed.
+static void test_dev_cluster_plan_reserves_ports_until_close(void **state) {
+    (void)state;
+    struct dev_cluster first;
+    struct dev_cluster second;
+    assert_int_equal(dev_cluster_load(&second, base_dir, NULL), STATUS_OK);
+    plan(&first, 1, NULL);
+    // There are more rounds than ports, so each close must release its reservations.
+    for (uint32_t round = 0; round <= DEV_PORTS_APART; round++) {
+        second.node_count = 0;
+        assert_int_equal(dev_cluster_plan(&second, 1, NULL, NULL), STATUS_OK);
+        assert_int_not_equal(first.nodes[0].rpc_port, second.nodes[0].rpc_port);
+        assert_int_not_equal(first.nodes[0].peer_port, second.nodes[0].peer_port);
+        assert_int_not_equal(first.nodes[0].http_port, second.nodes[0].http_port);
+        dev_cluster_close(&second);
+    }
+    dev_cluster_close(&first);
 }
 
 // Goal: ports differ, regions go round, and all of it is found again.
@@ -261,6 +281,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_dev_cluster_load_finds_what_was_saved),
         TEST(test_dev_cluster_plan_adds_nodes),
+        TEST(test_dev_cluster_plan_reserves_ports_until_close),
         TEST(test_dev_cluster_plan_refuses_bad_regions),
         TEST(test_dev_cluster_load_refuses_other_files),
         TEST(test_dev_cluster_load_takes_an_older_state),
