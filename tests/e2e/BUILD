@@ -90,6 +90,8 @@ SLOW = {
         "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",
         "InterruptionTest.test_abort_in_every_phase",
         "NodeFaultTest",
+        "QuorumLossTest",
+        "ResumeAllTest",
         "SurvivalTest.test_rows_larger_than_one_read",
     ],
     "send_test": [

@@ -112,7 +112,10 @@ script_test(
 script_test(
     name = "directed_test",
     src = "check.py",
-    args = ["--directed"],
+    args = [
+        "--directed",
+        "--quick",
+    ],
     data = RUNNER + TABLE,
 )
 

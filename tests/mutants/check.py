@@ -23,6 +23,10 @@ def kill_by_cases(mutant: table.Mutant) -> str:
     return kills[0]
 
 
+def needs_cluster(mutant: table.Mutant) -> bool:
+    return not mutant.seeds and mutant.cases[0].program.endswith(".py")
+
+
 def shard(mutants: list[table.Mutant]) -> list[table.Mutant]:
     """Returns this Bazel shard's part. Mutants with the same seeds stay together, to share the run without a mutant."""
     groups: dict[str, list[table.Mutant]] = {}
@@ -35,9 +39,10 @@ def shard(mutants: list[table.Mutant]) -> list[table.Mutant]:
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--directed", action="store_true", help="ignore the seeds, and run every directed case")
+    parser.add_argument("--quick", action="store_true", help="skip the mutants that only a real cluster kills")
     parser.add_argument("mutant", nargs="*", help="default: all")
     options = parser.parse_args(arguments)
-    mutants = shard(table.load(options.mutant))
+    mutants = shard([mutant for mutant in table.load(options.mutant) if not (options.quick and needs_cluster(mutant))])
     passed = failed = stale = 0
     for mutant in mutants:
         try:
