@@ -28,6 +28,7 @@ cluster_test(
     name = "python_test",
     data = [":fixtures"],
     slow = [
+        "DefaultTtlTest",
         "ForkTest",
         "SlowTest",
     ],
@@ -77,9 +78,11 @@ cluster_test(
     data = [":fixtures"],
     slow = [
         "JavaScriptTest.test_a_consumer_outlasts_an_outage_during_a_job",
+        "JavaScriptTest.test_a_counter_without_a_ttl_warns_once",
         "JavaScriptTest.test_a_late_refusal_counts",
         "JavaScriptTest.test_a_mirror_follows_a_swap_and_recovers_from_a_denial",
         "JavaScriptTest.test_a_new_mirror_has_all_acknowledged_writes",
+        "JavaScriptTest.test_a_replay_that_differs_or_is_rejected_does_not_commit",
         "JavaScriptTest.test_a_retry_needs_no_write_access_to_a_key_that_it_only_reads",
         "JavaScriptTest.test_a_reverse_scan_resumes_with_the_rest_of_its_limit",
         "JavaScriptTest.test_a_settled_increment_returns_its_value",

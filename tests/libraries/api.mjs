@@ -53,6 +53,27 @@ test('a limited scan conflicts only with the range that it read', async () => {
   }
 });
 
+// Regression: the whole page conflicted.
+test('a scan that is left early conflicts only with the range that it read', async () => {
+  for (const [count, written, conflicts, options] of [
+    [1, 'r/2\0', false], [2, 'r/4', false, { limit: 3 }], [4, 'r/7', false], [1, 'r/5', false, { reverse: true }],
+    [1, 'r/1', true], [2, 'r/25', true], [1, 'r-read', true], [5, 'r/7', true], [2, 'r/5', true, { reverse: true }],
+  ]) {
+    await fill(['r/2', 'r/4', 'r/6']);
+    let runs = 0;
+    await db.transact(async (txn) => {
+      await txn.get('r-locked', { forUpdate: true });
+      await txn.add('r-sum', 1);
+      await txn.put('r/3', 'own', { ttlMs: 3600000 });
+      await txn.getMany(['r-read', 'r/3']);
+      for (const row of await take(txn.scan('r/', options), count)) await txn.delete(row.key);
+      if ((runs += 1) === 1) await fill([written]);
+    });
+    assert.deepEqual([written, runs > 1, `${await db.get('r-sum')}`], [written, conflicts, '1']);
+    await db.deletePrefix('r');
+  }
+});
+
 test('versions and consistency levels', async () => {
   const first = await db.put('v', '1');
   assert.deepEqual([(await db.getRow('v')).version, (await take(db.scan('v')))[0].version], [first, first]);

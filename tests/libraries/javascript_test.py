@@ -55,6 +55,36 @@ class JavaScriptTest(JobCase):
         self.addCleanup(Job([NODE, program], {"LIGHTCONE_URL": self.url()}).close)
         wait(lambda: len(self.waiting()) == 1, 120, "two acknowledgments")
 
+    def test_a_replay_that_differs_or_is_rejected_does_not_commit(self):
+        self.db.put("q1", "")
+        relay = self.relay()
+        for rule in (relay.overloaded(0, in_reply=True), lambda *_: pb.TransactResponse(rows={}).SerializeToString()):
+            relay.rules["Transact.scan"] = iter([relay.passes, rule])
+            self.assertEqual(self.evaluate(relay, """const runs = [];
+                await db.transact(async (txn) => {
+                  runs.unshift(txn.scan('q'));
+                  await txn.put('a', (await runs[0].next()).value.key);
+                  if (runs.length === 1) await db.put('q2', '');
+                });
+                say([runs.length, await runs[0].next().catch((error) => error.name)]);"""), [2, "FailedPrecondition"])
+
+    def test_a_counter_without_a_ttl_warns_once(self):
+        # Regression: only the CLI warned.
+        relay = self.relay()
+        relay.rules["KeyspaceList"] = iter([relay.fails])
+        for number in range(6):
+            self.db.create_keyspace(f"{self.name}-{number}", ttl=None if number == 1 else 3600)
+        warned = self.evaluate(relay, """const [name, warned, add] = [db.keyspace, [], () => db.add('a', 1)];
+            process.on('warning', ({ code, message }) => code === 'LIGHTCONE_COUNTER_TTL' && warned.push(message.split('"')[1]));
+            const writes = [add, add, add, () => db.increment('a'), () => db.transact((txn) => txn.setCounter('a', 1)),
+              () => db.increment('a', 1, { ttlMs: 60000 })];
+            for (const [number, write] of writes.entries()) {
+              db.keyspace = `${name}-${number}`;
+              await write().then(write);
+            }
+            say(warned);""")
+        self.assertEqual((warned, relay.calls["KeyspaceList"]), ([f"{self.name}-{number}" for number in (2, 3, 4)], 5))
+
     def test_a_slow_transaction_is_not_starved(self):
         # Regression: a transaction that read more than 8 contended keys never committed.
         self.node(self.url(), "--input-type=module", "-e", PRELUDE + """

@@ -151,7 +151,7 @@ class Lost:
                 job.wait_for(1)
             job.finish()
         sent = {(step.name.partition(".")[0], step.metadata.get("traceparent")) for step in relay.steps if step.name != "Check"}
-        self.assertEqual(sent, {(name, TRACEPARENT) for name in ("Subscribe", "Commit", "Transact", "Scan", "Watch")})
+        self.assertEqual(sent, {(name, TRACEPARENT) for name in ("Subscribe", "Commit", "KeyspaceList", "Transact", "Scan", "Watch")})
         self.assertIn("rows", self.result(self.url(relay.address), "scan", TRACEPARENT=TRACEPARENT + "\n"))
         self.assertNotIn("traceparent", relay.steps[-1].metadata)
 

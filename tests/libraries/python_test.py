@@ -28,6 +28,9 @@ from lightcone import InvalidArgument, emit, pack, put, unpack
 from lightcone import lightcone_pb2 as pb
 from lightcone.leases import Leases
 
+GRPC_STARTED = "import grpc; own = grpc.server(None)"
+FORK_SUPPORT = "os.environ['GRPC_ENABLE_FORK_SUPPORT'] = '1'"
+
 
 def element(item):
     if isinstance(item, dict):
@@ -383,6 +386,93 @@ class SlowTest(JobCase):
         self.assertRaises(lightcone.Cancelled, len, mirror)
 
 
+class EarlyExitTest(JobCase):
+    def attempts(self, count, written, **options):
+        """Returns how often a transaction runs that takes `count` rows while another one writes a key."""
+        def take(txn):
+            runs.append(txn.get("a", for_update=True))
+            txn.add("n", 1)
+            txn.put("q3", "own", ttl=3600)
+            txn.get_many(["b", "q3"])
+            for row in itertools.islice(txn.scan("q", **options), count):
+                txn.delete(row.key)
+            if len(runs) == 1:
+                self.db.put(written, "")
+        runs = []
+        self.db.delete_range("a", "z")
+        self.db.commit(*(put(key, "") for key in ("q2", "q4", "q6")))
+        self.db.transact(take)
+        self.assertEqual(self.db.get("n"), b"1")
+        return len(runs)
+
+    # Regression: the whole page conflicted.
+    def test_unread_rows_do_not_conflict(self):
+        self.assertEqual([self.attempts(1, "q2\0"), self.attempts(2, "q4", limit=3), self.attempts(4, "q7"), self.attempts(1, "q5", reverse=True)],
+                         [1] * 4)
+
+    def test_everything_that_was_read_conflicts(self):
+        for count, written in ((1, "q1"), (1, "q2"), (2, "q25"), (1, "b"), (5, "q7")):
+            self.assertGreater(self.attempts(count, written), 1, written)
+        self.assertGreater(self.attempts(2, "q5", reverse=True), 1)
+
+    def test_asyncio_stops_in_a_later_page(self):
+        async def take(txn):
+            async for row in txn.scan("q"):
+                if row.key == b"q1001":
+                    break
+            txn.put("a", "")
+            self.db.put(written.pop(0), "")
+
+        async def main():
+            async with lightcone.aio.connect(self.url(), timeout=120) as db:
+                await db.transact(take)
+        written = ["q0500", "q1001", "q1002"]
+        self.db.commit(*(put(f"q{number:04}", "") for number in range(1003)))
+        asyncio.run(main())
+        self.assertEqual(written, [])
+
+    def test_a_replay_that_differs_or_is_rejected_does_not_commit(self):
+        def take(txn):
+            runs.append(rows := txn.scan("q"))
+            txn.put("a", next(rows).key)
+            if len(runs) == 1:
+                self.db.put("q2", "")
+        self.db.put("q1", "")
+        relay = self.relay()
+        db = self.enterContext(lightcone.connect(self.url(relay.address), timeout=120))
+        for rule in (relay.overloaded(0, in_reply=True), lambda *_: pb.TransactResponse(rows={}).SerializeToString()):
+            runs, relay.rules["Transact.scan"] = [], iter([relay.passes, rule])
+            db.transact(take)
+            self.assertEqual(len(runs), 2)
+            self.assertRaisesRegex(lightcone.FailedPrecondition, "has ended", next, runs[-1])
+
+
+class DefaultTtlTest(JobCase):
+    # Regression: only the CLI warned.
+    def test_a_counter_without_a_ttl_warns_once(self):
+        relay = self.relay()
+        db = self.enterContext(lightcone.connect(self.url(relay.address), timeout=120))
+        with self.assertNoLogs("lightcone"):
+            db.add("a", 1)
+            db.add("a", 1)
+        for number, write in enumerate((db.add, db.increment, db.set_counter, lambda *args: db.transact(lambda txn: txn.add(*args)))):
+            db.keyspace = f"{self.name}-{number}"
+            self.db.create_keyspace(db.keyspace, ttl=3600)
+            with self.assertNoLogs("lightcone"):
+                db.commit(put("b", ""), lightcone.add("c", 1, ttl=60))
+            with self.assertLogs("lightcone") as logs:
+                write("a", 1)
+                write("a", 1)
+            self.assertEqual([f'"{db.keyspace}" does not apply' in line for line in logs.output], [True])
+        self.assertEqual(relay.calls["KeyspaceList"], 5)
+
+    def test_a_failed_lookup_does_not_fail_the_write(self):
+        relay = self.relay()
+        relay.rules["KeyspaceList"] = itertools.repeat(relay.fails)
+        with lightcone.connect(self.url(relay.address), timeout=120) as db:
+            self.assertEqual((db.increment("a"), db.increment("a"), relay.harms), (1, 2, 1))
+
+
 class ForkTest(JobCase):
     # Regression: children hung in their first call, and a parent with a watch crashed.
     def test_a_child_works_or_raises_and_leaves_the_parent_alone(self):
@@ -424,10 +514,12 @@ class ForkTest(JobCase):
     # Regression: gRPC's fork handler deadlocked with its own threads.
     def test_the_parent_survives_forks_during_calls(self):
         program = """
-            import contextlib, os, signal, socket, threading, grpc, lightcone
+            import contextlib, os, signal, socket, threading
+            {}
+            import lightcone
 
             def call():
-                db = lightcone.connect(f"lightcone://127.0.0.1:{refusing.getsockname()[1]}/x")
+                db = lightcone.connect(f"lightcone://127.0.0.1:{{refusing.getsockname()[1]}}/x")
                 with contextlib.suppress(lightcone.LightconeError):
                     db.get("a", timeout=0.003)
                 return db
@@ -440,29 +532,53 @@ class ForkTest(JobCase):
             refusing.bind(("127.0.0.1", 0))
             db = call()
             threading.Thread(target=churn, daemon=True).start()
-            for _ in range(200):
+            for _ in range({}):
                 signal.alarm(20)
                 if not os.fork():
                     os._exit(0)
                 assert os.wait()[1] == 0
             os._exit(0)
             """
-        run(sys.executable, "-c", textwrap.dedent(program), env=dict(os.environ))  # without what this process passed to putenv
+        for setup, forks in (("import grpc", 200), (GRPC_STARTED, 60), (FORK_SUPPORT, 10)):
+            environment = dict(os.environ)  # without what this process passed to putenv
+            run(sys.executable, "-c", textwrap.dedent(program).format(setup, forks), env=environment)
 
+    # Regression: after a warning, the child hung in gRPC's fork handler.
     def test_fork_warns_if_the_handlers_cannot_be_turned_off(self):
         program = """
-            import logging, os, sys, grpc
+            import os, signal, subprocess, sys, threading
             {}
             import lightcone
-            logging.basicConfig(stream=sys.stdout)
+
+            def fork():
+                if not (child := os.fork()):
+                    os._exit(0)
+                assert os.waitpid(child, 0)[1] == 0
+
+            def start_children():
+                for start in (fork, lambda: subprocess.check_call("true", preexec_fn=os.getpid), lambda: subprocess.check_call("true")):
+                    try:
+                        start()
+                        print("works")
+                    except lightcone.FailedPrecondition as error:
+                        print("GRPC_ENABLE_FORK_SUPPORT" in str(error) and "raises")
+                    db.get("a")
+
+            signal.alarm(60)
             with lightcone.connect(sys.argv[1]) as db:
                 db.get("a")
-                lightcone.fork._before_fork()  # A real fork could hang.
+                start_children()
+                with db.watch("w") as watch:
+                    watch.start()
+                    reader = threading.Thread(target=lambda: print(next(iter(watch)).value.decode()))
+                    reader.start()
+                    start_children()
+                    db.put("w", "parent")
+                    reader.join()
             """
-        setups = ("", "os.environ['GRPC_ENABLE_FORK_SUPPORT'] = '1'", "grpc.channel_ready_future(own := grpc.insecure_channel(sys.argv[2])).result()")
-        outputs = [run(sys.executable, "-c", textwrap.dedent(program).format(setup), self.url(), self.cluster.nodes[0].rpc, env=dict(os.environ))
-                   for setup in setups]
-        self.assertEqual(["deadlock" in output for output in outputs], [False, True, True])
+        for setup, with_watch in (("", "works"), (GRPC_STARTED, "works"), (FORK_SUPPORT, "raises")):
+            output = run(sys.executable, "-c", textwrap.dedent(program).format(setup), self.url(), env=dict(os.environ))
+            self.assertEqual(output.split(), [*["works"] * 3, with_watch, with_watch, "works", "parent"], setup)
 
 
 if __name__ == "__main__":

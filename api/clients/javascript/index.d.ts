@@ -265,7 +265,7 @@ export interface Transaction {
   getMany(keys: readonly Key[], options?: GetOptions): Promise<(Buffer | undefined)[]>;
   getRow(key: Key, options?: GetOptions): Promise<Row | undefined>;
   getRows(keys: readonly Key[], options?: GetOptions): Promise<(Row | undefined)[]>;
-  /** With `limit`, only the range up to the last row can conflict. */
+  /** Only the range that you iterate over can conflict. A `limit` is cheaper than leaving the loop early. */
   scan(prefix?: Key, options?: ScanOptions): AsyncGenerator<ScannedRow, void, undefined>;
   count(prefix?: Key, options?: RangeOptions): Promise<number>;
   put(key: Key, value: Data, expiry?: Expiry): Promise<void>;

@@ -3,6 +3,7 @@
 'use strict';
 const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
+const { warnIfSkipped } = require('./default_ttl.js');
 const { ConditionFailed, DeadlineExceeded, FailedPrecondition, Unavailable, UnknownOutcome } = require('./errors.js');
 const { keyOf } = require('./mutations.js');
 
@@ -71,7 +72,11 @@ function send(call, request, maySettle) {
   });
 }
 
-const commit = async (call, request, maySettle) => timestampOf(call, await send(call, request, maySettle), request);
+async function commit(call, request, maySettle) {
+  const timestamp = timestampOf(call, await send(call, request, maySettle), request);
+  await warnIfSkipped(call, request.mutations);
+  return timestamp;
+}
 
 // Commits one increment, and returns the counter's new value.
 async function increment(call, request, maySettle) {
@@ -83,6 +88,7 @@ async function increment(call, request, maySettle) {
   };
   // A settled outcome has no values. Resending the commit returns them without applying it again.
   const { counters: [counter] } = outcome.counters ? outcome : await call.sequel().ask('Commit', request).catch(lost);
+  await warnIfSkipped(call, request.mutations);
   return counter ? BigInt(counter.value) : lost();
 }
 

@@ -5,7 +5,9 @@ const { randomBytes } = require('node:crypto');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
+const { warnIfSkipped } = require('./default_ttl.js');
 const { AbortedRetry, DeadlineExceeded, FailedPrecondition, InvalidArgument, PermissionDenied, ResourceExhausted, fromDetail } = require('./errors.js');
+const { Entry } = require('./journal.js');
 const { optionsOf, toFlag } = require('./options.js');
 const { Cursor, RANGE, SCAN } = require('./range.js');
 const { pairOf, rowsOf } = require('./row.js');
@@ -33,6 +35,10 @@ class Attempt {
   #call;
   #tries;
   #stream;
+  #spare; // after a replay, the stream that does not commit
+  #journal = new Map(); // entries by request, in order
+  #snapshot;
+  #isNarrowed = false; // the commit will not validate unread rows
   #isOver = false;
   #queue = Promise.resolve(); // Batches take turns.
   #batch; // the requests of the next round trip, and a promise of their responses
@@ -105,10 +111,51 @@ class Attempt {
 
   async* scan(cursor) {
     while (!cursor.isDone) {
-      const { rows: page } = await this.ask({ scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } });
+      const request = { scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } };
+      const { rows: page } = await this.ask(request);
+      const entry = this.#journal.get(request);
       cursor.advance(page.scanned.length, page);
-      for (const row of page.scanned) yield pairOf(row);
+      for (const row of page.scanned) {
+        this.#checkReadable(entry);
+        entry.seeRow(row);
+        yield pairOf(row);
+      }
+      this.#checkReadable(entry);
+      entry.seeEnd(page);
     }
+  }
+
+  #checkReadable(entry) {
+    if (this.#isNarrowed && entry.isPartlyRead) this.#check();
+  }
+
+  #record(request, { rows: page }) {
+    if (request.begin || request.commit) return;
+    const entry = new Entry(request);
+    page?.rows.forEach((row) => entry.seeRow(row));
+    this.#journal.set(request, entry);
+    if (request.scan) this.#snapshot = page.snapshot;
+  }
+
+  // Switches to a stream without the unread rows; see journal.js. If the node rejects the replay, the first stream is still valid.
+  async #narrow() {
+    const entries = [...this.#journal.values()];
+    if (!entries.some((entry) => entry.isPartlyRead)) return;
+    this.#isNarrowed = true;
+    this.#spare = this.#call.open('Transact');
+    this.#spare.send(this.#beginRequest());
+    entries.forEach((entry) => this.#spare.send(entry.narrowed()));
+    if ((await this.#spare.receive(this.#call.patience())).error) return;
+    for (const entry of entries) {
+      const { error, rows } = await this.#spare.receive(this.#call.patience());
+      if (error || !entry.matches(rows)) return;
+    }
+    [this.#stream, this.#spare] = [this.#spare, this.#stream];
+  }
+
+  #beginRequest() {
+    const { txnId, begin } = this.#tries;
+    return { begin: { keyspace: this.#call.keyspace, txnId, begin, snapshot: this.#snapshot, hlc: String(this.#call.nodes.newest) } };
   }
 
   // Returns the responses by request.
@@ -116,11 +163,12 @@ class Attempt {
     this.#batch = undefined;
     this.#call.signal?.throwIfAborted();
     if (this.failure) throw this.failure;
+    if (requests.at(-1)?.commit) await this.#narrow();
     if (this.#call.left() <= 0) throw new DeadlineExceeded('the transaction took longer than its timeout');
     if (!this.#stream) {
-      const { txnId, begin, contended } = this.#tries;
+      const { contended } = this.#tries;
       if (contended.length > 0) requests.unshift({ get: { keys: [...contended].sort().map((key) => Buffer.from(key, 'hex')), forUpdate: true } });
-      requests.unshift({ begin: { keyspace: this.#call.keyspace, txnId, begin, hlc: String(this.#call.nodes.newest) } });
+      requests.unshift(this.#beginRequest());
       this.#stream = this.#call.open('Transact');
     }
     requests.forEach((request) => this.#stream.send(request));
@@ -131,6 +179,7 @@ class Attempt {
       if (response.error) throw fromDetail(response.error, this.#stream.link.address);
       this.#tries.begin ??= response.begun?.begin;
       this.#call.nodes.observe(response.rows?.snapshot ?? 0);
+      this.#record(request, response);
       responses.set(request, response);
     }
     return responses;
@@ -152,6 +201,7 @@ class Attempt {
     this.#isOver = true;
     await this.#queue;
     this.#stream?.close();
+    this.#spare?.close();
   }
 }
 
@@ -261,6 +311,7 @@ async function run(call, fn, conditions) {
       result = await fn(txn);
       const committed = await attempt.commit(conditions);
       if (committed) txn.timestamp = outcome.timestampOf(call, committed, { conditions });
+      await warnIfSkipped(call, [...attempt.firsts.values()]);
       return result;
     } catch (thrown) {
       // The function may have caught the failure, or wrapped it: the transaction's own record decides.
@@ -276,6 +327,7 @@ async function run(call, fn, conditions) {
       const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()], conditions));
       if (told.result !== outcome.ABORTED) {
         txn.timestamp = outcome.timestampOf(call, told, { conditions });
+        await warnIfSkipped(call, [...attempt.firsts.values()]);
         return result;
       }
       [tries.txnId, error] = [randomBytes(16), outcome.withoutDoubt(error)];

@@ -2,19 +2,21 @@
 """One attempt of a transaction, on one Transact stream. Requests that are queued together share a round trip."""
 import dataclasses
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from . import fork, wire
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Cursor
 from .errors import DeadlineExceeded, FailedPrecondition, LightconeError, from_detail
+from .journal import PAGE_ROWS, Entry
 from .row import Row, row_of, rows_of
 from .scan import Remainder
 from .values import Key, expect, to_keys
 
 _WRITE_BYTES_MAX = 1 << 20
-_ITEMS_MAX = 1000  # keys, mutations or rows per request
+_ITEMS_MAX = 1000  # keys or mutations per request
+_ENDED = "the transaction has ended: use it only inside its function"
 
 
 @dataclasses.dataclass
@@ -34,6 +36,9 @@ class _Step:
     response: pb.TransactResponse | None = None
     size: int = 0  # of the mutations
 
+    def __post_init__(self) -> None:
+        self.entry = Entry(self.request)
+
 
 class Attempt:
     def __init__(self, call: Call, history: History) -> None:
@@ -46,6 +51,10 @@ class Attempt:
         self._call, self._history = call, history
         self._monitor = call.nodes.runtime.monitor()
         self._stream: wire.Stream | None = None
+        self._spare: wire.Stream | None = None  # after a replay, the stream that does not commit
+        self._journal: list[Entry] = []
+        self._snapshot = 0
+        self._is_narrowed = False  # the commit will not validate unread rows
         self._queue = [_Step(pb.TransactRequest(begin=pb.TransactBegin(keyspace=call.keyspace, txn_id=self.id, begin=history.begin)))]
         if history.contended:
             self._queue.append(_Step(pb.TransactRequest(get=pb.TransactGet(keys=sorted(history.contended), for_update=True))))
@@ -79,7 +88,7 @@ class Attempt:
 
     def scan(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None, limit: int | None = None,
              reverse: bool = False) -> Cursor[Row]:
-        """Like `Database.scan`. With a `limit`, only writes up to the last row returned can conflict."""
+        """Like `Database.scan`. Only the range that you iterate over can conflict. A `limit` is cheaper than leaving the loop early."""
         return _Scan(self, Remainder(prefix, start, end, after, limit, reverse))
 
     async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None) -> int:
@@ -98,8 +107,23 @@ class Attempt:
             step.size += mutation.ByteSize()
             self.firsts.setdefault(mutation.WhichOneof("kind"), mutation)
 
-    async def ask(self, request: pb.TransactRequest) -> pb.TransactResponse:
-        return await self._complete(self._enqueue(request))
+    async def fetch_page(self, rest: Remainder) -> Iterator[Row]:
+        scan = pb.TransactScan(start=rest.start, end=rest.end, limit=min(rest.limit, PAGE_ROWS), reverse=rest.reverse)
+        step = self._enqueue(pb.TransactRequest(scan=scan))
+        page = (await self._complete(step)).rows
+        rest.advance(len(page.scanned), page)
+        return self._reveal(page, step.entry)
+
+    def _reveal(self, page: pb.TransactRows, entry: Entry) -> Iterator[Row]:
+        for row in (*page.scanned, None):
+            with self._monitor:
+                if self._is_narrowed and entry.is_partly_read():
+                    raise FailedPrecondition(_ENDED)
+                if row is None:
+                    entry.see_end(page)
+                    return
+                entry.see_row(row)
+            yield row_of(row.key, row)
 
     async def commit(self, when: list[pb.Condition]) -> pb.CommitResponse | None:
         """A transaction without writes and conditions needs no commit: it has read a single snapshot."""
@@ -108,18 +132,18 @@ class Attempt:
             return None
         if self._stream is None or len(self._queue) > 1:  # An unreachable node or a rejected bulk write must not leave the outcome in doubt.
             await self._complete(self._queue[-1])
-        return (await self.ask(pb.TransactRequest(commit=pb.TransactCommit(conditions=when)))).committed
+        return (await self._complete(self._enqueue(pb.TransactRequest(commit=pb.TransactCommit(conditions=when))))).committed
 
     def close(self) -> None:
         if not fork.is_unsafe:
             with self._monitor:
                 self._is_over = True
-                if self._stream is not None:
-                    self._stream.close()
+                for stream in filter(None, (self._stream, self._spare)):
+                    stream.close()
 
     def _check(self) -> None:
         if self._is_over:
-            raise FailedPrecondition("the transaction has ended: use it only inside its function")
+            raise FailedPrecondition(_ENDED)
         if self.failure is not None:
             raise self.failure
 
@@ -158,6 +182,8 @@ class Attempt:
         """Sends the whole queue, then reads the responses. Any failure ends the attempt."""
         self._check()
         try:
+            if self._queue[-1].request.HasField("commit"):
+                await self._narrow()
             stream, steps = self._send()
             for step in steps:
                 response = await stream.receive(self._call.patience())
@@ -165,13 +191,40 @@ class Attempt:
                     raise from_detail(response.error, stream.link.address)
                 self._history.begin = self._history.begin or response.begun.begin
                 self._call.nodes.observe(response.rows.snapshot)
-                step.response = response
+                self._record(step, response)
         except LightconeError as error:
             self.failure = error
             raise
         except BaseException:  # Unread responses would be mistaken for those of later requests.
             self.failure = FailedPrecondition("an earlier call in this transaction was interrupted")
             raise
+
+    def _record(self, step: _Step, response: pb.TransactResponse) -> None:
+        self._snapshot = self._snapshot or response.rows.snapshot
+        for row in response.rows.rows:
+            step.entry.see_row(row)
+        if not step.request.HasField("begin"):
+            self._journal.append(step.entry)
+        step.response = response
+
+    async def _narrow(self) -> None:
+        """Switches to a stream without the unread rows; see `journal`. If the node rejects the replay, the first stream is still valid."""
+        with self._monitor:
+            if not any(entry.is_partly_read() for entry in self._journal):
+                return
+            self._is_narrowed = True
+            stream = self._spare = self._call.open("Transact")
+        begin = pb.TransactBegin(keyspace=self._call.keyspace, txn_id=self.id, begin=self._history.begin, snapshot=self._snapshot,
+                                 hlc=self._call.nodes.newest)
+        entries = [Entry(pb.TransactRequest(begin=begin)), *self._journal]
+        for entry in entries:
+            stream.send(entry.narrowed())
+        for entry in entries:
+            response = await stream.receive(self._call.patience())
+            if response.HasField("error") or not entry.matches(response.rows):
+                return
+        with self._monitor:
+            self._stream, self._spare = stream, self._stream
 
     def _send(self) -> tuple[wire.Stream, list[_Step]]:
         if self._call.left() <= 0:
@@ -189,16 +242,18 @@ class Attempt:
 
 
 class _Scan:
+    """Returns one row at a time, so that the journal knows how far the function has read."""
+
     def __init__(self, attempt: Attempt, remainder: Remainder) -> None:
         self._attempt, self._remainder = attempt, remainder
+        self._page: Iterator[Row] = iter(())
 
     async def next(self) -> list[Row] | None:
-        if (rest := self._remainder).is_empty:
-            return None
-        request = pb.TransactScan(start=rest.start, end=rest.end, limit=min(rest.limit, _ITEMS_MAX), reverse=rest.reverse)
-        page = (await self._attempt.ask(pb.TransactRequest(scan=request))).rows
-        rest.advance(len(page.scanned), page)
-        return [row_of(row.key, row) for row in page.scanned]
+        while (row := next(self._page, None)) is None:
+            if self._remainder.is_empty:
+                return None
+            self._page = await self._attempt.fetch_page(self._remainder)
+        return [row]
 
     def close(self) -> None:
-        self._remainder.is_empty = True
+        self._remainder.is_empty, self._page = True, iter(())

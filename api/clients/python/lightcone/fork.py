@@ -2,12 +2,13 @@
 """Fork safety. A child shares gRPC's sockets and poller with its parent, so using gRPC there can hang or crash either process."""
 import contextlib
 import ctypes
-import logging
 import os
 import pathlib
 import time
 import weakref
 from typing import Any, TypeVar
+
+import grpc
 
 from .errors import FailedPrecondition
 
@@ -22,7 +23,6 @@ is_unsafe = False  # this process was forked while gRPC was in use
 _objects: weakref.WeakSet[Any] = weakref.WeakSet()
 _may_be_running = False  # gRPC was used, and has not been seen to shut down
 _wait = 0.0  # seconds that the next fork waits for that
-_has_warned = False
 
 
 def protect(grpc_object: T) -> T:
@@ -57,26 +57,32 @@ def _disable_grpc_handlers() -> bool:
     return _has_shut_down() or not os.path.exists("/proc/self/task")
 
 
-def _warn_about_handlers() -> None:
-    global _has_warned
-    if not _has_warned and (not _was_in_time or os.environ.get(_FORK_SUPPORT, "").lower() in ("1", "t", "true", "y", "yes")):
-        _has_warned = True
-        logging.getLogger("lightcone").warning("gRPC's fork handlers can deadlock a process that has a database open: "
-                                               "start it with %s=0, or use the 'spawn' start method", _FORK_SUPPORT)
+def has_python_handlers() -> bool:
+    return os.environ.get(_FORK_SUPPORT, "").lower() in ("1", "t", "true", "y", "yes")
 
 
-def _before_fork() -> None:
+def has_core_handlers() -> bool:
+    return hasattr(os, "register_at_fork") and (not _was_in_time or has_python_handlers())
+
+
+def has_used_asyncio() -> bool:
+    return grpc.aio in connected
+
+
+def wait_for_shutdown() -> None:
     """gRPC shuts down in the background after its last channel closes. A child that is forked before then hangs."""
     global _may_be_running, _wait
-    if connected or is_unsafe:
-        _warn_about_handlers()
-        return
     deadline, _wait = time.monotonic() + _wait, 0
     while _may_be_running:
         _may_be_running = not _has_shut_down()
         if time.monotonic() >= deadline:
             return
         time.sleep(0.01)
+
+
+def _before_fork() -> None:
+    if not connected and not is_unsafe:
+        wait_for_shutdown()
 
 
 def _in_child() -> None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import grpc
 
-from . import fork, liveness, probe
+from . import fork, fork_guard, liveness, probe
 from .credentials import HOST, Credentials, Files
 from .errors import Cancelled
 from .runtime import Flag, Runtime
@@ -31,11 +31,13 @@ class Link:
     def __init__(self, runtime: Runtime, address: str, files: Files | None = None, token: str = "") -> None:
         self.address, self.files, self._runtime = address, files, runtime
         self.metadata = (("authorization", f"Bearer {token}"),) if token and files and not files.pair else ()
+        fork_guard.note_channel_change()
+        options = [*_OPTIONS, *fork_guard.channel_options()]
         if files is None:
-            self.channel = runtime.channel(f"dns:///{address}", None, _OPTIONS)
+            self.channel = runtime.channel(f"dns:///{address}", None, options)
         else:
             shown = grpc.ssl_channel_credentials(files.ca, *reversed(files.pair))
-            self.channel = runtime.channel(f"dns:///{address}", shown, [*_OPTIONS, ("grpc.ssl_target_name_override", HOST)])
+            self.channel = runtime.channel(f"dns:///{address}", shown, [*options, ("grpc.ssl_target_name_override", HOST)])
         self.has_answered = False
         self.answers = 0  # messages received
         self.is_monitored = False
@@ -51,6 +53,7 @@ class Link:
 
     def close(self) -> None:
         self.is_closed = True
+        fork_guard.note_channel_change()
         self.channel.close()
 
 
@@ -84,6 +87,7 @@ class Nodes:
 
     def take(self) -> Link:
         self.runtime.check()
+        fork_guard.wait()
         with self._lock:
             if self.closed.is_set():
                 raise Cancelled("the database is closed")
@@ -102,6 +106,16 @@ class Nodes:
         with self._lock:
             return self._users.get(link, 0) > (1 if link is self._present else 0)
 
+    def disconnect_if_idle(self) -> bool:
+        """Returns False if a call is in progress. Otherwise, the next call reconnects."""
+        with self._lock:
+            if any(map(self.is_in_use, list(self._users))):
+                return False
+            link, self._present = self._present, None
+        if link is not None:
+            self.give_back(link)
+        return True
+
     def keep_monitoring(self, link: Link) -> bool:
         """Returns whether the link still needs its monitor. If not, the next call starts a new one."""
         with self._lock:
@@ -111,6 +125,7 @@ class Nodes:
     def _dial(self, files: Files | None) -> Link:
         """Replaces the present link, at the present address."""
         fork.connected.add(self._fork_token)
+        fork_guard.register(self)
         link = Link(self.runtime, self.addresses[self._turn % len(self.addresses)], files, self._credentials.token if self._credentials else "")
         self._users[link] = 1  # Being the present link counts as a use.
         old, self._present = self._present, link
@@ -180,6 +195,7 @@ class Nodes:
                 self._at_close.discard(act)
 
     def close(self) -> None:
+        fork_guard.wait()
         with self._lock:
             self.closed.set()
             links, self._users, self._present = self._users, {}, None

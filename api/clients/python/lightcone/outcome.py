@@ -3,8 +3,8 @@
 import contextlib
 from collections.abc import Sequence
 
+from . import default_ttl, wire
 from . import lightcone_pb2 as pb
-from . import wire
 from .call import Call, is_settled
 from .errors import ConditionFailed, DeadlineExceeded, FailedPrecondition, LightconeError, Unavailable, UnknownOutcome
 
@@ -95,6 +95,7 @@ async def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> Out
         if outcome.result == pb.COMMIT_RESULT_ABORTED:
             raise without_doubt(error) from None
     timestamp_of(call, outcome, request)
+    await default_ttl.warn_if_skipped(call, request.mutations)
     return outcome
 
 

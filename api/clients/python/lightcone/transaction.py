@@ -4,8 +4,8 @@ import os
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from . import default_ttl, mutations, outcome
 from . import lightcone_pb2 as pb
-from . import mutations, outcome
 from .attempt import Attempt, History
 from .call import Call, is_settled, leaves_doubt, may_repeat
 from .effects import Effect
@@ -98,6 +98,7 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
             result = await call.nodes.runtime.invoke(function, txn)
             if (committed := await attempt.commit(when)) is not None:
                 txn.timestamp = outcome.timestamp_of(call, committed, tested)
+                await default_ttl.warn_if_skipped(call, attempt.firsts.values())
             return result
         except Exception:
             if _drop_optimization(history, attempt):
@@ -113,6 +114,7 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
             status = await outcome.resolve(call, history.txn_id, error.key or outcome.home_of(list(attempt.firsts.values()), when))
             if status.result != pb.COMMIT_RESULT_ABORTED:
                 txn.timestamp = outcome.timestamp_of(call, status, tested)
+                await default_ttl.warn_if_skipped(call, attempt.firsts.values())
                 return result
             history.txn_id, error = os.urandom(16), outcome.without_doubt(error)
         elif is_settled(error):  # An operator has settled the id.
