@@ -229,9 +229,9 @@ static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *statu
         findings_add(findings, (struct finding){"nodes", serves ? "warning" : "critical", fault,
                                                 "cluster status", 0});
     } else if (incomplete_count > 0 && findings_fault(findings) == NULL) {
-        findings_add(findings, (struct finding){"replication", "warning",
-                                                "a replica is waiting for a snapshot",
-                                                "shard list --worst", 0});
+        findings_add(findings,
+                     (struct finding){"lag", "warning", "a replica is waiting for a snapshot",
+                                      "shard list --worst", 0});
     }
     cli_json_string(object, "health", findings_verdict(findings));
     return findings_fault(findings);
@@ -276,7 +276,6 @@ static bool all_redundant(const struct session_addresses *addresses) {
 static bool is_tolerable_shortage(const struct session_addresses *addresses, uint32_t node_count,
                                   const Lightcone__V1__HealthFinding *finding) {
     return strcmp(finding->check, "replication") == 0 &&
-           strstr(finding->text, "under-replicated") != NULL &&
            (node_count < REDUNDANT_VOTERS || all_redundant(addresses));
 }
 

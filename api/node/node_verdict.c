@@ -35,6 +35,7 @@ static const struct {
     [NODE_CHECK_REGIONS] = {"regions", "node list"},
     [NODE_CHECK_LEADERS] = {"leaders", "shard list --worst"},
     [NODE_CHECK_REPLICATION] = {"replication", "shard list --worst"},
+    [NODE_CHECK_LAG] = {"lag", "shard list --worst"},
     [NODE_CHECK_PLACEMENT] = {"placement", "op list"},
     [NODE_CHECK_DISK] = {"disk", "node list"},
     [NODE_CHECK_CAPACITY] = {"capacity", "node list"},
@@ -225,10 +226,10 @@ static void check_replicas(struct node_verdict *self, struct node *node,
     const uint32_t id = node->self.id.v;
     report_shards(self, NODE_CHECK_CLOCK, NODE_CRITICAL, &survey->in_doubt,
                   "rejecting writes while the leader's clock is unconfirmed");
-    report_shards(self, NODE_CHECK_REPLICATION, NODE_WARNING, &survey->incomplete,
+    report_shards(self, NODE_CHECK_LAG, NODE_WARNING, &survey->incomplete,
                   "with a replica awaiting a snapshot");
     if (survey->worst.replication_lag > LAG_MAX || survey->worst.apply_lag > LAG_MAX) {
-        report(self, NODE_CHECK_REPLICATION, NODE_WARNING,
+        report(self, NODE_CHECK_LAG, NODE_WARNING,
                "node %" PRIu32 " reports a replica more than %d entries behind", id, LAG_MAX);
     }
     if (participant_stats(node_core_participant(node->core)).locks.oldest_age_us > LOCK_US_MAX) {

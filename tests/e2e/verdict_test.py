@@ -274,7 +274,7 @@ class VerdictTest(unittest.TestCase):
             self.command("bench --seconds 1 --warmup 0 --value-size 8 --outstanding 256")
             return series(one)["replication_lag_entries"] > 10000
         wait(lags, 180, "10 000 entries")
-        self.expect("degraded", replication="node 1 reports a replica more than 10000 entries behind")
+        self.expect("degraded", lag="node 1 reports a replica more than 10000 entries behind")
         delay_syncs(three, 0)
         self.expect("healthy")
 
