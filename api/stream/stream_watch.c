@@ -12,6 +12,7 @@ struct watcher {
     bool old_values;
     bool types;
     bool expirations;
+    bool atomic_restores;
     bool awaits_upgrade;     // expirations were requested, but the cluster version was too low
     struct hlc_ts resolved;  // as the client was told
 };
@@ -21,6 +22,7 @@ struct request {
     uint32_t keyspace;
     uint32_t interval_ms;
     bool types;
+    bool atomic_restores;
     struct watch_config config;
 };
 
@@ -38,6 +40,7 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 7) { out->interval_ms = proto_get_uint32(&r, &field); }
         if (field.number == 8) { out->types = proto_get_bool(&r, &field); }
         if (field.number == 9) { config->expirations = proto_get_bool(&r, &field); }
+        if (field.number == 10) { out->atomic_restores = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
@@ -97,6 +100,7 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     config->end = full_key(keyspace->id + (config->end.size == 0), config->end, bounds[1]);
     self->old_values = config->old_values;
     self->types = request.types;
+    self->atomic_restores = request.atomic_restores;
     self->awaits_upgrade = config->expirations && !supports_expirations(stream);
     if (self->awaits_upgrade) { config->expirations = false; }
     self->expirations = config->expirations;
@@ -126,6 +130,12 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
     proto_close(w, mark);
 }
 
+static struct hlc_ts next_resolved(const struct watcher *self) {
+    if (self->resolved.v == 0) { return watch_origin(self->watch); }
+    if (!self->atomic_restores) { return watch_resolved(self->watch); }
+    return hlc_larger(self->resolved, watch_snapshot(self->watch));
+}
+
 static bool fill(struct stream *stream, struct proto_writer *w) {
     struct watcher *self = (struct watcher *)stream;
     const struct hlc_ts before = self->resolved;
@@ -134,7 +144,7 @@ static bool fill(struct stream *stream, struct proto_writer *w) {
            watch_next(self->watch, &change)) {
         put_change(self, w, &change);
     }
-    self->resolved = (before.v == 0 ? watch_origin : watch_resolved)(self->watch);
+    self->resolved = next_resolved(self);
     const bool has_news = w->buf->size > 0 || !hlc_equal(before, self->resolved);
     proto_put_fixed64(w, 2, self->resolved.v);
     proto_put_uint(w, 3, self->expirations && self->resolved.v != 0);

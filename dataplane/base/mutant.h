@@ -206,6 +206,7 @@
     X(SCAN_STARVES_READER, 46, "watches far behind crowd a recent one out")                    \
     X(NO_WATCH_STANDBY, 46, "only the serving replica buffers changes")                        \
     X(NO_WATCH_PROBE, 46, "a feed waits for a scan that a peer would spare")                   \
+    X(STANDBY_REFUSES_FEED, 46, "a standby's refusal moves a healthy feed")                    \
     X(SPLIT_DROPS_NOTES, 46, "a watch scans the right half after a split")                     \
     X(ORIGIN_NOT_CLOSED, 46, "a watch from now begins where commits may still come")           \
     X(STRAY_FORGOTTEN, 47, "a key without a line is taken for one without effects")            \
@@ -270,6 +271,9 @@
     X(SENDS_WHILE_FENCED, 61, "a fenced shard dispatches effects")                             \
     X(NO_FLOOR, 61, "a restored keyspace is empty at earlier times")                           \
     X(WATCH_STOPS_AT_FLOOR, 61, "a restored keyspace cannot be watched from its beginning")    \
+    X(RESOLVED_IN_RESTORE, 61, "a mirror shows part of a restore")                             \
+    X(ORIGIN_IN_RESTORE, 61, "a watch from now starts at a time that cannot be read")          \
+    X(STALE_REPLICA_ENDS_GAP, 61, "a lagging replica makes a watch forget a restore")          \
     X(TORN_RESTORE_ENDS, 61, "a restore ends on shards that have lost part of it")             \
     X(RECOVERED_STAGING_USED, 61, "a restore finishes from a staging keyspace that lost rows") \
     X(READS_BEFORE_CREATION, 61, "a reused name is empty at earlier times")                    \

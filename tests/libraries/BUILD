@@ -111,6 +111,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "restore_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "ruby_test",
     data = [":fixtures"],
     tags = ["full"],

@@ -367,6 +367,7 @@ lightcone_cc_test(
         "//dataplane/base",
         "//dataplane/obs",
         "//txn/fence",
+        "//txn/watch",
     ],
 )
 

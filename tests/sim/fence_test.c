@@ -10,6 +10,7 @@
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
+#include "txn/watch/watch.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -577,6 +578,93 @@ static void test_a_deleted_keyspace_is_sealed(void **state) {
     assert_int_equal(put(CLIENT, SLICE_EMPTY, 2).status, STATUS_OK);
 }
 
+// --- Watches
+
+enum { CHECKPOINTS_MAX = 16384, WATCH_INTERVAL_NS = 1000000000 };
+
+// A client with atomic restores. It resumes at the current gateway when its node restarts.
+static struct {
+    struct watch *watch;
+    uint32_t node;
+    uint32_t boot;
+    struct hlc_ts checkpoint;
+    struct hlc_ts checkpoints[CHECKPOINTS_MAX];
+    uint32_t checkpoint_count;
+} watcher;
+
+static void resume_watcher(void) {
+    static bool unused;
+    watcher.node = gateway;
+    watcher.boot = fleet->nodes[gateway].boot;
+    watcher.watch = watch_open(node_core_watches(core()),
+                               &(struct watch_config){LOW, KEY("\xff"), watcher.checkpoint,
+                                                      .interval_ns = WATCH_INTERVAL_NS,
+                                                      .wake = wake, .ctx = &unused});
+}
+
+static void start_watcher(struct hlc_ts after) {
+    watcher.checkpoint = after;
+    watcher.checkpoint_count = 0;
+    resume_watcher();
+}
+
+static void run_watcher(void) {
+    struct command_change change;
+    if (fleet->nodes[watcher.node].boot != watcher.boot) { resume_watcher(); }
+    fleet->nodes[watcher.node].touched = true;
+    do {
+        if (hlc_before(watcher.checkpoint, watch_snapshot(watcher.watch))) {
+            assert_true(watcher.checkpoint_count < CHECKPOINTS_MAX);
+            watcher.checkpoint = watch_snapshot(watcher.watch);
+            watcher.checkpoints[watcher.checkpoint_count++] = watcher.checkpoint;
+        }
+    } while (watch_next(watcher.watch, &change));
+}
+
+static void watch_until(struct hlc_ts goal) {
+    for (uint32_t ms = 0; run_watcher(), hlc_before(watcher.checkpoint, goal);
+         ms += FLEET_STEP_MS) {
+        assert_in_range(ms, 0, 10 * SETTLE_MS);
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+}
+
+static void check_checkpoints(void) {
+    watch_until(fence.reopened);
+    for (uint32_t i = 0; i < watcher.checkpoint_count; i++) {
+        assert_int_equal(command_fence_gap_end(&fence, watcher.checkpoints[i]).v, 0);
+    }
+    watch_close(watcher.watch);
+}
+
+// Regression: a mirror showed a mix of old and restored rows.
+static void test_no_checkpoint_lies_within_a_restore(void **state) {
+    (void)state;
+    start_watcher((struct hlc_ts){1});
+    background = run_watcher;
+    const struct command_restore run = new_run();
+    assert_int_equal(put(run, LOW, RESTORED).status, STATUS_OK);
+    watch_until(fence.frozen);
+    split(MIDDLE);
+    restart(gateway, SETTLE_MS);
+    assert_int_equal(put(run, HIGH, RESTORED).status, STATUS_OK);
+    lift(run);
+    check_checkpoints();
+    start_watcher((struct hlc_ts){1});
+    check_checkpoints();
+}
+
+// Regression: a scan at the start of the watch failed.
+static void test_a_watch_from_now_starts_before_a_running_restore(void **state) {
+    (void)state;
+    assert_int_equal(put(new_run(), LOW, RESTORED).status, STATUS_OK);
+    start_watcher(HLC_ZERO);
+    fleet_run(fleet, 2000);
+    assert_int_equal(watch_origin(watcher.watch).v, fence.frozen.v);
+    struct command_change change;
+    assert_true(watch_next(watcher.watch, &change) && slice_equal(change.key, LOW));
+}
+
 // --- Seeded runs. Clients write one value to all keys; the restore writes them one by one.
 
 enum { COMMITS_MAX = 4096, RESTORES = 5, RUNS_MAX = 100 };
@@ -611,6 +699,7 @@ static void run_clients(void) {
 static void run_clients_and_faults(void) {
     const uint32_t restorer = gateway;
     gateway = 1 + (uint32_t)prng_below(&load.prng, NODES);
+    run_watcher();
     run_clients();
     if (!splits.active && prng_chance(&load.prng, 1, 100)) {
         shard_keyspace_prefix(1, load.split_key);
@@ -655,6 +744,7 @@ static void test_restores_are_atomic_under_faults(void **state) {
         memset(&load, 0, sizeof(load));
         load.writer.status = STATUS_CANCELLED;
         prng_init(&load.prng, seed);
+        start_watcher((struct hlc_ts){1});
         background = run_clients_and_faults;
         for (uint32_t id = 1, runs = 0; id <= RESTORES; runs++) {
             assert_in_range(runs, 0, RUNS_MAX);
@@ -671,6 +761,7 @@ static void test_restores_are_atomic_under_faults(void **state) {
             fleet->nodes[node].side = 0;
         }
         fleet_run(fleet, SETTLE_MS);
+        check_checkpoints();
         check_history();
         commits += load.commit_count;
         (void)teardown(state);
@@ -699,6 +790,8 @@ int main(void) {
         FENCE_TEST(test_the_floor_ends_history),
         FENCE_TEST(test_a_cancelled_swap_cannot_apply),
         FENCE_TEST(test_a_deleted_keyspace_is_sealed),
+        FENCE_TEST(test_no_checkpoint_lies_within_a_restore),
+        FENCE_TEST(test_a_watch_from_now_starts_before_a_running_restore),
         cmocka_unit_test(test_restores_are_atomic_under_faults),
     };
     log_set_level(LOG_LEVEL_ERROR);

@@ -228,6 +228,7 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
     bytes_unref(reader->asked);
     reader->asked = bytes_copy(body);
     reader->asked_ns = shard->asked_ns;
+    reader->asked_after = request.after.ts;
     reader->waits = true;
     return command_watch_decode(bytes_slice(reader->asked), &reader->request);
 }

@@ -43,7 +43,8 @@ struct changes_reader {
     struct changes_shard *shard;
     struct bytes *asked;
     struct command_watch
-        request;  // of `asked`; its place moves over what other ranges have changed
+        request;                // of `asked`; its place moves over what other ranges have changed
+    struct hlc_ts asked_after;  // where that place began
     uint64_t asked_ns;
     bool waits;
     bool scanning;        // the last page said that it waits for a scan

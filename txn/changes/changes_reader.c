@@ -106,6 +106,10 @@ static struct hlc_ts gc_of(const struct changes_reader *reader) {
     return apply_gc(reader->shard->changes->config.apply, reader->shard->id);
 }
 
+static const struct command_fence *fence_of(const struct changes_reader *reader) {
+    return apply_fence(reader->shard->changes->config.apply, reader->shard->id);
+}
+
 // The pin of `backup follow` proves the upgrade, even if this node has not heard of it yet.
 static bool sends_types(const struct changes_shard *shard) {
     const struct changes_config *config = &shard->changes->config;
@@ -190,8 +194,7 @@ static enum status fill(const struct changes_reader *reader, const struct source
 // LIMIT: a watch that loses its reader below the floor, as at a split, ends as too old.
 static bool is_too_old(struct changes_reader *reader) {
     const struct command_place after = reader->request.after;
-    const struct command_fence *fence =
-        apply_fence(reader->shard->changes->config.apply, reader->shard->id);
+    const struct command_fence *fence = fence_of(reader);
     if (fence->created.v != 0 && hlc_equal(fence->created, gc_of(reader)) &&
         !MUTANT(WATCH_STOPS_AT_FLOOR)) {
         if (after.ts.v == 1) { reader->floor = fence->created; }
@@ -230,6 +233,7 @@ static bool fetch(struct changes_reader *reader, struct command_changes *page, b
     reader->scanning = sources.scanning;
     if (sources.scanning) { page->state = COMMAND_CHANGES_WALKING; }
     page->next_expiry = next_expiry(request, sources.expiries, page->next);
+    page->gap = command_fence_gap_span(fence_of(reader), reader->asked_after, page->next.ts);
     return true;
 }
 

@@ -117,12 +117,28 @@ bool command_fence_predates_creation(const struct command_fence *self, struct hl
     return at.v > 1 && hlc_before(at, self->created) && !MUTANT(READS_BEFORE_CREATION);
 }
 
+bool command_gap_contains(struct command_gap gap, struct hlc_ts at) {
+    return hlc_before(gap.after, at) && hlc_before(at, gap.before);
+}
+
 struct hlc_ts command_fence_gap_end(const struct command_fence *self, struct hlc_ts at) {
     for (uint32_t i = 0; i < self->gap_count; i++) {
-        const struct command_gap gap = self->gaps[i];
-        if (hlc_before(gap.after, at) && hlc_before(at, gap.before)) { return gap.before; }
+        if (command_gap_contains(self->gaps[i], at)) { return self->gaps[i].before; }
     }
     return command_fence_predates_creation(self, at) ? self->created : HLC_ZERO;
+}
+
+struct command_gap command_fence_gap_span(const struct command_fence *self, struct hlc_ts from,
+                                          struct hlc_ts to) {
+    const struct command_gap open = {command_fence_read_limit(self), HLC_MAX};
+    struct command_gap span = {0};
+    for (uint32_t i = 0; i < self->gap_count + self->raised; i++) {
+        const struct command_gap gap = i < self->gap_count ? self->gaps[i] : open;
+        if (hlc_before(gap.before, from) || !hlc_before(gap.after, to)) { continue; }
+        if (span.before.v == 0) { span.after = gap.after; }
+        span.before = gap.before;
+    }
+    return span;
 }
 
 struct hlc_ts command_fence_last_gap_end(const struct command_fence *self) {

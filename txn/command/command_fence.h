@@ -62,6 +62,7 @@ struct command_gap {
     struct hlc_ts after;
     struct hlc_ts before;
 };
+bool command_gap_contains(struct command_gap gap, struct hlc_ts at);
 
 struct command_fence {
     struct command_restore restore;  // the latest, with its highest run; outlives the fence
@@ -94,5 +95,9 @@ struct hlc_ts command_fence_read_limit(const struct command_fence *self);
 bool command_fence_predates_creation(const struct command_fence *self, struct hlc_ts at);
 // Returns the end of the gap that contains `at`, or zero.
 struct hlc_ts command_fence_gap_end(const struct command_fence *self, struct hlc_ts at);
+// Returns one gap that spans all those that touch [from, to], or zeros. A raised fence counts as a
+// gap without an end.
+struct command_gap command_fence_gap_span(const struct command_fence *self, struct hlc_ts from,
+                                          struct hlc_ts to);
 // Returns the end of the latest gap, or zero.
 struct hlc_ts command_fence_last_gap_end(const struct command_fence *self);

@@ -3,7 +3,8 @@
 
 #include "txn/command/command_internal.h"
 
-enum { WATCH_OLD_VALUES = 1, WATCH_EXPIRATIONS = 2, WATCH_MODE_SHIFT = 2, PAGE_HAS_EXPIRY = 0x80 };
+enum { WATCH_OLD_VALUES = 1, WATCH_EXPIRATIONS = 2, WATCH_MODE_SHIFT = 2 };
+enum { PAGE_HAS_GAP = 0x40, PAGE_HAS_EXPIRY = 0x80 };
 
 int command_place_compare(struct command_place a, struct command_place b) {
     if (!hlc_equal(a.ts, b.ts)) { return hlc_before(a.ts, b.ts) ? -1 : 1; }
@@ -61,8 +62,13 @@ enum status command_watch_decode(struct slice encoded, struct command_watch *out
 void command_changes_encode(struct codec_writer *w, const struct command_changes *self) {
     codec_put_u64(w, self->feed);
     codec_put_varint(w, self->number);
-    codec_put_u8(w, (uint8_t)(self->state | (self->next_expiry.v != 0 ? PAGE_HAS_EXPIRY : 0)));
+    codec_put_u8(w, (uint8_t)(self->state | (self->next_expiry.v != 0 ? PAGE_HAS_EXPIRY : 0) |
+                              (self->gap.before.v != 0 ? PAGE_HAS_GAP : 0)));
     if (self->next_expiry.v != 0) { codec_put_u64(w, self->next_expiry.v); }
+    if (self->gap.before.v != 0) {
+        codec_put_u64(w, self->gap.after.v);
+        codec_put_u64(w, self->gap.before.v);
+    }
     put_place(w, self->next);
     codec_put_raw(w, self->rows);
 }
@@ -88,9 +94,15 @@ enum status command_changes_decode(struct slice encoded, struct command_changes 
     out->feed = codec_get_u64(&r);
     out->number = codec_get_varint(&r);
     const uint8_t state = codec_get_u8(&r);
-    out->state = (enum command_changes_state)(state & ~PAGE_HAS_EXPIRY);
+    out->state = (enum command_changes_state)(state & ~(PAGE_HAS_EXPIRY | PAGE_HAS_GAP));
     if (out->state >= COMMAND_CHANGES_STATE_COUNT) { codec_fail(&r); }
     out->next_expiry.v = (state & PAGE_HAS_EXPIRY) != 0 ? codec_get_u64(&r) : 0;
+    out->gap = (struct command_gap){0};
+    if ((state & PAGE_HAS_GAP) != 0) {
+        out->gap.after.v = codec_get_u64(&r);
+        out->gap.before.v = codec_get_u64(&r);
+        if (out->gap.after.v == 0 || out->gap.before.v == 0) { codec_fail(&r); }
+    }
     out->next = get_place(&r);
     struct codec_reader rest = r;
     out->rows = codec_get_raw(&rest, codec_remaining(&rest));

@@ -8,7 +8,7 @@
 // See:        docs/internals/protocols/watch.md
 #pragma once
 
-#include "txn/command/command.h"
+#include "txn/command/command_fence.h"
 
 enum {
     COMMAND_WATCH_PAGE_SIZE = 1 << 20,
@@ -68,6 +68,9 @@ struct command_changes {
     struct slice rows;
     struct hlc_ts latest;       // of the rows; decoding finds it
     struct hlc_ts next_expiry;  // with expirations: when to have the shard close more; zero = never
+    // Spans the restores between the requested place and `next`. Only a cluster at
+    // CLUSTER_VERSION_FENCE has any.
+    struct command_gap gap;
 };
 void command_changes_encode(struct codec_writer *w, const struct command_changes *self);
 // Verifies the rows too.

@@ -18,9 +18,28 @@ static void choose_origin(struct watch *self) {
     for (struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
         watch__feed_move(feed, (struct command_place){.ts = origin});
     }
-    self->origin = origin;
+    self->origin = self->readable = origin;
     self->need.v = origin.v + 1;
     self->phase = WATCH_CLOSING;
+}
+
+static void destroy_feeds(struct watch *self) {
+    for (struct watch_feed *next, *feed = self->feeds; feed != NULL; feed = next) {
+        next = feed->next;
+        watch__feed_destroy(feed);
+    }
+}
+
+static void restart_feeds(struct watch *self, struct hlc_ts after) {
+    const struct watch_feed *last = self->feeds;
+    while (last->next != NULL) {
+        last = last->next;
+    }
+    struct watch_feed *fresh =
+        watch__feed_create(self, bytes_slice(self->feeds->start), bytes_slice(last->end),
+                           (struct command_place){.ts = after});
+    destroy_feeds(self);
+    self->feeds = fresh;
 }
 
 // A leader whose clock is behind could still commit at or below the origin.
@@ -30,15 +49,12 @@ static void open_when_closed(struct watch *self) {
             return;
         }
     }
+    if (hlc_before(self->readable, self->origin) && !MUTANT(ORIGIN_IN_RESTORE)) {
+        self->origin = self->readable;
+        restart_feeds(self, self->origin);
+    }
     self->phase = WATCH_OPEN;
     self->config.wake(self->config.ctx);
-}
-
-static void destroy_feeds(struct watch *self) {
-    for (struct watch_feed *next, *feed = self->feeds; feed != NULL; feed = next) {
-        next = feed->next;
-        watch__feed_destroy(feed);
-    }
 }
 
 // No shard closes a time from a clock far ahead. When the clock steps back, the watch stops
@@ -51,15 +67,7 @@ static void follow_clock(struct watch *self) {
     }
     self->need = hlc_larger(self->latest, self->clock);
     if (self->phase != WATCH_CLOSING) { return; }
-    const struct watch_feed *last = self->feeds;
-    while (last->next != NULL) {
-        last = last->next;
-    }
-    struct watch_feed *fresh =
-        watch__feed_create(self, bytes_slice(self->feeds->start), bytes_slice(last->end),
-                           (struct command_place){.ts = HLC_MAX});
-    destroy_feeds(self);
-    self->feeds = fresh;
+    restart_feeds(self, HLC_MAX);
     self->phase = WATCH_NOTING;
 }
 
@@ -108,6 +116,14 @@ bool watch_next(struct watch *self, struct command_change *out) {
 
 struct hlc_ts watch_resolved(const struct watch *self) {
     return (struct hlc_ts){self->phase == WATCH_OPEN ? heap_peek(&self->order)->key - 1 : 0};
+}
+
+// All shards of a keyspace have the same gaps, so the feed that limits `resolved` can tell.
+struct hlc_ts watch_snapshot(const struct watch *self) {
+    const struct command_gap gap = ((const struct watch_feed *)heap_peek(&self->order))->gap;
+    const struct hlc_ts resolved = watch_resolved(self);
+    return command_gap_contains(gap, resolved) && !MUTANT(RESOLVED_IN_RESTORE) ? gap.after
+                                                                               : resolved;
 }
 
 bool watch_is_too_old(const struct watch *self) {

@@ -50,6 +50,9 @@ struct hlc_ts watch_origin(const struct watch *self);
 bool watch_next(struct watch *self, struct command_change *out);
 // Returns the timestamp up to which all changes have been taken; zero without an origin.
 struct hlc_ts watch_resolved(const struct watch *self);
+// Returns watch_resolved or, if that may lie within a restore, a timestamp before the restore. The
+// result can decrease while shards are being fenced or reopened; earlier results stay valid.
+struct hlc_ts watch_snapshot(const struct watch *self);
 // Tells whether changes that it has yet to take may be gone: it cannot go on.
 bool watch_is_too_old(const struct watch *self);
 // Tells whether some shard has given nothing of use for seconds: another gateway may do better.

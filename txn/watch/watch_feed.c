@@ -61,6 +61,19 @@ static void on_ready(struct watch_feed *feed, struct node_id from) {
     timer_by(table->timers, &feed->watch->timer, TIMER_AT_ONCE);
 }
 
+// Only a replica that has closed more than the feed's place knows all restores up to it.
+static void note_gap(struct watch_feed *feed, const struct command_changes *page) {
+    struct watch *watch = feed->watch;
+    if (command_place_compare(page->next, place_of(feed)) == 0 &&
+        page->state != COMMAND_CHANGES_WALKING && !MUTANT(STALE_REPLICA_ENDS_GAP)) {
+        return;
+    }
+    feed->gap = page->gap;
+    if (watch->phase == WATCH_CLOSING && command_gap_contains(page->gap, watch->readable)) {
+        watch->readable = page->gap.after;
+    }
+}
+
 enum status watches_on_page(struct watches *table, struct node_id from, struct slice body) {
     struct command_changes page;
     struct watch_feed *feed;
@@ -82,6 +95,8 @@ enum status watches_on_page(struct watches *table, struct node_id from, struct s
         return STATUS_OK;
     }
     if (page.state == COMMAND_CHANGES_REFUSED) {
+        // A standby that lacks the shard refuses too.
+        if (!node_id_equal(from, feed->node) && !MUTANT(STANDBY_REFUSES_FEED)) { return STATUS_OK; }
         feed->refused = page.number == feed->number;
         if (feed->refused) { feed->ask_ns = now_ns + PAUSE_NS; }
         return STATUS_OK;
@@ -94,6 +109,7 @@ enum status watches_on_page(struct watches *table, struct node_id from, struct s
     if (page.state == COMMAND_CHANGES_WALKING && !feed->scanning) { feed->standby_ns = 0; }
     feed->scanning = page.state == COMMAND_CHANGES_WALKING;
     feed->next_expiry = page.next_expiry;
+    note_gap(feed, &page);
     set_page(feed, page.rows);
     watch__feed_move(feed, page.next);
     watch->latest = hlc_larger(watch->latest, page.latest);
@@ -111,6 +127,7 @@ static void cut(struct watch_feed *feed, const struct shard_descriptor *shard) {
     }
     struct watch_feed *rest = watch__feed_create(feed->watch, bytes_slice(shard->end),
                                                  bytes_slice(feed->end), place_of(feed));
+    rest->gap = feed->gap;
     rest->next = feed->next;
     feed->next = rest;
     bytes_unref(feed->end);

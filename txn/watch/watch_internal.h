@@ -35,6 +35,7 @@ struct watch_feed {
     bool scanning;              // the node has closed more than its place, but has to scan first
     uint64_t standby_ns;        // when the other replicas are next asked to stand by
     struct hlc_ts next_expiry;  // from the latest page
+    struct command_gap gap;     // from the latest page of a replica that was not behind
     struct router_call renewal;
     uint64_t renew_ns;  // none begins earlier; UINT64_MAX = one is under way
     UT_hash_handle hh;
@@ -48,10 +49,11 @@ struct watch {
     // WATCH_NOTING: the replicas begin their notes; WATCH_CLOSING: they close the origin.
     enum { WATCH_NOTING, WATCH_CLOSING, WATCH_OPEN } phase;
     struct hlc_ts origin;
-    struct hlc_ts need;    // all shards are to close this
-    struct hlc_ts latest;  // the part of `need` that comes from pages
-    struct hlc_ts clock;   // this node's, at the last timer
-    uint64_t tick_ns;      // when that is raised to the present
+    struct hlc_ts readable;  // WATCH_CLOSING: the origin, or the start of a restore that spans it
+    struct hlc_ts need;      // all shards are to close this
+    struct hlc_ts latest;    // the part of `need` that comes from pages
+    struct hlc_ts clock;     // this node's, at the last timer
+    uint64_t tick_ns;        // when that is raised to the present
     struct timer timer;
     struct buf message;
 };

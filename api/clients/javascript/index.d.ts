@@ -59,6 +59,8 @@ export interface WatchOptions extends CallOptions, RangeOptions {
   oldValues?: boolean;
   /** Delivers expiries as deletes. Default: if the cluster can. With `true`, an older cluster throws NotSupported. */
   expirations?: boolean;
+  /** Buffers an in-place restore in memory, and delivers it in one batch. */
+  atomicRestores?: boolean;
 }
 
 export interface ConsumeOptions extends CallOptions {

@@ -169,9 +169,10 @@ class Database {
   }
 
   watch(prefix, ...rest) {
-    const [call, options] = this.#call('watch', rest, [...RANGE, 'after', 'oldValues', 'expirations']);
+    const [call, options] = this.#call('watch', rest, [...RANGE, 'after', 'oldValues', 'expirations', 'atomicRestores']);
     const { after, oldValues, expirations } = options;
     const fields = { after: toTime(after, 'after'), oldValues: toFlag(oldValues, 'oldValues'), expirations: expirations !== false };
+    fields.atomicRestores = toFlag(options.atomicRestores, 'atomicRestores');
     return new Watch(call, { keyspace: this.keyspace, ...watchedRange(prefix, options), ...fields }, toFlag(expirations, 'expirations'));
   }
 

@@ -12,6 +12,7 @@ const { follow } = require('./watch.js');
 
 const RESOLVED_INTERVAL_MS = 1000;
 const RETRY_MS = 500;
+const WATCH_OPTIONS = { expirations: true, atomicRestores: true, resolvedIntervalMs: RESOLVED_INTERVAL_MS };
 
 const toBuffer = (text) => Buffer.from(text, 'latin1');
 
@@ -150,7 +151,7 @@ class Mirror {
 
   async #follow(needsLoad) {
     const after = needsLoad ? '0' : String(this.#timestamp);
-    const request = { keyspace: this.#call.keyspace, ...this.#range, after, expirations: true, resolvedIntervalMs: RESOLVED_INTERVAL_MS };
+    const request = { keyspace: this.#call.keyspace, ...this.#range, after, ...WATCH_OPTIONS };
     let table = needsLoad ? undefined : this.#table;
     let advanced = performance.now();
     for await (const { changes, resolved, expirations } of follow(this.#call, request)) {

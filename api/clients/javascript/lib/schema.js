@@ -78,6 +78,7 @@ message WatchRequest {
   uint32 resolved_interval_ms = 7;
   bool types = 8;
   bool expirations = 9;
+  bool atomic_restores = 10;
 }
 message Change {
   bytes key = 1;

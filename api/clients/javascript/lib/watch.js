@@ -22,13 +22,13 @@ async function* follow(call, request) {
     const stream = call.open('Watch', { ...request, after: String(resolved) });
     let expirations = false;
     try {
-      for (let held = []; ;) { // a part of one timestamp; it comes again after a break
+      for (const held = []; ;) { // a part of one timestamp or restore; it comes again after a break
         const message = await stream.receive(call.patience() + HEARTBEAT_MS);
         if (BigInt(message.resolved) > resolved) resolved = BigInt(message.resolved);
-        const changes = held.concat(message.changes.map(toChange));
-        held = changes.filter((change) => change.timestamp > resolved);
+        for (const change of message.changes) held.push(toChange(change));
+        const end = held.findIndex((change) => change.timestamp > resolved);
         expirations ||= message.expirations;
-        yield { changes: changes.filter((change) => change.timestamp <= resolved), resolved, expirations };
+        yield { changes: held.splice(0, end < 0 ? held.length : end), resolved, expirations };
         call.renew();
       }
     } catch (error) {

@@ -210,14 +210,16 @@ class Client:
         await Worker(self.nodes.runtime, subscription, handler, on_error, stop).run(concurrency)
 
     def watch(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Instant = 0, old_values: bool = False,
-              expirations: bool | None = None, timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
+              expirations: bool | None = None, atomic_restores: bool = False, timeout: Duration | None = None,
+              traceparent: str | None = None) -> Feed:
         """Streams changes to the keys that have the prefix and lie in [start, end), later than timestamp `after` (default: when it starts).
 
         Expiry is delivered as a deletion if the cluster supports that. `expirations=True` requires it, and False turns it off.
+        `atomic_restores` buffers an in-place restore in memory, and delivers it in one batch.
         """
         bounds = watched_range(prefix, start, end)
         request = pb.WatchRequest(keyspace=self.keyspace, start=bounds[0], end=bounds[1], after=to_timestamp(after, "after", sentinel_max=1),
-                                  old_values=expect(old_values, bool, "old_values"),
+                                  old_values=expect(old_values, bool, "old_values"), atomic_restores=expect(atomic_restores, bool, "atomic_restores"),
                                   expirations=expirations is None or expect(expirations, bool, "expirations"))
         return Feed(self._call(timeout, traceparent), request, needs_expirations=bool(expirations))
 

@@ -2582,8 +2582,9 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "end", "expirations", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
+    __slots__ = ["after", "atomic_restores", "end", "expirations", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
+    ATOMIC_RESTORES_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     EXPIRATIONS_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
@@ -2593,6 +2594,7 @@ class WatchRequest(_message.Message):
     START_FIELD_NUMBER: _ClassVar[int]
     TYPES_FIELD_NUMBER: _ClassVar[int]
     after: int
+    atomic_restores: bool
     end: bytes
     expirations: bool
     keyspace: str
@@ -2601,7 +2603,7 @@ class WatchRequest(_message.Message):
     resolved_interval_ms: int
     start: bytes
     types: bool
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
     __slots__ = ["changes", "expirations", "resolved"]

@@ -61,7 +61,7 @@ class Replica:
     def _new_feed(self) -> Feed:
         start, end = self._range
         return Feed(self._call.sequel(), pb.WatchRequest(keyspace=self._call.keyspace, start=start, end=end, expirations=True,
-                                                         resolved_interval_ms=_RESOLVED_INTERVAL_MS))
+                                                         atomic_restores=True, resolved_interval_ms=_RESOLVED_INTERVAL_MS))
 
     async def open(self) -> None:
         await self._load()
@@ -108,7 +108,7 @@ class Replica:
                         self._apply(*batch)
                     if self._table.timestamp != before:
                         progress.renew()
-                    elif progress.left() < -_RESOLVED_INTERVAL_MS / 1000:  # A node still sends heartbeats while a shard has no quorum.
+                    elif progress.left() < -_RESOLVED_INTERVAL_MS / 1000:  # A node still sends heartbeats during a restore or an outage.
                         self._fail(DeadlineExceeded(f"the mirror has not advanced for {progress.timeout:g} s"))
                 except LightconeError as error:
                     if must_reload or not isinstance(error, (SnapshotTooOld, NotFound)):  # Another keyspace may have taken the name.
@@ -145,7 +145,7 @@ class Replica:
 
 
 class BaseMirror(Mapping[Any, bytes]):
-    """A read-only map that follows the database, whole commits at a time. Reads are local and thread-safe.
+    """A read-only map that follows the database, whole commits and restores at a time. Reads are local and thread-safe.
 
     While the mirror cannot follow the database, reads raise the cause instead of returning stale data.
     """

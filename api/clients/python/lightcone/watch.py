@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Change streams. Each change arrives once, in commit order, even across node failures."""
+import itertools
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -68,12 +69,13 @@ class Feed(Resumable):
         if self._needs_expirations and not response.expirations:
             self._disconnect()
             raise NotSupported("expiry events require cluster version 11; see `lightcone cluster upgrade`")
-        changes = [*self._unresolved, *map(_change_of, response.changes)]
+        self._unresolved.extend(map(_change_of, response.changes))
         self._request.after = resolved = max(self._request.after, response.resolved)
-        self._unresolved = [change for change in changes if change.timestamp > resolved]
+        changes = list(itertools.takewhile(lambda change: change.timestamp <= resolved, self._unresolved))
+        del self._unresolved[:len(changes)]
         if self._start is None:
             self._start = resolved
-        return [change for change in changes if change.timestamp <= resolved], resolved
+        return changes, resolved
 
     async def next(self) -> list[Change] | None:
         batch = await self.next_batch()

@@ -525,6 +525,56 @@ static void test_a_feed_leaves_a_replica_that_has_to_scan(void **state) {
     assert_string_equal(within(2000), "~4~1~2");
 }
 
+// --- Replies by hand ---
+
+static void open_unanswered(uint64_t after) {
+    lost_type = PEER_WATCH;
+    world->lose = lose_type;
+    open_range(1, after, KEY("b"), KEY("d"));
+    world_run(world, 1);
+}
+
+static struct command_watch last_request(void) {
+    struct command_watch request;
+    assert_int_equal(command_watch_decode(slice_make(lost, lost_size), &request), STATUS_OK);
+    return request;
+}
+
+static void reply_from(uint32_t node, struct command_changes page) {
+    struct buf body;
+    buf_init(&body, sizeof(lost));
+    struct codec_writer w = codec_rewrite(&body);
+    page.feed = last_request().feed;
+    page.number = last_request().number;
+    command_changes_encode(&w, &page);
+    assert_int_equal(
+        watches_on_page(&world_node(world, 1)->watches, (struct node_id){node}, buf_slice(&body)),
+        STATUS_OK);
+    buf_deinit(&body);
+    world_run(world, 200);
+}
+
+// Regression: the feed left its replica, and the scan there, each time it asked such a standby.
+static void test_a_standby_without_the_shard_does_not_move_the_feed(void **state) {
+    (void)state;
+    open_unanswered(10);
+    reply_from(3, (struct command_changes){.state = COMMAND_CHANGES_REFUSED});
+    assert_int_equal(last_request().number, 1);
+    reply_from(1, (struct command_changes){.state = COMMAND_CHANGES_REFUSED});
+    assert_int_equal(last_request().number, 2);
+}
+
+static void test_a_lagging_replica_does_not_end_a_restore(void **state) {
+    (void)state;
+    open_unanswered(10);
+    reply_from(1, (struct command_changes){.next = {.ts = {30}}, .gap = {{20}, HLC_MAX}});
+    reply_from(2, (struct command_changes){.next = {.ts = {30}}});
+    assert_int_equal(watch_resolved(watch).v, 30);
+    assert_int_equal(watch_snapshot(watch).v, 20);
+    reply_from(2, (struct command_changes){.next = {.ts = {40}}, .gap = {{20}, {40}}});
+    assert_int_equal(watch_snapshot(watch).v, 40);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -569,6 +619,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_failover_needs_no_scan, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_split_needs_no_scan, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_feed_leaves_a_replica_that_has_to_scan, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_standby_without_the_shard_does_not_move_the_feed,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_lagging_replica_does_not_end_a_restore, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
