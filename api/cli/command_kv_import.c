@@ -9,6 +9,7 @@
 #include "api/cli/formats/rows_file.h"
 #include "api/cli/session/lifetime.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 
@@ -78,7 +79,9 @@ static enum status read_rows(struct import *self, struct progress *progress, str
                                          row.line,
                                          (enum lc_merge_type)row.type,
                                          .repeats = note_key(self, &row),
-                                         .lifetime = note_end(self, &row)};
+                                         .lifetime = note_end(self, &row),
+                                         .deadline =
+                                             self->expiry.lacks_deadlines ? 0 : row.expires_at};
         if (!pipeline_put(self->pipeline, &put)) { return STATUS_OK; }
         const uint64_t permille =
             self->file.size == 0 ? 0 : rows->lines.input.bytes_read * 1000 / self->file.size;
@@ -88,15 +91,27 @@ static enum status read_rows(struct import *self, struct progress *progress, str
 
 // --- Reports
 
-// Prints the reader's warnings, and adds them to `list` unless that is NULL.
+static void add_warning(struct cli *cli, const char *text, json_t *list) {
+    cli_warn(cli, "warning: %s", text);
+    if (list != NULL) { (void)json_array_append_new(list, json_string(text)); }
+}
+
+// Prints the warnings, and adds them to `list` unless that is NULL.
 static void report_warnings(struct cli *cli, const struct import *self, json_t *list) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     for (enum warnings_kind kind = 0; kind < WARNINGS_COUNT; kind++) {
         buf_reset(&text);
         if (!warnings_describe(&self->file.rows.warnings, kind, &text)) { continue; }
-        cli_warn(cli, "warning: %s", text_string(&text));
-        if (list != NULL) { (void)json_array_append_new(list, json_string(text_string(&text))); }
+        add_warning(cli, text_string(&text), list);
+    }
+    if (self->stats.late_rows > 0) {
+        buf_reset(&text);
+        text_addf(&text,
+                  "rows that expired in flight and deleted their keys: %" PRIu64
+                  "; skipping them requires cluster version 11",
+                  self->stats.late_rows);
+        add_warning(cli, text_string(&text), list);
     }
     buf_deinit(&text);
 }
@@ -115,7 +130,7 @@ static void print_table(struct cli *cli, const struct import *self, const char *
     if (self->repeated_count > 0) {
         (void)fprintf(cli->out,
                       "%s distinct keys; duplicate rows: %s (the last row for each key wins)\n",
-                      text_format_count(self->keys.count, size),
+                      text_format_count(stats->rows - self->repeated_count, size),
                       text_format_count(self->repeated_count, rows));
     }
     if (self->ending_count > 0) {
@@ -137,7 +152,7 @@ static void print_json(struct cli *cli, const struct import *self, const char *r
     cli_json_string(object, "format", rows_format_name(self->file.rows.format));
     cli_json_string(object, "read_as", read_as);
     cli_json_u64(object, "rows", self->stats.rows);
-    cli_json_u64(object, "keys", self->keys.count);
+    cli_json_u64(object, "keys", self->stats.rows - self->repeated_count);
     cli_json_u64(object, "repeated_keys", self->repeated_count);
     cli_json_u64(object, "rows_with_end", self->ending_count);
     cli_json_u64(object, "rows_ended", self->expired_count);
@@ -213,6 +228,10 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     exit = bulk_close(cli, self->pipeline, &self->stats);
     self->seconds = (double)(progress_now_ns() - begin_ns) / 1e9;
     if (exit != CLI_OK) { return exit; }
+    self->expired_count += self->stats.skipped_rows;
+    self->ending_count -= self->stats.skipped_rows;
+    self->repeated_count -= self->stats.skipped_rows - self->stats.skipped_keys;
+    self->replacing_count = min_u64(self->replacing_count, self->repeated_count);
     report_warnings(cli, self, NULL);
     warn_of_ends(cli, session, self);
     if (st == STATUS_OK) { return report(cli, self); }

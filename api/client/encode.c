@@ -114,6 +114,7 @@ void lc__put_condition(struct proto_writer *w, uint32_t field,
         break;
     case LC_VERSION_EQUALS:
     case LC_TIMESTAMP_AT_MOST:
+    case LC_COMMIT_BEFORE:
         proto_put_fixed64_always(w, (uint32_t)condition->kind, condition->timestamp);
         break;
     }

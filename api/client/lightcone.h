@@ -274,13 +274,14 @@ enum lc_condition_kind {
     LC_ABSENT,
     LC_VALUE_EQUALS,
     LC_VERSION_EQUALS,
-    LC_TIMESTAMP_AT_MOST
+    LC_TIMESTAMP_AT_MOST,
+    LC_COMMIT_BEFORE  // the commit timestamp is below `timestamp`; needs cluster version 11
 };
 struct lc_condition {
     enum lc_condition_kind kind;
     struct slice key;
     struct slice value;  // VALUE_EQUALS
-    uint64_t timestamp;  // VERSION_EQUALS, TIMESTAMP_AT_MOST
+    uint64_t timestamp;  // VERSION_EQUALS, TIMESTAMP_AT_MOST, COMMIT_BEFORE
 };
 
 // A key, or with an end the keys of [start, end), that was read.

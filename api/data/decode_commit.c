@@ -276,7 +276,7 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
     return data_mutation_check(out, position, refusal);
 }
 
-// One member of the oneof of Condition, numbers 2 to 6.
+// One member of the oneof of Condition, numbers 2 to 7.
 static void data_condition_test(struct proto_reader *r, const struct proto_field *field,
                                 struct command_condition *out, bool *out_flag) {
     out->value = SLICE_EMPTY;
@@ -300,7 +300,7 @@ static void data_condition_test(struct proto_reader *r, const struct proto_field
         out->ts.v = proto_get_fixed64(r, field);
         break;
     default:
-        out->kind = COMMAND_TIMESTAMP_AT_MOST;
+        out->kind = field->number == 6 ? COMMAND_TIMESTAMP_AT_MOST : COMMAND_COMMIT_BEFORE;
         out->ts.v = proto_get_fixed64(r, field);
         break;
     }
@@ -318,7 +318,7 @@ static enum status data_condition_decode(struct slice message, uint32_t position
     proto_reader_init(&r, message);
     while (proto_next(&r, &field)) {
         if (field.number == 1) { out->key = proto_get_bytes(&r, &field); }
-        if (field.number >= 2 && field.number <= 6) {
+        if (field.number >= 2 && field.number <= 7) {
             found = true;
             data_condition_test(&r, &field, out, &flag);
         }

@@ -57,6 +57,7 @@ enum cluster_version {
 
     CLUSTER_VERSION_FENCE = CLUSTER_VERSION_11,            // in-place restores, sealed keyspaces
     CLUSTER_VERSION_INCREMENT = CLUSTER_VERSION_11,        // counter TTLs and returned values
+    CLUSTER_VERSION_COMMIT_BEFORE = CLUSTER_VERSION_11,    // a condition on the commit timestamp
     CLUSTER_VERSION_REBUILD = CLUSTER_VERSION_11,          // a rebuild itself upgrades to it
     CLUSTER_VERSION_BURY = CLUSTER_VERSION_11,             // Outbox.Amend makes dead letters
     CLUSTER_VERSION_RETRIES = CLUSTER_VERSION_11,          // durable retry state, deliveries_max

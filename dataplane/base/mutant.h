@@ -316,6 +316,7 @@
     X(EXPIRED_TOO_EARLY, 59, "a filter drops what has expired now, not at the frontier")       \
     X(BORN_EXPIRED, 26, "a version ends below its own timestamp")                              \
     X(COMMIT_PAST_EXPIRY, 31, "a transaction commits above the end of what it has read")       \
+    X(DEADLINE_ONLY_AT_PREPARE, 31, "commit_before does not bound a two-phase commit")         \
     X(IDLE_PAST_EXPIRY, 15, "a strong read at an old ceiling shows a key that has ended")      \
     X(CHECKED_BEFORE, 26, "the frontier is looked at before a worker reads, not after")        \
     X(EMPTIED_MEANWHILE, 12, "a worker's rows count although the replica was emptied")         \
@@ -330,6 +331,7 @@
     X(CLIENT_MEASURES_FREEZE, 64, "a client takes the length of a freeze for a round trip")    \
     X(SENDER_IGNORES_OUTAGE, 64, "a refusal counts although all keys fail")                    \
     X(SENDER_TRUSTS_OVERLAP, 64, "the start of an outage counts against messages")             \
+    X(SENDER_TRUSTS_STATUS, 64, "a rejection counts although nothing succeeds")                \
     X(SENDER_TRIPS_ON_RETRY, 64, "retries of bad messages open the circuit")                   \
     X(SENDER_PROBES_BLINDLY, 64, "probes do not prefer untried messages")                      \
     X(ADMIN_RESENT, 64, "an admin change whose answer is lost is sent to the next node")       \

@@ -9,6 +9,7 @@ import os
 import random
 import re
 import subprocess
+import time
 import unittest
 
 from cluster import LIGHTCONE, put, wait
@@ -129,6 +130,26 @@ class ImportTest(CommandCase):
         feed = "cat; until lightcone kv get $KS b &>/dev/null; do sleep 0.05; done; echo a,old,,$(date +%s.%6N),; "
         result = json.loads(self.sh(f"{{ {feed}}} | lightcone --format json kv import $KS -", EXPORT_HEADER + b"b,new,,2090-01-01T00:00:00Z,\n"))
         self.assertEqual((result["rows"], result["rows_ended"], self.rows()), (1, 1, {b"a": b"live", b"b": b"new"}))
+
+    # Regression: a row that expired while its commit was in flight deleted the live key.
+    def test_rows_that_expire_in_flight_are_skipped(self):
+        for key in (b"a", b"b", b"z"):
+            put(self.node, self.keyspace, key, b"live")
+        with subprocess.Popen([LIGHTCONE, "--format", "json", "kv", "import", self.keyspace, "-"], env=self.environment,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
+            process.stdin.write(EXPORT_HEADER + b"first,new,,2090-01-01T00:00:00Z,\n")
+            wait(lambda: b"first" in self.rows())
+            self.node.pause()
+            self.addCleanup(self.node.resume)
+            soon = round(time.time() + 1, 3)
+            process.stdin.write(f"a,old,,{soon},\nb,7,counter,{soon},\nc,new,,,\nc,old,,{soon},\n"
+                                f"d,old,,{soon},\nd,new,,,\ne,new,,2090-01-01T00:00:00Z,\nz,old,,{soon},\n".encode())
+            wait(lambda: time.time() > soon + 0.1)
+            self.node.resume()
+            result = json.loads(process.communicate(timeout=120)[0])
+        self.assertEqual(self.rows(), dict.fromkeys([b"a", b"b", b"z"], b"live") | dict.fromkeys([b"c", b"d", b"e", b"first"], b"new"))
+        counts = {"rows": 4, "keys": 4, "repeated_keys": 0, "rows_with_end": 2, "rows_ended": 5, "bytes": 20}
+        self.assertEqual((process.returncode, {name: result[name] for name in counts}), (0, counts))
 
     def test_only_exports_are_unescaped(self):
         self.sh(IMPORT, b"key,value\n'=a,''b\n")

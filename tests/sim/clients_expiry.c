@@ -139,6 +139,11 @@ static void add_condition(struct sim_expiry_client *self, const struct expiry_ro
     if (it.test == EXPIRY_VALUE) { it.operand = row->value; }
     if (it.test == EXPIRY_VERSION) { it.operand = row->ts; }
     if (it.test == EXPIRY_AT_MOST) { it.operand = self->read->at; }
+    struct prng *prng = &self->actor.prng;
+    if (world_of(self)->plan.id >= SIM_PLAN_V11_COUNTERS && prng_chance(prng, 1, 4)) {
+        it.test = EXPIRY_BEFORE;
+        it.operand = world_of(self)->expiry.latest.v + prng_below(prng, span_of(draw_ms(prng)));
+    }
     self->call->conditions[self->call->condition_count++] = it;
 }
 

@@ -145,7 +145,8 @@ static void set_conditions(const struct sim_world *world, const struct expiry_ca
                                                         [EXPIRY_VALUE] = COMMAND_VALUE_EQUALS,
                                                         [EXPIRY_VERSION] = COMMAND_VERSION_EQUALS,
                                                         [EXPIRY_AT_MOST] =
-                                                            COMMAND_TIMESTAMP_AT_MOST};
+                                                            COMMAND_TIMESTAMP_AT_MOST,
+                                                        [EXPIRY_BEFORE] = COMMAND_COMMIT_BEFORE};
     for (uint32_t i = 0; i < call->condition_count; i++) {
         const struct expiry_condition *it = &call->conditions[i];
         struct command_condition *out = &parts->conditions[i];

@@ -110,7 +110,7 @@ static void judge_versions(struct expiry_history *self) {
 // --- Commits ---
 
 // A key without a value may have been collected, and then has version 0.
-static bool holds(const struct expiry_condition *condition, struct state state) {
+static bool holds(const struct expiry_condition *condition, struct state state, uint64_t at) {
     switch (condition->test) {
     case EXPIRY_EXISTS:
         return state.alive;
@@ -122,6 +122,8 @@ static bool holds(const struct expiry_condition *condition, struct state state) 
         return condition->operand == 0 ? !state.alive : state.changed == condition->operand;
     case EXPIRY_AT_MOST:
         return condition->operand == 0 ? !state.alive : state.changed <= condition->operand;
+    case EXPIRY_BEFORE:
+        return at < condition->operand;
     }
     return false;
 }
@@ -135,7 +137,7 @@ static void judge_applied(struct expiry_history *self, const struct expiry_call 
     }
     for (uint32_t i = 0; i < call->condition_count; i++) {
         const struct expiry_condition *condition = &call->conditions[i];
-        if (!holds(condition, state_before(self, call, condition->key))) {
+        if (!holds(condition, state_before(self, call, condition->key), call->at)) {
             fail(self, call, "a commit stands on a condition that did not hold", condition->key);
         }
     }
@@ -153,8 +155,9 @@ static void judge_applied(struct expiry_history *self, const struct expiry_call 
 static void judge_failed(struct expiry_history *self, const struct expiry_call *call) {
     const struct expiry_condition *condition = &call->conditions[call->failed_condition];
     const struct state state = state_before(self, call, condition->key);
-    const bool may_be_collected = !state.alive && condition->test >= EXPIRY_VERSION;
-    if (holds(condition, state) && !may_be_collected) {
+    const bool may_be_collected =
+        !state.alive && (condition->test == EXPIRY_VERSION || condition->test == EXPIRY_AT_MOST);
+    if (holds(condition, state, call->at) && !may_be_collected) {
         fail(self, call, "a condition failed that held", condition->key);
     }
 }

@@ -21,7 +21,14 @@ struct expiry_row {
     uint64_t ttl;    // of a write whose end counts from its commit
 };
 
-enum expiry_test { EXPIRY_EXISTS, EXPIRY_ABSENT, EXPIRY_VALUE, EXPIRY_VERSION, EXPIRY_AT_MOST };
+enum expiry_test {
+    EXPIRY_EXISTS,
+    EXPIRY_ABSENT,
+    EXPIRY_VALUE,
+    EXPIRY_VERSION,
+    EXPIRY_AT_MOST,
+    EXPIRY_BEFORE
+};
 
 struct expiry_condition {
     enum expiry_test test;

@@ -97,7 +97,8 @@ static void test_conditions_and_reads_hold_at_the_commit(void **state) {
     static const struct expiry_condition until_end[] = {{EXPIRY_EXISTS, 0, 0},
                                                         {EXPIRY_VALUE, 0, 1},
                                                         {EXPIRY_VERSION, 0, 100},
-                                                        {EXPIRY_AT_MOST, 0, 150}};
+                                                        {EXPIRY_AT_MOST, 0, 150},
+                                                        {EXPIRY_BEFORE, 0, 200}};
     (void)state;
     begin();
     for (uint64_t at = 199; at <= 200; at++) {

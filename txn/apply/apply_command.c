@@ -115,6 +115,12 @@ static bool condition_holds(struct evaluation *self, const struct command_condit
         // A key without versions may have been written and deleted up to gc.
         if (newest.ts.v == 0 && condition->ts.v != 0 && !MUTANT(AT_MOST_ZERO)) { newest.ts = gc; }
         return !hlc_before(condition->ts, newest.ts);
+    case COMMAND_COMMIT_BEFORE:
+        if (!hlc_before(self->now, condition->ts)) { return false; }
+        if (!MUTANT(DEADLINE_ONLY_AT_PREPARE)) {
+            self->verdict->until = mvcc_sooner(self->verdict->until, condition->ts);
+        }
+        return true;
     case COMMAND_CONDITION_KIND_COUNT:
         break;
     }

@@ -74,6 +74,7 @@ enum command_condition_kind {
     COMMAND_VALUE_EQUALS,
     COMMAND_VERSION_EQUALS,     // the newest version's timestamp; zero = never written
     COMMAND_TIMESTAMP_AT_MOST,  // same
+    COMMAND_COMMIT_BEFORE,      // the commit timestamp; needs CLUSTER_VERSION_COMMIT_BEFORE
     COMMAND_CONDITION_KIND_COUNT
 };
 
@@ -81,7 +82,7 @@ struct command_condition {
     enum command_condition_kind kind;
     struct slice key;
     struct slice value;  // VALUE_EQUALS
-    struct hlc_ts ts;    // VERSION_EQUALS, TIMESTAMP_AT_MOST
+    struct hlc_ts ts;    // VERSION_EQUALS, TIMESTAMP_AT_MOST, COMMIT_BEFORE
 };
 
 // A key, or the keys of [start, end).

@@ -56,7 +56,8 @@ static bool condition_has_value(enum command_condition_kind kind) {
 }
 
 static bool condition_has_timestamp(enum command_condition_kind kind) {
-    return kind == COMMAND_VERSION_EQUALS || kind == COMMAND_TIMESTAMP_AT_MOST;
+    return kind == COMMAND_VERSION_EQUALS || kind == COMMAND_TIMESTAMP_AT_MOST ||
+           kind == COMMAND_COMMIT_BEFORE;
 }
 
 static enum status condition_check(const struct command_condition *self, uint32_t position,

@@ -82,16 +82,36 @@ static bool is_increment(const struct command_mutation *mutation) {
     return command_merge_of(mutation, &merge) && command_merge_is_increment(&merge);
 }
 
-static bool any_mutation(enum command_kind kind, struct slice payload,
-                         bool (*matches)(const struct command_mutation *mutation)) {
+// Returns the verified commit in a request, or an empty slice.
+static struct slice commit_in(enum command_kind kind, struct slice payload) {
     if (kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE) {
         struct command_prepare_view prepare;
-        if (command_prepare_decode(payload, &prepare) != STATUS_OK) { return false; }
-        payload = prepare.part;
-    } else if (kind != COMMAND_COMMIT || command_commit_verify(payload) != STATUS_OK) {
-        return false;
+        return command_prepare_decode(payload, &prepare) == STATUS_OK ? prepare.part : SLICE_EMPTY;
     }
-    struct command_commit_reader reader = command_commit_mutations(payload);
+    return kind == COMMAND_COMMIT && command_commit_verify(payload) == STATUS_OK ? payload
+                                                                                 : SLICE_EMPTY;
+}
+
+static bool has_commit_before(struct slice commit) {
+    struct command_commit_reader reader;
+    struct command_span read;
+    struct command_condition condition;
+    if (command_commit_open(&reader, commit) != STATUS_OK) { return false; }
+    for (uint32_t i = 0; i < reader.read_count; i++) {
+        if (command_commit_next_read(&reader, &read) != STATUS_OK) { return false; }
+    }
+    for (uint32_t i = 0; i < reader.condition_count; i++) {
+        if (command_commit_next_condition(&reader, &condition) != STATUS_OK) { return false; }
+        if (condition.kind == COMMAND_COMMIT_BEFORE) { return true; }
+    }
+    return false;
+}
+
+static bool any_mutation(enum command_kind kind, struct slice payload,
+                         bool (*matches)(const struct command_mutation *mutation)) {
+    const struct slice commit = commit_in(kind, payload);
+    if (commit.size == 0) { return false; }
+    struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (matches(&mutation)) { return true; }
     }
@@ -116,6 +136,9 @@ static bool uses_fence(enum command_kind kind, struct slice payload) {
 const char *command_too_new(enum command_kind kind, struct slice payload, uint32_t version) {
     if (version < CLUSTER_VERSION_FENCE && uses_fence(kind, payload)) {
         return "fencing a keyspace requires cluster version 11: run `lightcone cluster upgrade`";
+    }
+    if (version < CLUSTER_VERSION_COMMIT_BEFORE && has_commit_before(commit_in(kind, payload))) {
+        return "commit_before requires cluster version 11: run `lightcone cluster upgrade`";
     }
     if (version < CLUSTER_VERSION_INCREMENT && any_mutation(kind, payload, is_increment)) {
         return "a counter's TTL, returning its value, or resetting it and adding to it at once "

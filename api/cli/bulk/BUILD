@@ -18,6 +18,7 @@ lightcone_cc_library(
     visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//api/cli/base",
+        "//api/cli/formats",
         "//api/cli/session",
         "//api/client",
         "//dataplane/base",

@@ -50,6 +50,18 @@ void batch_split(struct batch *self, struct batch *out) {
     self->bytes.size -= out->bytes.size;
 }
 
+struct lc_condition batch_deadline(const struct batch *self) {
+    struct lc_condition earliest = {.kind = LC_COMMIT_BEFORE};
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct pipeline_row row = batch_row(self, i);
+        if (row.deadline != 0 && (earliest.timestamp == 0 || row.deadline < earliest.timestamp)) {
+            earliest.key = row.key;
+            earliest.timestamp = row.deadline;
+        }
+    }
+    return earliest;
+}
+
 // Equal keys keep their order, which is that of their addresses.
 static int by_key(const void *left, const void *right) {
     const struct slice a = ((const struct lc_mutation *)left)->key;

@@ -22,5 +22,7 @@ void batch_add(struct batch *self, const struct pipeline_row *row);
 struct pipeline_row batch_row(const struct batch *self, uint32_t i);
 // Moves the later half of the rows to an empty batch.
 void batch_split(struct batch *self, struct batch *out);
+// Returns the condition that enforces the earliest deadline. Its timestamp is 0 if there is none.
+struct lc_condition batch_deadline(const struct batch *self);
 // Writes a mutation for the last row of each key, in key order; returns how many.
 uint32_t batch_mutations(const struct batch *self, bool deletes, struct lc_mutation *out);

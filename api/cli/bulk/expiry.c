@@ -12,8 +12,10 @@ static bool is_in_doubt(const struct expiry *self, uint64_t expires_at) {
 }
 
 // Uses a commit that writes nothing, because a read of an idle shard has an old timestamp.
-static enum status read_time(struct expiry *self, struct slice key, struct err *err) {
-    const struct lc_condition always = {LC_TIMESTAMP_AT_MOST, key, .timestamp = HLC_MAX.v};
+static enum status commit_nothing(struct expiry *self, struct slice key, struct err *err) {
+    const struct lc_condition always = {self->lacks_deadlines ? LC_TIMESTAMP_AT_MOST
+                                                              : LC_COMMIT_BEFORE,
+                                        key, .timestamp = HLC_MAX.v};
     const struct lc_commit commit = {self->session->keyspace, .conditions = &always,
                                      .condition_count = 1};
     struct lc_reply reply;
@@ -26,6 +28,13 @@ static enum status read_time(struct expiry *self, struct slice key, struct err *
     self->timestamp = reply.result.timestamp;
     lc_reply_free(&reply);
     return st;
+}
+
+static enum status read_time(struct expiry *self, struct slice key, struct err *err) {
+    const enum status st = commit_nothing(self, key, err);
+    if (st != STATUS_INVALID_ARGUMENT && st != STATUS_FAILED_PRECONDITION) { return st; }
+    self->lacks_deadlines = true;
+    return commit_nothing(self, key, err);
 }
 
 enum status expiry_check(struct expiry *self, struct slice key, uint64_t expires_at,

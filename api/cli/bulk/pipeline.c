@@ -9,8 +9,10 @@
 
 #include "api/cli/base/progress.h"
 #include "api/cli/bulk/batch.h"
+#include "api/cli/formats/keyset.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <utlist.h>
 
@@ -72,6 +74,8 @@ struct pipeline {
     struct amount window;
     bool waits;  // the caller does, for room or for the end
     bool finishing;
+    struct keyset skipped;    // keys whose first row was skipped
+    struct keyset rewritten;  // those of them that a later row wrote
     struct pipeline_stats stats;
     struct pipeline_failure failure;
 };
@@ -83,6 +87,12 @@ static struct commit *commit_create(struct pipeline *self, struct lane *lane) {
     *commit = (struct commit){.pipeline = self, .lane = lane};
     batch_init(&commit->batch);
     return commit;
+}
+
+static void hold(struct pipeline *self, struct batch *batch, const struct pipeline_row *row) {
+    batch_add(batch, row);
+    self->held.rows++;
+    self->held.size += row->key.size + row->value.size;
 }
 
 static void subtract(struct amount *amount, const struct batch *batch) {
@@ -110,6 +120,40 @@ static void halve(struct pipeline *self, struct commit *commit) {
     DL_APPEND_ELEM(self->commits, commit, second);
 }
 
+// Replaces a commit that missed its deadline with two that hold the remaining rows. A single one
+// could fail again and again if deadlines are less than a round trip apart.
+static void skip_overdue(struct pipeline *self, struct commit *commit, uint64_t timestamp) {
+    const uint64_t now = max_u64(timestamp, batch_deadline(&commit->batch).timestamp);
+    struct commit *rest = NULL;
+    for (uint32_t i = 0; i < commit->batch.count; i++) {
+        const struct pipeline_row row = batch_row(&commit->batch, i);
+        if (row.deadline != 0 && row.deadline <= now) {
+            self->stats.skipped_rows++;
+            self->stats.skipped_keys += !row.repeats && keyset_add(&self->skipped, row.key);
+            continue;
+        }
+        if (rest == NULL || rest->batch.count == commit->batch.count / 2) {
+            rest = commit_create(self, commit->lane);
+            DL_PREPEND_ELEM(self->commits, commit, rest);
+        }
+        hold(self, &rest->batch, &row);
+    }
+    release(self, commit);
+}
+
+static void count_committed(struct pipeline *self, const struct batch *batch, uint64_t timestamp) {
+    self->stats.rows += batch->count;
+    self->stats.bytes += batch->bytes.size;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct pipeline_row row = batch_row(batch, i);
+        self->stats.late_rows += row.lifetime.kind == LIFETIME_UNTIL && row.lifetime.amount != 0 &&
+                                 row.lifetime.amount <= timestamp;
+        if (row.repeats && keyset_has(&self->skipped, row.key)) {
+            self->stats.skipped_keys -= keyset_add(&self->rewritten, row.key);
+        }
+    }
+}
+
 static void fail(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
     if (!self->stats.failed) {
         const struct slice text = result->message.size > 0
@@ -133,9 +177,11 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
     commit->maybe_applied |= result->outcome == LC_UNKNOWN;
     commit->due_ns = progress_now_ns() + PAUSE_NS;
     if (result->outcome == LC_COMMITTED) {
-        self->stats.rows += commit->batch.count;
-        self->stats.bytes += commit->batch.bytes.size;
+        count_committed(self, &commit->batch, result->timestamp);
         release(self, commit);
+    } else if (result->status == STATUS_CONDITION_FAILED &&
+               batch_deadline(&commit->batch).timestamp != 0) {
+        skip_overdue(self, commit, result->timestamp);
     } else if (passes &&
                commit->due_ns < commit->begin_ns + self->options.retry_ms * UINT64_C(1000000)) {
         self->stats.retries++;
@@ -197,9 +243,12 @@ static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
     }
     commit->flying = true;
     (void)pthread_mutex_unlock(&self->mu);
+    const struct lc_condition deadline = batch_deadline(&commit->batch);
     const struct lc_commit body = {
         .keyspace = self->options.keyspace,
         .txn = commit->txn,
+        .conditions = &deadline,
+        .condition_count = deadline.timestamp != 0,
         .mutations = self->mutations,
         .mutation_count = batch_mutations(&commit->batch, self->options.deletes, self->mutations)};
     const struct lc_call call = {
@@ -288,6 +337,8 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     for (size_t i = 0; i < options->cut_count; i++) {
         add_lane(self, i + 1, options->cuts[i], NULL);
     }
+    keyset_init(&self->skipped);
+    keyset_init(&self->rewritten);
     (void)pthread_mutex_init(&self->mu, NULL);
     (void)pthread_cond_init(&self->work, NULL);
     (void)pthread_cond_init(&self->room, NULL);
@@ -306,6 +357,8 @@ void pipeline_destroy(struct pipeline *self) {
     (void)pthread_cond_destroy(&self->work);
     (void)pthread_cond_destroy(&self->room);
     (void)pthread_mutex_destroy(&self->mu);
+    keyset_deinit(&self->skipped);
+    keyset_deinit(&self->rewritten);
     mem_free(self->lanes);
     mem_free(self);
 }
@@ -318,9 +371,7 @@ static void gather(struct pipeline *self, struct lane *lane, const struct pipeli
         (void)pthread_cond_signal(&self->work);
     }
     struct batch *batch = &lane->open->batch;
-    batch_add(batch, row);
-    self->held.rows++;
-    self->held.size += row->key.size + row->value.size;
+    hold(self, batch, row);
     if (batch->count < self->commit_rows_max && batch->bytes.size < COMMIT_SIZE_MAX) { return; }
     lane->open->due_ns = 0;
     lane->open = NULL;

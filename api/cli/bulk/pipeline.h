@@ -40,12 +40,16 @@ struct pipeline_row {
     bool repeats;              // an earlier row may have had this key
     struct lifetime lifetime;  // of a plain value
     bool deletes;              // this key
+    uint64_t deadline;  // the row is skipped unless it commits below this timestamp; 0 = none
 };
 
 struct pipeline_stats {
     uint64_t rows;   // committed
     uint64_t bytes;  // of their keys and values
     uint64_t retries;
+    uint64_t skipped_rows;  // missed their deadline
+    uint64_t skipped_keys;  // had only such rows
+    uint64_t late_rows;     // had no deadline, and committed after they expired
     bool failed;
 };
 

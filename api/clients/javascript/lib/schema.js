@@ -150,6 +150,7 @@ message Condition {
     bytes value_equals = 4;
     fixed64 version_equals = 5;
     fixed64 timestamp_at_most = 6;
+    fixed64 commit_before = 7;
   }
 }
 message Put {

@@ -425,20 +425,22 @@ class CommitResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., counters: _Optional[_Iterable[_Union[CounterValue, _Mapping]]] = ..., failed_key: _Optional[bytes] = ...) -> None: ...
 
 class Condition(_message.Message):
-    __slots__ = ["absent", "exists", "key", "timestamp_at_most", "value_equals", "version_equals"]
+    __slots__ = ["absent", "commit_before", "exists", "key", "timestamp_at_most", "value_equals", "version_equals"]
     ABSENT_FIELD_NUMBER: _ClassVar[int]
+    COMMIT_BEFORE_FIELD_NUMBER: _ClassVar[int]
     EXISTS_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_AT_MOST_FIELD_NUMBER: _ClassVar[int]
     VALUE_EQUALS_FIELD_NUMBER: _ClassVar[int]
     VERSION_EQUALS_FIELD_NUMBER: _ClassVar[int]
     absent: bool
+    commit_before: int
     exists: bool
     key: bytes
     timestamp_at_most: int
     value_equals: bytes
     version_equals: int
-    def __init__(self, key: _Optional[bytes] = ..., exists: bool = ..., absent: bool = ..., value_equals: _Optional[bytes] = ..., version_equals: _Optional[int] = ..., timestamp_at_most: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., exists: bool = ..., absent: bool = ..., value_equals: _Optional[bytes] = ..., version_equals: _Optional[int] = ..., timestamp_at_most: _Optional[int] = ..., commit_before: _Optional[int] = ...) -> None: ...
 
 class CountRequest(_message.Message):
     __slots__ = ["at", "at_least", "consistency", "end", "hlc", "ignore_fence", "keyspace", "keyspace_id", "max_staleness_us", "start"]

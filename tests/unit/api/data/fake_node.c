@@ -131,6 +131,8 @@ static bool fake_holds(const struct gateway *self, const struct command_conditio
         return version == condition->ts.v;
     case COMMAND_TIMESTAMP_AT_MOST:
         return version <= condition->ts.v;
+    case COMMAND_COMMIT_BEFORE:
+        return self->clock < condition->ts.v;
     case COMMAND_CONDITION_KIND_COUNT:
         break;
     }

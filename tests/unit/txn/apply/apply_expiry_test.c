@@ -309,6 +309,21 @@ static void test_mutations_go_by_the_commit_timestamp(void **state) {
     assert_int_equal(read_at(KEY("l"), LATER).ts.v, END);
 }
 
+static void test_commit_before_bounds_the_commit_timestamp(void **state) {
+    (void)state;
+    const struct slice commit = part_of(OPS(ABSENT("b"), BEFORE("a", END)));
+    assert_non_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_10));
+    assert_null(command_too_new(COMMAND_COMMIT, commit, CLUSTER_VERSION_COMMIT_BEFORE));
+    assert_int_equal(until_of(commit), END);
+    assert_false(holds(BEFORE("a", 0)));
+    next_entry_at(END - 1);
+    (void)run(OPS(BEFORE("a", END), PUT("a", "live")));
+    assert_int_equal(fixture_run(&f, 1, OPS(BEFORE("a", END), PUT_UNTIL("a", "old", END))).status,
+                     STATUS_CONDITION_FAILED);
+    assert_string_equal(fixture_get(&f, "a"), "live");
+    assert_int_equal(prepare(part_of(OPS(BEFORE("a", END)))).reason, COMMAND_REASON_CONDITION);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -323,6 +338,7 @@ int main(void) {
         TEST(test_until_is_the_first_expiry_of_what_was_read_or_required),
         TEST(test_until_is_told_again_after_the_expiry_and_after_a_restart),
         TEST(test_mutations_go_by_the_commit_timestamp),
+        TEST(test_commit_before_bounds_the_commit_timestamp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -39,6 +39,7 @@ struct op {
 #define VALUE_IS(k, v)     ((struct op){OP_CONDITION, COMMAND_VALUE_EQUALS, k, v, 0})
 #define VERSION_IS(k, t)   ((struct op){OP_CONDITION, COMMAND_VERSION_EQUALS, k, NULL, t})
 #define AT_MOST(k, t)      ((struct op){OP_CONDITION, COMMAND_TIMESTAMP_AT_MOST, k, NULL, t})
+#define BEFORE(k, t)       ((struct op){OP_CONDITION, COMMAND_COMMIT_BEFORE, k, NULL, t})
 // Of the topic that the payload's first digit names; due at t. Consumes are of topic 1 and ordinal
 // 0.
 #define EMIT(k, v, t) ((struct op){OP_MUTATION, COMMAND_EMIT, k, v, t})

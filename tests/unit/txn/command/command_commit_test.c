@@ -250,7 +250,7 @@ static void test_command_commit_unknown_kinds_are_refused(void **state) {
     struct command_condition condition = {.kind = COMMAND_CONDITION_KIND_COUNT, .key = KEY("a")};
     const struct command_commit commit = {
         .txn = id_one, .conditions = &condition, .condition_count = 1};
-    assert_refused(&commit, "condition 0: unknown kind 6");
+    assert_refused(&commit, "condition 0: unknown kind 7");
 }
 
 static void assert_overlap(const struct command_mutation *mutations, uint32_t count,
