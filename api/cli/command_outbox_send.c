@@ -23,13 +23,14 @@ struct sender {
     struct breaker breaker;
     struct lc_subscription *subscription;
     uint32_t concurrency;
+    bool trusts_rejections;
     uint32_t in_flight;  // parcels that were sent and are not answered
     uint32_t count;
     struct parcel *parcels[HELD_MAX];
     struct parcel *finished[HELD_MAX];
     struct lc_answer answers[HELD_MAX];
     uint64_t outcomes[LC_WORKING];
-    uint64_t note_ns;               // failures are told once a second
+    uint64_t note_ns;               // uncounted failures are logged once per second
     uint32_t noted_pause_s;         // of the last line about the receiver
     char reason[ERR_MESSAGE_SIZE];  // of the last failure
     struct err err;                 // that ends the command
@@ -80,18 +81,27 @@ static void take(struct sender *self, uint32_t wait_ms) {
     }
 }
 
+static const char *consequence_of(const struct parcel *parcel, enum lc_answer_kind kind) {
+    if (kind != LC_UNSTARTED) {
+        return "counted: at the topic's limit it is dead-lettered, and later messages pass it";
+    }
+    return parcel->attempt.result == BREAKER_REJECTED
+               ? "not counted: the receiver may be at fault, so the key waits; "
+                 "see --trust-rejections"
+               : "not counted: the receiver may be at fault";
+}
+
 static void note_outcome(struct sender *self, const struct parcel *parcel,
                          enum lc_answer_kind kind) {
     const struct lc_delivery *delivery = parcel->delivery;
     self->outcomes[kind == LC_UNSTARTED ? LC_LATER : kind]++;
     if (kind == LC_DONE) { return; }
     (void)snprintf(self->reason, sizeof(self->reason), "%s", parcel->reason);
-    if (progress_now_ns() < self->note_ns) { return; }
+    if (kind == LC_UNSTARTED && progress_now_ns() < self->note_ns) { return; }
     self->note_ns = progress_now_ns() + NOTE_NS;
-    cli_warn(self->cli, "message %.*s, attempt %u, %s: %s%s", (int)delivery->id.size,
+    cli_warn(self->cli, "message %.*s, attempt %u, %s: %s (%s)", (int)delivery->id.size,
              delivery->id.data, delivery->tries, kind == LC_REFUSED ? "refused" : "deferred",
-             parcel->reason,
-             kind == LC_UNSTARTED ? " (not counted: the receiver may be at fault)" : "");
+             parcel->reason, consequence_of(parcel, kind));
 }
 
 static void note_receiver(struct sender *self) {
@@ -116,6 +126,9 @@ static struct lc_answer step(struct sender *self, struct parcel *parcel, uint64_
     if (!sent && (!may_send(self) || self->in_flight == self->concurrency)) {
         return (struct lc_answer){parcel->delivery, self->in_flight > 0 ? LC_WORKING : LC_UNSTARTED,
                                   1, NULL};
+    }
+    if (self->trusts_rejections && parcel->attempt.result == BREAKER_REJECTED) {
+        parcel->attempt.result = BREAKER_INVALID;
     }
     const enum breaker_action action = breaker_step(&self->breaker, &parcel->attempt, now_ns);
     if (action == BREAKER_SEND) {
@@ -183,6 +196,7 @@ static void serve(struct sender *self) {
 
 static void send_all(struct sender *self) {
     self->concurrency = (uint32_t)args_number(&self->cli->args, "concurrency");
+    self->trusts_rejections = args_flag(&self->cli->args, "trust-rejections");
     breaker_init(&self->breaker, self->concurrency);
     while (goes_on(self)) {
         if (may_send(self)) {
@@ -284,6 +298,10 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "FILE",
      .help = "file of librdkafka settings, one NAME=VALUE per line"},
+    {.name = "trust-rejections",
+     .kind = ARGS_FLAG,
+     .help = "always count HTTP 400, 409, 413, 415, 422, 431 and invalid Kafka records toward the "
+             "dead-letter limits, even while no other message succeeds"},
     {.name = "concurrency",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
@@ -303,7 +321,8 @@ const struct cli_command commands_outbox_send = {
         "Delivery is at least once, so the receiver should deduplicate by message id or by the "
         "last position of each key. --timeout applies to each request to the receiver. A failure "
         "counts toward the topic's dead-letter limits only if the message, not the receiver, "
-        "appears to be at fault.",
+        "appears to be at fault. For strict order, set the topic's --refusals-max and "
+        "--deliveries-max to 0.",
     .examples = "  lightcone outbox send shop mail --webhook https://mail.example --secret-file F\n"
                 "  lightcone outbox send shop audit --file audit.jsonl\n"
                 "  lightcone outbox send shop orders --kafka broker1:9092,broker2:9092/orders\n",

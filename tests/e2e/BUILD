@@ -96,6 +96,7 @@ SLOW = {
     ],
     "send_test": [
         "SendTest.test_a_kafka_partition_without_a_leader_stalls_no_other",
+        "SendTest.test_a_lone_rejection_counts_only_if_it_is_trusted",
         "SendTest.test_a_request_that_spans_a_failover_is_not_repeated",
         "SendTest.test_a_sender_that_cannot_connect_says_why_and_leaves_the_topic_to_others",
         "SendTest.test_an_outage_dead_letters_nothing",

@@ -159,7 +159,7 @@ class SendTest(TopicCase):
     # Regression: the last success before an outage got the only pending key's message dead-lettered.
     def test_an_outage_with_one_key_pending_dead_letters_nothing(self):
         self.alter(refusals_max=1, deliveries_max=1)
-        for status in (308, 401, 403, 404, 410):
+        for status in (400, 422, 308, 401, 403, 404, 410):
             server = self.serve(lambda body: 200 if body == b"0" else status)
             self.commit(emit(b"a", b"0"), emit(b"b", b"1"), emit(b"b", b"2"))
             sender = self.hook()
@@ -169,6 +169,19 @@ class SendTest(TopicCase):
             self.drained()
             self.stop(sender)
             self.assertEqual([body for _, body in server.posts[-2:]], [b"1", b"2"])
+
+    def test_a_lone_rejection_counts_only_if_it_is_trusted(self):
+        self.alter(refusals_max=1)
+        server = self.serve(int)
+        self.commit(emit(b"a", b"400"), emit(b"a", b"200"))
+        sender = self.hook()
+        wait(lambda: len(server.posts) >= 3, 60, "retries")
+        self.assertEqual(self.payloads(), b"400200")
+        self.assertIn("see --trust-rejections", self.stop(sender)[1])
+        sender = self.hook("--trust-rejections")
+        self.drained()
+        self.assertIn("refused: HTTP 400 (counted", self.stop(sender)[1])
+        self.assertEqual([it.reason for it in self.show(dead=True)], ["HTTP 400"])
 
     def test_only_a_bad_message_reaches_the_delivery_limit(self):
         self.alter(deliveries_max=1)

@@ -173,20 +173,18 @@ static bool is_isolated(const struct breaker *self, const struct breaker_attempt
             latest->other_failed_ns + ISOLATION_NS < attempt->ended_ns);
 }
 
-// A success beside a failure may be the last one before an outage. A rejection beside it shows that
-// the receiver judges each message.
+// A success beside a failure may be the last one before an outage. An outage gives all requests
+// the same answer, so two kinds of refusal beside it show that the receiver judges each message.
 static bool is_selective(const struct breaker *self, const struct breaker_attempt *attempt) {
     return self->success_ended_ns > attempt->sent_ns &&
-           self->latest[BREAKER_REJECTED].failed_ns > attempt->sent_ns;
+           self->latest[BREAKER_REJECTED].failed_ns > attempt->sent_ns &&
+           self->latest[BREAKER_DENIED].failed_ns > attempt->sent_ns;
 }
 
 // Decides on a message that has just had the same result again.
-static bool keeps_failing(const struct breaker *self, const struct breaker_history *history) {
-    if (history->result != BREAKER_REJECTED) {
-        return history->recovered && history->recoveries >= RECOVERIES_MIN;
-    }
-    return history->recovered || self->latest[BREAKER_REJECTED].other_failed_ns <
-                                     max_u64(history->first_sent_ns, self->success_sent_ns);
+static bool keeps_failing(const struct breaker_history *history) {
+    if (history->result == BREAKER_REJECTED && MUTANT(SENDER_TRUSTS_STATUS)) { return true; }
+    return history->recovered && history->recoveries >= RECOVERIES_MIN;
 }
 
 static enum breaker_action attribute(const struct breaker *self, struct breaker_attempt *attempt,
@@ -203,8 +201,7 @@ static enum breaker_action attribute(const struct breaker *self, struct breaker_
     const bool first = history->first_sent_ns == attempt->sent_ns;
     const bool isolated = is_isolated(self, attempt) || MUTANT(SENDER_TRUSTS_OVERLAP);
     if (first && isolated && now_ns - attempt->ended_ns < HOLD_NS) { return BREAKER_WAIT; }
-    const bool is_bad =
-        first ? isolated && is_selective(self, attempt) : keeps_failing(self, history);
+    const bool is_bad = first ? isolated && is_selective(self, attempt) : keeps_failing(history);
     if (!is_bad || other_keys_fail(self, attempt->key)) { return BREAKER_RELEASE; }
     attempt->delay_ms = attempt->retry_after_ms;  // 0 = the topic's backoff
     return attempt->result == BREAKER_FAILED ? BREAKER_RETRY : BREAKER_REFUSE;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // breaker.h - a circuit breaker that attributes each failure to the message or to the endpoint.
-// Invariants: while other keys fail and nothing succeeds, no failure counts against a message,
+// Invariants: while nothing succeeds, no failure counts against a message,
 //             except BREAKER_INVALID. A message that has failed before cannot open the circuit
 //             unless the endpoint is unreachable. Any success closes it.
 // Ownership:  the caller owns the attempts; the breaker owns a bounded history of failed messages.

@@ -100,7 +100,10 @@ static void test_breaker_an_outage_that_starts_amid_successes_counts_nothing(voi
     struct fixture *f = *state;
     struct breaker_attempt first = start(f, 1);
     const struct breaker_attempt second = start(f, 2);
+    struct breaker_attempt denied = start(f, 3);
     succeed(f);
+    denied.result = BREAKER_DENIED;
+    assert_int_equal(step(f, &denied), BREAKER_WAIT);
     first.result = BREAKER_REJECTED;
     assert_int_equal(step(f, &first), BREAKER_WAIT);
     assert_int_equal(finish(f, second, BREAKER_REJECTED), BREAKER_RELEASE);
@@ -115,12 +118,17 @@ static void test_breaker_an_outage_that_starts_amid_successes_counts_nothing(voi
 static void test_breaker_a_failure_that_outlasts_its_outage_does_not_count(void **state) {
     struct fixture *f = *state;
     fail_all(f, BREAKER_REJECTED, BREAKER_RELEASE);
+    succeed(f);
+    fail_all(f, BREAKER_REJECTED, BREAKER_RELEASE);
+    assert_int_equal(deliver(f, KEYS + 1, BREAKER_REJECTED), BREAKER_RELEASE);
     const struct breaker_attempt late = start(f, 1);
     succeed(f);
     assert_int_equal(finish(f, late, BREAKER_REJECTED), BREAKER_RELEASE);
+    succeed(f);
     fail_all(f, BREAKER_REJECTED, BREAKER_REFUSE);
 }
 
+// The rejection must be certain, as with --trust-rejections.
 static void test_breaker_without_other_traffic_only_a_rejection_counts(void **state) {
     struct fixture *f = *state;
     succeed(f);
@@ -128,16 +136,22 @@ static void test_breaker_without_other_traffic_only_a_rejection_counts(void **st
         assert_int_equal(deliver(f, 1, i < 10 ? BREAKER_DENIED : BREAKER_FAILED), BREAKER_RELEASE);
     }
     assert_int_equal(deliver(f, 1, BREAKER_REJECTED), BREAKER_RELEASE);
-    assert_int_equal(deliver(f, 1, BREAKER_REJECTED), BREAKER_REFUSE);
+    assert_int_equal(deliver(f, 1, BREAKER_REJECTED), BREAKER_RELEASE);
     fail_all(f, BREAKER_INVALID, BREAKER_REFUSE);
 }
 
 static void test_breaker_an_isolated_failure_counts_until_others_fail(void **state) {
     struct fixture *f = *state;
     const struct breaker_attempt bad = start(f, 1);
+    const struct breaker_attempt denied = start(f, 3);
     succeed(f);
+    assert_int_equal(finish(f, denied, BREAKER_DENIED), BREAKER_RELEASE);
     assert_int_equal(finish(f, bad, BREAKER_REJECTED), BREAKER_REFUSE);
+    succeed(f);
+    assert_int_equal(deliver(f, 1, BREAKER_REJECTED), BREAKER_RELEASE);
+    succeed(f);
     assert_int_equal(deliver(f, 1, BREAKER_REJECTED), BREAKER_REFUSE);
+    succeed(f);
     assert_int_equal(deliver(f, 2, BREAKER_UNAVAILABLE), BREAKER_RELEASE);
     assert_int_equal(deliver(f, 1, BREAKER_REJECTED), BREAKER_RELEASE);
 }
@@ -145,7 +159,7 @@ static void test_breaker_an_isolated_failure_counts_until_others_fail(void **sta
 // Regression: the last success before an outage made every failure of the only pending key count.
 static void test_breaker_an_outage_with_one_key_pending_counts_nothing(void **state) {
     struct fixture *f = *state;
-    for (enum breaker_result result = BREAKER_DENIED; result <= BREAKER_UNAVAILABLE; result++) {
+    for (enum breaker_result result = BREAKER_REJECTED; result <= BREAKER_UNAVAILABLE; result++) {
         const struct breaker_attempt first = start(f, 1);
         succeed(f);
         assert_int_equal(finish(f, first, result), BREAKER_RELEASE);
@@ -236,7 +250,11 @@ static void test_breaker_a_full_history_forgets_the_oldest_message(void **state)
         assert_int_equal(deliver(f, GOOD + i, BREAKER_REJECTED), BREAKER_RELEASE);
         succeed(f);
     }
+    assert_int_equal(deliver(f, GOOD + 2, BREAKER_REJECTED), BREAKER_RELEASE);
+    succeed(f);
     assert_int_equal(deliver(f, GOOD + 2, BREAKER_REJECTED), BREAKER_REFUSE);
+    assert_int_equal(deliver(f, GOOD + 1, BREAKER_REJECTED), BREAKER_RELEASE);
+    succeed(f);
     assert_int_equal(deliver(f, GOOD + 1, BREAKER_REJECTED), BREAKER_RELEASE);
 }
 
