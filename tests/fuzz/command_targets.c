@@ -3,10 +3,13 @@
 // that was decoded is encoded again, and has to decode to as much.
 #include "tests/fuzz/fuzz.h"
 #include "txn/command/command.h"
+#include "txn/command/command_act.h"
 #include "txn/command/command_claim.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_outbox.h"
 #include "txn/command/command_retain.h"
+#include "txn/command/command_take.h"
+#include "txn/command/command_topic.h"
 #include "txn/command/command_txn.h"
 #include "txn/command/command_versions.h"
 
@@ -66,7 +69,8 @@ static void put_commit(struct codec_writer *w) {
     const struct command_span read = {KEY(key_a), SLICE_EMPTY};
     const struct command_condition conditions[] = {
         {COMMAND_VALUE_EQUALS, KEY(key_a), SLICE_LITERAL("v"), {0}},
-        {COMMAND_VERSION_EQUALS, KEY(key_b), SLICE_EMPTY, {5}}};
+        {COMMAND_VERSION_EQUALS, KEY(key_b), SLICE_EMPTY, {5}},
+        {COMMAND_COMMIT_BEFORE, KEY(key_c), SLICE_EMPTY, {50}}};
     const struct command_mutation mutations[] = {
         {COMMAND_PUT, KEY(key_a), .value = SLICE_LITERAL("value")},
         {COMMAND_MERGE, KEY(key_b), .value = buf_slice(&merge)},
@@ -74,7 +78,7 @@ static void put_commit(struct codec_writer *w) {
     command_commit_encode(w, &(struct command_commit){.txn = {{1}},
                                                       .snapshot = {9},
                                                       .read_count = 1,
-                                                      .condition_count = 2,
+                                                      .condition_count = 3,
                                                       .mutation_count = 3,
                                                       .reads = &read,
                                                       .conditions = conditions,
@@ -119,6 +123,30 @@ static void run_txn(struct slice in) {
     (void)!command_claim_decode(in, &hold);
 }
 
+static void seed_counter_values(const struct fuzz_seeds *seeds) {
+    const struct command_counters counters = {2, {{1, -3, {0}}, {2, INT64_MAX, {9}}}};
+    const struct command_outcome outcome = {.timestamp = {8}, .counters = counters};
+    struct buf buf;
+    struct codec_writer w = writer(&buf);
+    command_outcome_encode(&w, &outcome);
+    fuzz_seed_buf(seeds, &buf);
+    command_txn_answer_encode(&w, &(struct command_txn_answer){.state = COMMAND_TXN_PREPARED,
+                                                               .timestamp = {8},
+                                                               .until = {9},
+                                                               .counters = counters});
+    fuzz_seed_buf(seeds, &buf);
+    command_txn_answer_encode(&w, &(struct command_txn_answer){.state = COMMAND_TXN_COMMITTED,
+                                                               .has_outcome = true,
+                                                               .outcome = outcome});
+    fuzz_seed_buf(seeds, &buf);
+    command_resolve_begin(&w, 1);
+    command_resolution_encode(
+        &w, &(struct command_resolution){
+                {{1}}, {2, 3}, {4}, COMMAND_DECIDE_COMMIT, {8}, .counters = counters});
+    fuzz_seed_buf(seeds, &buf);
+    buf_deinit(&buf);
+}
+
 static void seed_txn(const struct fuzz_seeds *seeds) {
     struct buf part;
     struct buf buf;
@@ -157,6 +185,7 @@ static void seed_txn(const struct fuzz_seeds *seeds) {
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&buf);
     buf_deinit(&part);
+    seed_counter_values(seeds);
 }
 
 // --- Reads ---
@@ -308,28 +337,103 @@ static void run_merge(struct slice in) {
     buf_deinit(&twice);
 }
 
+static void seed_one_merge(const struct fuzz_seeds *seeds, const struct command_merge *merge) {
+    struct buf one;
+    struct buf buf;
+    struct codec_writer o = writer(&one);
+    struct codec_writer w = writer(&buf);
+    ASSERT(command_merge_check(merge, 0, &(struct err){0}) == STATUS_OK);
+    command_merge_encode(&o, merge);
+    codec_put_slice(&w, buf_slice(&one));
+    ASSERT(command_merge_apply(merge, SLICE_EMPTY, false, &buf) == STATUS_OK);
+    fuzz_seed_buf(seeds, &buf);
+    buf_deinit(&buf);
+    buf_deinit(&one);
+}
+
 static void seed_merge(const struct fuzz_seeds *seeds) {
     for (int type = COMMAND_MERGE_COUNTER; type < COMMAND_MERGE_TYPE_COUNT; type++) {
-        struct buf one;
-        struct buf buf;
-        struct buf value;
-        struct codec_writer o = writer(&one);
-        struct codec_writer w = writer(&buf);
-        buf_init(&value, BUF_MAX);
         const bool number = type <= COMMAND_MERGE_GROW_COUNTER;
-        const struct command_merge merge = {.type = (enum command_merge_type)type,
-                                            .amount = number ? 3 : 0,
-                                            .element =
-                                                number ? SLICE_EMPTY : SLICE_LITERAL("element")};
-        command_merge_encode(&o, &merge);
-        (void)!command_merge_apply(&merge, SLICE_EMPTY, false, &value);
-        codec_put_slice(&w, buf_slice(&one));
-        codec_put_raw(&w, buf_slice(&value));
-        fuzz_seed_buf(seeds, &buf);
-        buf_deinit(&value);
-        buf_deinit(&buf);
-        buf_deinit(&one);
+        const struct slice element = number ? SLICE_EMPTY : SLICE_LITERAL("element");
+        seed_one_merge(seeds,
+                       &(struct command_merge){(enum command_merge_type)type,
+                                               .amount = number ? 3 : 0, .element = element});
     }
+    const struct command_merge counters[] = {
+        {COMMAND_MERGE_COUNTER, .amount = 3, .has_max = true, .max = 9, .returns = true},
+        {COMMAND_MERGE_COUNTER, .resets = true, .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 9}},
+        {COMMAND_MERGE_COUNTER, .element = SLICE_LITERAL("7"), .assigns = true,
+         .expiry = {COMMAND_EXPIRES_AT, .at = {9}}}};
+    for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
+        seed_one_merge(seeds, &counters[i]);
+    }
+}
+
+// --- Queues: actions, takes, pages with retry state, and topic settings ---
+
+static void run_queue(struct slice in) {
+    struct command_take take;
+    struct command_taken taken;
+    struct buf buf;
+    struct codec_writer w = writer(&buf);
+    if (command_acts_verify(in) == STATUS_OK) {
+        struct codec_reader acts = command_acts_open(in);
+        for (struct command_act act; command_acts_next(&acts, &act);) {
+            command_act_encode(&w, &act);
+        }
+        ASSERT_IF(buf.size > 0, command_acts_verify(buf_slice(&buf)) == STATUS_OK);
+    }
+    buf_reset(&buf);
+    if (command_take_decode(in, &take) == STATUS_OK) {
+        command_take_encode(&w, &take);
+        ASSERT(command_take_decode(buf_slice(&buf), &take) == STATUS_OK);
+    }
+    buf_reset(&buf);
+    if (command_taken_decode(in, &taken) == STATUS_OK) {
+        command_taken_encode(&w, &taken);
+        ASSERT(command_taken_decode(buf_slice(&buf), &taken) == STATUS_OK);
+    }
+    buf_reset(&buf);
+    struct codec_reader r = reader(in);
+    const struct command_topic topic = command_topic_decode(&r);
+    if (r.status == STATUS_OK) {
+        command_topic_encode(&w, &topic);
+        r = reader(buf_slice(&buf));
+        const struct command_topic again = command_topic_decode(&r);
+        ASSERT(command_topic_equal(&topic, &again));
+    }
+    buf_deinit(&buf);
+}
+
+static void seed_queue(const struct fuzz_seeds *seeds) {
+    const struct command_effect effect = {KEY(key_a), 1 + COMMAND_TOPICS_MAX, {{5}, 0}};
+    const struct command_retry retry = {{COMMAND_RETRY_COUNT_MAX, 3, 2, 1}, 1, 500, 9000};
+    struct buf buf;
+    struct buf record;
+    struct codec_writer w = writer(&buf);
+    struct codec_writer r = writer(&record);
+    for (enum command_act_kind kind = COMMAND_DONE; kind < COMMAND_ACT_KIND_COUNT; kind++) {
+        command_act_encode(
+            &w,
+            &(struct command_act){kind, effect, 500, SLICE_LITERAL("why"), {2, 7, 3, true}, retry});
+        ASSERT(command_acts_verify(buf_slice(&buf)) == STATUS_OK);
+        fuzz_seed_buf(seeds, &buf);
+    }
+    command_take_encode(&w, &(struct command_take){7, 1, 7, effect.topic, .reclaims = true});
+    fuzz_seed_buf(seeds, &buf);
+    command_outbox_retry_encode(&r, (struct txn_id){{1}}, &retry);
+    command_emit_encode(&r, &(struct command_emit){.topic = effect.topic});
+    command_taken_encode(&w, &(struct command_taken){7, 1, .reclaim = true});
+    command_outbox_row_encode(&w, &effect, buf_slice(&record));
+    codec_put_u32(&w, 4);
+    ASSERT(command_taken_decode(buf_slice(&buf), &(struct command_taken){0}) == STATUS_OK);
+    fuzz_seed_buf(seeds, &buf);
+    struct command_topic topic = COMMAND_TOPIC_DEFAULT;
+    topic.deliveries_max = 5;
+    command_topic_encode(&w, &topic);
+    fuzz_seed_buf(seeds, &buf);
+    buf_deinit(&record);
+    buf_deinit(&buf);
 }
 
 // --- Orders for fences, and what a shard stores of its fence, pins and journal ---
@@ -370,11 +474,8 @@ static void seed_fence(const struct fuzz_seeds *seeds) {
 }
 
 const struct fuzz_target fuzz_command_targets[] = {
-    {"commit", run_commit, seed_commit, false},
-    {"txn", run_txn, seed_txn, false},
-    {"read", run_read, seed_read, false},
-    {"envelope", run_envelope, seed_envelope, false},
-    {"merge", run_merge, seed_merge, false},
-    {"fence", run_fence, seed_fence, false},
-    {NULL, NULL, NULL, false},
+    {"commit", run_commit, seed_commit, false}, {"txn", run_txn, seed_txn, false},
+    {"read", run_read, seed_read, false},       {"envelope", run_envelope, seed_envelope, false},
+    {"merge", run_merge, seed_merge, false},    {"queue", run_queue, seed_queue, false},
+    {"fence", run_fence, seed_fence, false},    {NULL, NULL, NULL, false},
 };

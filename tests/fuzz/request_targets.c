@@ -85,6 +85,32 @@ static void seed_message(const struct fuzz_seeds *seeds, const ProtobufCMessage 
     mem_free(bytes);
 }
 
+static void seed_counters(const struct fuzz_seeds *seeds, Lightcone__V1__CommitRequest commit) {
+    Lightcone__V1__Increment increment = LIGHTCONE__V1__INCREMENT__INIT;
+    Lightcone__V1__AssignExpiring assign = LIGHTCONE__V1__ASSIGN_EXPIRING__INIT;
+    Lightcone__V1__Condition deadline = LIGHTCONE__V1__CONDITION__INIT;
+    Lightcone__V1__Mutation mutation = LIGHTCONE__V1__MUTATION__INIT;
+    static uint8_t seven[] = "7";
+    increment.key = assign.key = assign.value = deadline.key = (ProtobufCBinaryData){1, seven};
+    increment.amount = -3;
+    increment.ttl_ms = COMMAND_TTL_MS_MAX;
+    increment.returns_value = true;
+    mutation.kind_case = LIGHTCONE__V1__MUTATION__KIND_INCREMENT;
+    mutation.increment = &increment;
+    commit.n_mutations = 2;  // the node joins them
+    commit.mutations = (Lightcone__V1__Mutation *[]){&mutation, &mutation};
+    seed_message(seeds, &commit.base);
+    assign.type = LIGHTCONE__V1__MERGE_TYPE__MERGE_TYPE_COUNTER;
+    assign.end_case = LIGHTCONE__V1__ASSIGN_EXPIRING__END_EXPIRES_AT;
+    deadline.test_case = LIGHTCONE__V1__CONDITION__TEST_COMMIT_BEFORE;
+    assign.expires_at = deadline.commit_before = HLC_MAX.v - 1;
+    mutation.kind_case = LIGHTCONE__V1__MUTATION__KIND_ASSIGN_EXPIRING;
+    mutation.assign_expiring = &assign;
+    commit.n_mutations = commit.n_conditions = 1;
+    commit.conditions = (Lightcone__V1__Condition *[]){&deadline};
+    seed_message(seeds, &commit.base);
+}
+
 static void seed_data(const struct fuzz_seeds *seeds) {
     static uint8_t id[16] = {1, 2, 3};
     static uint8_t key[] = "key";
@@ -107,6 +133,7 @@ static void seed_data(const struct fuzz_seeds *seeds) {
     commit.n_mutations = 1;
     commit.mutations = mutations;
     seed_message(seeds, &commit.base);
+    seed_counters(seeds, commit);
     Lightcone__V1__PutExpiring expiring = LIGHTCONE__V1__PUT_EXPIRING__INIT;
     expiring.key = keys[0];
     expiring.end_case = LIGHTCONE__V1__PUT_EXPIRING__END_TTL_MS;
@@ -190,6 +217,9 @@ static void run_answer(struct slice in) {
 
 static void seed_answer(const struct fuzz_seeds *seeds) {
     fuzz_seed(seeds, SLICE_LITERAL("\012\031\022\001k\032\0246636a0c2b5e410000000\042\002no"));
+    // later_ms, unstarted and tries
+    fuzz_seed(seeds, SLICE_LITERAL(
+                         "\012\031\022\001k\032\0246636a0c2b5e410000000\030\011\070\001\100\003"));
 }
 
 const struct fuzz_target fuzz_request_targets[] = {

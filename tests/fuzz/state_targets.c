@@ -10,6 +10,7 @@
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_act.h"
+#include "txn/command/command_merge.h"
 
 enum { BUF_MAX = 64 << 20, PIECES_MAX = 64, CATALOG_NODES = 4 };
 
@@ -38,6 +39,39 @@ static void close_fixture(struct fixture *self) {
     struct engine *engine = self->engine;
     fixture_close(self);
     engine_close(engine);
+}
+
+// A commit that creates an expiring counter and returns its value.
+static struct slice increment(struct fixture *fixture, uint64_t id) {
+    struct buf merge;
+    buf_init(&merge, BUF_MAX);
+    struct codec_writer w = codec_rewrite(&merge);
+    command_merge_encode(
+        &w, &(struct command_merge){COMMAND_MERGE_COUNTER, .amount = 3, .returns = true,
+                                    .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 9}});
+    const struct command_mutation add = {COMMAND_MERGE, SLICE_LITERAL("\0\0\0\1p"),
+                                         .value = buf_slice(&merge)};
+    w = codec_rewrite(&fixture->payload);
+    command_commit_encode(
+        &w, &(struct command_commit){fixture_id(id), .mutation_count = 1, .mutations = &add});
+    buf_deinit(&merge);
+    return buf_slice(&fixture->payload);
+}
+
+// An entry that stores retry state for the message of key "a".
+static struct slice retry(struct fixture *fixture, uint64_t emitted) {
+    struct codec_writer w = codec_rewrite(&fixture->payload);
+    const struct command_effect effect = {SLICE_LITERAL("\0\0\0\1a"), 1, {{emitted}, 0}};
+    command_act_encode(
+        &w, &(struct command_act){COMMAND_RETRY, effect, .retry = {{4, 3, 2, 1}, 1, 500, 9000}});
+    return buf_slice(&fixture->payload);
+}
+
+static void store_counter_and_retry(struct fixture *fixture) {
+    const uint64_t id = ++fixture->next_id;
+    ASSERT(fixture_apply(fixture, 1, increment(fixture, id)).status == STATUS_OK);
+    const uint64_t emitted = fixture_run(fixture, 1, OPS(EMIT("a", "1", 0))).timestamp.v;
+    ASSERT(fixture_apply(fixture, 1, retry(fixture, emitted)).status == STATUS_OK);
 }
 
 // Decisions contradict each other only when atomicity is lost, and then replicas stop
@@ -98,6 +132,7 @@ static void seed_records(const struct fuzz_seeds *seeds) {
     struct buf buf;
     open_fixture(&fixture);
     buf_init(&buf, BUF_MAX);
+    store_counter_and_retry(&fixture);
     struct command_export request = {
         .at = fixture_run(&fixture, 1, OPS(EMIT("b", "1", 0))).timestamp};
     for (; request.place.pass < COMMAND_PASS_COUNT; request.place.pass++) {
@@ -117,20 +152,18 @@ static void seed_records(const struct fuzz_seeds *seeds) {
     close_fixture(&fixture);
 }
 
-static void put_prepare(struct fixture *fixture, struct buf *out, uint64_t id) {
+static void put_prepare(struct buf *out, uint64_t id, struct slice part) {
     struct buf prepare;
     struct codec_writer w;
     const struct slice anchors[] = {SLICE_LITERAL("\0\0\0\1p"), SLICE_LITERAL("\0\0\0\1z")};
     buf_init(&prepare, BUF_MAX);
     codec_writer_init(&w, &prepare);
-    command_prepare_encode(
-        &w, &(struct command_prepare){
-                .txn = fixture_id(id),
-                .attempt = {900, 3},
-                .begin = {900},
-                .participant_count = 2,
-                .participants = anchors,
-                .part = fixture_commit(fixture, fixture_id(id), OPS(PUT("p", "prepared")))});
+    command_prepare_encode(&w, &(struct command_prepare){.txn = fixture_id(id),
+                                                         .attempt = {900, 3},
+                                                         .begin = {900},
+                                                         .participant_count = 2,
+                                                         .participants = anchors,
+                                                         .part = part});
     put_piece(out, buf_slice(&prepare));
     for (int decision = COMMAND_DECIDE_ABORT; decision < COMMAND_DECISION_COUNT; decision++) {
         buf_reset(&prepare);
@@ -178,6 +211,7 @@ static void seed_apply(const struct fuzz_seeds *seeds) {
               fixture_commit(&fixture, fixture_id(2), OPS(CONSUME("a", fixture.clock.v + 1))));
     fuzz_seed_buf(seeds, &buf);
     put_piece(&buf, fixture_commit(&fixture, fixture_id(1), OPS(EMIT("a", "1", 0))));
+    put_piece(&buf, retry(&fixture, fixture.clock.v + 1));
     for (enum command_act_kind kind = COMMAND_LATER; kind < COMMAND_ACT_KIND_COUNT; kind++) {
         struct codec_writer w;
         buf_reset(&fixture.payload);
@@ -190,7 +224,13 @@ static void seed_apply(const struct fuzz_seeds *seeds) {
     fuzz_seed_buf(seeds, &buf);
     put_restore(&fixture, &buf);
     fuzz_seed_buf(seeds, &buf);
-    put_prepare(&fixture, &buf, 4);
+    put_prepare(
+        &buf, 4,
+        fixture_commit(&fixture, fixture_id(4), OPS(BEFORE("p", 2000), PUT("p", "prepared"))));
+    fuzz_seed_buf(seeds, &buf);
+    put_piece(&buf, increment(&fixture, 1));
+    put_piece(&buf, increment(&fixture, 1));
+    put_prepare(&buf, 2, increment(&fixture, 2));
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&buf);
     close_fixture(&fixture);
@@ -234,6 +274,7 @@ static void seed_snapshot(const struct fuzz_seeds *seeds) {
     buf_init(&buf, BUF_MAX);
     buf_init(&chunk, BUF_MAX);
     (void)fixture_run(&fixture, 1, OPS(PUT("a", "1"), PUT("b", "2"), EMIT("a", "1", 0)));
+    store_counter_and_retry(&fixture);
     const struct state_machine *machine = fixture.machine;
     machine->end(machine->ctx);
     struct state_export *view = machine->export_open(machine->ctx, (struct shard_id){1});
@@ -303,6 +344,26 @@ static void encode_rebuild(struct codec_writer *w) {
     shard_descriptor_deinit(&shard);
 }
 
+// Leaves a topic with a delivery limit in a slot of the second generation.
+static void put_topics(struct buf *out, struct buf *command) {
+    const struct catalog_create_topic create = {1, SLICE_LITERAL("mail")};
+    struct codec_writer w = codec_rewrite(command);
+    catalog_create_topic_encode(&w, &create);
+    put_command(out, command);
+    catalog_alter_topic_encode(
+        &w, &(struct catalog_alter_topic){1, 1, UINT8_MAX, {true, 1, 100, .bytes_max = 1}});
+    put_command(out, command);
+    catalog_delete_topic_encode(&w, &(struct catalog_delete_topic){1, 1});
+    put_command(out, command);
+    catalog_create_topic_encode(&w, &create);
+    put_command(out, command);
+    struct catalog_alter_topic limit = {1, 1 + COMMAND_TOPICS_MAX, CATALOG_SET_DELIVERIES_MAX,
+                                        COMMAND_TOPIC_DEFAULT};
+    limit.settings.deliveries_max = 5;
+    catalog_alter_topic_encode(&w, &limit);
+    put_command(out, command);
+}
+
 static void seed_catalog(const struct fuzz_seeds *seeds) {
     struct buf buf;
     struct buf command;
@@ -339,11 +400,7 @@ static void seed_catalog(const struct fuzz_seeds *seeds) {
     catalog_alter_keyspace_encode(
         &w, &(struct catalog_alter_keyspace){1, CATALOG_ALTER_TTL, .ttl_ms = 9});
     put_command(&buf, &command);
-    catalog_create_topic_encode(&w, &(struct catalog_create_topic){1, SLICE_LITERAL("mail")});
-    put_command(&buf, &command);
-    catalog_alter_topic_encode(
-        &w, &(struct catalog_alter_topic){1, 1, UINT8_MAX, {true, 1, 100, .bytes_max = 1}});
-    put_command(&buf, &command);
+    put_topics(&buf, &command);
     catalog_place_shard_encode(&w, &(struct catalog_place_shard){.shard = shard,
                                                                  .config_epoch = 1,
                                                                  .target_count = 1,
@@ -377,6 +434,23 @@ static void run_delta(struct slice in) {
     }
 }
 
+// Turns a seed of the catalog target into the delta of its result.
+static void add_delta_of(void *seeds, struct slice commands) {
+    struct catalog *catalog = kit_cluster(CATALOG_NODES);
+    struct codec_reader r;
+    struct buf buf;
+    codec_reader_init(&r, commands);
+    for (struct slice piece; next_piece(&r, &piece);) {
+        (void)kit_apply(catalog, piece);
+    }
+    buf_init(&buf, BUF_MAX);
+    struct codec_writer w = codec_rewrite(&buf);
+    catalog_encode_delta(catalog, 0, &w);
+    fuzz_seed_buf(seeds, &buf);
+    buf_deinit(&buf);
+    catalog_destroy(catalog);
+}
+
 static void seed_delta(const struct fuzz_seeds *seeds) {
     struct buf buf;
     struct codec_writer w;
@@ -389,6 +463,8 @@ static void seed_delta(const struct fuzz_seeds *seeds) {
         fuzz_seed_buf(seeds, &buf);
         if (since == 1) { (void)kit_create(catalog, &even); }
     }
+    struct fuzz_seeds deltas = *seeds;
+    seed_catalog(&(struct fuzz_seeds){add_delta_of, &deltas});
     buf_deinit(&buf);
     catalog_destroy(catalog);
 }
