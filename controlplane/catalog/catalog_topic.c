@@ -78,7 +78,8 @@ enum status catalog__apply_create_topic(struct catalog *self,
     }
     struct catalog_keyspace keyspace = *held;
     // Generation 0 proves that the topic has no predecessor with the same name.
-    if (slot == held->topic_count && catalog_has_deleted_topics(held)) {
+    if (slot == held->topic_count && catalog_has_deleted_topics(held) &&
+        !MUTANT(SUCCESSOR_UNMARKED)) {
         keyspace.generations[slot] = 1;
     }
     keyspace.topic_count += slot == keyspace.topic_count;
@@ -163,7 +164,7 @@ bool catalog_topic_is_deleted(const struct catalog_keyspace *keyspace, uint32_t 
 }
 
 uint32_t catalog_topic_placeholder(const struct catalog_keyspace *keyspace) {
-    if (!catalog_has_deleted_topics(keyspace)) { return 0; }
+    if (!catalog_has_deleted_topics(keyspace) || MUTANT(NO_PLACEHOLDER)) { return 0; }
     const uint32_t slot = free_slot(keyspace) % CATALOG_TOPICS_MAX;
     return 1 + slot + CATALOG_TOPICS_MAX * GENERATIONS_MAX;
 }

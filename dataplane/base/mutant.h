@@ -185,6 +185,13 @@
     X(FORMER_HOLDER_RELEASES, 46, "a closed stream releases a reclaimed message")              \
     X(TOPIC_ID_REUSED, 46, "a new topic gets a deleted topic's id")                            \
     X(EMIT_TO_DELETED, 46, "a leader accepts emits to a deleted topic")                        \
+    X(HUNG_BLAMES_ALL, 46, "a hung consumer's waiting messages are dead-lettered")             \
+    X(HUNG_FOREVER, 46, "a consumer that answers again still counts as hung")                  \
+    X(DEFERRED_AFTER_ANSWER, 46, "a deferred delivery survives a late answer")                 \
+    X(GENERATION_HASHED, 46, "the request hash includes a topic's generation")                 \
+    X(NO_PLACEHOLDER, 46, "a gateway rejects a resent emit to a deleted topic")                \
+    X(SUCCESSOR_UNMARKED, 46, "a re-created topic may have generation 0")                      \
+    X(CONSUME_FROM_DELETED, 46, "a leader accepts consumes from a deleted topic")              \
     X(OVERSLEPT, 46, "a walk forgets when the keys that it passes are due")                    \
     X(WOKEN, 46, "a parked key that is found again is sent at once")                           \
     X(STALE_CURSOR, 46, "the index lacks effects that came after it was filled")               \

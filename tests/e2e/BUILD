@@ -140,6 +140,7 @@ exports_files(
         "backup_store_test.py",
         "backup_test.py",
         "fence_test.py",
+        "queue_test.py",
         "rebuild_test.py",
         "regions_test.py",
         "replace_test.py",

@@ -28,6 +28,7 @@ TABLE = [
     "//tests/e2e:backup_store_test.py",
     "//tests/e2e:backup_test.py",
     "//tests/e2e:fence_test.py",
+    "//tests/e2e:queue_test.py",
     "//tests/e2e:rebuild_test.py",
     "//tests/e2e:regions_test.py",
     "//tests/e2e:replace_test.py",

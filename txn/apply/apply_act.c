@@ -93,10 +93,7 @@ static void send_back(const struct acting *self, struct command_effect effect) {
 
 static enum status act_on(struct acting *self, const struct command_act *act) {
     const struct command_effect dead = dead_of(act->effect);
-    if (act->kind == COMMAND_LATER || act->kind == COMMAND_WORKING ||
-        act->kind >= COMMAND_UNSTARTED) {
-        return STATUS_OK;
-    }
+    if (!command_act_removes(act->kind)) { return STATUS_OK; }
     if (act->kind == COMMAND_DONE) {
         remove_effect(self, &act->effect);
         if (MUTANT(ANSWER_DIGS)) { remove_effect(self, &dead); }

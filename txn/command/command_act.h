@@ -52,10 +52,30 @@ struct command_act {
     struct command_retry retry;  // RETRY
 };
 
+// Returns whether the act is the consumer's report that processing failed.
+static inline bool command_act_is_nack(enum command_act_kind kind) {
+    return kind == COMMAND_LATER || kind == COMMAND_REFUSED;
+}
+
+// Returns whether the act is the gateway's report that the consumer never answered.
+static inline bool command_act_abandons(enum command_act_kind kind) {
+    return kind == COMMAND_TIMED_OUT || kind == COMMAND_DISCONNECTED;
+}
+
 // Returns whether the act ends a delivery and leaves the message to be retried.
 static inline bool command_act_retries(enum command_act_kind kind) {
-    return kind == COMMAND_LATER || kind == COMMAND_REFUSED ||
-           (kind >= COMMAND_UNSTARTED && kind <= COMMAND_DISCONNECTED);
+    return command_act_is_nack(kind) || command_act_abandons(kind) || kind == COMMAND_UNSTARTED;
+}
+
+// Returns whether the act comes from Outbox.Amend.
+static inline bool command_act_amends(enum command_act_kind kind) {
+    return kind == COMMAND_SKIP || kind == COMMAND_BACK || kind == COMMAND_DROP ||
+           kind == COMMAND_BURY;
+}
+
+// Returns whether a logged act removes or moves a record.
+static inline bool command_act_removes(enum command_act_kind kind) {
+    return kind == COMMAND_DONE || kind == COMMAND_REFUSED || command_act_amends(kind);
 }
 
 // Adds an act to the list that the writer's buffer holds; an empty buffer begins one.

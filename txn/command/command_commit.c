@@ -519,7 +519,8 @@ uint64_t command_commit_plain_hash(struct slice commit) {
     size_t start = 0;  // of what is not copied yet
     enum status st = STATUS_OK;
     while (st == STATUS_OK && command_commit_each(&reader, &put)) {
-        if (command_topic_of(&put) > COMMAND_TOPICS_MAX) {  // omit the generation
+        if (command_topic_of(&put) > COMMAND_TOPICS_MAX && !MUTANT(GENERATION_HASHED)) {
+            // Omit the generation.
             const size_t end = (size_t)(put.value.data - bytes.data) + sizeof(uint32_t) +
                                (put.kind == COMMAND_EMIT ? COMMAND_ORDINAL_SIZE : 0);
             st = buf_append(&plain, slice_make(bytes.data + start, end - start));
@@ -553,7 +554,9 @@ static uint64_t mutation_hash(const struct command_mutation *self) {
         value.data += COMMAND_ORDINAL_SIZE;
         value.size -= COMMAND_ORDINAL_SIZE;
     }
-    if (topic <= COMMAND_TOPICS_MAX) { return operation_hash(kind, self->key, value); }
+    if (topic <= COMMAND_TOPICS_MAX || MUTANT(GENERATION_HASHED)) {
+        return operation_hash(kind, self->key, value);
+    }
     uint8_t *copy = memcpy(mem_alloc(value.size), value.data, value.size);
     codec_store_u32(copy, 1 + command_topic_slot(topic));
     const uint64_t hash = operation_hash(kind, self->key, slice_make(copy, value.size));

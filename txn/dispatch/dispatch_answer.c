@@ -67,7 +67,7 @@ static bool is_superseded(const struct dispatch_line *line, const struct command
 // A subscription can give up only what it still holds, whereas a verdict may come from any.
 static bool is_failure(const struct dispatch_line *line, const struct command_act *act) {
     return command_act_retries(act->kind) &&
-           (act->kind < COMMAND_UNSTARTED || !is_held_elsewhere(line, act) ||
+           (command_act_is_nack(act->kind) || !is_held_elsewhere(line, act) ||
             MUTANT(FORMER_HOLDER_RELEASES));
 }
 
@@ -93,7 +93,7 @@ void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice a
         if (act.kind == COMMAND_DONE && !is_removed(line, &act)) {
             if (MUTANT(REMOVED_BY_TIME) && line != NULL) { remove_by_time(line, w); }
             command_act_encode(w, &act);
-        } else if (act.kind >= COMMAND_SKIP && act.kind <= COMMAND_BURY) {
+        } else if (command_act_amends(act.kind)) {
             if (act.kind == COMMAND_BURY) { act.kind = COMMAND_REFUSED; }
             command_act_encode(w, &act);
         } else if (is_failure(line, &act) && copied < COPIED_SIZE_MAX) {

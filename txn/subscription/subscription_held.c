@@ -43,7 +43,7 @@ static bool address(const struct subscription *self, struct command_act *act) {
     } else if (act->kind == COMMAND_UNSTARTED) {
         act->kind = COMMAND_LATER;
         act->later_ms += act->later_ms == 0;
-    } else if (act->kind > COMMAND_UNSTARTED) {
+    } else if (command_act_abandons(act->kind)) {
         return false;
     }
     return true;
@@ -130,7 +130,7 @@ static void on_timer(void *ctx) {
                                            .reason = SLICE_LITERAL(COMMAND_TIMED_OUT_TEXT),
                                            .delivery.alone = alone});
     self->excused = self->delivered;
-    self->hung = true;
+    self->hung = !MUTANT(HUNG_BLAMES_ALL);
     give_up(self, held);
 }
 
@@ -223,7 +223,7 @@ void subscription_answer(struct subscription *self, const struct command_act *ac
     uint32_t *tries = &answer.delivery.tries;
     struct held *held = find(self, &act->effect);
     const bool working = act->kind == COMMAND_WORKING;
-    self->hung = false;
+    if (!MUTANT(HUNG_FOREVER)) { self->hung = false; }
     if (held == NULL && working && *tries != 0 && HASH_COUNT(self->held) < HELD_MAX) {
         held = hold(self, &act->effect);
         held->tries = *tries;
@@ -234,7 +234,7 @@ void subscription_answer(struct subscription *self, const struct command_act *ac
     } else if (held != NULL &&
                (act->kind == COMMAND_DONE || *tries >= held->tries || !is_claimed(held))) {
         release(self, held);
-    } else if (held != NULL && held->deferred != NULL) {
+    } else if (held != NULL && held->deferred != NULL && !MUTANT(DEFERRED_AFTER_ANSWER)) {
         // This late answer may delay or dead-letter the message, so the leader decides again.
         report_held(held, (struct command_act){.kind = COMMAND_UNSTARTED});
         release(self, held);
