@@ -193,9 +193,6 @@ uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace 
 void admin__outbox_amend(struct admin_call *call);
 // admin_tally.c
 void admin__outbox_tally(struct admin_call *call);
-// Counts the messages of call->keyspace_id by topic slot. Uses call->progress.
-void admin__tally(struct admin_call *call,
-                  void (*counted)(struct admin_call *call, struct command_tally *tallies));
 // admin_outbox.c
 void admin__outbox_show(struct admin_call *call);
 // admin_records.c

@@ -7,7 +7,6 @@
 enum { PAGE_RECORDS = 4096 };
 
 struct tally {
-    void (*counted)(struct admin_call *call, struct command_tally *tallies);
     struct command_outbox next;
     uint8_t key[SHARD_KEY_SIZE_MAX];
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
@@ -56,7 +55,7 @@ static void told(struct router_call *router, const struct router_result *result)
     if (command_tally_add(result->payload, self->topics, &self->next) != STATUS_OK) {
         admin__fail(call, STATUS_CORRUPT, NULL, "cannot decode the leader's response");
     } else if (key->size == 0) {
-        self->counted(call, self->topics);
+        reply(call, self->topics);
     } else {
         key->data = memcpy(self->key, key->data, key->size);
         admin__go_on(call, ask);
@@ -81,13 +80,7 @@ void admin__outbox_tally(struct admin_call *call) {
     const struct access_span all = {.keyspace = keyspace->id};
     if (!admin__is_operator(call) && !admin__permit(call, all, ACCESS_READ)) { return; }
     call->keyspace_id = keyspace->id;
-    admin__tally(call, reply);
-}
-
-void admin__tally(struct admin_call *call,
-                  void (*counted)(struct admin_call *call, struct command_tally *tallies)) {
     struct tally *self = call->progress = admin__alloc(call, sizeof(*self));
-    self->counted = counted;
     shard_keyspace_prefix(call->keyspace_id, self->key);
     self->next.from.key = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);
     self->next.end = command_keyspace_end(self->next.from.key, self->end);

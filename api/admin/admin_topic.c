@@ -2,9 +2,10 @@
 // Topics are created and altered as keyspaces are created: the answer waits until every node that
 // can be heard knows.
 #include "api/admin/admin_permit.h"
-#include "dataplane/base/plural.h"
+#include "controlplane/node/node_topic_deletion.h"
+#include "dataplane/loop/clock.h"
 
-#include <inttypes.h>
+#define REOPEN_NS UINT64_C(3000000000)
 
 static Lightcone__V1__Topic *topic_of(struct admin_call *call,
                                       const struct catalog_keyspace *keyspace, const char *name) {
@@ -170,7 +171,8 @@ static void reply_deleted(struct admin_call *call) {
 static void propose_deletion(struct admin_call *call) {
     struct codec_writer w = codec_rewrite(&call->payload);
     catalog_delete_topic_encode(&w,
-                                &(struct catalog_delete_topic){call->keyspace_id, call->topic_id});
+                                &(struct catalog_delete_topic){call->keyspace_id, call->topic_id,
+                                                               .step = CATALOG_TOPIC_FORCE});
     if (w.status == STATUS_OK) {
         admin__change(call, reply_deleted);
     } else {
@@ -178,28 +180,49 @@ static void propose_deletion(struct admin_call *call) {
     }
 }
 
-static void delete_if_empty(struct admin_call *call, struct command_tally *tallies) {
-    const uint64_t *sums = tallies[command_topic_slot(call->topic_id)].sums;
-    const uint64_t pending = sums[COMMAND_SUM_EFFECTS];
-    const uint64_t dead = sums[COMMAND_SUM_DEAD];
-    if (pending + dead == 0) {
-        admin__go_on(call, propose_deletion);
+struct deletion {
+    struct router_call router;  // first
+    struct admin_call *call;
+    struct node_topic_deletion steps;
+};
+
+static void delete_if_empty(struct admin_call *call);
+
+static void on_deletion_step(struct router_call *router, const struct router_result *result) {
+    struct deletion *self = (struct deletion *)router;
+    node_topic_deletion_on_result(&self->steps, result);
+    if (self->steps.phase != NODE_TOPIC_DONE) {
+        admin__go_on(self->call, delete_if_empty);
+    } else if (self->steps.err.status != STATUS_OK) {
+        admin__fail(self->call, self->steps.err.status, NULL, self->steps.err.message);
+    } else {
+        self->call->version = self->steps.version;
+        admin__wait(self->call, admin__all_hold, reply_deleted);
+    }
+}
+
+static void delete_if_empty(struct admin_call *call) {
+    struct deletion *self = call->progress;
+    const uint64_t now_ns = loop_monotonic_ns();
+    struct codec_writer w = codec_rewrite(&call->payload);
+    self->router = node_topic_deletion_request(&self->steps, now_ns, &w);
+    if (w.status != STATUS_OK) {
+        admin__fail(call, w.status, NULL, "out of memory for the request");
         return;
     }
-    struct err err;
-    (void)err_set(&err, STATUS_FAILED_PRECONDITION,
-                  "the topic has %" PRIu64 " pending message%s and %" PRIu64
-                  " dead letter%s; use the force option to discard them",
-                  pending, plural(pending), dead, plural(dead));
-    admin__fail(call, err.status, NULL, err.message);
+    self->router.payload = buf_slice(&call->payload);
+    self->router.deadline_ns =
+        self->steps.phase == NODE_TOPIC_REOPEN ? now_ns + REOPEN_NS : admin__deadline_ns(call);
+    self->router.done = on_deletion_step;
+    gateway_start(node_core_gateway(admin__core(call)), &self->router);
 }
 
 void admin__topic_delete(struct admin_call *call) {
     const Lightcone__V1__TopicDeleteRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
     if (keyspace == NULL) { return; }
-    const struct catalog_delete_topic command = {keyspace->id,
-                                                 admin__topic_of(call, keyspace, request->name)};
+    const struct catalog_delete_topic command = {
+        keyspace->id, .topic = admin__topic_of(call, keyspace, request->name)};
     if (command.topic == 0) { return; }
     call->keyspace_id = command.keyspace;
     call->topic_id = command.topic;
@@ -210,6 +233,9 @@ void admin__topic_delete(struct admin_call *call) {
     if (request->force) {
         propose_deletion(call);
     } else {
-        admin__tally(call, delete_if_empty);
+        struct deletion *self = call->progress = admin__alloc(call, sizeof(*self));
+        self->call = call;
+        node_topic_deletion_init(&self->steps, command.keyspace, command.topic);
+        delete_if_empty(call);
     }
 }

@@ -75,10 +75,9 @@ const struct cli_command commands_outbox_topics_delete = {
     .verb = "topics delete",
     .operands = "KEYSPACE TOPIC",
     .summary = "delete an outbox topic",
-    .details =
-        "The topic must be empty unless you pass --force. Stop its producers first, because a "
-        "message emitted during the command is discarded. Consumers and later emits get an "
-        "error. A new topic with the same name starts empty.",
+    .details = "The topic must be empty unless you pass --force. Emits wait while that is "
+               "checked. After the deletion, consumers and emits get an error. A new topic with "
+               "the same name starts empty.",
     .examples = "  lightcone outbox topics delete shop mail\n",
     .operand_min = 2,
     .operand_max = 2,

@@ -272,9 +272,19 @@ void catalog_alter_topic_encode(struct codec_writer *w, const struct catalog_alt
 NODISCARD enum status catalog_alter_topic_check(const struct catalog *catalog,
                                                 const struct catalog_alter_topic *self,
                                                 struct err *err);
+// Stored by value: append only.
+enum catalog_topic_step {
+    CATALOG_TOPIC_FORCE,   // deletes unconditionally
+    CATALOG_TOPIC_CLOSE,   // also renews the closure
+    CATALOG_TOPIC_FINISH,  // deletes if the topic has been closed ever since `version`
+    CATALOG_TOPIC_REOPEN,
+    CATALOG_TOPIC_STEP_COUNT
+};
 struct catalog_delete_topic {
     uint32_t keyspace;
     uint32_t topic;
+    enum catalog_topic_step step;
+    uint64_t version;
 };
 void catalog_delete_topic_encode(struct codec_writer *w, const struct catalog_delete_topic *self);
 // Checks the topic (NOT_FOUND) and the cluster's version. Deleting an id again succeeds.

@@ -180,11 +180,16 @@ void catalog_delete_topic_encode(struct codec_writer *w, const struct catalog_de
     codec_put_u8(w, CATALOG_DELETE_TOPIC);
     codec_put_u32(w, self->keyspace);
     codec_put_u32(w, self->topic);
+    codec_put_u8(w, (uint8_t)self->step);
+    codec_put_varint(w, self->version);
 }
 
 void catalog__delete_topic_decode(struct codec_reader *r, struct catalog_delete_topic *out) {
     out->keyspace = codec_get_u32(r);
     out->topic = codec_get_u32(r);
+    out->step = codec_get_u8(r);
+    out->version = codec_get_varint(r);
+    if (out->step >= CATALOG_TOPIC_STEP_COUNT) { codec_fail(r); }
 }
 
 enum status catalog_delete_topic_check(const struct catalog *catalog,
@@ -209,9 +214,22 @@ enum status catalog__apply_delete_topic(struct catalog *self,
     struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
     if (!has_topic(&keyspace, command->topic)) { return STATUS_OK; }
     const uint32_t slot = command_topic_slot(command->topic);
-    memset(keyspace.topics[slot], 0, sizeof(keyspace.topics[slot]));
-    keyspace.settings[slot] = COMMAND_TOPIC_DEFAULT;
-    keyspace.generations[slot] += !MUTANT(TOPIC_ID_REUSED);
+    struct command_topic *topic = &keyspace.settings[slot];
+    const bool reopened = topic->closed == 0 || topic->closed > command->version;
+    if (command->step == CATALOG_TOPIC_FINISH && reopened && !MUTANT(DELETE_AFTER_REOPEN)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "the topic was reopened");
+    }
     keyspace.version = ++self->version;
+    if (command->step == CATALOG_TOPIC_CLOSE) {
+        if (topic->closed == 0) { topic->closed = self->version; }
+        topic->renewed = MUTANT(CLOSURE_NOT_RENEWED) ? topic->closed : self->version;
+    } else if (command->step == CATALOG_TOPIC_REOPEN) {
+        topic->closed = 0;
+        topic->renewed = 0;
+    } else {
+        memset(keyspace.topics[slot], 0, sizeof(keyspace.topics[slot]));
+        *topic = COMMAND_TOPIC_DEFAULT;
+        keyspace.generations[slot] += !MUTANT(TOPIC_ID_REUSED);
+    }
     return catalog__put_keyspace(self, &keyspace);
 }

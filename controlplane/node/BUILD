@@ -22,6 +22,7 @@ lightcone_cc_library(
         "node_rebuild_plan.c",
         "node_recover.c",
         "node_register.c",
+        "node_reopen.c",
         "node_replicas.c",
         "node_retain.c",
         "node_seal.c",
@@ -30,6 +31,7 @@ lightcone_cc_library(
         "node_status.c",
         "node_streams.c",
         "node_survey.c",
+        "node_topic_deletion.c",
         "node_version.c",
     ],
     hdrs = [
@@ -44,6 +46,7 @@ lightcone_cc_library(
         "node_skew.h",
         "node_split.h",
         "node_survey.h",
+        "node_topic_deletion.h",
     ],
     visibility = ["//api:__subpackages__"],
     deps = [

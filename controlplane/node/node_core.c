@@ -448,6 +448,7 @@ void node_core_turn(struct node_core *self) {
         take_catalog(self);
         node_core__seal_turn(self);
         node_core__purge_turn(self);
+        node_core__reopen_turn(self);
         replica_table_turn(self->table);
         node_core__skew_complete(self);
         const bool woke = pass == 0 && wake_requests(self);

@@ -140,6 +140,7 @@ struct node_core {
     struct node_retain retain;
     struct node_seal seal;
     struct node_purge *purge;
+    struct node_reopen *reopen;
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
     struct node_rebuild rebuild;
@@ -267,6 +268,10 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
 // After a change of the catalogue.
 void node_core__take_removals(struct node_core *self);
 
+// node_reopen.c
+void node_core__reopen_init(struct node_core *self);
+void node_core__reopen_deinit(struct node_core *self);
+void node_core__reopen_turn(struct node_core *self);
 // node_purge.c
 void node_core__purge_init(struct node_core *self);
 void node_core__purge_deinit(struct node_core *self);

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Removes the messages of deleted topics from the shards led here. Passes repeat, because a
-// prepared emit may commit at any later time. They need no durable state.
+// Removes the messages of deleted topics from the shards led here. Passes repeat until one finds
+// nothing, and resume after a deletion, an election or a split. They need no durable state.
 #include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/outbox/outbox.h"
 
 #include <string.h>
@@ -16,8 +19,12 @@ struct node_purge {
     struct timer timer;
     struct buf acts;
     bool calling;
-    bool needed;  // some keyspace has deleted a topic
+    bool needed;    // some keyspace has deleted a topic
+    bool scanning;  // a pass is under way
+    bool clean;     // that pass, or else the last one, has found nothing left to do
     uint64_t catalog_version;
+    uint64_t scope;            // a hash of the shards to scan, their terms and their deleted topics
+    struct hlc_ts since;       // when the scope last changed
     uint32_t position;         // of the shard in the catalog
     struct command_effect at;  // the scan resumes after it; an empty key = at the shard's start
     uint8_t key[SHARD_KEY_SIZE_MAX];
@@ -33,12 +40,49 @@ static const struct catalog_keyspace *keyspace_to_scan(const struct node_core *c
                                                        const struct shard_descriptor *shard) {
     const struct replica *replica = replica_table_find(core->table, shard->id);
     const struct slice start = bytes_slice(shard->start);
-    if (replica == NULL || !replica_is_ready(replica) || start.size < SHARD_KEYSPACE_PREFIX_SIZE) {
+    if (replica == NULL || !replica_is_leader(replica) || start.size < SHARD_KEYSPACE_PREFIX_SIZE) {
         return NULL;
     }
     const struct catalog_keyspace *keyspace =
         catalog_keyspace_by_id(core->catalog, shard_keyspace_of(start));
     return catalog_has_deleted_topics(keyspace) ? keyspace : NULL;
+}
+
+static uint64_t hash_scope(const struct node_core *core) {
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < catalog_shard_count(core->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, i);
+        const struct catalog_keyspace *keyspace = keyspace_to_scan(core, shard);
+        if (keyspace == NULL) { continue; }
+        uint64_t term;
+        (void)replica_leader(replica_table_find(core->table, shard->id), &term);
+        hash += hash64(slice_make(keyspace->generations, sizeof(keyspace->generations)),
+                       hash64_u64(shard->id.v) + term);
+    }
+    return hash;
+}
+
+// Returns false if no pass is needed.
+static bool begin_pass(struct node_purge *self) {
+    const uint64_t scope = hash_scope(self->core);
+    if (scope == self->scope && self->clean) { return false; }
+    if (scope != self->scope) { self->since = hlc_peek(&self->core->hlc, 0); }
+    MARK("node.purge_pass");
+    self->scope = scope;
+    self->scanning = true;
+    self->clean = true;
+    return true;
+}
+
+// Returns whether an emit that was admitted before the deletion was known here may still commit.
+static bool may_gain_messages(const struct node_purge *self, struct shard_id shard) {
+    const struct replica *replica = replica_table_find(self->core->table, shard);
+    struct apply *apply = self->core->apply;
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    return !replica_is_ready(replica) ||
+           (frontiers.pending > 0 && !hlc_before(self->since, apply_latest(apply, shard))) ||
+           !hlc_before(self->since, lock_table_min_prepared(apply_locks(apply, shard)));
 }
 
 // Collects removals, and returns whether the shard has more records.
@@ -49,12 +93,19 @@ static bool scan(struct node_purge *self, const struct shard_descriptor *shard,
     uint32_t left = STEP_RECORDS;
     if (self->at.key.size == 0) { self->at.key = bytes_slice(shard->start); }
     outbox_walk_open(&walk, apply_effects(self->core->apply, shard->id), self->at);
-    for (; left > 0 && outbox_walk_next(&walk) == STATUS_OK; left--) {
+    if (may_gain_messages(self, shard->id) && !MUTANT(PURGE_ENDS_EARLY)) { self->clean = false; }
+    for (; left > 0; left--) {
+        const enum status st = outbox_walk_next(&walk);
+        if (st != STATUS_OK) {
+            self->clean = self->clean && st == STATUS_NOT_FOUND;
+            break;
+        }
         struct command_act act = {walk.at.topic >= COMMAND_TOPIC_DEAD ? COMMAND_DROP : COMMAND_DONE,
                                   .effect = walk.at};
         act.effect.topic %= COMMAND_TOPIC_DEAD;
         if (catalog_topic_is_deleted(keyspace, act.effect.topic)) {
             command_act_encode(&w, &act);
+            self->clean = false;
         } else {
             walk.at.position = COMMAND_POSITION_LAST;
         }
@@ -79,6 +130,10 @@ static void step(void *ctx) {
     const uint64_t began_ns = env_now(core->config.env);
     const struct shard_descriptor *shard = NULL;
     const struct catalog_keyspace *keyspace = NULL;
+    if (!self->scanning && !begin_pass(self)) {
+        if (self->needed) { rest(self, PASS_NS); }
+        return;
+    }
     while (keyspace == NULL && self->position < catalog_shard_count(core->catalog)) {
         shard = catalog_shard_at(core->catalog, self->position);
         keyspace = keyspace_to_scan(core, shard);
@@ -88,6 +143,8 @@ static void step(void *ctx) {
     }
     if (keyspace == NULL) {
         self->position = 0;
+        self->at = (struct command_effect){0};
+        self->scanning = false;
         if (self->needed) { rest(self, PASS_NS); }
         return;
     }
@@ -111,6 +168,7 @@ void node_core__purge_turn(struct node_core *self) {
     struct node_purge *purge = self->purge;
     if (purge->catalog_version == catalog_version(self->catalog)) { return; }
     purge->catalog_version = catalog_version(self->catalog);
+    if (purge->scanning) { purge->clean = false; }  // the positions of shards may have shifted
     purge->needed = false;
     for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog) && !purge->needed; i++) {
         purge->needed = catalog_has_deleted_topics(catalog_keyspace_at(self->catalog, i));

@@ -55,6 +55,11 @@ static struct command_topic topic_settings(void *ctx, uint32_t keyspace, uint32_
     return catalog_topic_settings(self->catalog, keyspace, topic);
 }
 
+static uint64_t settings_version(void *ctx) {
+    const struct node_core *self = ctx;
+    return catalog_version(self->catalog);
+}
+
 void node_core__sources_create(struct node_core *self) {
     heap_init(&self->timers);
     self->letter_timer = (struct timer){.fire = read_letters, .ctx = self};
@@ -79,6 +84,7 @@ void node_core__sources_create(struct node_core *self) {
         .ctx = self,
         .limits = self->config.dispatch,
         .support = &self->support,
+        .catalog_version = settings_version,
     });
 }
 
@@ -110,9 +116,11 @@ void node_core__streams_init(struct node_core *self) {
         .ctx = self,
     };
     node_core__purge_init(self);
+    node_core__reopen_init(self);
 }
 
 void node_core__streams_deinit(struct node_core *self) {
+    node_core__reopen_deinit(self);
     node_core__purge_deinit(self);
     watches_deinit(&self->range_watches);
     subscriptions_deinit(&self->subscriptions);

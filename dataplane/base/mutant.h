@@ -192,6 +192,17 @@
     X(NO_PLACEHOLDER, 46, "a gateway rejects a resent emit to a deleted topic")                \
     X(SUCCESSOR_UNMARKED, 46, "a re-created topic may have generation 0")                      \
     X(CONSUME_FROM_DELETED, 46, "a leader accepts consumes from a deleted topic")              \
+    X(DELETE_WITHOUT_RECOUNT, 46, "a topic is counted only before it is closed")               \
+    X(NEW_ATTEMPT_EMITS, 46, "a prepared transaction may retry on a closed topic")             \
+    X(EMIT_TO_CLOSED, 46, "a leader accepts emits to a closed topic")                          \
+    X(IMPORT_TO_CLOSED, 46, "a leader imports messages into a closed topic")                   \
+    X(REQUEUE_TO_CLOSED, 46, "a leader requeues a closed topic's dead letters")                \
+    X(STALE_LEADER_FENCES, 46, "a leader logs a catalog version that it lacks")                \
+    X(STALE_LEADER_EMITS, 46, "a leader ignores its fence's catalog version")                  \
+    X(DELETE_AFTER_REOPEN, 46, "a topic is deleted although it was reopened")                  \
+    X(CLOSED_FOREVER, 46, "a stalled deletion leaves its topic closed")                        \
+    X(CLOSURE_NOT_RENEWED, 46, "a slow topic deletion counts as stalled")                      \
+    X(PURGE_ENDS_EARLY, 46, "the purge ends while an emit is prepared")                        \
     X(OVERSLEPT, 46, "a walk forgets when the keys that it passes are due")                    \
     X(WOKEN, 46, "a parked key that is found again is sent at once")                           \
     X(STALE_CURSOR, 46, "the index lacks effects that came after it was filled")               \

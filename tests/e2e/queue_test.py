@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
@@ -117,30 +118,51 @@ class QueueTest(TopicCase):
         wait(lambda: b"obsolete" not in stored())
         self.assertEqual(Consumer(self).take()[0].effect.payload, b"current")
 
+    # Regression: both succeeded, and the message was lost.
+    def test_either_an_emit_or_a_concurrent_deletion_fails(self):
+        pool = self.enterContext(ThreadPoolExecutor())
+        for number in range(12):
+            topic = {"keyspace": self.name, "name": f"race{number}"}
+            self.node().admin.TopicCreate(pb.TopicCreateRequest(**topic), timeout=30)
+            deletion = self.node().admin.TopicDelete.future(pb.TopicDeleteRequest(**topic), timeout=30)
+            for _ in range(number // 4):  # Lets the deletion get further.
+                self.commit(put(b"a"))
+            commit = pool.submit(self.commit, emit(b"a", topic=topic["name"]), put(b"z" if number % 2 else b"b"))
+            codes = [it.exception() and it.exception().code().name for it in (deletion, commit)]
+            self.assertIn(codes, ([None, "NOT_FOUND"], ["FAILED_PRECONDITION", None]))
+
     # Regression: the resent commit got a definite error, although it had been applied.
     def test_a_commit_resent_after_a_deletion_gets_its_outcome(self):
         self.commit(emit(b"c"))
         commits = {os.urandom(16): it for it in ([emit(b"a")], [put(b"z"), emit(b"b")], [consume(self.show()[0])])}
+        causes = {"NOT_FOUND": "no such topic", "UNKNOWN": "before a topic was deleted", "INVALID_ARGUMENT": "already used"}
+
+        def outcome(txn, mutations):
+            try:
+                return self.commit(*mutations, txn_id=txn).timestamp
+            except grpc.RpcError as error:
+                if error.code().name not in causes:
+                    raise
+                self.assertIn(causes[error.code().name], error.details())
+                return error.code().name
 
         def send():
-            return [self.commit(*mutations, txn_id=txn).timestamp for txn, mutations in commits.items()]
+            return [outcome(txn, mutations) for txn, mutations in commits.items()]
         first = send()
         self.topics("delete", "mail", "--force")
         self.assertEqual(send(), first)
         for mutations in commits.values():
-            with self.assertRaisesRegex(grpc.RpcError, "(?s)NOT_FOUND.*no such topic"):
-                self.commit(*mutations, txn_id=os.urandom(16))
+            self.assertEqual(outcome(os.urandom(16), mutations), "NOT_FOUND")
         self.topics("create", "mail")
         self.assertEqual((send(), self.show()), (first, []))
         commits[os.urandom(16)] = [emit(b"d")]
         second = send()
+        self.assertEqual([type(it) for it in second], [int] * len(commits))
         self.topics("delete", "mail", "--force")
         self.assertEqual(send(), second)
         for name in ("takes-the-slot", "mail"):
             self.topics("create", name)
-        for txn, mutations in commits.items():
-            with self.assertRaisesRegex(grpc.RpcError, "(?s)UNKNOWN.*before a topic was deleted"):
-                self.commit(*mutations, txn_id=txn)
+        self.assertEqual(send(), ["UNKNOWN"] * len(commits))
         self.assertEqual(self.show(), [])
 
     def test_the_help_for_dead_letters_names_the_delivery_limit(self):

@@ -40,6 +40,7 @@ TABLE = [
     "//tests/sim:fence_test",
     "//tests/sim:fleet_test",
     "//tests/sim:rebuild_test",
+    "//tests/sim:topic_deletion_test",
     "//tests/unit/api/cli:backup_format_test",
     "//tests/unit/api/cli:breaker_test",
     "//tests/unit/api/client:liveness_test",

@@ -139,6 +139,7 @@ lightcone_cc_library(
         "checks.c",
         "clients.c",
         "clients_counts.c",
+        "clients_deletions.c",
         "clients_deliveries.c",
         "clients_effects.c",
         "clients_expiry.c",
@@ -182,6 +183,7 @@ lightcone_cc_library(
         "checks.h",
         "clients.h",
         "clients_counts.h",
+        "clients_deletions.h",
         "clients_deliveries.h",
         "clients_effects.h",
         "clients_expiry.h",
@@ -368,6 +370,20 @@ lightcone_cc_test(
         "//dataplane/obs",
         "//txn/fence",
         "//txn/watch",
+    ],
+)
+
+lightcone_cc_test(
+    name = "topic_deletion_test",
+    srcs = ["topic_deletion_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//txn/command",
+        "//txn/outbox",
     ],
 )
 

@@ -10,7 +10,7 @@
 #include "txn/outbox/outbox.h"
 
 enum { TOPIC = 3, VALUE_SIZE = 32, MS = 1000000, POISON_EVERY = 5, REFUSALS_MAX = 2 };
-enum { DELIVERIES_MAX = 3, DOOMED_TOPIC = 4, MAILS_BEFORE_DELETION = 40 };
+enum { DELIVERIES_MAX = 3, MAILS_BEFORE_DELETION = 40 };
 enum { STEP_LIMIT = TOPIC + 1, STEP_CREATE_DOOMED, STEP_DELETE };  // of the keeper, from version 11
 #define DRAIN_NS UINT64_C(200000000000)
 
@@ -53,8 +53,9 @@ static bool ask_emit(struct sim_actor *actor) {
     buf_init(&value, VALUE_SIZE);
     codec_writer_init(&w, &value);
     mail->doomed = world->deliveries.keeper_step >= STEP_DELETE && prng_chance(&actor->prng, 1, 6);
-    command_emit_encode(&w, &(struct command_emit){.topic = mail->doomed ? DOOMED_TOPIC : TOPIC,
-                                                   .payload = {&number, 1}});
+    mail->round = world->deliveries.deletions.target;
+    const uint32_t topic = mail->doomed ? world->deliveries.deletions.topics[mail->round] : TOPIC;
+    command_emit_encode(&w, &(struct command_emit){.topic = topic, .payload = {&number, 1}});
     const struct command_mutation mutations[] = {
         {COMMAND_PUT, sim_load_key(world, mail->put_shard, 'O', number, keys[0]),
          .value = SLICE_EMPTY},
@@ -97,8 +98,8 @@ static bool ask_keeper(struct sim_actor *actor) {
             &w, &(struct catalog_create_topic){world->keyspace, SLICE_LITERAL("doomed")});
     } else if (load->keeper_step == STEP_DELETE &&
                (load->count >= MAILS_BEFORE_DELETION || world->clients_stop)) {
-        catalog_delete_topic_encode(&w,
-                                    &(struct catalog_delete_topic){world->keyspace, DOOMED_TOPIC});
+        catalog_delete_topic_encode(
+            &w, &(struct catalog_delete_topic){world->keyspace, .topic = SIM_DOOMED_TOPIC});
     } else if (load->dead.mail != NULL) {
         const struct command_act act = act_on(world, &load->dead, COMMAND_BACK, keys[0]);
         w = sim_call_set(&actor->call, COMMAND_ACTS, act.effect.key);
@@ -155,7 +156,9 @@ static void told(struct sim_actor *actor, const struct router_result *result) {
     struct codec_reader r;
     struct command_outbox_row row;
     codec_reader_init(&r, result->payload);
-    load->keeper_step += actor->call.call.kind == COMMAND_CATALOG;
+    if (actor->call.call.kind == COMMAND_CATALOG && load->keeper_step++ == STEP_DELETE) {
+        sim_actor_start(&load->deletions.actor);
+    }
     if (actor->call.call.kind == COMMAND_OUTBOX && command_outbox_next(&r, &row)) {
         load->dead =
             (struct sim_copy){.mail = mail_of(actor->call.world, &row), .position = row.position};
@@ -270,6 +273,7 @@ void sim_deliveries_init(struct sim_world *world) {
     }
     load->keeper = (struct sim_actor){.ask = ask_keeper, .told = told};
     sim_actor_init(&load->keeper, world, "keeper", 0);
+    sim_deletions_init(&load->deletions, world);
 }
 
 void sim_deliveries_deinit(struct sim_world *world) {
@@ -278,6 +282,7 @@ void sim_deliveries_deinit(struct sim_world *world) {
         sim_actor_deinit(&load->producers[i]);
     }
     sim_actor_deinit(&load->keeper);
+    sim_actor_deinit(&load->deletions.actor);
     for (uint32_t i = 0; i < SIM_CONSUMERS; i++) {
         sim_world_cancel(world, &load->consumers[i].stream.step);
     }
@@ -327,16 +332,23 @@ void sim_deliveries_finish(struct sim_world *world) {
     struct sim_deliveries *load = &world->deliveries;
     load->keeper.outlasts = true;
     if (!load->keeper.call.active) { sim_actor_start(&load->keeper); }
+    struct sim_actor *deleter = &load->deletions.actor;
+    deleter->outlasts = true;
+    if (load->keeper_step > STEP_DELETE && !deleter->call.active) { sim_actor_start(deleter); }
     if (!sim_world_until(world, DRAIN_NS, is_drained)) {
         sim_fail(world, "deliveries: effects wait for ever");
     }
     load->keeper.outlasts = false;
+    deleter->outlasts = false;
     for (uint16_t i = 0; i < load->count && !world->failed; i++) {
         const struct sim_mail *mail = &load->mails[i];
         struct mvcc_version version;
         const bool committed = sim_load_find(world, mail->put_shard, 'O', i, &version);
         if (committed && !mail->doomed && mail->worked == 0) {
             sim_fail(world, "deliveries: mail %u is lost", i);
+        }
+        if (committed && mail->doomed && load->deletions.unforced[mail->round]) {
+            sim_fail(world, "deliveries: mail %u was discarded without force", i);
         }
         if (!committed && mail->deliveries > 0) {
             sim_fail(world, "deliveries: mail %u came without its commit", i);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "tests/sim/actor.h"
+#include "tests/sim/clients_deletions.h"
 
 enum {
     SIM_MAILS_MAX = 256,
@@ -25,6 +26,7 @@ struct sim_mail {
     uint32_t refusals;
     uint32_t deliveries;
     bool doomed;            // it goes to a topic that is deleted, and must be purged
+    uint32_t round;         // of that topic
     uint32_t worked;        // times, by the receiver
     uint32_t worked_by_id;  // by a second one that keeps ids
     uint64_t seen_ns;
@@ -49,6 +51,7 @@ struct sim_deliveries {
     struct sim_actor producers[SIM_SENDERS];
     struct sim_actor keeper;  // sets the topic up, and sends dead letters back
     uint32_t keeper_step;
+    struct sim_deletions deletions;
     struct sim_copy dead;  // that the keeper has found; without a mail: none
     struct sim_consumer consumers[SIM_CONSUMERS];
     struct sim_copy copies[SIM_COPIES_MAX];

@@ -108,6 +108,9 @@ enum status apply__fence_order(struct apply_shard *shard, const struct log_entry
     case COMMAND_FENCE_CREATED:
         fence->created = hlc_larger(fence->created, order.at);
         break;
+    case COMMAND_FENCE_TOPICS:
+        if (order.version > fence->topics_version) { fence->topics_version = order.version; }
+        break;
     case COMMAND_FENCE_ACTION_COUNT:
         break;
     }

@@ -48,7 +48,8 @@ enum status command_fence_order_decode(struct slice encoded, struct command_fenc
 }
 
 bool command_fence_is_used(const struct command_fence *self) {
-    return self->restore.id != 0 || self->seal_version != 0 || self->created.v != 0;
+    return self->restore.id != 0 || self->seal_version != 0 || self->created.v != 0 ||
+           self->topics_version != 0;
 }
 
 void command_fence_encode(struct codec_writer *w, const struct command_fence *self) {
@@ -65,6 +66,7 @@ void command_fence_encode(struct codec_writer *w, const struct command_fence *se
     codec_put_u8(w, self->sealed);
     codec_put_u64(w, self->seal_version);
     codec_put_u64(w, self->created.v);
+    codec_put_varint(w, self->topics_version);
     codec_put_u8(w, (uint8_t)self->gap_count);
     for (uint32_t i = 0; i < self->gap_count; i++) {
         codec_put_u64(w, self->gaps[i].after.v);
@@ -88,6 +90,7 @@ void command_fence_decode(struct codec_reader *r, struct command_fence *out) {
     out->sealed = command__get_bool(r);
     out->seal_version = codec_get_u64(r);
     out->created.v = codec_get_u64(r);
+    out->topics_version = codec_get_varint(r);
     out->gap_count = command__get_enum(r, 0, COMMAND_GAPS_MAX + 1);
     for (uint32_t i = 0; i < out->gap_count; i++) {
         out->gaps[i].after.v = codec_get_u64(r);

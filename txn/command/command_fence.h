@@ -20,6 +20,7 @@ enum command_fence_action {
     COMMAND_FENCE_SEAL,
     COMMAND_FENCE_UNSEAL,
     COMMAND_FENCE_CREATED,  // `at` is `created`
+    COMMAND_FENCE_TOPICS,   // `version` is `topics_version`
     COMMAND_FENCE_ACTION_COUNT
 };
 
@@ -36,7 +37,8 @@ enum command_barrier {
     COMMAND_BARRIER_NONE,
     COMMAND_BARRIER_RESTORE,
     COMMAND_BARRIER_SEAL,
-    COMMAND_BARRIER_CLOCK
+    COMMAND_BARRIER_CLOCK,
+    COMMAND_BARRIER_TOPIC  // a gateway waits as it does for a restore
 };
 
 struct command_note {
@@ -76,6 +78,8 @@ struct command_fence {
     bool sealed;  // the keyspace is deleted, or about to be replaced
     uint64_t seal_version;
     struct hlc_ts created;  // only for a reused name; or the floor of a restored keyspace
+
+    uint64_t topics_version;  // a leader with an older catalog adds no outbox messages
 
     uint32_t gap_count;
     struct command_gap gaps[COMMAND_GAPS_MAX];  // oldest first

@@ -8,7 +8,7 @@
 
 enum { REFUSALS_MAX = 1000, VISIBILITY_MS_MIN = 100, VISIBILITY_MS_MAX = 12 * 3600 * 1000 };
 enum { DELIVERIES_MAX = 1000 };
-enum { IS_PAUSED = 1, HAS_DELIVERIES_MAX = 2, FLAGS_END = 4 };
+enum { IS_PAUSED = 1, HAS_DELIVERIES_MAX = 2, IS_CLOSED = 4, FLAGS_END = 8 };
 
 enum status command_topic_check(const struct command_topic *self, struct err *err) {
     if (self->refusals_max > REFUSALS_MAX) {
@@ -34,12 +34,18 @@ enum status command_topic_check(const struct command_topic *self, struct err *er
 bool command_topic_equal(const struct command_topic *a, const struct command_topic *b) {
     return a->paused == b->paused && a->refusals_max == b->refusals_max &&
            a->visibility_ms == b->visibility_ms && a->bytes_max == b->bytes_max &&
-           a->deliveries_max == b->deliveries_max;
+           a->deliveries_max == b->deliveries_max && a->closed == b->closed &&
+           a->renewed == b->renewed;
 }
 
 void command_topic_encode(struct codec_writer *w, const struct command_topic *self) {
     const bool limited = self->deliveries_max != 0;
-    codec_put_u8(w, (uint8_t)((self->paused ? IS_PAUSED : 0) | (limited ? HAS_DELIVERIES_MAX : 0)));
+    codec_put_u8(w, (uint8_t)((self->paused ? IS_PAUSED : 0) | (limited ? HAS_DELIVERIES_MAX : 0) |
+                              (self->closed != 0 ? IS_CLOSED : 0)));
+    if (self->closed != 0) {
+        codec_put_varint(w, self->closed);
+        codec_put_varint(w, self->renewed);
+    }
     if (limited) { codec_put_u32(w, self->deliveries_max); }
     codec_put_u32(w, self->refusals_max);
     codec_put_u32(w, self->visibility_ms);
@@ -49,6 +55,11 @@ void command_topic_encode(struct codec_writer *w, const struct command_topic *se
 struct command_topic command_topic_decode(struct codec_reader *r) {
     const uint8_t flags = command__get_enum(r, 0, FLAGS_END);
     struct command_topic self = {.paused = (flags & IS_PAUSED) != 0};
+    if ((flags & IS_CLOSED) != 0) {
+        self.closed = codec_get_varint(r);
+        self.renewed = codec_get_varint(r);
+        if (self.closed == 0) { codec_fail(r); }
+    }
     if ((flags & HAS_DELIVERIES_MAX) != 0) {
         self.deliveries_max = codec_get_u32(r);
         if (self.deliveries_max == 0) { codec_fail(r); }

@@ -22,8 +22,11 @@ struct command_topic {
     uint64_t bytes_max;       // a shard with more effects, of all topics, takes no emit to this one
     uint32_t deliveries_max;  // failed deliveries that make a dead letter; 0 = no limit
     bool deleted;             // derived from the id, and never encoded
+    // Catalog versions, while a deletion checks that the topic is empty; 0 = it is open.
+    uint64_t closed;
+    uint64_t renewed;  // when that deletion last showed that it is running
 };
-#define COMMAND_TOPIC_DEFAULT ((struct command_topic){false, 10, 30000, 256 << 20, 0, false})
+#define COMMAND_TOPIC_DEFAULT ((struct command_topic){false, 10, 30000, 256 << 20, 0, false, 0, 0})
 // INVALID_ARGUMENT names the setting and its bounds.
 NODISCARD enum status command_topic_check(const struct command_topic *self, struct err *err);
 bool command_topic_equal(const struct command_topic *a, const struct command_topic *b);

@@ -34,7 +34,8 @@ struct dispatch_config {
     struct command_topic (*settings)(void *ctx, uint32_t keyspace, uint32_t topic);
     void *ctx;
     struct dispatch_limits limits;
-    const struct support *support;  // tells which gateways have stopped answering
+    const struct support *support;           // tells which gateways have stopped answering
+    uint64_t (*catalog_version)(void *ctx);  // that `settings` reflects; NULL = always current
 };
 
 struct dispatch *dispatch_create(const struct dispatch_config *config);
@@ -53,7 +54,13 @@ void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice a
                     struct codec_writer *w);
 // Notes the acts, once that entry is proposed.
 void dispatch_note(struct dispatch *self, struct shard_id shard, struct slice acts);
-// Checks the emits of a verified commit. STATUS_NOT_FOUND: a topic was deleted.
+// Returns whether the topic settings here are at least as new as this catalog version.
+bool dispatch_has_catalog(const struct dispatch *self, uint64_t version);
+// Checks that a message may be added to a topic. STATUS_NOT_FOUND: it was deleted.
+// STATUS_UNAVAILABLE: it is closed, or the catalog here is too old to tell.
+NODISCARD enum status dispatch_check_topic(struct dispatch *self, struct shard_id shard,
+                                           uint32_t keyspace, uint32_t id);
+// Checks the emits of a verified commit likewise.
 // STATUS_RESOURCE_EXHAUSTED: the shard has passed a topic's bytes_max.
 NODISCARD enum status dispatch_check_emits(struct dispatch *self, struct shard_id shard,
                                            struct slice commit);

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// bytes_max. The store's estimate costs little, but it includes removed effects until a compaction,
+// Admits new messages: the topic must be open, and the shard within bytes_max.
+//
+// The store's estimate costs little, but it includes removed effects until a compaction,
 // which a shard that refuses emits may never get. So once it is beyond the bound, walks count what
 // waits.
 #include "dataplane/base/mutant.h"
@@ -66,6 +68,25 @@ static bool is_beyond(struct dispatch_lead *lead, uint64_t bytes_max) {
     return lead->counted > bytes_max;
 }
 
+bool dispatch_has_catalog(const struct dispatch *self, uint64_t version) {
+    return self->config.catalog_version == NULL ||
+           self->config.catalog_version(self->config.ctx) >= version;
+}
+
+static bool may_be_closed(const struct dispatch *self, struct shard_id shard,
+                          const struct command_topic *topic) {
+    const uint64_t required = apply_fence(self->config.apply, shard)->topics_version;
+    return (topic->closed != 0 && !MUTANT(EMIT_TO_CLOSED)) ||
+           (!dispatch_has_catalog(self, required) && !MUTANT(STALE_LEADER_EMITS));
+}
+
+enum status dispatch_check_topic(struct dispatch *self, struct shard_id shard, uint32_t keyspace,
+                                 uint32_t id) {
+    const struct command_topic topic = self->config.settings(self->config.ctx, keyspace, id);
+    if (topic.deleted) { return STATUS_NOT_FOUND; }
+    return may_be_closed(self, shard, &topic) ? STATUS_UNAVAILABLE : STATUS_OK;
+}
+
 enum status dispatch_check_emits(struct dispatch *self, struct shard_id shard,
                                  struct slice commit) {
     uint64_t bytes_max = UINT64_MAX;
@@ -78,9 +99,9 @@ enum status dispatch_check_emits(struct dispatch *self, struct shard_id shard,
         const struct command_topic topic =
             self->config.settings(self->config.ctx, shard_keyspace_of(mutation.key), id);
         if (topic.deleted && !MUTANT(EMIT_TO_DELETED)) { return STATUS_NOT_FOUND; }
-        if (mutation.kind == COMMAND_EMIT && topic.bytes_max < bytes_max) {
-            bytes_max = topic.bytes_max;
-        }
+        if (mutation.kind != COMMAND_EMIT) { continue; }
+        if (may_be_closed(self, shard, &topic)) { return STATUS_UNAVAILABLE; }
+        if (topic.bytes_max < bytes_max) { bytes_max = topic.bytes_max; }
     }
     const bool full = bytes_max != UINT64_MAX && is_beyond(dispatch__lead(self, shard), bytes_max);
     return full ? STATUS_RESOURCE_EXHAUSTED : STATUS_OK;

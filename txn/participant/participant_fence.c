@@ -92,6 +92,13 @@ bool participant__exec_fence(struct participant_exec *self, struct replica *repl
         participant__refuse(out, STATUS_UNAVAILABLE, "the upgrade has not reached the leader yet");
         return true;
     }
+    // So the emits that are proposed behind this entry, before it is applied, are checked too.
+    if (order.action == COMMAND_FENCE_TOPICS &&
+        !dispatch_has_catalog(participant->config.dispatch, order.version) &&
+        !MUTANT(STALE_LEADER_FENCES)) {
+        participant__refuse(out, STATUS_UNAVAILABLE, "the catalog of a leader is out of date");
+        return true;
+    }
     if (order.action == COMMAND_FENCE_RAISE && fence->raised &&
         order.restore.run == fence->restore.run && lock_table_count(participant__locks(self)) > 0 &&
         !MUTANT(FENCE_SKIPS_PREPARED)) {

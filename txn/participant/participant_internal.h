@@ -213,7 +213,10 @@ bool participant__read_blocked(struct participant_exec *self,
 
 NODISCARD bool participant__exec_acts(struct participant_exec *self, struct replica *replica,
                                       struct command_response *out);
-// Refuses a verified commit that adds to a full outbox. Returns whether it did.
+// Refuses a request that adds a message to a closed or deleted topic. Returns whether it did.
+NODISCARD bool participant__refuses_topic(const struct participant_exec *self, uint32_t topic,
+                                          struct command_response *out);
+// Likewise for a verified commit, also if it adds to a full outbox.
 NODISCARD bool participant__refuses_emits(const struct participant_exec *self, struct txn_id txn,
                                           struct slice commit, bool relays,
                                           struct command_response *out);

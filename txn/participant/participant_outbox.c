@@ -46,6 +46,42 @@ static bool acts_fit(struct slice acts, const struct shard_descriptor *descripto
     return command_acts_verify(acts) == STATUS_OK;
 }
 
+static void refuse_message(enum status st, struct command_response *out) {
+    static const uint8_t barrier = COMMAND_BARRIER_TOPIC;
+    if (st == STATUS_UNAVAILABLE) {
+        participant__refuse(out, st, "a topic deletion is in progress; retry shortly");
+        out->payload = slice_make(&barrier, 1);
+    } else if (st == STATUS_NOT_FOUND) {
+        participant__refuse(out, st, "no such topic: the topic was deleted or never created");
+    } else {
+        participant__refuse(out, st,
+                            "the shard's outbox exceeds the topic's bytes_max; see "
+                            "`lightcone outbox topics list` for the backlog");
+    }
+}
+
+bool participant__refuses_topic(const struct participant_exec *self, uint32_t topic,
+                                struct command_response *out) {
+    const struct slice start = bytes_slice(replica_descriptor(participant__replica(self))->start);
+    if (start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return false; }
+    const enum status st = dispatch_check_topic(self->participant->config.dispatch, self->shard,
+                                                shard_keyspace_of(start), topic);
+    if (st != STATUS_OK) { refuse_message(st, out); }
+    return st != STATUS_OK;
+}
+
+// A requeued dead letter moves backward in the store, so a count in pages could miss it.
+static bool refuses_requeue(const struct participant_exec *self, struct command_response *out) {
+    struct codec_reader r = command_acts_open(self->payload);
+    for (struct command_act act; command_acts_next(&r, &act);) {
+        if (act.kind == COMMAND_BACK && !MUTANT(REQUEUE_TO_CLOSED) &&
+            participant__refuses_topic(self, act.effect.topic, out)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool participant__exec_acts(struct participant_exec *self, struct replica *replica,
                             struct command_response *out) {
     struct dispatch *dispatch = self->participant->config.dispatch;
@@ -55,6 +91,7 @@ bool participant__exec_acts(struct participant_exec *self, struct replica *repli
                             "the acknowledgments are malformed or belong to another shard");
         return true;
     }
+    if (refuses_requeue(self, out)) { return true; }
     struct buf entry = participant__buf_take(self->participant);
     struct codec_writer w;
     codec_writer_init(&w, &entry);
@@ -72,20 +109,22 @@ bool participant__exec_acts(struct participant_exec *self, struct replica *repli
 bool participant__refuses_emits(const struct participant_exec *self, struct txn_id txn,
                                 struct slice commit, bool relays, struct command_response *out) {
     const struct participant_config *config = &self->participant->config;
-    if (!env_has_version(config->env, CLUSTER_VERSION_4)) { return false; }
+    if (!env_has_version(config->env, CLUSTER_VERSION_4) &&
+        participant__fence(self)->topics_version == 0) {
+        return false;
+    }
     const enum status st = dispatch_check_emits(config->dispatch, self->shard, commit);
     const bool full = st == STATUS_RESOURCE_EXHAUSTED;
     if (st == STATUS_OK || (full && (relays || command_commit_relays(commit)))) { return false; }
     // A repeat is told its first outcome.
     struct command_outcome outcome;
-    if (lock_table_find(participant__locks(self), txn) != NULL ||
-        apply_outcome(config->apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND) {
+    if (apply_outcome(config->apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND) {
         return false;
     }
-    participant__refuse(
-        out, st,
-        full ? "the shard's outbox exceeds the topic's bytes_max; see `lightcone outbox "
-               "topics list` for the backlog"
-             : "no such topic: the topic was deleted or never created");
+    // Another attempt is prepared. It may commit, so no refusal is final yet. It may also abort
+    // just before this one is applied, which would then add a message to a closed topic.
+    const bool undecided = lock_table_find(participant__locks(self), txn) != NULL;
+    if (undecided && (full || MUTANT(NEW_ATTEMPT_EMITS))) { return false; }
+    refuse_message(undecided ? STATUS_UNAVAILABLE : st, out);
     return true;
 }

@@ -454,7 +454,8 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
         return true;
     }
     if (participant__fence_stops_write(self, prepare.txn, prepare.part, out)) { return true; }
-    if (participant__refuses_emits(self, prepare.txn, prepare.part, prepare.relays, out)) {
+    if (!is_prepared(self, &prepare) &&
+        participant__refuses_emits(self, prepare.txn, prepare.part, prepare.relays, out)) {
         return true;
     }
     bool ended = false;

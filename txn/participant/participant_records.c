@@ -35,6 +35,20 @@ bool participant__export_blocked(const struct participant_exec *self,
     return true;
 }
 
+static bool refuses_records(const struct participant_exec *self, struct slice records,
+                            struct command_response *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, records);
+    for (struct command_record record; command_record_next(&r, &record);) {
+        struct command_fact fact;
+        if (command_fact_decode(&record, &fact) == STATUS_OK && fact.topic != 0 &&
+            participant__refuses_topic(self, fact.topic % COMMAND_TOPIC_DEAD, out)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool participant__exec_import(struct participant_exec *self, struct replica *replica,
                               struct command_response *out) {
     struct participant *participant = self->participant;
@@ -43,6 +57,7 @@ bool participant__exec_import(struct participant_exec *self, struct replica *rep
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the records");
         return true;
     }
+    if (!MUTANT(IMPORT_TO_CLOSED) && refuses_records(self, import.records, out)) { return true; }
     if (hlc_observe(participant->config.hlc, import.at, participant__wall(participant)) !=
         STATUS_OK) {
         participant__refuse(out, STATUS_CLOCK_AHEAD,

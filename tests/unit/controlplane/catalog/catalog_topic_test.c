@@ -60,7 +60,7 @@ static enum status delete_topic(struct catalog *catalog, uint32_t topic) {
     struct buf command;
     buf_init(&command, 1024);
     struct codec_writer w = codec_rewrite(&command);
-    catalog_delete_topic_encode(&w, &(struct catalog_delete_topic){1, topic});
+    catalog_delete_topic_encode(&w, &(struct catalog_delete_topic){1, .topic = topic});
     const enum status st = kit_apply(catalog, buf_slice(&command)).status;
     buf_deinit(&command);
     return st;

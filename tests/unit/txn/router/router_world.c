@@ -207,7 +207,7 @@ static void create_router(struct world_node *node) {
     heap_init(&node->timers);
     node->dispatch = dispatch_create(&(struct dispatch_config){
         &node->env, &node->timers, node->table, node->apply, node->map, topic_settings, node->world,
-        world_dispatch_limits, &node->support});
+        world_dispatch_limits, .support = &node->support});
     node->participant = participant_create(&(struct participant_config){
         .self = node->id,
         .env = &node->env,
