@@ -353,7 +353,7 @@ static void put_topics(struct buf *out, struct buf *command) {
     catalog_alter_topic_encode(
         &w, &(struct catalog_alter_topic){1, 1, UINT8_MAX, {true, 1, 100, .bytes_max = 1}});
     put_command(out, command);
-    catalog_delete_topic_encode(&w, &(struct catalog_delete_topic){1, 1});
+    catalog_delete_topic_encode(&w, &(struct catalog_delete_topic){.keyspace = 1, .topic = 1});
     put_command(out, command);
     catalog_create_topic_encode(&w, &create);
     put_command(out, command);
