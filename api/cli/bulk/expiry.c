@@ -4,8 +4,16 @@
 #include "api/cli/base/progress.h"
 #include "dataplane/hlc/hlc.h"
 
+enum { REFRESH_NS = 1000000000 };
+
 static bool is_in_doubt(const struct expiry *self, uint64_t expires_at) {
     if (expires_at <= self->timestamp) { return false; }
+    // Deadlines catch what a stale time misses. Asking for every row could stall the import, since
+    // the next row may expire during each request.
+    if (self->timestamp != 0 && !self->lacks_deadlines &&
+        progress_now_ns() - self->answered_ns < REFRESH_NS) {
+        return false;
+    }
     const uint64_t elapsed_us = (progress_now_ns() - self->asked_ns) / 1000;
     return self->timestamp == 0 ||
            expires_at <= hlc_add_us((struct hlc_ts){self->timestamp}, elapsed_us).v;
@@ -25,6 +33,7 @@ static enum status commit_nothing(struct expiry *self, struct slice key, struct 
         (void)err_set(err, st, "%.*s", (int)reply.result.message.size,
                       (const char *)reply.result.message.data);
     }
+    self->answered_ns = progress_now_ns();
     self->timestamp = reply.result.timestamp;
     lc_reply_free(&reply);
     return st;

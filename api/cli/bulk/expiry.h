@@ -15,6 +15,7 @@ struct expiry {
     // private
     uint64_t timestamp;  // of the last request; 0 = none yet
     uint64_t asked_ns;   // when that request began
+    uint64_t answered_ns;
 };
 
 // May ask the key's shard for the time, which can fail. An `expires_at` of 0 means never.
