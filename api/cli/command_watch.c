@@ -118,8 +118,9 @@ static void check_expirations(struct watching *self, const struct lc_watch *watc
 
 static enum cli_exit follow(struct watching *self) {
     const bool expirations = !args_flag(&self->cli->args, "no-expirations");
-    struct lc_watch *watch = (expirations ? lc_watch_open_with_expirations
-                                          : lc_watch_open)(self->session.client, &self->options);
+    uint32_t flags = expirations ? LC_WATCH_EXPIRATIONS : 0;
+    if (args_flag(&self->cli->args, "atomic-restores")) { flags |= LC_WATCH_ATOMIC_RESTORES; }
+    struct lc_watch *watch = lc_watch_open_with(self->session.client, &self->options, flags);
     enum cli_exit exit = CLI_OK;
     interrupt_catch();
     while (exit == CLI_OK && self->resolved < self->until && !interrupt_came()) {
@@ -187,6 +188,9 @@ static const struct args_option options[] = {
     {.name = "scan", .kind = ARGS_FLAG, .help = "print the existing rows before streaming changes"},
     {.name = "old", .kind = ARGS_FLAG, .help = "also print the value before each change"},
     {.name = "no-expirations", .kind = ARGS_FLAG, .help = "do not report keys that expire"},
+    {.name = "atomic-restores",
+     .kind = ARGS_FLAG,
+     .help = "hold back an in-place restore, of up to 1 GiB, until it is complete"},
     LIFETIME_VERBOSE_OPTION,
 };
 

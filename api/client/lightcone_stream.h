@@ -90,9 +90,13 @@ struct lc_watch;
 
 // Makes a watch. It begins at the first lc_watch_next.
 struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_options *options);
-// The same, but the watch also delivers each expiry as a deletion, from cluster version 11 on.
-struct lc_watch *lc_watch_open_with_expirations(struct lc_client *client,
-                                                const struct lc_watch_options *options);
+enum {
+    LC_WATCH_EXPIRATIONS = 1,      // delivers each expiry as a deletion, from cluster version 11 on
+    LC_WATCH_ATOMIC_RESTORES = 2,  // delivers an in-place restore as one batch, of up to 1 GiB
+};
+// Like lc_watch_open, with any of these flags.
+struct lc_watch *lc_watch_open_with(struct lc_client *client,
+                                    const struct lc_watch_options *options, uint32_t flags);
 // Tells whether the latest batch of changes came from a stream that delivers expirations.
 bool lc_watch_has_expirations(const struct lc_watch *self);
 // Waits up to wait_ms for more to be resolved. The changes live until the next call. Errors as

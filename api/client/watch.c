@@ -24,8 +24,8 @@ static enum status resume_from(struct lc_watch *self, uint64_t after) {
     return w.status != STATUS_OK ? w.status : buf_append(w.buf, buf_slice(&self->options));
 }
 
-static struct lc_watch *create(struct lc_client *client, const struct lc_watch_options *options,
-                               bool expirations) {
+struct lc_watch *lc_watch_open_with(struct lc_client *client,
+                                    const struct lc_watch_options *options, uint32_t flags) {
     struct lc_watch *self = mem_alloc(sizeof(*self));
     struct proto_writer w;
     lc__follow_init(&self->follow, client, "/lightcone.v1.Data/Watch", false);
@@ -39,18 +39,14 @@ static struct lc_watch *create(struct lc_client *client, const struct lc_watch_o
     proto_put_uint(&w, 6, options->old_values);
     proto_put_uint(&w, 7, options->resolved_interval_ms);
     proto_put_uint(&w, 8, true);  // types
-    proto_put_uint(&w, 9, expirations);
+    proto_put_uint(&w, 9, (flags & LC_WATCH_EXPIRATIONS) != 0);
+    proto_put_uint(&w, 10, (flags & LC_WATCH_ATOMIC_RESTORES) != 0);
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
     return self;
 }
 
 struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_options *options) {
-    return create(client, options, false);
-}
-
-struct lc_watch *lc_watch_open_with_expirations(struct lc_client *client,
-                                                const struct lc_watch_options *options) {
-    return create(client, options, true);
+    return lc_watch_open_with(client, options, 0);
 }
 
 bool lc_watch_has_expirations(const struct lc_watch *self) {
@@ -132,7 +128,7 @@ enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_cha
         self->broken = take(self, message);
     }
     if (self->broken != STATUS_OK) {
-        return err_set(err, self->broken, "the changes at one timestamp %s",
+        return err_set(err, self->broken, "the changes of one timestamp or restore %s",
                        self->broken == STATUS_CORRUPT ? "cannot be decoded"
                                                       : "exceed 1 GiB or the available memory");
     }

@@ -104,6 +104,17 @@ class RestoreTest(LibraryCase):
         self.fence("FINISH")
         self.assertEqual(next([it.key for it in batch] for batch, _ in watch.batches() if batch), [b"a", b"x"])
 
+    def test_the_cli_can_hold_back_a_restore(self):
+        words = [LIGHTCONE, "--address", self.node.rpc, "watch", self.name, "--atomic-restores", "--format", "json"]
+        job = self.enterContext(contextlib.closing(Job(words, {})))
+        job.wait_for(1)
+        self.fence("FENCE")
+        for key in KEYS:
+            self.write(key, b"new")
+        self.assertEqual({it["kind"] for it in job.lines}, {"resolved"})
+        self.fence("FINISH")
+        wait(lambda: "put put put resolved" in " ".join(it["kind"] for it in job.lines), 120, "the whole restore")
+
 
 if __name__ == "__main__":
     unittest.main()
