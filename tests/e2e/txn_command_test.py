@@ -334,9 +334,13 @@ class TxnCommandTest(unittest.TestCase):
     def one_shard_a_node(self):
         """A key led by each node, and its shard, by the node's id."""
         found = {}
-        for shard in Cluster.shards("t", self.cluster.nodes[0]):
-            found.setdefault(shard.leader, (shard.start[4:] + b"\x01k", shard.id))
-        self.assertEqual(len(found), 3)
+
+        def has_three_leaders():
+            found.clear()
+            for shard in Cluster.shards("t", self.cluster.nodes[0]):
+                found.setdefault(shard.leader, (shard.start[4:] + b"\x01k", shard.id))
+            return len(found) == 3 and 0 not in found
+        wait(has_three_leaders, 60, "a leader on each node")
         return found
 
     def traced(self, txn, *kinds):
