@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-enum { DAY_S = 86400, LOOK_S = 60 };
+enum { DAY_S = 86400, LOOK_S = 60, SHORT_LIVED_S_MAX = 84 * 3600 };
 #define SECOND_NS INT64_C(1000000000)
 
 static int64_t now_s(void) {
@@ -42,6 +42,12 @@ static void set_expiry(const char *which, int64_t end_s, int64_t lifetime_s) {
                 (lifetime_s < most_s ? lifetime_s : most_s) * SECOND_NS);
 }
 
+// Log-based alerts rely on the fixed thresholds, so they scale only for short-lived certificates.
+static enum tls_urgency log_urgency(int64_t end_s, int64_t lifetime_s) {
+    return tls_urgency_of(end_s - now_s(),
+                          lifetime_s <= SHORT_LIVED_S_MAX ? lifetime_s : INT64_MAX);
+}
+
 static void report(struct certificates *self) {
     uint64_t number = 0;
     struct tls_set *set = tls_keeper_get(self->keeper, &number);
@@ -56,8 +62,8 @@ static void report(struct certificates *self) {
                  LOG_STR("name", tls_name_format(&set->name, uri)),
                  LOG_STR("expires", tls_time_format(set->expires_s, text)));
     }
-    const enum tls_urgency node = tls_urgency_of(set->expires_s - now_s(), set->lifetime_s);
-    const enum tls_urgency ca = tls_urgency_of(set->ca_expires_s - now_s(), set->ca_lifetime_s);
+    const enum tls_urgency node = log_urgency(set->expires_s, set->lifetime_s);
+    const enum tls_urgency ca = log_urgency(set->ca_expires_s, set->ca_lifetime_s);
     const bool is_worse = node > self->node_urgency || ca > self->ca_urgency;
     self->node_urgency = node;
     self->ca_urgency = ca;

@@ -180,7 +180,7 @@ class PortsTest(unittest.TestCase):
             self.assertIn(reason, line(self.node, "tls.reload.refused")["reason"])
             self.assertEqual(served(self.node.rpc), first)
         for days, level in ((20, "warn"), (3, "error")):
-            folder = self.pki.node("n1", days=(-300, days))
+            folder = self.pki.node("n1", days=(-1, days))
             install(folder, tls_dir(self.node))
             reload(self.node)
             self.assertEqual(served(self.node.rpc), (folder / "node.crt").read_text())
