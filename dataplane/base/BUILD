@@ -2,7 +2,7 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 exports_files(
-    ["mutant.h"],
+    ["mutant_list.inc"],
     visibility = ["//tests/mutants:__pkg__"],
 )
 
@@ -36,6 +36,7 @@ lightcone_cc_library(
         "mem.h",
         "minmax.h",
         "mutant.h",
+        "mutant_list.inc",
         "plural.h",
         "prng.h",
         "release.h",

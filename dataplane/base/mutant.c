@@ -12,10 +12,11 @@
 #include <string.h>
 #endif
 
-static const char *const mutant_names[MUTANT_COUNT] = {[MUTANT_NONE] = "none",
-#define MUTANT_ROW(name, number, text) [MUTANT_##name] = #name,
-                                                       MUTANT_LIST(MUTANT_ROW)
-#undef MUTANT_ROW
+static const char *const mutant_names[MUTANT_COUNT] = {
+    [MUTANT_NONE] = "none",
+#define X(name, number, text) [MUTANT_##name] = #name,
+#include "dataplane/base/mutant_list.inc"
+#undef X
 };
 
 #ifdef LIGHTCONE_MUTANTS

@@ -21,7 +21,7 @@ RUNNER = [
 # The table, and the programs that it names.
 TABLE = [
     "table.txt",
-    "//dataplane/base:mutant.h",
+    "//dataplane/base:mutant_list.inc",
     "//tests/data/raft:scripts",
     "//tests/e2e:backup_contents_test.py",
     "//tests/e2e:backup_follow_test.py",

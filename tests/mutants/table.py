@@ -7,7 +7,7 @@ from typing import NamedTuple
 from runs import Case, Seed
 
 TABLE = pathlib.Path("tests/mutants/table.txt")
-HEADER = pathlib.Path("dataplane/base/mutant.h")
+HEADER = pathlib.Path("dataplane/base/mutant_list.inc")
 
 
 class Mutant(NamedTuple):
@@ -36,7 +36,7 @@ def load(only: list[str]) -> list[Mutant]:
     """Returns the named mutants, or all. Exits unless the table has exactly one row for each mutant of the header."""
     mutants = parse(TABLE.read_text())
     listed = [mutant.name for mutant in mutants]
-    declared = re.findall(r"^ +X\((\w+),", HEADER.read_text(), re.M)
+    declared = re.findall(r"^ *X\((\w+),", HEADER.read_text(), re.M)
     if unknown := {*listed, *only} - set(declared):
         raise SystemExit(f"not in {HEADER}: {', '.join(sorted(unknown))}")
     if wrong := [name for name in declared if listed.count(name) != 1]:
