@@ -208,3 +208,9 @@ test('concurrent reads may exceed one response', async () => {
   const values = await db.transact((txn) => Promise.all(Array.from({ length: 18 }, () => txn.get('large'))));
   assert.deepEqual(values.map((value) => value.length), Array(18).fill(1 << 20));
 });
+
+test('transaction IDs start with the time', async () => {
+  const before = Date.now();
+  const time = (await db.transact((txn) => txn.id)).readUIntBE(0, 6);
+  assert.ok(before <= time && time <= Date.now());
+});

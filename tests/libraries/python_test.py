@@ -17,6 +17,7 @@ import time
 import unittest
 import uuid
 from collections.abc import Generator
+from unittest import mock
 
 import grpc
 
@@ -143,6 +144,11 @@ class LeasesTest(unittest.TestCase):
 
 
 class ApiTest(JobCase):
+    def test_transaction_ids_start_with_the_time(self):
+        with mock.patch("time.time_ns", return_value=0x010203040506 * 10**6):
+            ids = {self.db.transact(lambda txn: txn.id) for _ in range(2)}
+        self.assertEqual([it[:6].hex() for it in ids], ["010203040506"] * 2)
+
     def test_ranges(self):
         db = self.db
         db.commit(*(put(key, "") for key in ("a", "b", "i1", "i2", "i3", "x")))

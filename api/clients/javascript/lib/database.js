@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The calls on a keyspace.
 'use strict';
-const { randomBytes } = require('node:crypto');
 const admin = require('./admin.js');
 const credentials = require('./credentials.js');
 const effects = require('./effects.js');
@@ -107,7 +106,7 @@ class Database {
   #commit(name, rest, own, build, send = outcome.commit) {
     const [call, options] = this.#call(name, rest, [...own, ...COMMIT]);
     const { txnId, when } = options;
-    const id = txnId === undefined ? randomBytes(16) : toBytes(txnId, 'txnId');
+    const id = txnId === undefined ? outcome.newTxnId() : toBytes(txnId, 'txnId');
     if (id.length !== 16) throw new InvalidArgument(`txnId has ${id.length} bytes instead of 16`);
     const request = this.#request({ txnId: id, mutations: build(pick(options, own)), conditions: mutations.toConditions(when) });
     return send(call, request, txnId === undefined);

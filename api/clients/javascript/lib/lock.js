@@ -83,7 +83,7 @@ class Lock {
 
   #commit(mutation, condition, options) {
     const { keyspace, nodes } = this.#call;
-    const request = { keyspace, txnId: randomBytes(16), mutations: [mutation], conditions: [condition], hlc: String(nodes.newest) };
+    const request = { keyspace, txnId: outcome.newTxnId(), mutations: [mutation], conditions: [condition], hlc: String(nodes.newest) };
     return outcome.commit(this.#call.sequel(options), request, false);
   }
 

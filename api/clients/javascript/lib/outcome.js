@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Commits, and what became of one whose answer was lost.
 'use strict';
+const { randomBytes } = require('node:crypto');
 const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
 const { warnIfSkipped } = require('./default_ttl.js');
@@ -92,4 +93,11 @@ async function increment(call, request, maySettle) {
   return counter ? BigInt(counter.value) : lost();
 }
 
-module.exports = { COMMITTED, ABORTED, homeOf, settle, resolve, withoutDoubt, timestampOf, commit, increment };
+// Starts with the time, because nodes store outcomes in ID order. A wrong clock only makes that slower.
+function newTxnId() {
+  const id = randomBytes(16);
+  id.writeUIntBE(Math.abs(Date.now()) % 2 ** 48, 0, 6);
+  return id;
+}
+
+module.exports = { COMMITTED, ABORTED, newTxnId, homeOf, settle, resolve, withoutDoubt, timestampOf, commit, increment };

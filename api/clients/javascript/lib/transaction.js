@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Interactive transactions: one stream a try, and the loop that tries again.
 'use strict';
-const { randomBytes } = require('node:crypto');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
@@ -300,7 +299,7 @@ function noteConflict(tries, { read }, error) {
 
 async function run(call, fn, conditions) {
   // What one try leaves to the next. `begin` is that of the first: the older of two in conflict wins. Contended keys are locked first.
-  const tries = { txnId: randomBytes(16), begin: undefined, conflicts: 0, contended: [], mergesReads: true, locksKeys: true };
+  const tries = { txnId: outcome.newTxnId(), begin: undefined, conflicts: 0, contended: [], mergesReads: true, locksKeys: true };
   for (;;) {
     call.signal?.throwIfAborted();
     const attempt = new Attempt(call, tries);
@@ -330,9 +329,9 @@ async function run(call, fn, conditions) {
         await warnIfSkipped(call, [...attempt.firsts.values()]);
         return result;
       }
-      [tries.txnId, error] = [randomBytes(16), outcome.withoutDoubt(error)];
+      [tries.txnId, error] = [outcome.newTxnId(), outcome.withoutDoubt(error)];
     } else if (isSettled(error)) { // An operator has settled the id.
-      [tries.txnId, error] = [randomBytes(16), new AbortedRetry(error.message)];
+      [tries.txnId, error] = [outcome.newTxnId(), new AbortedRetry(error.message)];
     }
     noteConflict(tries, attempt, error);
     await call.recover(error);

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """One attempt of a transaction, on one Transact stream. Requests that are queued together share a round trip."""
 import dataclasses
-import os
 from collections.abc import Iterable, Iterator
 
 from . import fork, wire
@@ -12,7 +11,7 @@ from .errors import DeadlineExceeded, FailedPrecondition, LightconeError, from_d
 from .journal import PAGE_ROWS, Entry
 from .row import Row, row_of, rows_of
 from .scan import Remainder
-from .values import Key, expect, to_keys
+from .values import Key, expect, new_txn_id, to_keys
 
 _WRITE_BYTES_MAX = 1 << 20
 _ITEMS_MAX = 1000  # keys or mutations per request
@@ -22,7 +21,7 @@ _ENDED = "the transaction has ended: use it only inside its function"
 @dataclasses.dataclass
 class History:
     """What one attempt passes to the next."""
-    txn_id: bytes = dataclasses.field(default_factory=lambda: os.urandom(16))
+    txn_id: bytes = dataclasses.field(default_factory=new_txn_id)
     begin: int = 0  # of the first attempt: the older of two conflicting transactions wins
     conflicts: int = 0
     contended: list[bytes] = dataclasses.field(default_factory=list)  # keys to lock first, so that the attempt waits its turn

@@ -23,7 +23,7 @@ from .runtime import Event, Runtime
 from .scan import Remainder, Scan
 from .subscription import Subscription
 from .url import parse
-from .values import Data, Key, expect, range_of, to_int, to_key, to_keys, to_txn_id, watched_range
+from .values import Data, Key, expect, new_txn_id, range_of, to_int, to_key, to_keys, to_txn_id, watched_range
 from .watch import Feed
 from .worker import Worker
 
@@ -157,7 +157,7 @@ class Client:
         """
         mutation = mutations.increment(key, amount, ttl, min, max)
         mutation.increment.returns_value = True
-        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=os.urandom(16), mutations=[mutation], hlc=self.nodes.newest)
+        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id(), mutations=[mutation], hlc=self.nodes.newest)
         return await outcome.increment(self._call(timeout, traceparent), request)
 
     async def set_counter(self, key: Key, value: int, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
@@ -172,7 +172,7 @@ class Client:
         """
         for part in parts:
             expect(part, pb.Mutation, "each positional argument of commit")
-        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=os.urandom(16) if txn_id is None else to_txn_id(txn_id), mutations=parts,
+        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id() if txn_id is None else to_txn_id(txn_id), mutations=parts,
                                    conditions=mutations.to_conditions(when), hlc=self.nodes.newest)
         return (await outcome.commit(self._call(timeout, traceparent), request, may_settle=txn_id is None)).timestamp
 

@@ -16,6 +16,7 @@ from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, 
 from .expiry import Duration, to_seconds
 from .facade import blocking
 from .runtime import Flag
+from .values import new_txn_id
 
 _TTL_MIN, _TTL_MAX = 0.1, 86400
 _TEXT_MAX = 1024
@@ -91,7 +92,7 @@ class Ownership:
             call = Call(nodes, self._call.keyspace, min(self._ttl, self._call.timeout, _UNDO_WAIT), None)
             if txn_id:  # The put may still be in flight.
                 await outcome.settle(call, txn_id, self.key)
-            request = pb.CommitRequest(keyspace=call.keyspace, txn_id=os.urandom(16), mutations=[mutations.delete(self.key)],
+            request = pb.CommitRequest(keyspace=call.keyspace, txn_id=new_txn_id(), mutations=[mutations.delete(self.key)],
                                        conditions=[self.condition])
             await outcome.commit(call, request, may_settle=False)
 
@@ -105,13 +106,13 @@ class Ownership:
                 self._over.set()
 
     async def _commit(self, mutation: pb.Mutation, condition: pb.Condition, timeout: float, txn_id: bytes = b"") -> int:
-        request = pb.CommitRequest(keyspace=self._call.keyspace, txn_id=txn_id or os.urandom(16), mutations=[mutation], conditions=[condition],
+        request = pb.CommitRequest(keyspace=self._call.keyspace, txn_id=txn_id or new_txn_id(), mutations=[mutation], conditions=[condition],
                                    hlc=self._call.nodes.newest)
         return (await outcome.commit(self._call.sequel(timeout), request, may_settle=False)).timestamp
 
     async def _take(self) -> bool:
         """Tries once. Returns False if the key is another's."""
-        txn_id = os.urandom(16)
+        txn_id = new_txn_id()
         try:
             self._sent = _now()
             self.token = await self._commit(self._put, mutations.absent(self.key), self._call.timeout, txn_id)

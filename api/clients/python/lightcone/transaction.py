@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Interactive transactions and their retry loop."""
-import os
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -12,7 +11,7 @@ from .effects import Effect
 from .errors import AbortedRetry, InvalidArgument, LightconeError, PermissionDenied, ResourceExhausted
 from .expiry import Duration, Instant
 from .facade import blocking, iterating
-from .values import Data, Key
+from .values import Data, Key, new_txn_id
 
 _LOCKS_MAX = 100  # the node's limit
 _STARVING_AFTER = 8  # conflicts
@@ -116,8 +115,8 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
                 txn.timestamp = outcome.timestamp_of(call, status, tested)
                 await default_ttl.warn_if_skipped(call, attempt.firsts.values())
                 return result
-            history.txn_id, error = os.urandom(16), outcome.without_doubt(error)
+            history.txn_id, error = new_txn_id(), outcome.without_doubt(error)
         elif is_settled(error):  # An operator has settled the id.
-            history.txn_id, error = os.urandom(16), AbortedRetry(error.message, address=error.address)
+            history.txn_id, error = new_txn_id(), AbortedRetry(error.message, address=error.address)
         _note_conflict(history, attempt, error)
         await call.recover(error)

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Argument validation, and conversion of keys and values to bytes."""
 import inspect
+import os
+import time
 from collections.abc import Iterable
 from typing import Any, TypeVar
 
@@ -46,6 +48,11 @@ def to_int(number: int, name: str, low: int, high: int) -> int:
     if not low <= number <= high:
         raise InvalidArgument(f"{name} must be between {low} and {high}, not {number}")
     return number
+
+
+def new_txn_id() -> bytes:
+    """Starts with the time, because nodes store outcomes in ID order. A wrong clock only makes that slower."""
+    return (time.time_ns() // 1_000_000 % 2**48).to_bytes(6, "big") + os.urandom(10)
 
 
 def to_txn_id(txn_id: bytes) -> bytes:
