@@ -15,6 +15,13 @@
 enum { LINE_SIZE = 3 * PATH_MAX };
 static const uint64_t UNLIMITED_MIN = UINT64_C(1) << 62;  // v1 shows no limit as almost 2^63
 
+// One hierarchy's view of a resource.
+struct controller {
+    const char *name;
+    uint64_t (*limit)(const char *dir, bool is_v2);  // of one group
+    bool is_v2;
+};
+
 static FILE *open_in(const char *dir, const char *name) {
     char path[PATH_MAX];
     return snprintf(path, sizeof(path), "%s/%s", dir, name) < PATH_MAX ? fopen(path, "re") : NULL;
@@ -42,7 +49,7 @@ static uint64_t read_limit(const char *dir, const char *name, const char *label)
     return limit;
 }
 
-static uint64_t group_limit(const char *dir, bool is_v2) {
+static uint64_t memory_limit(const char *dir, bool is_v2) {
     if (is_v2) {
         return min_u64(read_limit(dir, "memory.max", ""), read_limit(dir, "memory.high", ""));
     }
@@ -51,8 +58,30 @@ static uint64_t group_limit(const char *dir, bool is_v2) {
                    read_limit(dir, "memory.stat", "hierarchical_memory_limit "));
 }
 
+// Returns whole cores, rounded up. cpu.max holds "QUOTA PERIOD", where the quota may be "max".
+static uint64_t cpu_limit(const char *dir, bool is_v2) {
+    uint64_t quota = UINT64_MAX;
+    uint64_t period = 0;
+    FILE *file = is_v2 ? open_in(dir, "cpu.max") : NULL;
+    if (file != NULL) {
+        char line[LINE_SIZE];
+        if (read_line(file, line)) {
+            char *end = NULL;
+            quota = strtoull(line, &end, 10);
+            period = strtoull(end, NULL, 10);
+        }
+        (void)fclose(file);
+    } else {
+        quota = read_limit(dir, "cpu.cfs_quota_us", "");
+        period = read_limit(dir, "cpu.cfs_period_us", "");
+    }
+    if (period == 0 || max_u64(quota, period) >= UNLIMITED_MIN) { return UINT64_MAX; }
+    return (quota + period - 1) / period;
+}
+
 // Walks from the group up to the mount point, which shows the subtree `root`.
-static uint64_t mount_limit(const char *mount, const char *root, const char *group, bool is_v2) {
+static uint64_t mount_limit(const char *mount, const char *root, const char *group,
+                            struct controller controller) {
     uint64_t limit = UINT64_MAX;
     const size_t size = strcmp(root, "/") == 0 ? 0 : strlen(root);
     if (strncmp(group, root, size) != 0) { return limit; }
@@ -62,7 +91,7 @@ static uint64_t mount_limit(const char *mount, const char *root, const char *gro
     if (snprintf(dir, sizeof(dir), "%s%s/", mount, below) >= PATH_MAX) { return limit; }
     for (char *slash; (slash = strrchr(dir + strlen(mount), '/')) != NULL;) {
         *slash = '\0';
-        limit = min_u64(limit, group_limit(dir, is_v2));
+        limit = min_u64(limit, controller.limit(dir, controller.is_v2));
     }
     return limit;
 }
@@ -82,37 +111,38 @@ static const char *unescape(char *text) {
     return text;
 }
 
-static bool lists_memory(char *list) {
+static bool lists(char *list, const char *name) {
     while (list != NULL) {
-        if (strcmp(strsep(&list, ", "), "memory") == 0) { return true; }
+        if (strcmp(strsep(&list, ", "), name) == 0) { return true; }
     }
     return false;
 }
 
 // A line is "ID PARENT DEVICE ROOT MOUNT OPTIONS... - TYPE SOURCE CONTROLLERS".
-static uint64_t hierarchy_limit(const char *proc_self, const char *group, bool is_v2) {
+static uint64_t hierarchy_limit(const char *proc_self, const char *group,
+                                struct controller controller) {
     enum { ROOT = 3, MOUNT, FIELD_COUNT };
     uint64_t limit = UINT64_MAX;
     FILE *file = open_in(proc_self, "mountinfo");
     if (file == NULL) { return limit; }
     for (char line[LINE_SIZE]; read_line(file, line);) {
-        char *type = strstr(line, is_v2 ? " - cgroup2 " : " - cgroup ");
-        if (type == NULL || (!is_v2 && !lists_memory(type))) { continue; }
+        char *type = strstr(line, controller.is_v2 ? " - cgroup2 " : " - cgroup ");
+        if (type == NULL || (!controller.is_v2 && !lists(type, controller.name))) { continue; }
         char *fields[FIELD_COUNT];
         char *rest = line;
         for (size_t i = 0; i < FIELD_COUNT; i++) {
             fields[i] = strsep(&rest, " ");
         }
         if (rest == NULL) { continue; }
-        limit = min_u64(limit,
-                        mount_limit(unescape(fields[MOUNT]), unescape(fields[ROOT]), group, is_v2));
+        limit = min_u64(
+            limit, mount_limit(unescape(fields[MOUNT]), unescape(fields[ROOT]), group, controller));
     }
     (void)fclose(file);
     return limit;
 }
 
 // A line is "ID:CONTROLLERS:PATH", without controllers for v2.
-uint64_t cgroup_memory_limit(const char *proc_self) {
+static uint64_t process_limit(const char *proc_self, struct controller controller) {
     uint64_t limit = UINT64_MAX;
     FILE *file = open_in(proc_self, "cgroup");
     if (file == NULL) { return limit; }
@@ -121,11 +151,19 @@ uint64_t cgroup_memory_limit(const char *proc_self) {
         (void)strsep(&group, ":");
         char *controllers = strsep(&group, ":");
         if (group == NULL) { continue; }
-        const bool is_v2 = controllers[0] == '\0';
-        if (is_v2 || lists_memory(controllers)) {
-            limit = min_u64(limit, hierarchy_limit(proc_self, group, is_v2));
+        controller.is_v2 = controllers[0] == '\0';
+        if (controller.is_v2 || lists(controllers, controller.name)) {
+            limit = min_u64(limit, hierarchy_limit(proc_self, group, controller));
         }
     }
     (void)fclose(file);
     return limit;
+}
+
+uint64_t cgroup_memory_limit(const char *proc_self) {
+    return process_limit(proc_self, (struct controller){"memory", .limit = memory_limit});
+}
+
+uint64_t cgroup_cpu_limit(const char *proc_self) {
+    return process_limit(proc_self, (struct controller){"cpu", .limit = cpu_limit});
 }

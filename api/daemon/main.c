@@ -221,7 +221,8 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     options.node.log_write_buffer_size = settings.memory.log_write_buffer_size;
     options.node.changes_size = settings.memory.changes_size;
     options.node.alone = arguments->dev;
-    options.poller_count = arguments->pollers > 0 ? (uint32_t)arguments->pollers : 0;
+    options.poller_count =
+        arguments->pollers > 0 ? (uint32_t)arguments->pollers : settings_pollers(&settings);
     struct daemon *daemon = NULL;
     struct err err = {0};
     struct certificates certificates;

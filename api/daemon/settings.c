@@ -2,9 +2,14 @@
 #include "api/daemon/settings.h"
 
 #include "api/daemon/cgroup.h"
+#include "api/rpc/rpc.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
 
+#include <sched.h>
+
+enum { CORES_PER_POLLER = 4 };
 enum { DATA_MEMTABLES = 5, LOG_MEMTABLES = 4 };  // in memory under heavy writes
 
 static void log_suspicious(const char *setting, const char *value, const char *why) {
@@ -22,6 +27,17 @@ void settings_init(struct settings *self, struct node_config_source source,
         .source = source, .initial = config, .cgroup_limit = cgroup_memory_limit("/proc/self")};
     self->memory = node_config_fit_memory(config, self->cgroup_limit);
     node_config_each_suspicious(config, log_suspicious);
+}
+
+uint32_t settings_pollers(const struct settings *self) {
+    if (self->initial->pollers != 0) { return (uint32_t)self->initial->pollers; }
+    uint64_t cores = cgroup_cpu_limit("/proc/self");
+    cpu_set_t allowed;
+    // This fails only on a machine with more processors than the set holds.
+    if (sched_getaffinity(0, sizeof(allowed), &allowed) == 0) {
+        cores = min_u64(cores, (uint64_t)CPU_COUNT(&allowed));
+    }
+    return (uint32_t)min_u64(max_u64(cores / CORES_PER_POLLER, 1), RPC_POLLERS_MAX);
 }
 
 void settings_log_memory(const struct settings *self) {

@@ -48,6 +48,7 @@ struct node_config {
     uint64_t max_inflight_calls;
     uint64_t max_inflight_bytes;
     uint64_t memory_mb;
+    uint64_t pollers;
     uint64_t cache_mb;
     uint64_t write_buffer_mb;
     uint64_t read_threads;

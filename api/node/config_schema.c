@@ -85,6 +85,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {NUMBER("limits.memory_mb", memory_mb, 0, 1 << 30),
      .help = "Memory available to the node; 0 means the cgroup's limit. Below 2GiB, the [memory "
              "defaults](../how-to/hardware.md#memory-limits) shrink. This is not a hard cap."},
+    {NUMBER("limits.pollers", pollers, 0, 8),
+     .help = "Threads that serve gRPC; 0 means one per four cores that CPU affinity and the cgroup "
+             "allow, from 1 to 8. `--pollers` overrides it."},
     {NUMBER("limits.cache_mb", cache_mb, 8, 1 << 20),
      .help = "Block cache size of the data store."},
     {NUMBER("limits.write_buffer_mb", write_buffer_mb, 1, 4096),

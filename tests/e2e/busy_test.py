@@ -37,7 +37,7 @@ class BusyTest(unittest.TestCase):
             wait(lambda: db.get("session") is None, 60, "the key's expiry")
 
     def test_many_features_under_load_and_a_clean_shutdown(self):
-        cluster = self.cluster = self.enterContext(SecureCluster(4, extra="  write_buffer_mb: 1", http=True))
+        cluster = self.cluster = self.enterContext(SecureCluster(4, extra="  write_buffer_mb: 1\n  pollers: 3", http=True))
         cluster.found(deadline=120)
         self.cli("cluster", "settings", "balance=off")
         cluster.create("t", shards=4).create("bulk", shards=1)

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a node makes of its configuration and environment, and what it reports about them."""
+import contextlib
+import os
+import pathlib
 import re
 import signal
 import socket
@@ -31,6 +34,18 @@ class ConfigTest(unittest.TestCase):
 
     def settings(self, event):
         return [item["setting"] for item in lines(self.node, event)]
+
+    def test_pollers_follow_the_cpu_affinity_or_the_setting(self):
+        def pollers():
+            with contextlib.suppress(OSError):  # A thread has just exited.
+                return sum(it.read_text() == "rpc-poller\n" for it in pathlib.Path(f"/proc/{self.node.process.pid}/task").glob("*/comm"))
+        self.node.command = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]
+        self.enterContext(self.cluster).found()
+        wait(lambda: pollers() == 1)
+        self.node.kill()
+        self.edit("limits:", "limits:\n  pollers: 3")
+        self.node.start()
+        wait(lambda: pollers() == 3)
 
     # Regression: a reload reported success and ignored most changes.
     def test_a_reload_names_what_needs_a_restart(self):

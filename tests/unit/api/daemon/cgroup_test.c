@@ -90,10 +90,28 @@ static void test_cgroup_missing_or_malformed_files_impose_no_limit(void **state)
     }
 }
 
+static void test_cgroup_cpu_quota_is_rounded_up(void **state) {
+    (void)state;
+    put("self/cgroup", "3:cpuset:/other\n2:cpu,cpuacct:/\n0::/a");
+    put("self/mountinfo", "2 1 0:2 / v2 rw - cgroup2 none rw\n"
+                          "3 1 0:3 / v1 rw - cgroup none rw,cpu,cpuacct");
+    put("v2/a/cpu.max", "max 100000");
+    put("v1/cpu.cfs_quota_us", "-1");
+    put("v1/cpu.cfs_period_us", "50000");
+    put("v1/other/cpu.cfs_quota_us", "1");
+    put("v1/other/cpu.cfs_period_us", "1");
+    assert_int_equal(cgroup_cpu_limit("self"), UINT64_MAX);
+    put("v2/cpu.max", "750000 100000");
+    assert_int_equal(cgroup_cpu_limit("self"), 8);
+    put("v1/cpu.cfs_quota_us", "200000");
+    assert_int_equal(cgroup_cpu_limit("self"), 4);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_cgroup_v2_takes_the_lowest_ancestor, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cgroup_v1_in_a_container, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cgroup_cpu_quota_is_rounded_up, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cgroup_missing_or_malformed_files_impose_no_limit,
                                         setup, teardown),
     };
