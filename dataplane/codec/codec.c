@@ -9,6 +9,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 
+#include <endian.h>
 #include <string.h>
 
 void codec_writer_init(struct codec_writer *self, struct buf *buf) {
@@ -27,7 +28,7 @@ void codec_put_raw(struct codec_writer *self, struct slice s) {
 }
 
 // Where the next bytes are written in their place; NULL once the writer has failed.
-static uint8_t *room_for(struct codec_writer *self, size_t size) {
+static inline uint8_t *room_for(struct codec_writer *self, size_t size) {
     if (self->status != STATUS_OK) { return NULL; }
     uint8_t *at = buf_room(self->buf, size);
     if (at != NULL) { return at; }
@@ -45,14 +46,16 @@ void codec_put_u8(struct codec_writer *self, uint8_t v) {
 void codec_put_u32(struct codec_writer *self, uint32_t v) {
     uint8_t *at = room_for(self, sizeof(v));
     if (at == NULL) { return; }
-    codec_store_u32(at, v);
+    v = htole32(v);
+    memcpy(at, &v, sizeof(v));
     buf_filled(self->buf, sizeof(v));
 }
 
 void codec_put_u64(struct codec_writer *self, uint64_t v) {
     uint8_t *at = room_for(self, sizeof(v));
     if (at == NULL) { return; }
-    codec_store_u64(at, v);
+    v = htole64(v);
+    memcpy(at, &v, sizeof(v));
     buf_filled(self->buf, sizeof(v));
 }
 
@@ -117,18 +120,26 @@ uint8_t codec_get_u8(struct codec_reader *self) {
 }
 
 uint32_t codec_get_u32(struct codec_reader *self) {
-    const uint8_t *from = take(self, sizeof(uint32_t));
-    return from != NULL ? codec_load_u32(from) : 0;
+    uint32_t v = 0;
+    const uint8_t *from = take(self, sizeof(v));
+    if (from != NULL) { memcpy(&v, from, sizeof(v)); }
+    return le32toh(v);
 }
 
 uint64_t codec_get_u64(struct codec_reader *self) {
-    const uint8_t *from = take(self, sizeof(uint64_t));
-    return from != NULL ? codec_load_u64(from) : 0;
+    uint64_t v = 0;
+    const uint8_t *from = take(self, sizeof(v));
+    if (from != NULL) { memcpy(&v, from, sizeof(v)); }
+    return le64toh(v);
 }
 
 uint64_t codec_get_varint(struct codec_reader *self) {
     // A reader that failed stands at its end.
     const uint8_t *at = self->at;
+    if (at < self->end && *at < 0x80) {  // most counts and sizes
+        self->at++;
+        return *at;
+    }
     uint64_t value = 0;
     for (unsigned i = 0; i < CODEC_VARINT_SIZE_MAX && at < self->end; i++) {
         const uint8_t byte = *at++;

@@ -33,7 +33,8 @@ static_assert(ENGINE_VERSION_SUFFIX_SIZE == sizeof(uint64_t), "a timestamp ends 
 
 // Bytes before the first zero, or all.
 static size_t run_size(const uint8_t *at, size_t left) {
-    const uint8_t *zero = left > 0 ? memchr(at, ESCAPE, left) : NULL;
+    if (left == 0 || *at == ESCAPE) { return 0; }  // a keyspace id begins with zeros
+    const uint8_t *zero = memchr(at, ESCAPE, left);
     return zero == NULL ? left : (size_t)(zero - at);
 }
 
