@@ -10,6 +10,7 @@
 // of a transaction.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "txn/apply/apply_internal.h"
@@ -64,10 +65,8 @@ static void keep_refusal(struct resolving *self) {
 }
 
 static struct slice anchor_of(const struct lock_holder *holder) {
-    struct command_prepare_view prepare;
+    struct command_prepare_view prepare = command_prepare_of(holder->prepare);
     struct slice anchor = SLICE_EMPTY;
-    const enum status st = command_prepare_decode(holder->prepare, &prepare);
-    ASSERT(st == STATUS_OK);
     for (uint32_t i = 0; i <= prepare.self; i++) {
         const bool found = command_anchors_next(&prepare.participants, &anchor);
         ASSERT(found);
@@ -99,9 +98,7 @@ static void commit_prepared(struct resolving *self) {
     const struct lock_holder *holder = self->holder;
     ASSERT(!hlc_before(commit, holder->prepared));
     ASSERT(hlc_before(commit, self->now) || MUTANT(DECIDED_NOT_ADOPTED));
-    struct command_prepare_view prepare;
-    const enum status st = command_prepare_decode(holder->prepare, &prepare);
-    ASSERT(st == STATUS_OK);
+    const struct command_prepare_view prepare = command_prepare_of(holder->prepare);
     const struct hlc_ts ts = MUTANT(COMMIT_TS_LOCAL) ? holder->prepared : commit;
     apply__mutate(self->apply, self->shard, prepare.part, ts,
                   MUTANT(PREPARED_TS_LOST) ? ts : holder->prepared);
@@ -276,76 +273,71 @@ static void resolve_one(struct resolving *self) {
     ASSERT(false);  // the decoder lets no other decision pass
 }
 
-static bool verify(struct slice payload) {
+// Returns an array that the caller frees, or NULL if any resolution is corrupt.
+static struct command_resolution *decode(struct slice payload, uint32_t *out_count) {
     struct command_resolve_reader reader;
-    struct command_resolution item;
-    enum status st = command_resolve_open(&reader, payload);
-    for (uint32_t i = 0; st == STATUS_OK && i < reader.count; i++) {
-        st = command_resolve_next(&reader, &item);
+    if (command_resolve_open(&reader, payload) != STATUS_OK) { return NULL; }
+    struct command_resolution *items = mem_realloc(NULL, reader.count * sizeof(*items));
+    for (uint32_t i = 0; i < reader.count; i++) {
+        if (command_resolve_next(&reader, &items[i]) != STATUS_OK) {
+            mem_free(items);
+            return NULL;
+        }
     }
-    return st == STATUS_OK;
+    *out_count = reader.count;
+    return items;
 }
 
 // What committing it will look at: what its range deletes meet, and what its merges change.
 static void make_ready(struct apply *self, const struct apply_shard *shard,
                        const struct command_resolution *item) {
+    if (item->decision != COMMAND_DECIDE_COMMIT) { return; }
     const struct lock_holder *holder = lock_table_find(shard->locks, item->txn);
-    if (holder == NULL || item->decision != COMMAND_DECIDE_COMMIT) { return; }
-    struct command_prepare_view prepare;
-    const enum status st = command_prepare_decode(holder->prepare, &prepare);
-    ASSERT(st == STATUS_OK);
-    apply__make_ready(self, shard, prepare.part);
+    if (holder == NULL) { return; }
+    apply__make_ready(self, shard, command_prepare_of(holder->prepare).part);
 }
 
 // Whatever the entry will read is made readable before its first effect: then it is never in the
 // store by half. What its own items do shows in `decided` and `merged`, and a range delete needs to
 // see nothing of them: two transactions that are prepared together share no keys but merged ones.
-static void settle(struct apply *self, const struct apply_shard *shard, struct slice payload) {
-    struct command_resolve_reader reader;
-    enum status st = command_resolve_open(&reader, payload);
-    while (st == STATUS_OK && reader.left > 0) {
-        struct command_resolution item;
-        st = command_resolve_next(&reader, &item);
-        apply__settle_id(self, shard->id, item.txn);
+static void settle(struct apply *self, const struct apply_shard *shard,
+                   const struct command_resolution *items, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        apply__settle_id(self, shard->id, items[i].txn);
     }
     // Only now: settling an id may write the batch, and what merges see has to be looked up after.
-    st = command_resolve_open(&reader, payload);
-    while (st == STATUS_OK && reader.left > 0) {
-        struct command_resolution item;
-        st = command_resolve_next(&reader, &item);
-        make_ready(self, shard, &item);
+    for (uint32_t i = 0; i < count; i++) {
+        make_ready(self, shard, &items[i]);
     }
-    ASSERT(st == STATUS_OK);  // it was verified
 }
 
 void apply__resolve(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                     struct apply_result *out) {
-    if (!verify(entry->payload)) {
+    uint32_t count = 0;
+    struct command_resolution *items = decode(entry->payload, &count);
+    if (items == NULL) {
         out->status = STATUS_INVALID_ARGUMENT;
         return;
     }
-    settle(self, shard, entry->payload);
-    struct command_resolve_reader reader;
-    enum status st = command_resolve_open(&reader, entry->payload);
+    settle(self, shard, items, count);
     buf_reset(&self->result);
     apply_decided_open(&self->decided);
-    while (st == STATUS_OK && reader.left > 0) {
-        struct command_resolution item;
-        st = command_resolve_next(&reader, &item);
-        ASSERT(st == STATUS_OK);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct command_resolution *item = &items[i];
         struct resolving resolving = {
-            .apply = self, .shard = shard, .item = &item, .now = entry->timestamp};
+            .apply = self, .shard = shard, .item = item, .now = entry->timestamp};
         resolve_one(&resolving);
-        trace_note(self->trace, &item.txn,
+        trace_note(self->trace, &item->txn,
                    (struct trace_event){.kind = TRACE_APPLIED,
-                                        .what = (uint8_t)trace_of_decision(item.decision),
+                                        .what = (uint8_t)trace_of_decision(item->decision),
                                         .state = (uint8_t)resolving.answer.state,
                                         .reason = (uint8_t)resolving.answer.reason,
-                                        .attempt = item.attempt.tag,
+                                        .attempt = item->attempt.tag,
                                         .shard = shard->id.v,
                                         .value = resolving.answer.timestamp.v});
         apply__answer(self, &resolving.answer);
     }
     apply_decided_close(&self->decided);
+    mem_free(items);
     *out = (struct apply_result){.status = STATUS_OK, .payload = buf_slice(&self->result)};
 }

@@ -9,8 +9,11 @@
 
 _Static_assert((APPLY_TOUCHED_SLOTS & (APPLY_TOUCHED_SLOTS - 1)) == 0, "a power of two");
 
+// Most batches are small. They use only the start of the array, which stays in the CPU cache.
+enum { SMALL_SLOTS = 1024, SMALL_COUNT_MAX = SMALL_SLOTS / 2 };
+
 void apply_touched_init(struct apply_touched *self) {
-    *self = (struct apply_touched){0};
+    *self = (struct apply_touched){.mask = SMALL_SLOTS - 1};
     self->slots = mem_alloc_array(APPLY_TOUCHED_SLOTS, sizeof(self->slots[0]));
     self->used = mem_alloc_array(APPLY_TOUCHED_COUNT_MAX, sizeof(self->used[0]));
 }
@@ -26,6 +29,7 @@ void apply_touched_clear(struct apply_touched *self) {
         self->slots[self->used[i]] = 0;
     }
     self->count = 0;
+    self->mask = SMALL_SLOTS - 1;
     self->full = false;
 }
 
@@ -36,11 +40,24 @@ static uint64_t member_hash(uint64_t space, struct slice key) {
 
 // Place of the hash, or the free place where it belongs. Ends: half of the slots are free.
 static uint32_t find_slot(const struct apply_touched *self, uint64_t hash) {
-    uint32_t at = (uint32_t)(hash & (APPLY_TOUCHED_SLOTS - 1));
+    uint32_t at = (uint32_t)(hash & self->mask);
     while (self->slots[at] != 0 && self->slots[at] != hash) {
-        at = (at + 1) & (APPLY_TOUCHED_SLOTS - 1);
+        at = (at + 1) & self->mask;
     }
     return at;
+}
+
+static void grow(struct apply_touched *self) {
+    uint64_t hashes[SMALL_COUNT_MAX];
+    for (uint32_t i = 0; i < SMALL_COUNT_MAX; i++) {
+        hashes[i] = self->slots[self->used[i]];
+        self->slots[self->used[i]] = 0;
+    }
+    self->mask = APPLY_TOUCHED_SLOTS - 1;
+    for (uint32_t i = 0; i < SMALL_COUNT_MAX; i++) {
+        self->used[i] = find_slot(self, hashes[i]);
+        self->slots[self->used[i]] = hashes[i];
+    }
 }
 
 void apply_touched_add(struct apply_touched *self, uint64_t space, struct slice key) {
@@ -54,6 +71,7 @@ void apply_touched_add(struct apply_touched *self, uint64_t space, struct slice 
     }
     self->slots[at] = hash;
     self->used[self->count++] = at;
+    if (self->count == SMALL_COUNT_MAX) { grow(self); }
     ASSERT(self->count <= APPLY_TOUCHED_COUNT_MAX);
 }
 

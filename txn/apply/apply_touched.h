@@ -18,7 +18,8 @@ struct apply_touched {
     uint64_t *slots;  // hashes, 0 = free
     uint32_t *used;   // places in slots, so that clearing costs what was added
     uint32_t count;
-    bool full;  // more was added than fits: everything counts as a member
+    uint32_t mask;  // the number of slots in use, minus one
+    bool full;      // more was added than fits: everything counts as a member
 };
 
 void apply_touched_init(struct apply_touched *self);

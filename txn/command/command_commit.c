@@ -377,6 +377,8 @@ enum status command_commit_open(struct command_commit_reader *self, struct slice
 }
 
 struct command_restore command_commit_restore(struct slice encoded) {
+    const struct slice bytes = command_trace_skip(encoded);
+    if (bytes.size == 0 || bytes.data[0] != RESTORE_FORMAT) { return (struct command_restore){0}; }
     struct command_commit_reader reader;
     return command_commit_open(&reader, encoded) == STATUS_OK ? reader.restore
                                                               : (struct command_restore){0};
@@ -500,6 +502,7 @@ static uint64_t mutation_kind_hash(const struct command_mutation *self) {
 }
 
 struct slice command__without_default(struct slice encoded) {
+    if (!command__may_end_with_default(encoded)) { return encoded; }
     struct command_commit_reader reader;
     struct command_mutation put;
     const bool has_default = command_commit_open(&reader, encoded) == STATUS_OK &&

@@ -6,7 +6,9 @@
 
 #include "txn/command/command_internal.h"
 
-enum { EXPIRY_MARK = 0x40, US_PER_MS = 1000 };
+#include <string.h>
+
+enum { EXPIRY_MARK = 0x40, EXPIRY_SIZE_MAX = 1 + CODEC_VARINT_SIZE_MAX, US_PER_MS = 1000 };
 
 enum status command_expiry_check(struct command_expiry self, struct err *err) {
     if ((unsigned)self.kind >= COMMAND_EXPIRY_KIND_COUNT) {
@@ -36,6 +38,12 @@ void command__expiry_encode(struct codec_writer *w, struct command_expiry self) 
     if (self.kind == COMMAND_EXPIRES_NEVER) { return; }
     codec_put_u8(w, (uint8_t)(EXPIRY_MARK + self.kind));
     codec_put_varint(w, self.ttl_ms);
+}
+
+bool command__may_end_with_default(struct slice encoded) {
+    return encoded.size < EXPIRY_SIZE_MAX ||
+           memchr(encoded.data + encoded.size - EXPIRY_SIZE_MAX,
+                  EXPIRY_MARK + COMMAND_EXPIRES_BY_DEFAULT, EXPIRY_SIZE_MAX) != NULL;
 }
 
 struct command_expiry command__get_expiry(struct codec_reader *r) {

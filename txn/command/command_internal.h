@@ -34,6 +34,8 @@ enum status command__get_status(struct codec_reader *r, struct command_counters 
 void command__expiry_encode(struct codec_writer *w, struct command_expiry self);
 // Takes the expiry behind a put, if one stands there. Its limits are not checked.
 struct command_expiry command__get_expiry(struct codec_reader *r);
+// False if the bytes cannot end with a keyspace's default expiry. Does not parse them.
+bool command__may_end_with_default(struct slice encoded);
 // Returns a commit without the keyspace's default, when its one operation is a put with that.
 struct slice command__without_default(struct slice encoded);
 

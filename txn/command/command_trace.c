@@ -91,9 +91,13 @@ void command_trace_encode(struct codec_writer *w, const struct command_trace *se
     codec_put_u8(w, self->flags);
 }
 
+static bool is_traced(struct slice commit) {
+    return commit.size > TRACED_SIZE && commit.data[0] == TRACED_FORMAT;
+}
+
 struct command_trace command_trace_of(struct slice commit) {
     struct command_trace trace = {0};
-    if (commit.size <= TRACED_SIZE || commit.data[0] != TRACED_FORMAT) { return trace; }
+    if (!is_traced(commit)) { return trace; }
     memcpy(trace.id, commit.data + 1, sizeof(trace.id));
     memcpy(trace.parent, commit.data + 1 + sizeof(trace.id), sizeof(trace.parent));
     trace.flags = commit.data[TRACED_SIZE - 1];
@@ -102,7 +106,7 @@ struct command_trace command_trace_of(struct slice commit) {
 }
 
 struct slice command_trace_skip(struct slice commit) {
-    if (!command_trace_of(commit).present) { return commit; }
+    if (!is_traced(commit) || !command_trace_of(commit).present) { return commit; }
     return slice_make(commit.data + TRACED_SIZE, commit.size - TRACED_SIZE);
 }
 

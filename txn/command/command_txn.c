@@ -117,7 +117,8 @@ static bool part_is_of(struct slice part, struct txn_id txn) {
            command_commit_open(&reader, part) == STATUS_OK && txn_id_equal(reader.txn, txn);
 }
 
-enum status command_prepare_decode(struct slice encoded, struct command_prepare_view *out) {
+// Does not look into the part.
+static enum status decode_header(struct slice encoded, struct command_prepare_view *out) {
     struct codec_reader r;
     codec_reader_init(&r, encoded);
     if (!command_is_prepare(encoded)) { return STATUS_CORRUPT; }
@@ -137,9 +138,26 @@ enum status command_prepare_decode(struct slice encoded, struct command_prepare_
     view.participant_count = (uint32_t)count;
     view.participants = get_anchors(&r, encoded, view.participant_count);
     view.part = codec_get_raw(&r, codec_remaining(&r));
-    if (r.status != STATUS_OK || !part_is_of(view.part, view.txn)) { return STATUS_CORRUPT; }
+    if (r.status != STATUS_OK) { return STATUS_CORRUPT; }
     *out = view;
     return STATUS_OK;
+}
+
+enum status command_prepare_decode(struct slice encoded, struct command_prepare_view *out) {
+    struct command_prepare_view view;
+    if (decode_header(encoded, &view) != STATUS_OK || !part_is_of(view.part, view.txn)) {
+        return STATUS_CORRUPT;
+    }
+    *out = view;
+    return STATUS_OK;
+}
+
+struct command_prepare_view command_prepare_of(struct slice verified) {
+    struct command_prepare_view view;
+    const enum status st = decode_header(verified, &view);
+    ASSERT(st == STATUS_OK);
+    ASSERT_SLOW(part_is_of(view.part, view.txn));
+    return view;
 }
 
 bool command_anchors_next(struct slice *rest, struct slice *out_anchor) {

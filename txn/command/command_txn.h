@@ -67,6 +67,8 @@ struct command_prepare_view {
 // Verifies all of it, the part included (command_commit_verify). STATUS_CORRUPT.
 NODISCARD enum status command_prepare_decode(struct slice encoded,
                                              struct command_prepare_view *out);
+// For bytes that command_prepare_decode has accepted: does not verify the part again.
+struct command_prepare_view command_prepare_of(struct slice verified);
 // True for the encoding of a prepare / of resolutions (the first byte tells; a commit has others).
 bool command_is_prepare(struct slice encoded);
 bool command_is_resolve(struct slice encoded);

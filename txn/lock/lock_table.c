@@ -12,13 +12,15 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "txn/command/command_merge.h"
 
-#define uthash_malloc(size)  mem_alloc(size)
-#define uthash_free(p, size) mem_free(p)
-#define uthash_fatal(text)   FATAL("locks: %s", text)
+#define uthash_malloc(size)           mem_alloc(size)
+#define uthash_free(p, size)          mem_free(p)
+#define uthash_fatal(text)            FATAL("locks: %s", text)
+#define HASH_FUNCTION(key, size, out) ((out) = hash_id(key))
 #include <uthash.h>
 
 #include <stdlib.h>
@@ -56,6 +58,12 @@ struct lock_table {
     struct lock_items keys;
     struct lock_items spans;
 };
+
+static unsigned hash_id(const struct txn_id *txn) {
+    uint64_t words[2];
+    memcpy(words, txn->v, sizeof(words));
+    return (unsigned)hash64_u64(hash64_u64(words[0]) ^ words[1]);
+}
 
 static bool modes_conflict(enum lock_mode a, enum lock_mode b) {
     if (a == LOCK_EFFECT || b == LOCK_EFFECT) { return a == b; }
@@ -140,21 +148,32 @@ static void items_reserve(struct lock_items *self, uint32_t more) {
     self->capacity = capacity;
 }
 
-// The last `more` items, which are new, are sorted in: from the back, so that each moves once.
+// Merges sorted items into the first `old` ones: from the back, so that each moves once. A new item
+// goes after old ones with the same start.
+static void items_insert(struct lock_item *items, uint32_t old, const struct lock_item *fresh,
+                         uint32_t more) {
+    for (; more > 0; more--) {
+        uint32_t at = 0;
+        ARRAY_LOWER_BOUND(at, old, compare_items(&items[at], &fresh[more - 1]) <= 0);
+        memmove(&items[at + more], &items[at], (old - at) * sizeof(*items));
+        items[at + more - 1] = fresh[more - 1];
+        old = at;
+    }
+}
+
+// The last `more` items, which are new, are sorted in.
 static void items_merge(struct lock_items *self, uint32_t more) {
     if (more == 0) { return; }
     const uint32_t old = self->count - more;
+    if (more == 1) {
+        const struct lock_item only = self->items[old];
+        items_insert(self->items, old, &only, 1);
+        return;
+    }
     struct lock_item *fresh = mem_alloc(more * sizeof(*fresh));
     memcpy(fresh, self->items + old, more * sizeof(*fresh));
     qsort(fresh, more, sizeof(*fresh), compare_items);
-    uint32_t at = self->count;
-    uint32_t from_old = old;
-    uint32_t from_fresh = more;
-    while (from_fresh > 0) {
-        const bool takes_old =
-            from_old > 0 && compare_items(&self->items[from_old - 1], &fresh[from_fresh - 1]) > 0;
-        self->items[--at] = takes_old ? self->items[--from_old] : fresh[--from_fresh];
-    }
+    items_insert(self->items, old, fresh, more);
     mem_free(fresh);
 }
 
@@ -343,12 +362,9 @@ void lock_table_add(struct lock_table *self, const struct lock_holder *holder) {
     memcpy(entry->copy, holder->prepare.data, holder->prepare.size);
     entry->holder = *holder;
     entry->holder.prepare = slice_make(entry->copy, holder->prepare.size);
-    struct command_prepare_view view;
-    const enum status st = command_prepare_decode(entry->holder.prepare, &view);
-    ASSERT(st == STATUS_OK);
     HASH_ADD(hh, self->by_id, holder.txn, sizeof(entry->holder.txn), entry);
     link_entry(self, entry);
-    take_items(self, entry, view.part);
+    take_items(self, entry, command_prepare_of(entry->holder.prepare).part);
 }
 
 static struct lock_entry *find(const struct lock_table *self, struct txn_id txn) {

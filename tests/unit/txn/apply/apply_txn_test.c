@@ -618,6 +618,21 @@ static void test_apply_prepare_keeps_no_record_of_garbage(void **state) {
                      STATUS_INVALID_ARGUMENT);
 }
 
+static void test_apply_resolve_with_a_corrupt_last_item_changes_nothing(void **state) {
+    (void)state;
+    struct command_resolution item = {fixture_id(1), {1, 7}, .decision = COMMAND_DECIDE_ABORT};
+    struct codec_writer w = codec_rewrite(&message);
+    command_resolve_begin(&w, 2);
+    command_resolution_encode(&w, &item);
+    item.attempt.number = 0;
+    command_resolution_encode(&w, &item);
+    assert_int_equal(fixture_apply(&f, 1, buf_slice(&message)).status, STATUS_INVALID_ARGUMENT);
+    end();
+    struct apply_txn_view view;
+    apply_txn_look(f.apply, (struct shard_id){1}, item.txn, &view);
+    assert_int_equal(view.state, COMMAND_TXN_NONE);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -645,6 +660,7 @@ int main(void) {
         CASE(test_apply_abort_of_what_committed_long_ago_changes_nothing),
         CASE(test_apply_repeat_after_the_outcome_has_aged),
         CASE(test_apply_prepare_keeps_no_record_of_garbage),
+        CASE(test_apply_resolve_with_a_corrupt_last_item_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -123,6 +123,7 @@ static void test_only_a_default_is_left_out_of_what_names_a_request(void **state
     const uint64_t sent = command_commit_sent_hash(encode(NEVER, 1));
     assert_int_equal(command_commit_sent_hash(encode(DEFAULT(5), 1)), sent);
     assert_int_equal(command_commit_sent_hash(encode(DEFAULT(1 << 20), 1)), sent);
+    assert_int_equal(command_commit_sent_hash(encode(DEFAULT(COMMAND_TTL_MS_MAX), 1)), sent);
     assert_int_not_equal(command_commit_sent_hash(encode(AFTER(5), 1)), sent);
 }
 
