@@ -98,6 +98,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
     config.data = at->data_engine;
     config.log = at->log;
     if (self->trim_lag_max != 0) { config.trim_lag_max = self->trim_lag_max; }
+    if (self->digests_off) { config.digest_interval_ns = 0; }
     config.operates = true;
     config.calls_max = config.served_max = config.txns_max = config.recoveries_max = CALLS_MAX;
     st = node_core_create(&config, &at->core, NULL);

@@ -43,6 +43,7 @@ struct fleet {
     uint64_t (*cpu_ns)(void);                // may be NULL
     uint64_t txn_count;
     uint64_t trim_lag_max;  // for nodes that start later; 0 = the default
+    bool digests_off;       // for nodes that start later
     struct buf payload;     // of the next call
     struct buf answer;      // of the latest
 };
