@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary", "lightcone_cc_library")
+load("//tests/harness:defs.bzl", "cluster_test")
 
 package(default_visibility = ["//visibility:public"])
 
@@ -32,6 +33,7 @@ lightcone_cc_library(
     srcs = ["calls.c"],
     hdrs = ["calls.h"],
     deps = [
+        ":program",
         "//api/rpc:core_init",
         "//dataplane/base",
         "//deploy/bazel/sys:grpc",
@@ -46,6 +48,16 @@ lightcone_cc_library(
     hdrs = ["program.h"],
 )
 
+lightcone_cc_library(
+    name = "random",
+    srcs = ["random.c"],
+    hdrs = ["random.h"],
+    deps = [
+        "//dataplane/base",
+        "//deploy/bazel/sys:m",
+    ],
+)
+
 # Closed-loop load on Lightcone, the echo server and etcd.
 lightcone_cc_binary(
     name = "load",
@@ -58,6 +70,7 @@ lightcone_cc_binary(
     deps = [
         ":calls",
         ":program",
+        ":random",
         "//api/client",
         "//api/proto:wire",
         "//dataplane/base",
@@ -92,11 +105,11 @@ lightcone_cc_binary(
     deps = [
         ":calls",
         ":program",
+        ":random",
         "//api/client",
         "//api/proto:wire",
         "//dataplane/base",
         "//dataplane/obs",
-        "//deploy/bazel/sys:m",
         "//deploy/bazel/sys:pthread",
     ],
 )
@@ -110,5 +123,61 @@ lightcone_cc_binary(
         "//api/client",
         "//dataplane/base",
         "//dataplane/obs",
+    ],
+)
+
+# Scans, YCSB and a TPC-C-like workload on Lightcone and etcd.
+lightcone_cc_binary(
+    name = "app_load",
+    srcs = [
+        "app_load.c",
+        "app_load.h",
+        "app_tpcc.c",
+        "app_ycsb.c",
+        "kv.c",
+        "kv.h",
+    ],
+    deps = [
+        ":calls",
+        ":program",
+        ":random",
+        "//api/client",
+        "//api/proto:wire",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//deploy/bazel/sys:pthread",
+    ],
+)
+
+# The programs that `compare` runs, besides the daemon and the CLI.
+filegroup(
+    name = "programs",
+    srcs = [
+        ":app_load",
+        ":count_load",
+        ":echo_server",
+        ":load",
+        ":txn_load",
+    ],
+)
+
+cluster_test(
+    name = "compare_test",
+    data = [
+        "charts.py",
+        "compare",
+        "compare_txn.py",
+        "datasets.py",
+        "loads.py",
+        "measure.py",
+        "peers.py",
+        "report.py",
+        "suite.py",
+        "tpcc.py",
+        ":programs",
+    ],
+    tags = [
+        "cpu:3",
+        "full",
     ],
 )

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // calls.h - unary gRPC calls on the C core, with the settings of liblightcone's unary mode.
 // Invariants: a slot has at most one call in flight; each call ends with exactly one done.
+//             A call that meets backpressure is retried for up to 30 s.
 // Ownership:  the request is copied; the response of done is valid during it only.
 // Thread:     done runs on the one thread of the calls, and may start the slot's next call.
 // See:        tests/bench/README.md
@@ -22,6 +23,7 @@ struct calls_config {
     uint32_t address_count;
     const char *const *methods;  // "/package.Service/Method"
     uint32_t method_count;
+    uint32_t streams;  // bits by method: server-streaming; done gets all messages concatenated
     uint32_t slots;
     calls_done_fn done;
     void *ctx;

@@ -16,15 +16,16 @@ Everything by unary calls of one client thread; `library`: through liblightcone'
 is tried again with its reads and counts once; its latency is that of all tries.
 """
 import json
+import math
 import os
 import pathlib
 import re
 import statistics
 import subprocess
-import threading
 import time
 
-from peers import BIN, Etcd, Ours, Peer, Postgres, busy_seconds, child_seconds, cpu_seconds, get, pb
+from measure import Generator, busy_seconds, cpu_seconds, measure
+from peers import BIN, Etcd, Ours, Peer, Postgres, child_seconds, get, pb
 
 PARTS = ["two", "bank", "hot", "zipf", "stale", "cost"]
 COUNT_LOAD = str(BIN / "tests/bench/count_load")
@@ -42,22 +43,12 @@ class Part:
 
     def __init__(self, arguments):
         self.seconds, self.rounds = arguments.seconds, arguments.rounds
-        self.outstanding = [int(count) for count in (arguments.outstanding or "1,64").split(",")]
+        self.outstanding = arguments.outstanding or [1, 64]
         self.rows, self.goals = [], []
 
     def measure(self, peer, command, **labels):
-        before, wires = cpu_seconds(peer.pids), cpu_seconds(peer.wire_pids)
-        begin, busy, child = time.monotonic(), busy_seconds(), child_seconds()
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60 + 2 * self.seconds, check=False)
-        if done.returncode != 0:
-            raise SystemExit(f"compare: {' '.join(command)}\n{done.stderr}")
-        result = json.loads(done.stdout.strip().splitlines()[-1])
-        result["server_cpu_s"] = cpu_seconds(peer.pids) - before
-        wires = cpu_seconds(peer.wire_pids) - wires
-        others = busy_seconds() - busy - result["server_cpu_s"] - wires - (child_seconds() - child)
-        result["others"] = max(0.0, others / ((time.monotonic() - begin) * os.cpu_count()))
+        result = measure(command, self.seconds, peer.pids, peer.wire_pids)
         result.update(labels, peer=peer.name)
-        result.setdefault("stderr", done.stderr.strip() if result.get("errors") else "")
         self.rows.append(result)
         return result
 
@@ -84,8 +75,6 @@ def show(result, *more):
           f"  p50 {result['p50_us']:>7.0f} us  p99 {result['p99_us']:>7.0f} us  errors {result['errors']}"
           f"  servers {1e6 * result['server_cpu_s'] / max(result['ops'], 1):>5.0f} us/op  others {100 * result['others']:>3.0f} %", *more,
           flush=True)
-    if result.get("stderr"):
-        print("    ", result["stderr"].splitlines()[0])
 
 
 def aborts(result):
@@ -157,13 +146,15 @@ def bank_postgres(part, peer, outstanding):
     family = [peer.process.pid]
     begin, busy, child = time.monotonic(), busy_seconds(), child_seconds()
     text = peer.run("pgbench", "-h", "127.0.0.1", "-p", str(peer.port), "-U", "bench", "-n", "-M", "prepared", "-c", str(outstanding),
-                    "-j", "1", "-T", str(part.seconds), "--max-tries", "1000", "-f", script, "-l", "--log-prefix", prefix, "postgres")
+                    "-j", "1", "-T", str(math.ceil(part.seconds)), "--max-tries", "1000", "-f", script, "-l", "--log-prefix", prefix, "postgres")
     others = busy_seconds() - busy - (child_seconds() - child)  # the server's included: its processes come and go
     latencies = []
     for path in pathlib.Path(peer.directory).glob(os.path.basename(prefix) + "*"):
         latencies += [int(line.split()[2]) for line in path.read_text().splitlines() if line.split()[2].isdigit()]
     latencies.sort()
     done = int(re.search(r"transactions actually processed: (\d+)", text).group(1))
+    if done == 0:
+        raise SystemExit("compare: pgbench completed no transaction; raise --seconds, which includes its time to connect")
     retried = re.search(r"total number of retries: (\d+)", text)
     retries = int(retried.group(1)) if retried else 0
     result = {"peer": peer.name, "op": "transfer", "mode": "libpq", "outstanding": outstanding, "ops": done,
@@ -175,20 +166,8 @@ def bank_postgres(part, peer, outstanding):
     return result
 
 
-def etcd_sum(peer):
-    done = subprocess.run(["etcdctl", "--endpoints", peer.address.split(",", maxsplit=1)[0], "get", "--prefix", "key-", "--print-value-only"],
-                          capture_output=True, text=True, check=True, env={**os.environ, "ETCDCTL_API": "3"})
-    return sum(int(line) for line in done.stdout.split())
-
-
-def ours_sum(peer, keyspace):
-    total, start = 0, b""
-    while True:
-        pages = list(peer.cluster.nodes[0].data_service.Scan(pb.ScanRequest(keyspace=keyspace, start=start), timeout=60))
-        total += sum(int(row.value) for page in pages for row in page.rows)
-        if not pages or not pages[-1].more:
-            return total
-        start = pages[-1].resume
+def balance(peer: Etcd | Ours) -> int:
+    return sum(int(value) for _, value in peer.rows("bank", b"key-", b"key."))
 
 
 def check_sum(name, total):
@@ -204,7 +183,7 @@ def bank(arguments):
             fill(part, peer)
             result = part.txn(peer, "transfer", 64)
             show(result, aborts(result))
-            check_sum("etcd", etcd_sum(peer))
+            check_sum("etcd", balance(peer))
             rates.setdefault("etcd", []).append(result["ops_s"])
         with Postgres() as peer:
             peer.sql(f"CREATE TABLE accounts (id int PRIMARY KEY, balance bigint NOT NULL) WITH (fillfactor = 50); INSERT INTO accounts"
@@ -219,7 +198,7 @@ def bank(arguments):
             fill(part, peer, "bank")
             result = part.txn(peer, "transfer", 64, "bank")
             show(result, aborts(result))
-            check_sum("lightcone", ours_sum(peer, "bank"))
+            check_sum("lightcone", balance(peer))
             rates.setdefault("lightcone", []).append(result["ops_s"])
     middle = {name: statistics.median(values) for name, values in rates.items()}
     part.goal("transfers to etcd's", middle["lightcone"] / middle["etcd"], "stated", None)
@@ -245,7 +224,7 @@ def count_up(part, peer, keyspace):
             result = part.measure(peer, command, mode="held" if more else "run")
             show(result, aborts(result))
             done += result["ops"]
-            if result["errors"] == 0 and counter(peer, keyspace, b"counter-0") != done:
+            if counter(peer, keyspace, b"counter-0") != done:
                 raise SystemExit(f"compare: the counter is {counter(peer, keyspace, b'counter-0')} after {done} commits")
 
 
@@ -262,7 +241,7 @@ def hot(arguments):
                 show(result, aborts(result))
                 rates.setdefault(op, []).append(result["ops_s"])
                 value = counter(peer, keyspace, b"key-%012d" % 0) - start
-                if result["errors_total"] == 0 and value != result["ops_total"]:
+                if value != result["ops_total"]:
                     raise SystemExit(f"compare: {op}: the counter is {value} after {result['ops_total']} commits")
                 lost += result["aborts"] if op != "increment" else 0
             count_up(part, peer, f"count{number}")
@@ -298,24 +277,19 @@ class Background:
     """16 puts of one key (put1) or transactions over two shards (put2) at a time, while inside `with`; None: nothing."""
 
     def __init__(self, part, peer, keyspace, op):
-        self.thread, self.result = None, None
+        self.generator, self.result = None, None
         if op:
             command = [TXN_LOAD, "--address", peer.address, "--op", op, "--outstanding", "16", "--keyspace", keyspace, "--keys",
                        str(ACCOUNTS), "--seconds", str(part.seconds + 2)]
-            self.thread = threading.Thread(target=self.run, args=(command,))
-
-    def run(self, command):
-        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True)
-        self.result = json.loads(done.stdout.strip().splitlines()[-1])
+            self.generator = Generator(command, part.seconds)
 
     def __enter__(self):
-        if self.thread:
-            self.thread.start()
         return self
 
     def __exit__(self, *details):
-        if self.thread:
-            self.thread.join()
+        if self.generator:
+            with self.generator:
+                self.result = self.generator.finish()
 
 
 def followed(peer, keyspace, node):

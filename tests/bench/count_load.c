@@ -15,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 enum { WRITERS_MAX = 1024, COUNTERS_MAX = 16, ADDRESSES_MAX = 16, TIMEOUT_MS = 30000 };
 
@@ -26,7 +25,7 @@ struct load {
     uint32_t keyspace;
     uint32_t writers;
     uint32_t counters;
-    uint32_t seconds;
+    uint32_t window_ms;
     bool for_update;
     atomic_bool stopping;
 };
@@ -114,8 +113,8 @@ static void run(struct load *load) {
         histogram_init(&writers[i].latency);
         if (pthread_create(&writers[i].thread, NULL, write_on, &writers[i]) != 0) { abort(); }
     }
-    const struct timespec time = {.tv_sec = load->seconds};
-    (void)nanosleep(&time, NULL);
+    atomic_bool measuring;  // unused: every commit counts
+    (void)program_measure(&measuring, load->window_ms);
     atomic_store(&load->stopping, true);
     for (uint32_t i = 0; i < load->writers; i++) {
         (void)pthread_join(writers[i].thread, NULL);
@@ -149,7 +148,7 @@ static bool option_of(struct load *load, struct lc_config *config, int option, c
     case 'c':
         return program_number(value, 1, COUNTERS_MAX, &load->counters);
     case 's':
-        return program_number(value, 1, 86400, &load->seconds);
+        return program_seconds(value, &load->window_ms);
     case 'u':
         load->for_update = true;
         return true;
@@ -175,7 +174,7 @@ static bool arguments(int argc, char **argv, struct load *load, struct lc_config
 }
 
 int main(int argc, char **argv) {
-    struct load load = {.keyspace_name = "bench", .writers = 64, .counters = 1, .seconds = 5};
+    struct load load = {.keyspace_name = "bench", .writers = 64, .counters = 1, .window_ms = 5000};
     struct lc_config config = {.addresses = load.addresses};
     struct err err = {0};
     if (!arguments(argc, argv, &load, &config)) {

@@ -5,26 +5,16 @@
 
 #include "dataplane/base/mem.h"
 #include "tests/bench/program.h"
+#include "tests/bench/random.h"
 
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <time.h>
 
-static void load_sleep_ms(uint32_t ms) {
-    struct timespec time = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
-    (void)nanosleep(&time, NULL);
-}
-
-static double load_cpu_us(void) {
-    struct rusage usage;
-    if (getrusage(RUSAGE_SELF, &usage) != 0) { return 0; }
-    return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1e6 +
-           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
-}
+enum { LOAD_VALUE_POOL = 1 << 20 };
 
 // --- Operations ---
 
@@ -62,9 +52,19 @@ static void load_next_pair(struct load *load, struct load_operation *out) {
     load_set_key(out, 1, first + half);
 }
 
-// Keys of one operation are neighbours: distinct, and mostly of one shard, as a transaction's are.
+static void load_next_scattered(struct load *load, struct load_operation *out) {
+    uint32_t keys[LOAD_OPS_MAX];
+    random_distinct(&load->prng, load->config.key_count, out->key_count, keys);
+    for (uint32_t i = 0; i < out->key_count; i++) {
+        load_set_key(out, i, keys[i]);
+    }
+}
+
+// Keys of one operation are distinct. Unless scattered, they are adjacent: mostly of one shard.
 bool load_next(struct load *load, struct load_operation *out) {
-    out->value = slice_make(load->value, load->config.value_size);
+    const uint64_t offset =
+        load->config.random_values ? prng_below(&load->prng, LOAD_VALUE_POOL) : 0;
+    out->value = slice_make(load->value + offset, load->config.value_size);
     if (atomic_load(&load->preloading)) { return load_next_preload(load, out); }
     if (atomic_load(&load->stopping)) { return false; }
     out->kind = load_choose(load);
@@ -73,6 +73,10 @@ bool load_next(struct load *load, struct load_operation *out) {
         return true;
     }
     out->key_count = out->kind == LOAD_PUT10 || out->kind == LOAD_GET10 ? LOAD_OPS_MAX : 1;
+    if (load->config.scattered) {
+        load_next_scattered(load, out);
+        return true;
+    }
     uint32_t last = load->config.key_count - out->key_count;
     uint32_t first = (uint32_t)prng_below(&load->prng, (uint64_t)last + 1);
     for (uint32_t i = 0; i < out->key_count; i++) {
@@ -128,7 +132,7 @@ static void load_start_slots(struct load *load, uint32_t count) {
 
 static void load_drain(const struct load *load) {
     while (atomic_load(&load->running) > 0) {
-        load_sleep_ms(2);
+        program_sleep_ms(2);
     }
 }
 
@@ -165,17 +169,11 @@ static void load_print(const struct load *load, double seconds, double cpu_us) {
 static void load_run(struct load *load) {
     load_preload(load);
     load_start_slots(load, load->config.outstanding);
-    load_sleep_ms(load->config.warmup_ms);
-    double cpu_us = load_cpu_us();
-    uint64_t begin_ns = program_now_ns();
-    atomic_store(&load->measuring, true);
-    load_sleep_ms(load->config.seconds * 1000);
-    atomic_store(&load->measuring, false);
-    double seconds = (double)(program_now_ns() - begin_ns) / 1e9;
-    cpu_us = load_cpu_us() - cpu_us;
+    program_sleep_ms(load->config.warmup_ms);
+    const struct program_window window = program_measure(&load->measuring, load->config.window_ms);
     atomic_store(&load->stopping, true);
     load_drain(load);
-    load_print(load, seconds, cpu_us);
+    load_print(load, window.seconds, window.cpu_us);
 }
 
 // --- Arguments ---
@@ -193,6 +191,9 @@ static const char load_usage[] =
     "  --read-percent N                 of mixed (90)\n"
     "  --keyspace NAME                  of lightcone (bench)\n"
     "  --preload                        put every key first\n"
+    "  --scattered                      put10 and get10 use random keys, not adjacent ones\n"
+    "  --random-ids                     transaction ids do not begin with the time\n"
+    "  --random-values                  values are incompressible\n"
     "  --via-gateway                    do not route to leaders\n"
     "  --region NAME                    where the client is: what has several leaders goes there\n";
 
@@ -211,6 +212,9 @@ enum load_option {
     OPTION_READ_PERCENT,
     OPTION_KEYSPACE,
     OPTION_PRELOAD,
+    OPTION_SCATTERED,
+    OPTION_RANDOM_IDS,
+    OPTION_RANDOM_VALUES,
     OPTION_VIA_GATEWAY,
     OPTION_REGION
 };
@@ -236,7 +240,7 @@ static bool load_option(struct load_config *config, int option, char *value) {
     case OPTION_VALUE_SIZE:
         return program_number(value, 0, 1 << 20, &config->value_size);
     case OPTION_SECONDS:
-        return program_number(value, 1, 86400, &config->seconds);
+        return program_seconds(value, &config->window_ms);
     case OPTION_WARMUP:
         return program_number(value, 0, 60000, &config->warmup_ms);
     case OPTION_RATE:
@@ -253,6 +257,15 @@ static bool load_option(struct load_config *config, int option, char *value) {
         return true;
     case OPTION_PRELOAD:
         config->preload = true;
+        return true;
+    case OPTION_SCATTERED:
+        config->scattered = true;
+        return true;
+    case OPTION_RANDOM_IDS:
+        config->random_ids = true;
+        return true;
+    case OPTION_RANDOM_VALUES:
+        config->random_values = true;
         return true;
     case OPTION_VIA_GATEWAY:
         config->via_gateway = true;
@@ -285,6 +298,9 @@ static bool load_arguments(int argc, char **argv, struct load_config *config) {
         {"read-percent", required_argument, NULL, OPTION_READ_PERCENT},
         {"keyspace", required_argument, NULL, OPTION_KEYSPACE},
         {"preload", no_argument, NULL, OPTION_PRELOAD},
+        {"scattered", no_argument, NULL, OPTION_SCATTERED},
+        {"random-ids", no_argument, NULL, OPTION_RANDOM_IDS},
+        {"random-values", no_argument, NULL, OPTION_RANDOM_VALUES},
         {"via-gateway", no_argument, NULL, OPTION_VIA_GATEWAY},
         {"region", required_argument, NULL, OPTION_REGION},
         {NULL, 0, NULL, 0}};
@@ -312,7 +328,7 @@ int main(int argc, char **argv) {
                                         .outstanding = 64,
                                         .key_count = 100000,
                                         .value_size = 128,
-                                        .seconds = 5,
+                                        .window_ms = 5000,
                                         .warmup_ms = 500,
                                         .seed = 1,
                                         .read_percent = 90};
@@ -322,8 +338,11 @@ int main(int argc, char **argv) {
     }
     prng_init(&load->prng, load->config.seed);
     histogram_init(&load->histogram);
-    load->value = mem_alloc(load->config.value_size + 1);
+    load->value = mem_alloc(load->config.value_size + LOAD_VALUE_POOL);
     memset(load->value, 'v', load->config.value_size);
+    if (load->config.random_values) {
+        random_fill(&load->prng, load->value, load->config.value_size + LOAD_VALUE_POOL);
+    }
     load->started_ns = mem_alloc_array(load->config.outstanding, sizeof(uint64_t));
     bool is_lightcone = strcmp(load->config.target, "lightcone") == 0;
     load->driver = is_lightcone ? &load_lightcone : &load_grpc;

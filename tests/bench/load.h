@@ -38,12 +38,15 @@ struct load_config {
     uint32_t outstanding;
     uint32_t key_count;
     uint32_t value_size;
-    uint32_t seconds;
+    uint32_t window_ms;
     uint32_t warmup_ms;
     uint32_t read_percent;  // of mixed
     uint32_t rate;          // operations a second at most; 0 = no bound
     uint32_t seed;
     bool preload;
+    bool scattered;
+    bool random_ids;
+    bool random_values;
     bool via_gateway;
     const char *region;  // where the client says it is; NULL = nowhere
 };

@@ -8,6 +8,7 @@
 #include "tests/bench/calls.h"
 #include "tests/bench/load.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum { LOAD_METHODS = 3, LOAD_REQUEST_MAX = 16 << 20 };
@@ -16,6 +17,7 @@ enum load_method { LOAD_METHOD_RANGE, LOAD_METHOD_PUT, LOAD_METHOD_TXN };
 struct load_state {
     bool is_etcd;
     struct calls *calls;
+    uint32_t *rows_expected;  // by slot
 };
 
 // --- Requests ---
@@ -66,6 +68,8 @@ static void load_grpc_start(struct load *load, uint32_t slot) {
     struct buf request;
     buf_init(&request, LOAD_REQUEST_MAX);
     enum load_method method = load_encode(state, &operation, &request);
+    const bool reads = operation.kind == LOAD_GET || operation.kind == LOAD_GET10;
+    state->rows_expected[slot] = state->is_etcd && reads ? operation.key_count : 0;
     calls_start(state->calls, slot, slot, method, buf_slice(&request));
     buf_deinit(&request);
 }
@@ -83,13 +87,31 @@ static bool load_has_value(struct slice response) {
     return false;
 }
 
+// TxnResponse.responses = 3: response_range = 1.
+static bool load_has_values(struct slice response, uint32_t expected) {
+    if (expected <= 1) { return expected == 0 || load_has_value(response); }
+    struct proto_reader r;
+    struct proto_field field;
+    struct proto_fields op;
+    uint32_t found = 0;
+    proto_reader_init(&r, response);
+    while (proto_next(&r, &field)) {
+        if (field.number == 3 && proto_fields_of(field.bytes, &op) && load_has_value(op.bytes[1])) {
+            found++;
+        }
+    }
+    return found == expected;
+}
+
 static void load_grpc_done(void *ctx, uint32_t slot, int code, struct slice response,
                            struct slice message) {
     struct load *load = ctx;
-    (void)message;
-    bool needs_value = strcmp(load->config.operation, "get") == 0 &&
-                       strcmp(load->config.target, "etcd") == 0 && !atomic_load(&load->preloading);
-    load_done(load, slot, code == 0, code != 0 || !needs_value || load_has_value(response));
+    const struct load_state *state = load->state;
+    if (code != 0 && load->errors == 0) {
+        (void)fprintf(stderr, "load: code %d: %.*s\n", code, (int)message.size,
+                      (const char *)message.data);
+    }
+    load_done(load, slot, code == 0, load_has_values(response, state->rows_expected[slot]));
 }
 
 // --- Opening ---
@@ -109,6 +131,7 @@ static bool load_grpc_open(struct load *load, const struct load_config *config) 
         .done = load_grpc_done,
         .ctx = load,
     };
+    state->rows_expected = mem_alloc_array(config->outstanding, sizeof(uint32_t));
     load->state = state;
     state->calls = calls_open(&calls);
     return state->calls != NULL;
@@ -117,6 +140,7 @@ static bool load_grpc_open(struct load *load, const struct load_config *config) 
 static void load_grpc_close(struct load *load) {
     struct load_state *state = load->state;
     calls_close(state->calls);
+    mem_free(state->rows_expected);
     mem_free(state);
 }
 

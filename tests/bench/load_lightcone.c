@@ -4,6 +4,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "tests/bench/load.h"
+#include "tests/bench/random.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 struct load_slot {
     bool emits;
     struct load *load;
+    struct prng ids;  // never seeded by --seed: a repeated id would commit nothing
     uint32_t number;
     uint32_t rows_expected;
     uint32_t calls;  // in flight
@@ -39,6 +41,7 @@ static bool load_lightcone_open(struct load *load, const struct load_config *con
     state->slots = mem_alloc_array(config->outstanding, sizeof(*state->slots));
     for (uint32_t i = 0; i < config->outstanding; i++) {
         state->slots[i] = (struct load_slot){.load = load, .number = i};
+        prng_init(&state->slots[i].ids, random_seed());
     }
     load->state = state;
     return true;
@@ -50,7 +53,13 @@ static void load_lightcone_done(void *ctx, const struct lc_result *result) {
     for (uint32_t i = 0; i < result->row_count; i++) {
         if (result->rows[i].found) { found++; }
     }
-    if (result->status != STATUS_OK) { slot->failed = true; }
+    if (result->status != STATUS_OK) {
+        if (slot->load->errors == 0) {
+            (void)fprintf(stderr, "load: %.*s\n", (int)result->message.size,
+                          (const char *)result->message.data);
+        }
+        slot->failed = true;
+    }
     ASSERT(slot->calls > 0);
     if (--slot->calls > 0) { return; }
     load_done(slot->load, slot->number, !slot->failed, found == slot->rows_expected);
@@ -67,8 +76,13 @@ static void load_commit(const struct load_state *state, struct load_slot *slot,
         mutations[count++] = (struct lc_mutation){LC_EMIT, keys[0], value,
                                                   .effect = {.topic = SLICE_LITERAL("bench")}};
     }
-    const struct lc_commit commit = {
+    struct lc_commit commit = {
         .keyspace = state->keyspace, .mutations = mutations, .mutation_count = count};
+    uint8_t id[LC_TXN_ID_SIZE];
+    if (slot->load->config.random_ids) {
+        random_fill(&slot->ids, id, sizeof(id));
+        commit.txn = id;
+    }
     const enum status st = lc_commit(state->client, &commit, &call);
     ASSERT(st == STATUS_OK);  // outstanding is below the client's bound
 }

@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The peers of the comparative benchmarks, started fresh in temporary directories, and what is read from the machine."""
+import base64
+import contextlib
+import http.client
+import json
 import os
 import pathlib
 import pwd
+import re
 import resource
 import shutil
 import signal
@@ -10,6 +15,8 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
+from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/harness"))
@@ -17,26 +24,11 @@ BIN = pathlib.Path(os.environ.get("LIGHTCONE_BIN", str(ROOT / "bazel-bin")))
 os.environ.setdefault("LIGHTCONED", str(BIN / "api/daemon/lightconed"))
 os.environ.setdefault("LIGHTCONE", str(BIN / "api/cli/lightcone"))
 from apart import start_wires  # noqa: E402
-from cluster import Cluster, free_ports, get, pb  # noqa: E402,F401
+from cluster import Cluster, free_ports, get, pb, wait  # noqa: E402,F401
 
 ECHO = str(BIN / "tests/bench/echo_server")
 KEYS = 100000
 SHARDS = 8
-CPU_TICK = os.sysconf("SC_CLK_TCK")
-
-
-def cpu_seconds(pids):
-    total = 0
-    for pid in pids:
-        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-        total += int(fields[11]) + int(fields[12])
-    return total / CPU_TICK
-
-
-def busy_seconds():
-    """What all processors of the machine have worked so far, for whomever, and what was taken from them."""
-    fields = pathlib.Path("/proc/stat").read_text().splitlines()[0].split()[1:]
-    return sum(int(fields[i]) for i in (0, 1, 2, 5, 6, 7)) / CPU_TICK
 
 
 def child_seconds():
@@ -83,10 +75,14 @@ class Peer:
 
 
 class Ours(Peer):
-    """Three nodes. With `apart_ms` they are in regions so far apart, one way, and the clients in that of the first."""
+    """Three nodes. With `apart_ms` they are in regions so far apart, one way, and the clients in that of the first.
+
+    `empty` omits the keyspace "bench", and `program` is another lightconed.
+    """
     name = "lightcone"
 
-    def __init__(self, apart_ms=0):
+    def __init__(self, apart_ms=0, empty=False, cache_mb=None, program=None):
+        self.empty, self.cache_mb, self.program = empty, cache_mb, program
         self.apart_ms = apart_ms
         self.wire = None
 
@@ -96,6 +92,10 @@ class Ours(Peer):
             ports = [f"127.0.0.1:{port}" for port in free_ports(5)]
             ends = list(zip(ports[:3], [None, *ports[3:]]))
         self.cluster = Cluster(3, advertise=ends)
+        for node in self.cluster.nodes:
+            node.program = self.program or node.program
+            if self.cache_mb:
+                node.config.write_text(re.sub(r"cache_mb: \d+", f"cache_mb: {self.cache_mb}", node.config.read_text()))
         try:
             if ends:
                 self.lay_wire(ends)
@@ -118,7 +118,8 @@ class Ours(Peer):
 
     def prepare(self):
         self.cluster.found()
-        self.create("bench", KEYS)
+        if not self.empty:
+            self.create("bench", KEYS)
         self.address = ",".join(node.advertised_rpc for node in self.cluster.nodes)
         if self.apart_ms:
             self.near, self.region = self.cluster.nodes[0].advertised_rpc, "region1"
@@ -127,6 +128,10 @@ class Ours(Peer):
     def create(self, keyspace, keys, shards=SHARDS):
         """Equal parts of the keys that the loads use: key-000000000000 and up."""
         self.cluster.create(keyspace, shards=shards, splits=[b"key-%012d" % (keys * i // shards) for i in range(1, shards)])
+
+    def rows(self, keyspace: str, start: bytes, end: bytes) -> Iterator[tuple[bytes, bytes]]:
+        for page in self.cluster.nodes[0].data_service.Scan(pb.ScanRequest(keyspace=keyspace, start=start, end=end), timeout=600):
+            yield from ((row.key, row.value) for row in page.rows)
 
     def __exit__(self, *details):
         self.cluster.__exit__(*details)
@@ -141,24 +146,61 @@ class Etcd(Peer):
         self.directory = tempfile.mkdtemp(prefix="lightcone-etcd-")
         ports = free_ports(6)
         peers = ",".join(f"m{i}=http://127.0.0.1:{ports[3 + i]}" for i in range(3))
-        self.processes = []
+        self.commands, self.processes = [], []
         for i in range(3):
             client, peer = f"http://127.0.0.1:{ports[i]}", f"http://127.0.0.1:{ports[3 + i]}"
             command = ["etcd", "--name", f"m{i}", "--data-dir", f"{self.directory}/m{i}", "--listen-client-urls", client,
                        "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                        "--initial-cluster", peers, "--initial-cluster-state", "new", "--log-level", "error",
                        "--quota-backend-bytes", str(4 << 30)]
-            # A session each, as our nodes have: the kernel shares processors between sessions.
-            self.processes.append(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                                                   stdin=subprocess.DEVNULL, start_new_session=True))
+            self.commands.append(command)
         self.address = ",".join(f"127.0.0.1:{ports[i]}" for i in range(3))
-        self.pids = [process.pid for process in self.processes]
-        time.sleep(3)
+        try:
+            self.restart()
+        except BaseException:
+            self.__exit__()
+            raise
         return self
 
-    def __exit__(self, *details):
+    def kill(self) -> None:
+        """Acknowledged writes are durable, and a graceful stop would spend seconds on leadership transfers."""
         for process in self.processes:
-            stop(process)
+            process.kill()
+            process.wait()
+
+    def restart(self) -> None:
+        self.kill()
+        # A session each, as our nodes have: the kernel shares processors between sessions.
+        self.processes = [subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL,
+                                           start_new_session=True) for command in self.commands]
+        self.pids = [process.pid for process in self.processes]
+        wait(self.is_ready, 120, "a linearizable read at each etcd member")
+
+    def is_ready(self) -> bool:
+        if any(process.poll() is not None for process in self.processes):
+            raise SystemExit("compare: an etcd member has exited")
+        try:
+            return all(self.read(address, b"ready", b"", timeout=1) for address in self.address.split(","))
+        except (OSError, http.client.HTTPException):
+            return False
+
+    @staticmethod
+    def read(address: str, start: bytes, end: bytes, timeout: float = 60) -> Any:
+        request = {"key": base64.b64encode(start).decode(), "range_end": base64.b64encode(end).decode(), "limit": 10000}
+        with contextlib.closing(http.client.HTTPConnection(address, timeout=timeout)) as connection:
+            connection.request("POST", "/v3/kv/range", json.dumps(request))
+            response = connection.getresponse()
+            if response.status != 200:
+                raise http.client.HTTPException(response.read())
+            return json.load(response)
+
+    def rows(self, keyspace: str, start: bytes, end: bytes) -> Iterator[tuple[bytes, bytes]]:
+        while page := self.read(self.address.split(",")[0], start, end).get("kvs"):
+            yield from ((base64.b64decode(row["key"]), base64.b64decode(row["value"])) for row in page)
+            start = base64.b64decode(page[-1]["key"]) + b"\0"
+
+    def __exit__(self, *details):
+        self.kill()
         shutil.rmtree(self.directory, ignore_errors=True)
 
 
@@ -169,7 +211,7 @@ class Echo(Peer):
         (port,) = free_ports(1)
         self.address = f"127.0.0.1:{port}"
         self.process = subprocess.Popen([ECHO, self.address], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-                                        stderr=subprocess.DEVNULL)
+                                        stderr=subprocess.DEVNULL, start_new_session=True)
         self.pids = [self.process.pid]
         time.sleep(0.5)
         return self

@@ -11,8 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
-#include <time.h>
 
 enum { REQUEST_MAX = 1 << 20 };
 
@@ -28,18 +26,6 @@ static const struct txn_plan plans[] = {
     {.name = "read2", .key_count = 2, .read_count = 2, .read_only = true},
 };
 
-static void sleep_ms(uint32_t ms) {
-    struct timespec time = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
-    (void)nanosleep(&time, NULL);
-}
-
-static double cpu_us(void) {
-    struct rusage usage;
-    if (getrusage(RUSAGE_SELF, &usage) != 0) { return 0; }
-    return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1e6 +
-           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
-}
-
 // --- Phases ---
 
 static void start_all(struct txn_load *load) {
@@ -53,7 +39,7 @@ static void start_all(struct txn_load *load) {
 
 static void drain(const struct txn_load *load) {
     while (atomic_load(&load->running) > 0) {
-        sleep_ms(2);
+        program_sleep_ms(2);
     }
 }
 
@@ -63,10 +49,10 @@ static void print(const struct txn_load *load, double seconds, double client_us)
     printf("{\"op\": \"%s\", \"outstanding\": %" PRIu32 ", \"keys\": %" PRIu32
            ", \"seconds\": %.2f, \"ops\": %" PRIu64 ", \"ops_s\": %.0f, \"tries\": %" PRIu64
            ", \"aborts\": %" PRIu64 ", \"errors\": %" PRIu64 ", \"ops_total\": %" PRIu64
-           ", \"errors_total\": %" PRIu64 ", ",
+           ", \"errors_total\": %" PRIu64 ", \"missing\": %" PRIu64 ", ",
            load->config.plan->name, load->config.outstanding, load->config.key_count, seconds,
            load->done, (double)load->done / seconds, load->tries, load->aborts, load->errors,
-           load->done_total, load->errors_total);
+           load->done_total, load->errors_total, load->missing);
     printf("\"mean_us\": %.1f, \"p50_us\": %.1f, \"p90_us\": %.1f, \"p99_us\": %.1f, "
            "\"max_us\": %.1f, \"client_cpu_us_per_op\": %.2f, ",
            (double)histogram_mean(h) / 1e3, (double)histogram_percentile(h, 50) / 1e3,
@@ -90,18 +76,13 @@ static void run(struct txn_load *load) {
         drain(load);
         atomic_store(&load->preloading, false);
     }
+    if (load->config.preload_only) { return; }
     start_all(load);
-    sleep_ms(load->config.warmup_ms);
-    double client_us = cpu_us();
-    const uint64_t begin_ns = program_now_ns();
-    atomic_store(&load->measuring, true);
-    sleep_ms(load->config.seconds * 1000);
-    atomic_store(&load->measuring, false);
-    const double seconds = (double)(program_now_ns() - begin_ns) / 1e9;
-    client_us = cpu_us() - client_us;
+    program_sleep_ms(load->config.warmup_ms);
+    const struct program_window window = program_measure(&load->measuring, load->config.window_ms);
     atomic_store(&load->stopping, true);
     drain(load);
-    print(load, seconds, client_us);
+    print(load, window.seconds, window.cpu_us);
 }
 
 // --- Arguments ---
@@ -112,13 +93,16 @@ static const char usage[] =
     "  --op put1|put2|transfer|zipf|merge|merge2|increment|read|read2   (transfer)\n"
     "  --outstanding N            transactions in flight (64)\n"
     "  --keys N  --shards N       keys, and into how many equal shards they are split (10000, 8)\n"
+    "  --first-key N              number of the first key (0)\n"
+    "  --random-ids               transaction ids do not begin with the time\n"
     "  --only BITS                of read: the shards it reads, as a number of bits (0 = all)\n"
     "  --consistency N            of reads, as in lightcone.proto (0 = strong)\n"
     "  --staleness-ms N           of bounded reads (0)\n"
     "  --seconds N  --warmup-ms N (5, 500)\n"
     "  --pace-us N                pause between transactions; with --outstanding 1\n"
     "  --keyspace NAME            (bench)\n"
-    "  --preload                  write every key first\n";
+    "  --preload                  write every key first\n"
+    "  --preload-only             write every key and exit\n";
 
 static bool plan_of(struct txn_config *config, const char *name) {
     for (size_t i = 0; i < sizeof(plans) / sizeof(plans[0]); i++) {
@@ -145,6 +129,11 @@ static bool option_of(struct txn_config *config, int option, char *value) {
         return program_number(value, 1, 65536, &config->outstanding);
     case 'k':
         return program_number(value, 8, 100000000, &config->key_count);
+    case 'f':
+        return program_number(value, 0, 4000000000, &config->first_key);
+    case 'r':
+        config->random_ids = true;
+        return true;
     case 's':
         return program_number(value, 1, 32, &config->shards);
     case 'b':
@@ -154,7 +143,7 @@ static bool option_of(struct txn_config *config, int option, char *value) {
     case 'm':
         return program_number(value, 0, 60000, &config->staleness_ms);
     case 'd':
-        return program_number(value, 1, 86400, &config->seconds);
+        return program_seconds(value, &config->window_ms);
     case 'w':
         return program_number(value, 0, 60000, &config->warmup_ms);
     case 'p':
@@ -162,7 +151,9 @@ static bool option_of(struct txn_config *config, int option, char *value) {
     case 'y':
         config->keyspace = value;
         return true;
+    case 'L':
     case 'l':
+        config->preload_only = option == 'L';
         config->preload = true;
         return true;
     default:
@@ -176,6 +167,8 @@ static bool arguments(int argc, char **argv, struct txn_config *config) {
                                             {"op", required_argument, NULL, 'o'},
                                             {"outstanding", required_argument, NULL, 'n'},
                                             {"keys", required_argument, NULL, 'k'},
+                                            {"first-key", required_argument, NULL, 'f'},
+                                            {"random-ids", no_argument, NULL, 'r'},
                                             {"shards", required_argument, NULL, 's'},
                                             {"only", required_argument, NULL, 'b'},
                                             {"consistency", required_argument, NULL, 'c'},
@@ -185,6 +178,7 @@ static bool arguments(int argc, char **argv, struct txn_config *config) {
                                             {"pace-us", required_argument, NULL, 'p'},
                                             {"keyspace", required_argument, NULL, 'y'},
                                             {"preload", no_argument, NULL, 'l'},
+                                            {"preload-only", no_argument, NULL, 'L'},
                                             {NULL, 0, NULL, 0}};
     int option = 0;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
@@ -218,13 +212,13 @@ int main(int argc, char **argv) {
                                        .outstanding = 64,
                                        .key_count = 10000,
                                        .shards = 8,
-                                       .seconds = 5,
+                                       .window_ms = 5000,
                                        .warmup_ms = 500};
     if (!arguments(argc, argv, &load->config)) {
         (void)fputs(usage, stderr);
         return 2;
     }
-    prng_init(&load->prng, program_now_ns());
+    prng_init(&load->prng, random_seed());
     histogram_init(&load->latency);
     histogram_init(&load->age);
     buf_init(&load->request, REQUEST_MAX);
@@ -233,13 +227,13 @@ int main(int argc, char **argv) {
         load->slots[i].number = i;
     }
     (void)pthread_mutex_init(&load->lock, NULL);
-    txn_ops_prepare(load);
+    zipf_init(&load->zipf, load->config.key_count);
     if (!open_calls(load)) { return 1; }
     run(load);
     calls_close(load->calls);
-    const bool failed = load->done == 0;
+    const bool failed = load->config.preload_only ? load->errors_total > 0 : load->done == 0;
     buf_deinit(&load->request);
-    mem_free(load->zipf);
+    zipf_deinit(&load->zipf);
     mem_free(load->slots);
     mem_free(load);
     return failed ? 1 : 0;

@@ -13,6 +13,7 @@
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/histogram.h"
 #include "tests/bench/calls.h"
+#include "tests/bench/random.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -45,15 +46,18 @@ struct txn_config {
     const char *addresses[CALLS_CHANNELS_MAX];
     uint32_t address_count;
     uint32_t outstanding;
+    uint32_t first_key;
     uint32_t key_count;
     uint32_t shards;  // equal parts of the keys
     uint32_t only;    // bits: reads of one key stay in these shards; 0 = all
-    uint32_t seconds;
+    uint32_t window_ms;
     uint32_t warmup_ms;
     uint32_t consistency;   // number as in lightcone.proto; of reads
     uint32_t staleness_ms;  // of bounded reads
     uint32_t pace_us;       // from one transaction of a slot to its next; 0 = at once
     bool preload;
+    bool preload_only;
+    bool random_ids;
 };
 
 struct txn_row {
@@ -64,6 +68,7 @@ struct txn_row {
 struct txn_read_result {
     struct txn_row rows[TXN_KEYS_MAX];
     uint32_t count;
+    uint32_t found;
     uint64_t snapshot;
     uint64_t age_us;
     uint64_t hlc;
@@ -72,6 +77,7 @@ struct txn_read_result {
 
 struct txn_slot {
     uint32_t number;
+    uint8_t id[TXN_ID_SIZE];
     uint32_t keys[TXN_KEYS_MAX];
     struct txn_read_result read;
     uint64_t started_ns;
@@ -84,7 +90,7 @@ struct txn_load {
     struct calls *calls;
     struct prng prng;
     struct txn_slot *slots;
-    double *zipf;  // by rank: the chance of this one or any before
+    struct zipf zipf;
     struct buf request;
     uint64_t hlc;
     uint32_t preload_next;
@@ -103,6 +109,7 @@ struct txn_load {
     // Of the whole run.
     uint64_t done_total;
     uint64_t errors_total;
+    uint64_t missing;
 };
 
 // txn_wire.c. Requests are appended to load->request.
@@ -114,6 +121,5 @@ void txn_decode_read(struct txn_load *load, struct slice response, struct txn_re
 bool txn_decode_commit(struct txn_load *load, struct slice response);
 
 // txn_ops.c
-void txn_ops_prepare(struct txn_load *load);
 void txn_ops_start(struct txn_load *load, struct txn_slot *slot);
 void txn_ops_done(void *ctx, uint32_t slot, int code, struct slice response, struct slice message);

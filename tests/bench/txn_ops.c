@@ -3,51 +3,17 @@
 //
 //   start --> read --> commit --> committed: counted, the slot's next one starts
 //               ^         |
-//               +---------+ aborted: again, with the same keys and a new id
+//               +---------+ aborted: again, with the same keys, id and gateway
 //
 // Plans without reads begin at the commit, those that only read end before it.
-#include "dataplane/base/assert.h"
-#include "dataplane/base/mem.h"
+#include "api/client/lightcone.h"
 #include "tests/bench/program.h"
 #include "tests/bench/txn_load.h"
 
-#include <math.h>
 #include <stdio.h>
 #include <time.h>
 
-#define ZIPF_EXPONENT 0.99
-// A prime: ranks are spread over the keys, and so over the shards.
-#define ZIPF_SPREAD UINT64_C(2654435761)
-
 // --- Keys ---
-
-void txn_ops_prepare(struct txn_load *load) {
-    const uint32_t count = load->config.key_count;
-    double sum = 0;
-    load->zipf = mem_alloc_array(count, sizeof(load->zipf[0]));
-    for (uint32_t i = 0; i < count; i++) {
-        sum += 1 / pow((double)i + 1, ZIPF_EXPONENT);
-        load->zipf[i] = sum;
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        load->zipf[i] /= sum;
-    }
-}
-
-static uint32_t zipf_key(struct txn_load *load) {
-    const double at = (double)(prng_next(&load->prng) >> 11) * 0x1p-53;
-    uint32_t low = 0;
-    uint32_t high = load->config.key_count - 1;
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (load->zipf[middle] < at) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return (uint32_t)(low * ZIPF_SPREAD % load->config.key_count);
-}
 
 static uint32_t key_of_shard(struct txn_load *load, uint32_t shard) {
     const uint32_t size = load->config.key_count / load->config.shards;
@@ -73,7 +39,7 @@ static uint32_t choose_shard(struct txn_load *load) {
 static uint32_t choose_key(struct txn_load *load, uint32_t place, uint32_t shard) {
     const struct txn_plan *plan = load->config.plan;
     if (plan->hot) { return place * (load->config.key_count / plan->key_count); }
-    return plan->zipf ? zipf_key(load) : key_of_shard(load, shard);
+    return plan->zipf ? zipf_key(&load->zipf, &load->prng) : key_of_shard(load, shard);
 }
 
 // Uniform keys lie in different shards.
@@ -82,11 +48,19 @@ static void choose_keys(struct txn_load *load, struct txn_slot *slot) {
     uint32_t shard = choose_shard(load);
     for (uint32_t i = 0; i < load->config.plan->key_count; i++) {
         do {
-            slot->keys[i] = choose_key(load, i, shard);
+            slot->keys[i] = load->config.first_key + choose_key(load, i, shard);
         } while (is_taken(slot, i, slot->keys[i]));
         if (shards > 1) {
             shard = (shard + 1 + (uint32_t)prng_below(&load->prng, shards - 1)) % shards;
         }
+    }
+}
+
+static void choose_id(struct txn_load *load, struct txn_slot *slot) {
+    if (load->config.random_ids) {
+        random_fill(&load->prng, slot->id, sizeof(slot->id));
+    } else {
+        lc_txn_id_make(slot->id);
     }
 }
 
@@ -117,7 +91,7 @@ static void preload_next(struct txn_load *load, struct txn_slot *slot) {
     const uint32_t left = load->config.key_count - first;
     const uint32_t count = left < TXN_PRELOAD_KEYS ? left : TXN_PRELOAD_KEYS;
     load->preload_next += count;
-    txn_encode_preload(load, first, count);
+    txn_encode_preload(load, load->config.first_key + first, count);
     slot->committing = true;
     calls_start(load->calls, slot->number, slot->number, TXN_METHOD_COMMIT,
                 buf_slice(&load->request));
@@ -130,6 +104,7 @@ void txn_ops_start(struct txn_load *load, struct txn_slot *slot) {
         atomic_fetch_sub(&load->running, 1);
     } else {
         choose_keys(load, slot);
+        choose_id(load, slot);
         slot->started_ns = program_now_ns();
         begin(load, slot);
     }
@@ -163,6 +138,7 @@ static void failed(struct txn_load *load, struct txn_slot *slot, int code, struc
 
 static void on_read(struct txn_load *load, struct txn_slot *slot, struct slice response) {
     txn_decode_read(load, response, &slot->read);
+    if (slot->read.found != load->config.plan->read_count) { load->missing++; }
     if (!load->config.plan->read_only) {
         send_step(load, slot, true);
         return;

@@ -67,11 +67,9 @@ static void ours_merge(struct proto_writer *w, uint32_t key, uint64_t amount) {
     proto_close(w, mutation);
 }
 
-static void ours_begin(struct txn_load *load, struct proto_writer *w) {
-    uint8_t id[TXN_ID_SIZE];
-    lc_txn_id_make(id);
+static void ours_begin(struct txn_load *load, const uint8_t *id, struct proto_writer *w) {
     proto_put_bytes(w, 1, slice_from_string(load->config.keyspace));
-    proto_put_bytes(w, 3, slice_make(id, sizeof(id)));
+    proto_put_bytes(w, 3, slice_make(id, TXN_ID_SIZE));
 }
 
 static void ours_read(struct txn_load *load, const struct txn_slot *slot, struct proto_writer *w) {
@@ -89,7 +87,7 @@ static void ours_read(struct txn_load *load, const struct txn_slot *slot, struct
 static void ours_commit(struct txn_load *load, const struct txn_slot *slot,
                         struct proto_writer *w) {
     const struct txn_plan *plan = load->config.plan;
-    ours_begin(load, w);
+    ours_begin(load, slot->id, w);
     for (uint32_t i = 0; i < plan->write_count; i++) {
         if (plan->merge) {
             ours_merge(w, write_key(load, slot, i), 1);
@@ -145,7 +143,10 @@ static void take_row(struct slice bytes, uint32_t value_field, uint32_t version_
     *row = (struct txn_row){0};
     proto_reader_init(&r, bytes);
     while (proto_next(&r, &field)) {
-        if (field.number == value_field) { row->value = number_of(field.bytes); }
+        if (field.number == value_field) {
+            row->value = number_of(field.bytes);
+            out->found++;
+        }
         if (field.number == version_field) { row->version = field.value; }
     }
 }
@@ -271,7 +272,9 @@ void txn_encode_commit(struct txn_load *load, const struct txn_slot *slot) {
 // Merges want keys that only they write.
 void txn_encode_preload(struct txn_load *load, uint32_t first, uint32_t count) {
     struct proto_writer w = begin(load);
-    if (!is_etcd(load)) { ours_begin(load, &w); }
+    uint8_t id[TXN_ID_SIZE];
+    lc_txn_id_make(id);
+    if (!is_etcd(load)) { ours_begin(load, id, &w); }
     for (uint32_t i = 0; i < count; i++) {
         if (is_etcd(load)) {
             etcd_put(&w, first + i, START_BALANCE);

@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The workloads of `compare`, in the order in which they run, and their goals."""
+import dataclasses
+from typing import NamedTuple
+
+from datasets import BANK, PLAIN, TPCC, YCSB, ZIPF, Dataset
+
+
+@dataclasses.dataclass(frozen=True)
+class Workload:
+    name: str
+    title: str
+    words: str  # the program and its options
+    outstanding: int
+    dataset: Dataset = PLAIN
+    reads: bool = False
+    writes: bool = False
+    beside_writes: bool = False
+    contended: bool = False  # needs longer slices, because latencies reach seconds
+
+
+class Goal(NamedTuple):
+    load: str
+    outstanding: int
+    metric: str
+    versus: str
+    bound: float  # of Lightcone's ratio: a minimum for throughput, otherwise a maximum
+
+
+WRITE = "load --random-values"
+BACKGROUND = f"{WRITE} --op=put --mode=unary --rate=1000 --outstanding=64"
+WORKLOADS = {workload.name: workload for workload in [
+    Workload("get", "Get, batched", "load --op=get", 256, reads=True),
+    Workload("get-unary", "Get, unary", "load --op=get --mode=unary", 256, reads=True),
+    Workload("get10", "Get of ten scattered keys", "load --op=get10 --scattered", 64, reads=True),
+    Workload("scan", "Scan of 100 rows", "app_load --op=scan", 16, reads=True),
+    Workload("get-writes", "Get beside writes", "load --op=get", 256, reads=True, beside_writes=True),
+    Workload("scan-writes", "Scan beside writes", "app_load --op=scan", 16, reads=True, beside_writes=True),
+    Workload("transfer", "Bank transfer", "txn_load --op=transfer", 64, BANK, reads=True, writes=True),
+    Workload("zipf", "Contended keys, Zipf 0.99", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True),
+    *(Workload(f"ycsb-{mix}", f"YCSB {mix.upper()}", f"app_load --op=ycsb-{mix}", 64, YCSB, reads=True, writes=mix != "c") for mix in "abcdef"),
+    Workload("tpcc", "TPC-C-like", "app_load --op=tpcc", 16, TPCC, reads=True, writes=True, contended=True),
+    Workload("put-single", "Put, one at a time", f"{WRITE} --op=put", 1, writes=True),
+    Workload("put", "Put, batched", f"{WRITE} --op=put", 256, writes=True),
+    Workload("put-unary", "Put, unary", f"{WRITE} --op=put --mode=unary", 256, writes=True),
+    Workload("put2", "Two keys on two shards", f"{WRITE} --op=put2", 256, writes=True),
+    Workload("put10", "Ten scattered keys", f"{WRITE} --op=put10 --scattered", 64, writes=True),
+    # Last, because random ids stay in the store and may affect later commits.
+    Workload("put-random-ids", "Put, random ids", f"{WRITE} --op=put --random-ids", 256, writes=True),
+    Workload("put2-random-ids", "Two shards, random ids", f"{WRITE} --op=put2 --random-ids", 256, writes=True),
+]}
+GROUPS = {
+    "all": list(WORKLOADS),
+    "ratios": ["put", "put-single", "put-unary", "put2", "put10", "transfer"],
+    "reads": ["get", "scan", "get-writes", "scan-writes"],
+    "ycsb": [name for name in WORKLOADS if name.startswith("ycsb")],
+    "basic": ["get", "get-unary", "put", "put-unary"],
+}
+GOALS = [
+    Goal("put", 256, "throughput", "etcd", 4),
+    Goal("put-single", 1, "throughput", "etcd", 1.8),
+    Goal("put-unary", 256, "throughput", "etcd", 1.7),
+    Goal("put2", 256, "throughput", "etcd", 3),
+    Goal("put10", 64, "throughput", "etcd", 1.5),
+    Goal("transfer", 64, "throughput", "etcd", 3),
+    Goal("get", 256, "throughput", "etcd", 1.8),
+    Goal("get-unary", 256, "throughput", "etcd", 1.3),
+    Goal("get-unary", 256, "throughput", "echo", 0.55),
+    # These assume release 1cc20c6 as the baseline.
+    *(Goal(name, WORKLOADS[name].outstanding, "throughput", "baseline", 1) for name in GROUPS["reads"]),
+    Goal("zipf", 64, "throughput", "baseline", 1.7),
+    Goal("zipf", 64, "p99", "baseline", 0.4),
+    Goal("put", 256, "shard loop CPU", "baseline", 0.4),
+    Goal("put2", 256, "shard loop CPU", "baseline", 0.4),
+]
+BUSY_GOALS = [Goal("put-unary", 1, "throughput", "etcd", 1), Goal("get-unary", 1, "throughput", "etcd", 1)]
+EXTRA_MIB_MAX = 32  # per node, above the baseline
+
+
+def select(names: str, outstanding: list[int] | None) -> list[Workload]:
+    wanted = {name for word in names.split(",") for name in GROUPS.get(word, [word])}
+    if unknown := wanted - set(WORKLOADS):
+        raise SystemExit(f"compare: unknown load {min(unknown)!r}; choose from {', '.join([*GROUPS, *WORKLOADS])}")
+    return [dataclasses.replace(workload, outstanding=count) for workload in WORKLOADS.values() if workload.name in wanted
+            for count in outstanding or [workload.outstanding]]
