@@ -97,6 +97,7 @@ lightcone_cc_library(
     srcs = [
         "node.c",
         "node_bootstrap.c",
+        "node_buffer.c",
         "node_flush.c",
         "node_found.c",
         "node_internal.h",
@@ -130,6 +131,7 @@ lightcone_cc_library(
         "//dataplane/transport",
         "//storage/engine",
         "//storage/engine:rocksdb_engine",
+        "//storage/engine:write_buffer",
         "//storage/raftlog",
     ],
 )

@@ -191,6 +191,7 @@ static void on_turn(void *ctx) {
         node_core_turn(self->core);
         log_follow_hlc(node_core_log_hlc, self->core);
         watch_disk(self);
+        node__buffer_turn(self);
         node__roster_turn(self);
         // A follower gets the work of many clients in one message.
         const uint64_t entries = raftlog_stats(self->log).entries;
@@ -232,8 +233,9 @@ static void on_stop(void *ctx) {
     self->stopping = true;
     if (self->reads.pool != NULL) { pool_stop(self->reads.pool); }
     if (self->log_writer != NULL) { worker_stop(self->log_writer); }
+    if (self->store_writer != NULL) { worker_stop(self->store_writer); }
     if (self->flusher != NULL) { worker_stop(self->flusher); }
-    if (self->data_engine != NULL) { rocksdb_engine_stop_compacting(self->data_engine); }
+    if (self->data_store != NULL) { rocksdb_engine_stop_compacting(self->data_store); }
     if (self->sweeper != NULL) { worker_stop(self->sweeper); }
     if (self->transport != NULL) { transport_close(self->transport); }
 }
@@ -380,14 +382,18 @@ static bool is_founded(const struct node *self) {
     return identity_cluster(self->identity, &cluster);
 }
 
+static uint64_t memtable_size(const struct node *self, enum rocksdb_engine_use use) {
+    uint64_t buffer = use == ROCKSDB_ENGINE_LOG ? self->options.log_write_buffer_size
+                                                : self->options.write_buffer_size;
+    return buffer != 0 ? buffer : NODE_DEFAULT_WRITE_BUFFER;
+}
+
 static enum status open_engine(struct node *self, enum rocksdb_engine_use use, struct engine **out,
                                struct err *err) {
     char path[NODE_PATH_SIZE_MAX + 8];
     (void)snprintf(path, sizeof(path), "%s/%s", self->data_dir,
                    use == ROCKSDB_ENGINE_LOG ? "log" : "data");
     uint64_t cache = self->options.cache_size != 0 ? self->options.cache_size : NODE_DEFAULT_CACHE;
-    uint64_t buffer = use == ROCKSDB_ENGINE_LOG ? self->options.log_write_buffer_size
-                                                : self->options.write_buffer_size;
     struct rocksdb_engine_options options = {
         .use = use,
         .path = path,
@@ -395,7 +401,7 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
         // acknowledged writes.
         .create_if_missing = !is_founded(self),
         .cache_size = use == ROCKSDB_ENGINE_LOG ? 8 << 20 : cache,
-        .write_buffer_size = buffer != 0 ? buffer : NODE_DEFAULT_WRITE_BUFFER,
+        .write_buffer_size = memtable_size(self, use),
     };
     return rocksdb_engine_open(&options, out, err);
 }
@@ -403,7 +409,9 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
 static enum status open_stores(struct node *self, struct err *err) {
     enum status st = open_engine(self, ROCKSDB_ENGINE_LOG, &self->log_engine, err);
     if (st != STATUS_OK) { return st; }
-    st = open_engine(self, ROCKSDB_ENGINE_DATA, &self->data_engine, err);
+    st = open_engine(self, ROCKSDB_ENGINE_DATA, &self->data_store, err);
+    if (st != STATUS_OK) { return st; }
+    st = node__buffer_open(self, memtable_size(self, ROCKSDB_ENGINE_DATA), err);
     if (st != STATUS_OK) { return st; }
     struct raftlog_config config = {
         .engine = self->log_engine,
@@ -535,11 +543,13 @@ void node_destroy(struct node *self) {
     pool_destroy(self->reads.pool);
     if (self->log != NULL) { raftlog_destroy(self->log); }
     worker_destroy(self->log_writer);
+    worker_destroy(self->store_writer);
     worker_destroy(self->flusher);
     worker_destroy(self->sweeper);
     transport_destroy(self->transport);
     loop_destroy(self->loop);
     if (self->data_engine != NULL) { engine_close(self->data_engine); }
+    if (self->data_store != NULL) { engine_close(self->data_store); }
     if (self->log_engine != NULL) { engine_close(self->log_engine); }
     for (uint32_t i = 0; i < self->joiner_count; i++) {
         buf_deinit(&self->joiners[i].payload);

@@ -43,7 +43,8 @@ static void flush_done(struct worker_job *job) {
 static bool memtable_is_nearly_full(struct node *self, uint64_t now_ns) {
     if (now_ns < self->flush_look_ns) { return false; }
     self->flush_look_ns = now_ns + FLUSH_LOOK_NS;
-    return engine_memtable_percent(self->data_engine) >= FLUSH_MEMTABLE_PERCENT;
+    return engine_memtable_percent(self->data_engine) + node__buffer_percent(self) >=
+           FLUSH_MEMTABLE_PERCENT;
 }
 
 // After a crash, only a leader can tell which of the unflushed entries were committed.

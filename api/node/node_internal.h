@@ -47,6 +47,14 @@ struct node_log_job {
     struct raftlog_group *group;
 };
 
+struct node_buffer_job {
+    struct worker_job job;
+    struct node *node;
+    uint64_t memtable_size;
+    uint64_t due_ns;
+    bool running;
+};
+
 struct node_flush_job {
     struct worker_job job;
     struct node *node;
@@ -142,12 +150,14 @@ struct node {
     struct join_cluster cluster;
     struct loop *loop;
     struct worker *log_writer;
+    struct worker *store_writer;
     struct worker *flusher;
     struct worker *sweeper;
     struct node_reads reads;
     struct transport *transport;
     struct engine *log_engine;
-    struct engine *data_engine;
+    struct engine *data_store;
+    struct engine *data_engine;  // the write buffer in front of data_store
     struct raftlog *log;
     struct node_core *core;
     struct env env;      // of the core's clock, once there is a core
@@ -155,6 +165,7 @@ struct node {
     int64_t dev_clock_ms;
     struct node_mark mark;
     struct node_log_job log_job;
+    struct node_buffer_job buffer_job;
     struct node_flush_job flush_job;
     struct node_sweep_job sweep_job;
     struct node_mark_job mark_job;
@@ -231,3 +242,9 @@ void node__mark_on_time(struct node *self);
 void node__versions_on_time(struct node *self);
 // The same with the record of support.
 void node__support_on_time(struct node *self, uint64_t now_ns);
+
+// node_buffer.c
+NODISCARD enum status node__buffer_open(struct node *self, uint64_t memtable_size, struct err *err);
+void node__buffer_turn(struct node *self);
+// Returns the share of a memtable that the buffered writes will take.
+uint64_t node__buffer_percent(struct node *self);

@@ -26,6 +26,7 @@ static struct replica_debts debts(void *ctx) {
     const struct node_core_config *config = ctx;
     return (struct replica_debts){
         .data = engine_debt(config->data),
+        .buffer_full = engine_buffer_is_full(config->data),
         .log = config->log_engine != NULL ? engine_debt(config->log_engine) : 0};
 }
 

@@ -11,6 +11,7 @@
 #include "dataplane/replica/replica_debt.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_internal.h"
@@ -52,7 +53,8 @@ static bool slows(const struct replica_debt *self) {
 
 struct replica_debt_status replica_table_debt(const struct replica_table *self) {
     const char *state = slows(&self->debt) ? "slowed" : "free";
-    return (struct replica_debt_status){self->debt.own, self->debt.stalled ? "stalled" : state,
+    const bool stalled = self->debt.backlogged || self->debt.resigned;
+    return (struct replica_debt_status){self->debt.own, stalled ? "stalled" : state,
                                         slows(&self->debt)};
 }
 
@@ -77,11 +79,11 @@ static void log_changes(struct replica_debt *self, struct replica_debts debts, u
 static void look(struct replica_table *table, uint64_t now_ns) {
     struct replica_debt *self = &table->debt;
     const struct replica_debts debts = self->config.debts(self->config.ctx);
-    const bool stalled = debts.data >= REPLICA_DEBT_STALL;
-    if (stalled && !self->stalled) {
-        self->stalled_ns = now_ns;
-        metrics_count(METRIC_write_stalls_total, NULL);
-    }
+    const bool backlogged = debts.data >= REPLICA_DEBT_STALL;
+    const bool stalled = backlogged || (debts.buffer_full && !MUTANT(FULL_BUFFER_APPLIES));
+    if (stalled && !self->stalled) { self->stalled_ns = now_ns; }
+    if (backlogged && !self->backlogged) { metrics_count(METRIC_write_stalls_total, NULL); }
+    self->backlogged = backlogged;
     self->stalled = stalled;
     self->own = debts.data > debts.log ? debts.data : debts.log;
     self->unseen_size = 0;

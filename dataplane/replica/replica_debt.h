@@ -22,6 +22,7 @@ enum {
 struct replica_debts {
     uint32_t data;
     uint32_t log;
+    bool buffer_full;  // of the data store: pauses applying, but throttles nobody
 };
 
 struct replica_debt_config {

@@ -14,6 +14,7 @@ struct replica_debt {
     struct replica_brake brake;
     uint32_t own;
     bool stalled;
+    bool backlogged;  // stalled by debt, and not just by a full write buffer
     bool disk_lags;
     bool resigned;      // for this stall
     bool held_back;     // a replica has committed entries that it was not allowed to apply

@@ -17,6 +17,24 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
+    name = "write_buffer",
+    srcs = [
+        "write_buffer.c",
+        "write_buffer_batch.c",
+        "write_buffer_cursor.c",
+        "write_buffer_internal.h",
+        "write_table.c",
+        "write_table.h",
+    ],
+    hdrs = ["write_buffer.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":engine",
+        "//dataplane/base",
+    ],
+)
+
+lightcone_cc_library(
     name = "rocksdb_engine",
     srcs = [
         "rocksdb_batch.c",

@@ -88,6 +88,7 @@ struct engine_ops {
     void (*pressure)(struct engine *self, struct engine_pressure *out);
     uint32_t (*debt)(struct engine *self);              // may be NULL: it never has any
     uint32_t (*memtable_percent)(struct engine *self);  // may be NULL: it never flushes by itself
+    bool (*buffer_is_full)(struct engine *self);        // may be NULL: it has no write buffer
     void (*set_filters)(struct engine *self, struct engine_filters *filters);
     void (*compact)(struct engine *self, enum engine_family family, struct slice first,
                     struct slice last);
@@ -173,6 +174,11 @@ static inline uint32_t engine_debt(struct engine *e) {
 // Returns how full the memtable is that takes the writes. At 100 the store flushes it.
 static inline uint32_t engine_memtable_percent(struct engine *e) {
     return e->ops->memtable_percent != NULL ? e->ops->memtable_percent(e) : 0;
+}
+// Returns whether bulk writers should pause until the write buffer has space (write_buffer.h).
+// Unlike debt, this normally lasts milliseconds and is no reason to throttle clients.
+static inline bool engine_buffer_is_full(struct engine *e) {
+    return e->ops->buffer_is_full != NULL && e->ops->buffer_is_full(e);
 }
 
 // Has later compactions filtered; NULL ends that. Once this returns, the filters before make no

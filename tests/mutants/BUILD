@@ -70,6 +70,7 @@ TABLE = [
     "//tests/unit/dataplane/replica:replica_test",
     "//tests/unit/dataplane/support:support_duration_test",
     "//tests/unit/dataplane/support:support_test",
+    "//tests/unit/storage/engine:write_buffer_test",
     "//tests/unit/storage/mvcc:mvcc_gc_test",
     "//tests/unit/storage/raftlog:raftlog_kill_test",
     "//tests/unit/storage/raftlog:raftlog_test",

@@ -121,7 +121,7 @@ static struct hlc_ts gc_of(const struct sim_archive *self, const struct replica 
 static void compare(void *ctx, struct replica *replica) {
     struct sim_archive *self = ctx;
     const struct shard_descriptor *shard = replica_descriptor(replica);
-    if (holds_rows(replica) && past_of(self->node->data_engine, shard, gc_of(self, replica)).sum !=
+    if (holds_rows(replica) && past_of(self->node->data, shard, gc_of(self, replica)).sum !=
                                    past_of(self->store, shard, gc_of(self, replica)).sum) {
         sim_fail(self->world,
                  "shard %" PRIu64 ": node %u has other rows at its frontier than the archive",
@@ -139,7 +139,7 @@ static void look(void *ctx, struct replica *replica) {
     if (hlc_equal(gc, *seen)) { return; }
     *seen = gc;
     if (gc.v == 0) { return; }
-    if (!hlc_before(*archived, copy(self->node->data_engine, self->store, shard, gc))) {
+    if (!hlc_before(*archived, copy(self->node->data, self->store, shard, gc))) {
         sim_fail(self->world, "shard %" PRIu64 ": a version came below the frontier", shard->id.v);
     }
     *archived = hlc_larger(*archived, gc);
@@ -229,7 +229,7 @@ static bool is_left_behind(const struct sim_node *node, const struct replica *re
 static void count_rest(void *ctx, struct replica *replica) {
     struct counting *self = ctx;
     if (holds_rows(replica) && !is_left_behind(self->node, replica)) {
-        self->rest += past_of(self->node->data_engine, replica_descriptor(replica), HLC_MAX).rest;
+        self->rest += past_of(self->node->data, replica_descriptor(replica), HLC_MAX).rest;
     }
 }
 
@@ -250,7 +250,7 @@ static void give_back(void *ctx, struct replica *replica) {
     look(self, replica);
     compare(self, replica);
     if (holds_rows(replica)) {
-        (void)copy(self->store, self->node->data_engine, replica_descriptor(replica), HLC_MAX);
+        (void)copy(self->store, self->node->data, replica_descriptor(replica), HLC_MAX);
     }
 }
 

@@ -8,6 +8,7 @@
 #include "dataplane/base/mem.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
@@ -258,7 +259,7 @@ static void compare_digest(struct sim_checks *self, struct sim_shard_record *rec
 
 // What is kept by transaction, as txn/apply lays it out. Nodes drop what is old each in its own
 // time: where anything gets so old, only the product's own digest, which skips it, can tell.
-static uint64_t outcomes_sum(const struct engine *engine, struct shard_id shard) {
+static uint64_t outcomes_sum(const struct sim_node *node, struct shard_id shard) {
     enum { OUTCOME = 0x11, KEY_SIZE = 1 + sizeof(uint64_t) };
     uint8_t from[KEY_SIZE] = {OUTCOME};
     uint8_t to[KEY_SIZE] = {OUTCOME};
@@ -266,13 +267,15 @@ static uint64_t outcomes_sum(const struct engine *engine, struct shard_id shard)
         from[1 + i] = (uint8_t)(shard.v >> 8 * (sizeof(uint64_t) - 1 - i));
         to[1 + i] = (uint8_t)((shard.v + 1) >> 8 * (sizeof(uint64_t) - 1 - i));
     }
-    return sim_engine_digest_range(engine, ENGINE_LOCAL, slice_make(from, KEY_SIZE),
-                                   slice_make(to, KEY_SIZE));
+    return sim_data_digest(node, ENGINE_LOCAL, slice_make(from, KEY_SIZE),
+                           slice_make(to, KEY_SIZE));
 }
 
-// The store's own running sum: cheap enough for every entry.
+// The store's own running sum: cheap enough for every entry. A write buffer has none, so runs with
+// one read the shard at every sixteenth index.
 static void check_sum(struct sim_checks *self, struct sim_shard_record *record,
                       const struct replica *replica, uint64_t applied) {
+    if (self->world->plan.buffer_table_size != 0 && applied % 16 != 0) { return; }
     const struct shard_descriptor *shard = replica_descriptor(replica);
     uint8_t low[MVCC_KEY_SIZE_MAX];
     uint8_t high[MVCC_KEY_SIZE_MAX];
@@ -284,12 +287,11 @@ static void check_sum(struct sim_checks *self, struct sim_shard_record *record,
     // Replicas collect versions at their own times; the archive compares those.
     const bool collects = sim_plan_collects(&self->world->plan);
     const uint64_t versions =
-        (collects ? 0
-                  : sim_engine_digest_range(self->node->data_engine, ENGINE_VERSION, from, to)) +
-        sim_engine_digest_range(self->node->data_engine, ENGINE_EFFECT, from, to);
+        (collects ? 0 : sim_data_digest(self->node, ENGINE_VERSION, from, to)) +
+        sim_data_digest(self->node, ENGINE_EFFECT, from, to);
     // After a split each store has outcomes in spaces of its own; the product's digest has them.
     const bool drops = self->world->plan.kept_us != 0 || shard->epoch > 1 || collects;
-    const uint64_t outcomes = drops ? 0 : outcomes_sum(self->node->data_engine, record->id);
+    const uint64_t outcomes = drops ? 0 : outcomes_sum(self->node, record->id);
     compare_digest(self, record, applied, versions + outcomes);
 }
 

@@ -125,7 +125,7 @@ static bool has_record(const struct sim_node *node, struct command_effect effect
     effect.topic |= mark;
     buf_init(&value, COMMAND_OUTBOX_PAGE_SIZE);
     const enum status st =
-        engine_get(node->data_engine, ENGINE_EFFECT, outbox_key_encode(&effect, key), &value);
+        engine_get(node->data, ENGINE_EFFECT, outbox_key_encode(&effect, key), &value);
     buf_deinit(&value);
     return st == STATUS_OK;
 }

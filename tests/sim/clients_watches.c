@@ -150,7 +150,7 @@ static uint64_t history_of(struct sim_world *world, const struct sim_watch_spell
     struct shard_id id;
     struct apply *state = sim_state_of(world, start, &id);
     struct engine_cursor *cursor =
-        engine_cursor_create(sim_checks_holder(&world->checks, id)->data_engine, ENGINE_VERSION);
+        engine_cursor_create(sim_checks_holder(&world->checks, id)->data, ENGINE_VERSION);
     uint64_t sum = 0;
     engine_cursor_seek(cursor, slice_make(space, mvcc_key_encode(start, HLC_MAX, space)));
     for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {

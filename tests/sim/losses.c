@@ -8,7 +8,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/replica/replica_recover.h"
 #include "tests/sim/damage.h"
-#include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
 
 #define STEP_NS   UINT64_C(50000000)
@@ -233,15 +233,14 @@ static bool is_erased(struct sim_world *world) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         const struct sim_node *node = &world->nodes[i];
         if (!node->up) { return false; }
-        const struct engine *data = node->data_engine;
         uint32_t logs = 0;
         raftlog_each(node->log, count_log, &logs);
         if (logs > 0 ||
             !catalog_keyspace_is_erased(node_core_catalog(node->core), world->keyspace) ||
             replica_table_count(node_core_table(node->core)) > 1 ||
-            sim_engine_digest_range(data, ENGINE_VERSION, SLICE_EMPTY, SLICE_EMPTY) != 0 ||
-            sim_engine_digest_range(data, ENGINE_EFFECT, SLICE_EMPTY, SLICE_EMPTY) != 0 ||
-            sim_engine_digest_range(data, ENGINE_LOCAL, SLICE_EMPTY, SLICE_LITERAL("\xC0")) != 0) {
+            sim_data_digest(node, ENGINE_VERSION, SLICE_EMPTY, SLICE_EMPTY) != 0 ||
+            sim_data_digest(node, ENGINE_EFFECT, SLICE_EMPTY, SLICE_EMPTY) != 0 ||
+            sim_data_digest(node, ENGINE_LOCAL, SLICE_EMPTY, SLICE_LITERAL("\xC0")) != 0) {
             return false;
         }
     }

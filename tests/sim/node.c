@@ -15,6 +15,7 @@
 #include "dataplane/replica/replica_room.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
@@ -148,7 +149,8 @@ static void on_flush(struct sim_world *world, struct sim_event *event) {
         node_core_flush_done(self->core, true);
         sim_node_touch(self);
     } else if (node_core_flush_begin(self->core)) {
-        self->flushing = true;
+        self->flushing = sim_store_writer_drain(self);
+        if (!self->flushing) { node_core_flush_done(self->core, false); }
         self->flush_sequence = sim_engine_sequence(self->data_engine);
         next = sync_time(self) * 4 + stall_time(self) + world->plan.flush_slow_ns;
     }
@@ -224,6 +226,7 @@ void sim_node_turn(struct sim_node *self) {
         uint64_t soon = world->now_ns + FLUSH_SOON_NS;
         if (self->flush.heap.key > soon) { sim_world_put(world, &self->flush, soon); }
     }
+    sim_store_writer_turn(self);
     set_timer(self);
     SIM_NOTE(world, self, SIM_TRACE_TURN, "", 0, 0, 0);
     sim_upgrade_turn(&world->upgrade, self);
@@ -304,7 +307,7 @@ void sim_node_init(struct sim_node *self, struct sim_world *world, uint32_t posi
     self->sync_scale = prng_chance(&self->prng, 1, 3) ? prng_between(&self->prng, 2, 30) : 1;
     struct sim_engine_options options = {.deferred = true};
     self->log_engine = sim_engine_create(&options);
-    self->data_engine = sim_engine_create(&options);
+    self->data = self->data_engine = sim_engine_create(&options);
     self->env = (struct env){.ctx = self,
                              .monotonic_ns = env_monotonic,
                              .wall_us = env_wall,
@@ -332,6 +335,7 @@ static void cancel_events(struct sim_node *self) {
 }
 
 static void lose_memory(struct sim_node *self) {
+    sim_store_writer_stop(self);
     uint64_t log_lost = sim_engine_crash(self->log_engine, &self->prng);
     uint64_t data_lost = sim_engine_crash(self->data_engine, &self->prng);
     self->paused_until_ns = 0;
@@ -361,6 +365,7 @@ static void stop_core(struct sim_node *self) {
 
 void sim_node_deinit(struct sim_node *self) {
     if (self->up) { stop_core(self); }
+    sim_store_writer_stop(self);
     sim_world_cancel(self->world, &self->restart);
     engine_close(self->log_engine);
     engine_close(self->data_engine);
@@ -406,7 +411,7 @@ void sim_node_replace(struct sim_node *self) {
     engine_close(self->log_engine);
     engine_close(self->data_engine);
     self->log_engine = sim_engine_create(&options);
-    self->data_engine = sim_engine_create(&options);
+    self->data = self->data_engine = sim_engine_create(&options);
     self->id = (struct node_id){0};
     self->incarnation = prng_next(&self->prng) | 1;
     self->boot = 0;
@@ -453,7 +458,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->spoken_version = self->spoken;
     config->env = &self->env;
     config->clock_floor = self->clock_mark;
-    config->data = self->data_engine;
+    config->data = self->data;
     config->log = self->log;
     config->log_engine = self->log_engine;
     config->jobs = sim_workers_start(self);
@@ -504,6 +509,7 @@ void sim_node_start(struct sim_node *self) {
         return;
     }
     struct node_core_config config;
+    sim_store_writer_start(self);
     configure(self, &config);
     if (node_core_create(&config, &self->core, &err) != STATUS_OK) {
         sim_fail(world, "node %u cannot start: %s", self->id.v, err.message);

@@ -51,6 +51,7 @@ struct sim_node {
     // Disks.
     struct engine *log_engine;
     struct engine *data_engine;
+    struct engine *data;  // what the core uses: data_engine, or a write buffer in front of it
     struct raftlog *log;
     struct raftlog_group *group;  // under way to the disk
     uint64_t group_sequence;
@@ -84,6 +85,7 @@ struct sim_node {
     struct sim_event turn;
     struct sim_event sync_done;
     struct sim_event flush;
+    struct sim_event store_write;
     struct sim_event stop;  // by its own doing
     struct sim_event restart;
     struct sim_event keep;    // ends the write of `keeping`

@@ -49,6 +49,7 @@ static const struct {
     [SIM_PLAN_V10_MERGES] = {"v10-merges", CLUSTER_VERSION_10},
     [SIM_PLAN_V11] = {"v11", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_COUNTERS] = {"v11-counters", CLUSTER_VERSION_11},
+    [SIM_PLAN_V11_BUFFER] = {"v11-buffer", CLUSTER_VERSION_11},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {

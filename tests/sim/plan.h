@@ -95,6 +95,7 @@ enum sim_plan_id {
     SIM_PLAN_V10_MERGES,
     SIM_PLAN_V11,
     SIM_PLAN_V11_COUNTERS,
+    SIM_PLAN_V11_BUFFER,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -149,10 +150,11 @@ struct sim_plan {
     uint64_t flush_slow_ns;  // flushes take this much longer
     uint64_t disk_slow_ns;   // thresholds of the watchdog: this, four times and sixteen times it
     uint64_t frontier_ns;
-    uint64_t retention_ms;   // of the keyspace, once the load has set it; 0 = the default
-    bool sweeps;             // run between compactions
-    uint64_t kept_us;        // outcomes and records of transactions; 0 = as long as in production
-    uint32_t miss_one_of;    // moves of a cursor, for one that is not cached
+    uint64_t retention_ms;  // of the keyspace, once the load has set it; 0 = the default
+    bool sweeps;            // run between compactions
+    uint64_t kept_us;       // outcomes and records of transactions; 0 = as long as in production
+    uint32_t buffer_table_size;  // 0 = no write buffer
+    uint32_t miss_one_of;        // moves of a cursor, for one that is not cached
     uint32_t pause_one_of;   // steps of a worker, for one long pause; 0 = all is read on the loop
     uint64_t debt_every_ns;  // on average; 0 = no store is ever in debt
 

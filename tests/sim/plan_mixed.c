@@ -84,6 +84,9 @@ static void draw_services(struct sim_plan *self) {
         self->sweeps = true;
         if (self->digest_ns == 0 && chance(self, "digests", 50)) { self->digest_ns = 1000 * MS; }
     }
+    if (self->id >= SIM_PLAN_V11_BUFFER && feature(self, "write buffer", 50)) {
+        self->buffer_table_size = UINT32_C(2048) << between(self, "table size", 0, 5);
+    }
     if (feature(self, "workers", 50)) {
         self->miss_one_of = UINT32_C(1) << between(self, "cache misses", 0, 4);
         self->pause_one_of = UINT32_C(8) << between(self, "worker pauses", 0, 4);

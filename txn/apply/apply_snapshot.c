@@ -359,6 +359,7 @@ static void port_ingest_begin(void *ctx, struct shard_id id) {
 // other shards of the node would stand behind the snapshot.
 static bool port_ingest_ready(void *ctx) {
     const struct apply *self = ctx;
+    if (engine_buffer_is_full(self->engine)) { return false; }
     struct engine_pressure pressure;
     engine_pressure(self->engine, &pressure);
     if (pressure.stalled || pressure.level0_files >= LEVEL0_FILES_MAX) { return false; }

@@ -49,7 +49,7 @@ static int teardown(void **state) {
 }
 
 static void set_debt(struct cluster *cluster, uint32_t node, uint32_t data, uint32_t log) {
-    debts[node - 1] = (struct replica_debts){data, log};
+    debts[node - 1] = (struct replica_debts){.data = data, .log = log};
     cluster_run(cluster, 40);
 }
 
@@ -267,6 +267,19 @@ static void test_replica_debt_backlog_is_applied_over_several_turns(void **state
     assert_int_equal(applied_sum(node) - before, 40);
 }
 
+static void test_replica_debt_full_buffer_pauses_applying_without_throttling(void **state) {
+    struct cluster *cluster = *state;
+    debts[0].buffer_full = true;
+    cluster_run(cluster, 40);
+    assert_int_equal(propose(cluster, 0, LARGE, REPLICA_PACE_WHOLE), STATUS_OK);
+    assert_int_equal(propose(cluster, 0, LARGE, REPLICA_PACE_WHOLE), STATUS_OK);
+    cluster_run(cluster, 100);
+    assert_int_equal(answered, 0);
+    assert_string_equal(replica_table_debt(cluster->nodes[0].table).state, "free");
+    set_debt(cluster, 1, 0, 0);
+    assert_int_equal(answered, 2);
+}
+
 int main(void) {
 #define DEBT_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -281,6 +294,7 @@ int main(void) {
         DEBT_TEST(test_replica_debt_stalled_follower_closes_only_what_it_applied),
         DEBT_TEST(test_replica_debt_stall_of_a_second_ends_leaderships),
         DEBT_TEST(test_replica_debt_backlog_is_applied_over_several_turns),
+        DEBT_TEST(test_replica_debt_full_buffer_pauses_applying_without_throttling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -95,3 +95,26 @@ lightcone_cc_test(
         "//tests/sim/disk",
     ],
 )
+
+lightcone_cc_test(
+    name = "write_buffer_test",
+    srcs = ["write_buffer_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        "//storage/engine:write_buffer",
+        "//tests/sim/disk",
+    ],
+)
+
+lightcone_cc_test(
+    name = "write_buffer_rocksdb_test",
+    size = "medium",
+    srcs = ["write_buffer_rocksdb_test.c"],
+    deps = [
+        ":engine_conformance",
+        ":scratch_dir",
+        "//dataplane/base",
+        "//storage/engine:rocksdb_engine",
+        "//storage/engine:write_buffer",
+    ],
+)

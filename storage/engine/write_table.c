@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+// One skip list per family, in an arena. Each entry has a list of values, newest first.
+//
+// Nothing is ever unlinked. The writer fills an entry or value and then links it with a release
+// store, and readers follow links with acquire loads. The Bloom filter can be relaxed, because a
+// reader only needs the records up to a sequence number that it has acquired.
+#include "storage/engine/write_table.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mem.h"
+
+#include <string.h>
+
+enum {
+    HEIGHT_MAX = 8,
+    BRANCHING = 4,
+    CHUNKS_PER_TABLE = 64,
+    BYTES_PER_FILTER_WORD = 1024,
+};
+
+struct value {
+    const struct value *older;
+    uint32_t sequence;
+    uint32_t size;
+    bool removed;
+    uint8_t data[];
+};
+
+struct write_entry {
+    _Atomic(const struct value *) newest;
+    uint32_t key_size;
+    uint8_t height;
+    uint8_t family;
+    _Atomic(struct write_entry *) next[];  // followed by the key
+};
+
+struct chunk {
+    struct chunk *older;
+    uint8_t data[];
+};
+
+struct arena {
+    uint8_t *free;
+    size_t free_size;
+};
+
+struct write_table {
+    atomic_uint refs;
+    _Atomic uint32_t published;
+    struct write_entry *heads[ENGINE_FAMILY_COUNT];
+    size_t filter_words;
+    _Atomic uint64_t *filter;
+
+    // Only the writer uses these.
+    uint32_t added;
+    size_t size;
+    atomic_size_t *memory;
+    size_t chunk_size;
+    struct chunk *chunks;
+    struct arena entries;  // apart from the values, so that searches touch fewer cache lines
+    struct arena values;
+};
+
+// --- Memory ---
+
+static void *add_chunk(struct write_table *self, size_t size) {
+    struct chunk *chunk = mem_realloc(NULL, sizeof(*chunk) + size);
+    chunk->older = self->chunks;
+    self->chunks = chunk;
+    self->size += size;
+    atomic_fetch_add(self->memory, size);
+    return chunk->data;
+}
+
+static void *allocate(struct write_table *self, struct arena *arena, size_t size) {
+    size = (size + sizeof(void *) - 1) / sizeof(void *) * sizeof(void *);
+    if (size > arena->free_size) {
+        if (size > self->chunk_size / 8) { return add_chunk(self, size); }
+        *arena = (struct arena){add_chunk(self, self->chunk_size), self->chunk_size};
+    }
+    void *start = arena->free;
+    arena->free += size;
+    arena->free_size -= size;
+    return start;
+}
+
+static struct write_entry *entry_create(struct write_table *self, enum engine_family family,
+                                        struct slice key, uint8_t height) {
+    struct write_entry *entry =
+        allocate(self, &self->entries, sizeof(*entry) + height * sizeof(entry->next[0]) + key.size);
+    atomic_init(&entry->newest, NULL);
+    entry->key_size = (uint32_t)key.size;
+    entry->height = height;
+    entry->family = (uint8_t)family;
+    for (uint8_t level = 0; level < height; level++) {
+        atomic_init(&entry->next[level], NULL);
+    }
+    if (key.size > 0) { memcpy((void *)(entry->next + height), key.data, key.size); }
+    return entry;
+}
+
+struct write_table *write_table_create(size_t size, atomic_size_t *memory) {
+    ASSERT(size >= BYTES_PER_FILTER_WORD);
+    struct write_table *self = mem_alloc(sizeof(*self));
+    atomic_init(&self->refs, 1);
+    self->memory = memory;
+    self->chunk_size = size / CHUNKS_PER_TABLE - sizeof(struct chunk);
+    self->filter_words = size / BYTES_PER_FILTER_WORD;
+    const size_t filter_size = self->filter_words * sizeof(*self->filter);
+    self->filter = memset(add_chunk(self, filter_size), 0, filter_size);
+    for (enum engine_family family = 0; family < ENGINE_FAMILY_COUNT; family++) {
+        self->heads[family] = entry_create(self, family, SLICE_EMPTY, HEIGHT_MAX);
+    }
+    return self;
+}
+
+struct write_table *write_table_acquire(struct write_table *self) {
+    if (self != NULL) { atomic_fetch_add(&self->refs, 1); }
+    return self;
+}
+
+void write_table_release(struct write_table *self) {
+    if (self == NULL || atomic_fetch_sub(&self->refs, 1) > 1) { return; }
+    while (self->chunks != NULL) {
+        struct chunk *chunk = self->chunks;
+        self->chunks = chunk->older;
+        mem_free(chunk);
+    }
+    atomic_fetch_sub(self->memory, self->size);
+    mem_free(self);
+}
+
+size_t write_table_size(const struct write_table *self) {
+    return self->size;
+}
+
+// --- The Bloom filter ---
+
+struct slice write_table_prefix(enum engine_family family, struct slice key) {
+    if (family == ENGINE_VERSION && key.size >= ENGINE_VERSION_SUFFIX_SIZE) {
+        key.size -= ENGINE_VERSION_SUFFIX_SIZE;
+    }
+    return key;
+}
+
+struct probe {
+    _Atomic uint64_t *word;
+    uint64_t bits;
+};
+
+static struct probe probe_of(const struct write_table *self, enum engine_family family,
+                             struct slice key) {
+    const uint64_t hash = hash64(write_table_prefix(family, key), family);
+    return (struct probe){&self->filter[(hash >> 32) * self->filter_words >> 32],
+                          UINT64_C(1) << (hash & 63) | UINT64_C(1) << (hash >> 6 & 63)};
+}
+
+bool write_table_may_contain(const struct write_table *self, enum engine_family family,
+                             struct slice key) {
+    const struct probe probe = probe_of(self, family, key);
+    return (atomic_load_explicit(probe.word, memory_order_relaxed) & probe.bits) == probe.bits;
+}
+
+// --- Reading ---
+
+uint32_t write_table_sequence(const struct write_table *self) {
+    return atomic_load_explicit(&self->published, memory_order_acquire);
+}
+
+struct slice write_entry_key(const struct write_entry *self) {
+    return slice_make((const void *)(self->next + self->height), self->key_size);
+}
+
+static struct write_entry *next_at(const struct write_entry *self, int level) {
+    return atomic_load_explicit(&self->next[level], memory_order_acquire);
+}
+
+const struct write_entry *write_entry_next(const struct write_entry *self) {
+    return next_at(self, 0);
+}
+
+bool write_entry_read(const struct write_entry *self, uint32_t sequence, struct write_record *out) {
+    const struct value *value = atomic_load_explicit(&self->newest, memory_order_acquire);
+    while (value != NULL && value->sequence > sequence) {
+        value = value->older;
+    }
+    if (value == NULL) { return false; }
+    *out = (struct write_record){(enum engine_family)self->family, value->removed,
+                                 write_entry_key(self), slice_make(value->data, value->size)};
+    return true;
+}
+
+// Returns the first entry at or after the key, and the last one before it on each level.
+static struct write_entry *search(struct write_entry *head, struct slice key,
+                                  struct write_entry *out_before[HEIGHT_MAX]) {
+    struct write_entry *before = head;
+    struct write_entry *after = NULL;
+    for (int level = HEIGHT_MAX - 1; level >= 0; level--) {
+        struct write_entry *next = next_at(before, level);
+        while (next != NULL && next != after && slice_compare(write_entry_key(next), key) < 0) {
+            before = next;
+            next = next_at(before, level);
+        }
+        after = next;
+        out_before[level] = before;
+    }
+    return after;
+}
+
+const struct write_entry *write_table_seek(const struct write_table *self,
+                                           enum engine_family family, struct slice key) {
+    struct write_entry *before[HEIGHT_MAX];
+    return search(self->heads[family], key, before);
+}
+
+const struct write_entry *write_table_before(const struct write_table *self,
+                                             enum engine_family family, struct slice key) {
+    struct write_entry *before[HEIGHT_MAX];
+    (void)search(self->heads[family], key, before);
+    return before[0] != self->heads[family] ? before[0] : NULL;
+}
+
+// --- Writing ---
+
+static struct write_entry *find_or_insert(struct write_table *self, enum engine_family family,
+                                          struct slice key) {
+    struct write_entry *before[HEIGHT_MAX];
+    struct write_entry *entry = search(self->heads[family], key, before);
+    if (entry != NULL && slice_equal(write_entry_key(entry), key)) { return entry; }
+    uint8_t height = 1;
+    for (uint64_t bits = hash64_u64(self->added); height < HEIGHT_MAX && bits % BRANCHING == 0;
+         bits /= BRANCHING) {
+        height++;
+    }
+    entry = entry_create(self, family, key, height);
+    for (int level = 0; level < height; level++) {
+        atomic_store_explicit(&entry->next[level], next_at(before[level], level),
+                              memory_order_release);
+        atomic_store_explicit(&before[level]->next[level], entry, memory_order_release);
+    }
+    const struct probe probe = probe_of(self, family, key);
+    atomic_fetch_or_explicit(probe.word, probe.bits, memory_order_relaxed);
+    return entry;
+}
+
+void write_table_add(struct write_table *self, const struct write_record *record) {
+    ASSERT(record->family < ENGINE_FAMILY_COUNT);
+    self->added++;
+    struct write_entry *entry = find_or_insert(self, record->family, record->key);
+    struct value *value = allocate(self, &self->values, sizeof(*value) + record->value.size);
+    value->older = atomic_load_explicit(&entry->newest, memory_order_relaxed);
+    value->sequence = self->added;
+    value->size = (uint32_t)record->value.size;
+    value->removed = record->removed;
+    if (value->size > 0) { memcpy(value->data, record->value.data, value->size); }
+    atomic_store_explicit(&entry->newest, value, memory_order_release);
+}
+
+void write_table_publish(struct write_table *self) {
+    atomic_store_explicit(&self->published, self->added, memory_order_release);
+}
