@@ -42,6 +42,7 @@ lightcone_cc_library(
         "subscribe.c",
         "txn.c",
         "txn_internal.h",
+        "txn_locks.c",
         "txn_outcome.c",
         "txn_stream.c",
         "unary.c",

@@ -150,6 +150,7 @@ enum status lc_txn_read(struct lc_txn *self, const struct lc_txn_read *read, str
     size_t mark = lc__txn_message(self, LC_TXN_GET, &w);
     for (uint32_t i = 0; i < read->key_count; i++) {
         proto_put_bytes_always(&w, 1, read->keys[i]);
+        if (self->reads != NULL) { lc__lock_set_add(self->reads, read->keys[i]); }
     }
     if (read->for_update) { self->holds = true; }
     proto_put_uint(&w, 2, read->for_update || lc_txn_is_contended(self, read) ? 1 : 0);

@@ -44,6 +44,13 @@ struct lc_contended {
     uint32_t count;
 };
 
+// The keys that a starving transaction locks before it reads anything.
+enum { LC_LOCKS_MAX = 100 };  // the node's limit
+struct lc_lock_set {
+    struct bytes *keys[LC_LOCKS_MAX];
+    uint32_t count;
+};
+
 struct lc_txn {
     struct lc_client *client;
     uint32_t keyspace;
@@ -51,6 +58,7 @@ struct lc_txn {
     uint64_t begin;
     uint64_t snapshot;                     // as asked for
     const struct lc_contended *contended;  // the loop's; NULL = first try
+    struct lc_lock_set *reads;             // the loop's; collects the keys read, unless NULL
     bool holds;                            // the caller has asked for keys to be held
     uint64_t deadline_ns;
     struct buf writes;  // mutations that were not sent yet, as they lie in a TransactWrite
@@ -103,6 +111,15 @@ void lc__txn_hang_up(struct lc_txn *self);
 // --- txn.c ---
 // The key at which the outcome is kept.
 NODISCARD enum status lc__txn_set_home(struct lc_txn *self, struct slice key, bool is_range);
+
+// --- txn_locks.c ---
+// Appends a key, unless the set is full or has it.
+void lc__lock_set_add(struct lc_lock_set *self, struct slice key);
+// Puts a key first. A full set drops its last key for it.
+void lc__lock_set_promote(struct lc_lock_set *self, struct slice key);
+// Reads all keys for update. The set is not empty.
+NODISCARD enum status lc__lock_set_acquire(const struct lc_lock_set *self, struct lc_txn *txn);
+void lc__lock_set_clear(struct lc_lock_set *self);
 
 // --- txn_outcome.c ---
 // What became of a commit that was sent and not answered, until the deadline.

@@ -15,6 +15,7 @@
 
 // So often the outcome is only asked for: the commit may be on its way. Then it is settled.
 enum { LC_ASKS_BEFORE_SETTLING = 3, LC_ASK_MS_MAX = 2000 };
+enum { LC_STARVING_AFTER = 8 };  // conflicts
 static const uint64_t LC_MS = UINT64_C(1000000);
 
 // Jittered; false: it would be longer than there is time.
@@ -72,13 +73,18 @@ struct lc_loop {
     bool again;               // the latest try promises luck to another one
     bool holds;               // the body asks for keys to be held: the loop does not meddle
     struct lc_contended contended;
+    uint32_t conflicts;
+    struct lc_lock_set locks;
+    bool locks_rejected;
 };
 
-// LIMIT: of a key among more that are read together all are held, of more than 8 none.
 static void lc_note_contended(struct lc_loop *self, const struct lc_result *result) {
     struct lc_contended *contended = &self->contended;
     const struct slice key = result->conflict_key;
-    if (self->holds || key.size == 0 || contended->count == LC_CONTENDED_MAX) { return; }
+    if (self->holds || key.size == 0) { return; }
+    self->conflicts++;
+    lc__lock_set_promote(&self->locks, key);
+    if (contended->count == LC_CONTENDED_MAX) { return; }
     for (uint32_t i = 0; i < contended->count; i++) {
         if (slice_equal(bytes_slice(contended->keys[i]), key)) { return; }
     }
@@ -97,12 +103,22 @@ static bool lc_is_worth_a_try(const struct lc_result *result) {
     return lc__may_retry(result->status) || result->status == STATUS_DEADLINE_EXCEEDED;
 }
 
+// Automatic locks can exceed a limit or grant that the body's own calls would not.
+static bool lc_rejects_locks(enum status st) {
+    return st == STATUS_INVALID_ARGUMENT || st == STATUS_PERMISSION_DENIED ||
+           st == STATUS_RESOURCE_EXHAUSTED;
+}
+
 static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct lc_reply *out) {
     struct lc_txn *txn = lc_txn_begin(self->client, &self->options);
     self->tries++;
     self->again = false;
-    if (!self->holds) { txn->contended = &self->contended; }
-    enum status st = body(txn, ctx);
+    const bool locks_all =
+        self->conflicts >= LC_STARVING_AFTER && !self->holds && !self->locks_rejected;
+    if (!self->holds && !locks_all) { txn->contended = &self->contended; }
+    enum status st = locks_all ? lc__lock_set_acquire(&self->locks, txn) : STATUS_OK;
+    if (self->conflicts + 1 >= LC_STARVING_AFTER) { txn->reads = &self->locks; }
+    if (st == STATUS_OK) { st = body(txn, ctx); }
     if (st == STATUS_OK) {
         st = lc_txn_commit(txn, NULL, 0, out);
         ASSERT(st == out->result.status);
@@ -110,6 +126,9 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     } else if (txn->failed) {
         lc__reply_fill(out, &txn->end.result);
         self->again = lc_is_worth_a_try(&out->result);
+        if (locks_all && lc_rejects_locks(out->result.status)) {
+            self->again = self->locks_rejected = true;
+        }
     } else {
         struct lc_result own = {
             .outcome = LC_ABORTED, .status = st, .message = slice_from_string(status_text(st))};
@@ -165,6 +184,7 @@ enum status lc_txn_run(struct lc_client *client, const struct lc_txn_options *op
         if (loop.options.timeout_ms == 0) { break; }
     }
     lc_drop_contended(&loop.contended);
+    lc__lock_set_clear(&loop.locks);
     out->result.attempts = loop.tries;
     return out->result.status;
 }

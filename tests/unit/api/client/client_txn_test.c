@@ -497,6 +497,43 @@ static void test_client_txn_run_gets_in_line(void **state) {
     }
 }
 
+struct starving {
+    struct world *world;
+    uint32_t locked;  // before the first read of the latest run
+};
+
+static enum status read_many(struct lc_txn *txn, void *ctx) {
+    enum { KEYS = 120 };
+    struct starving *self = ctx;
+    uint8_t names[KEYS];
+    struct slice keys[KEYS];
+    struct lc_reply reply;
+    for (uint32_t i = 0; i < KEYS; i++) {
+        names[i] = (uint8_t)i;
+        keys[i] = slice_make(&names[i], 1);
+    }
+    self->locked = fake_node_keys_held(self->world->node);
+    const enum status st =
+        lc_txn_read(txn, &(struct lc_txn_read){.keys = keys, .key_count = KEYS}, &reply);
+    lc_reply_free(&reply);
+    return st == STATUS_OK ? lc_txn_put(txn, keys[0], keys[0]) : st;
+}
+
+// Regression: a transaction that read many keys locked none of them, and could starve.
+static void test_client_txn_run_locks_its_reads_when_starving(void **state) {
+    struct starving starving = {.world = *state};
+    const struct lc_txn_options options = {.keyspace = FAKE_KEYSPACE, .timeout_ms = 30000};
+    const uint8_t key[] = {0, 0, 0, FAKE_KEYSPACE, 'a'};
+    struct lc_reply reply;
+    fake_node_conflict(starving.world->node, slice_make(key, sizeof(key)), (struct txn_id){0});
+    fake_node_fail(starving.world->node, COMMAND_COMMIT, STATUS_ABORTED_RETRY, 8);
+    assert_int_equal(lc_txn_run(starving.world->client, &options, read_many, &starving, &reply),
+                     STATUS_OK);
+    assert_int_equal(reply.result.attempts, 9);
+    assert_int_equal(starving.locked, 100);
+    lc_reply_free(&reply);
+}
+
 // Goal: a try whose answer was lost counts when it was committed, and when it was settled, the next
 // one has another id: the body takes effect once.
 static void test_client_txn_run_counts_once(void **state) {
@@ -616,6 +653,7 @@ int main(void) {
         WORLD_BATCH(test_client_txn_run_knows_when_to_stop),
         WORLD_BATCH(test_client_txn_run_out_of_time),
         WORLD_BATCH(test_client_txn_run_gets_in_line),
+        WORLD_BATCH(test_client_txn_run_locks_its_reads_when_starving),
         WORLD_BATCH(test_client_txn_run_counts_once),
         WORLD_BATCH(test_client_txn_run_goes_around_a_dead_leader),
         WORLD_BATCH(test_client_txn_run_in_many_threads),
