@@ -230,6 +230,8 @@ void admin__txn_list(struct admin_call *call);
 ProtobufCBinaryData admin__txn_id(struct admin_call *call, struct txn_id txn);
 Lightcone__V1__TxnWaiter *admin__txn_waiter(struct admin_call *call,
                                             const struct waitroom_waiter *waiter);
+Lightcone__V1__TxnWaiter *admin__txn_queued(struct admin_call *call,
+                                            const struct gateway_queued *queued);
 struct admin_txn_shown {
     uint32_t waiter_count;  // how many there are
     uint32_t waiters_max;   // how many are shown

@@ -133,6 +133,17 @@ Lightcone__V1__TxnWaiter *admin__txn_waiter(struct admin_call *call,
     return out;
 }
 
+Lightcone__V1__TxnWaiter *admin__txn_queued(struct admin_call *call,
+                                            const struct gateway_queued *queued) {
+    Lightcone__V1__TxnWaiter *out = ADMIN_NEW(call, txn_waiter);
+    out->txn_id = admin__txn_id(call, queued->txn);
+    out->shard = queued->shard.v;
+    out->holder = admin__txn_id(call, queued->holder);
+    out->waited_us = (loop_monotonic_ns() - queued->since_ns) / 1000;
+    out->queued_key = key_of(call, queued->key);
+    return out;
+}
+
 struct waiters {
     struct admin_call *call;
     uint32_t max;

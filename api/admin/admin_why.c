@@ -67,6 +67,16 @@ static bool note_wait(void *ctx, const struct waitroom_waiter *waiter) {
     return true;
 }
 
+static bool note_queued(void *ctx, const struct gateway_queued *queued) {
+    struct why *self = ctx;
+    Lightcone__V1__TxnWhyResponse *out = &self->response;
+    if (!txn_id_equal(queued->txn, self->txn)) { return true; }
+    if (out->n_waits < WHY_WAITS) {
+        out->waits[out->n_waits++] = admin__txn_queued(self->call, queued);
+    }
+    return false;
+}
+
 static bool count_holder(void *ctx, struct shard_id shard, const struct lock_holder *holder,
                          uint32_t waiters) {
     struct why *self = ctx;
@@ -96,6 +106,7 @@ static void add_holders(struct why *self) {
     struct waitroom *room = participant_waitroom(node_core_participant(admin__core(self->call)));
     out->waits = admin__alloc(self->call, WHY_WAITS * sizeof(*out->waits));
     waitroom_each_holder(room, count_holder, self);
+    gateway_each_queued(node_core_gateway(admin__core(self->call)), note_queued, self);
     out->holders = admin__alloc(self->call, out->n_holders * sizeof(*out->holders));
     out->n_holders = 0;
     waitroom_each_holder(room, add_holder, self);

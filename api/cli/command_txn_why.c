@@ -263,17 +263,34 @@ static void say_obstacles(const struct why *self) {
     }
 }
 
-static void say_waits(const struct why *self) {
+static void say_wait(const struct why *self, uint32_t node, const Lightcone__V1__TxnWaiter *wait) {
     char id[TXN_SHOW_ID_SIZE];
-    char waited[TEXT_SIZE];
+    char text[TEXT_SIZE];
+    const char *holder = txn_show_id(wait->holder, id);
+    const char *waited = units_format_duration(wait->waited_us * 1000, text);
+    if (wait->queued_key.len == 0) {
+        say(self, "It is waiting on shard %" PRIu64 " for %s (%s so far).", wait->shard, holder,
+            waited);
+        return;
+    }
+    struct buf key;
+    buf_init(&key, TEXT_BUF_MAX);
+    struct buf escaped;
+    buf_init(&escaped, TEXT_BUF_MAX);
+    txn_show_key(&self->names, wait->queued_key, &key);
+    text_escape(&escaped, buf_slice(&key), TEXT_LINE);
+    say(self, "It is queued on node %" PRIu32 " for %.*s, behind %s (%s so far).", node,
+        (int)escaped.size, (const char *)escaped.data, holder, waited);
+    buf_deinit(&escaped);
+    buf_deinit(&key);
+}
+
+static void say_waits(const struct why *self) {
     size_t said = 0;
     for (size_t i = 0; i < self->gather.count; i++) {
         const Lightcone__V1__TxnWhyResponse *answer = answer_at(self, i);
         for (size_t k = 0; answer != NULL && k < answer->n_waits && said < SENTENCES_MAX; k++) {
-            const Lightcone__V1__TxnWaiter *wait = answer->waits[k];
-            say(self, "It is waiting on shard %" PRIu64 " for %s (%s so far).", wait->shard,
-                txn_show_id(wait->holder, id),
-                units_format_duration(wait->waited_us * 1000, waited));
+            say_wait(self, answer->node, answer->waits[k]);
             said++;
         }
     }
@@ -424,7 +441,8 @@ static void print_json(const struct why *self) {
     for (size_t i = 0; i < self->gather.count; i++) {
         const Lightcone__V1__TxnWhyResponse *answer = answer_at(self, i);
         for (size_t k = 0; answer != NULL && k < answer->n_waits; k++) {
-            (void)json_array_append_new(waits, txn_show_waiter_json(answer->waits[k]));
+            (void)json_array_append_new(waits,
+                                        txn_show_waiter_json(&self->names, answer->waits[k]));
         }
         for (size_t k = 0; answer != NULL && k < answer->n_driven; k++) {
             (void)json_array_append_new(driven, txn_show_driven_json(answer->driven[k]));

@@ -164,7 +164,8 @@ json_t *txn_show_held_json(const struct txn_show_names *names, uint32_t node,
 
 // --- Holders
 
-json_t *txn_show_waiter_json(const Lightcone__V1__TxnWaiter *waiter) {
+json_t *txn_show_waiter_json(const struct txn_show_names *names,
+                             const Lightcone__V1__TxnWaiter *waiter) {
     char id[TXN_SHOW_ID_SIZE];
     json_t *object = json_object();
     cli_json_string(object, "txn_id",
@@ -173,6 +174,10 @@ json_t *txn_show_waiter_json(const Lightcone__V1__TxnWaiter *waiter) {
     cli_json_u64(object, "shard", waiter->shard);
     cli_json_timestamp(object, "begin", waiter->begin);
     cli_json_u64(object, "waited_us", waiter->waited_us);
+    if (waiter->queued_key.len > 0) {
+        (void)json_object_set_new(object, "queued_key",
+                                  txn_show_key_json(names, waiter->queued_key));
+    }
     return object;
 }
 
@@ -210,7 +215,7 @@ json_t *txn_show_holder_json(const struct txn_show_names *names, uint32_t node,
     }
     cli_json_u64(object, "waiter_count", holder->waiter_count);
     for (size_t i = 0; i < holder->n_waiters; i++) {
-        (void)json_array_append_new(waiters, txn_show_waiter_json(holder->waiters[i]));
+        (void)json_array_append_new(waiters, txn_show_waiter_json(names, holder->waiters[i]));
     }
     (void)json_object_set_new(object, "waiters", waiters);
     return object;

@@ -143,6 +143,7 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
     state->call.key_high = key_high;
     state->call.payload = buf_slice(&state->scratch->encoded);
     state->call.begin = state->begin;
+    state->call.holds_claims = gateway_claim_holds_keys(&state->hold);
     state->call.deadline_ns = data__transact_deadline(state);
     state->running = true;
     data__count(state->data, kind);
@@ -200,6 +201,8 @@ static void data_transact_begin(struct data_transact *state) {
     state->keyspace = request->keyspace;
     state->txn = request->txn;
     state->snapshot = request->snapshot;
+    // A client that chooses the snapshot can replay the commit of an earlier stream.
+    state->call.is_only_copy = request->snapshot.v == 0;
     state->begin = request->begin;
     if (state->begin.v == 0) {
         state->begin = hlc_now(data->config.hlc, env_wall_us(data->config.env));

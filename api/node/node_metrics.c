@@ -69,7 +69,7 @@ static void set_core(const struct node *node) {
     const struct gateway_stats gateway = gateway_stats(node_core_gateway(node->core));
     struct node_disk_status disk;
     node_core_disk(node->core, &disk);
-    set(METRIC_lock_waiters, NULL, locks.waiting);
+    set(METRIC_lock_waiters, NULL, locks.waiting + gateway.queued);
     set(METRIC_lock_oldest_seconds, NULL, locks.oldest_age_us * 1000);
     set(METRIC_clock_refused_total, NULL, router.clock_ahead + gateway.turned_away);
     set(METRIC_log_sync_pending_seconds, NULL, disk.pending_ns);

@@ -57,6 +57,7 @@ struct node_core_config {
     uint32_t served_max;         // calls in flight for other gateways
     uint32_t txns_max;           // transactions over several shards, coordinated here at once
     uint32_t recoveries_max;     // transactions of others that are brought to an end here at once
+    uint32_t queue_max;          // see gateway_config
     uint32_t trace_events;       // how many the trace keeps, a power of two; 0 = no trace
     bool tells_waits;            // see participant_config
     bool operates;               // repairs, balances and hands leaders over (node_operations.h)

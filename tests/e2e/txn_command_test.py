@@ -135,6 +135,32 @@ class TxnCommandTest(unittest.TestCase):
         self.assertEqual(waiting.result().result, pb.COMMIT_RESULT_COMMITTED)
         wait(lambda: self.json("txn", "list")["prepared_count"] == 0, 30, "an end of it")
 
+    def test_why_it_is_queued(self):
+        stuck = Stuck(self.cluster)
+        stuck.silent.kill()
+        commits, found = {}, []
+
+        def why(*options):
+            """A commit queues for only a second, so each poll sends new ones."""
+            for _ in range(2):
+                stuck.txn = os.urandom(16)
+                commits[stuck.txn.hex()] = stuck.commit()
+            return cli(*options, "txn", "why", stuck.txn.hex(), address=stuck.gateway.rpc, check=False).stdout
+
+        def queued():
+            found.extend(item for item in json.loads(why("--format", "json") or "{}").get("waits", []) if "queued_key" in item)
+            return found
+
+        wait(queued, 30, "a queued commit")
+        item, = found
+        self.assertEqual((item["queued_key"]["keyspace"], item["shard"]), ("one", stuck.shard.id))
+        self.assertIn(item["holder"], commits.keys() - {item["txn_id"]})
+        first = self.json("trace", item["txn_id"], address=stuck.gateway.rpc)["events"][0]
+        self.assertEqual((first["event"], first["shard"]), ("waits", stuck.shard.id))
+        wait(lambda: f"It is queued on node {stuck.ids[stuck.gateway]} for one/" in why(), 30, "the explanation")
+        stuck.silent.start()
+        self.assertEqual({commit.result().result for commit in commits.values()}, {pb.COMMIT_RESULT_COMMITTED})
+
     def test_why_it_is_stuck(self):
         stuck = Stuck(self.cluster)
         stuck.begin()

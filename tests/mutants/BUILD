@@ -91,6 +91,7 @@ TABLE = [
     "//tests/unit/txn/coordinator:coordinator_test",
     "//tests/unit/txn/dispatch:dispatch_test",
     "//tests/unit/txn/gateway:gateway_expiry_test",
+    "//tests/unit/txn/gateway:gateway_queue_test",
     "//tests/unit/txn/gateway:gateway_range_test",
     "//tests/unit/txn/gateway:gateway_test",
     "//tests/unit/txn/participant:participant_claim_test",

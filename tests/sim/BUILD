@@ -149,6 +149,7 @@ lightcone_cc_library(
         "clients_merges.c",
         "clients_past.c",
         "clients_txn.c",
+        "clients_txn_contention.c",
         "clients_txn_internal.h",
         "clients_txn_ranges.c",
         "clients_txn_talk.c",

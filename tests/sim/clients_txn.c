@@ -37,6 +37,9 @@ static bool serves(const struct sim_txn_client *self, struct sim_node *node) {
 static struct sim_node *draw_gateway(struct sim_txn_client *self) {
     struct sim_world *world = self->world;
     uint32_t first = (uint32_t)prng_below(&self->prng, world->plan.node_count);
+    if (world->plan.contention != SIM_CONTENTION_NONE && prng_chance(&self->prng, 7, 8)) {
+        first = 0;
+    }
     if (self->final) { first = self->final_gateway; }
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[(first + i) % world->plan.node_count];
@@ -73,6 +76,10 @@ static void end(struct sim_txn_client *self, uint64_t pause_ns) {
 }
 
 void sim_txn__think(struct sim_txn_client *self) {
+    if (sim_txn__wants_retry(self)) {
+        end(self, 0);
+        return;
+    }
     end(self, prng_between(&self->prng, 0, self->world->plan.think_ns_max));
 }
 
@@ -176,6 +183,7 @@ static void finish_commit(struct sim_txn_client *self) {
 // --- Commits ---
 
 struct txn_id sim_txn__id(struct sim_txn_client *self) {
+    if (self->is_retry) { return self->txn; }
     struct txn_id id;
     uint64_t parts[2] = {hash64_u64(UINT64_C(0x74786e) + self->index), self->count};
     memcpy(id.v, parts, sizeof(id.v));
@@ -236,6 +244,8 @@ static void commit_done(struct sim_txn_client *self, const struct router_result 
         self->maybe = true;
     } else if (result->status == STATUS_OK || result->status == STATUS_CONDITION_FAILED) {
         take_outcome(self, result);
+    } else if (result->status == STATUS_ABORTED_RETRY) {
+        sim_txn__note_abort(self, result);
     }
     ASSERT(self->calls_left > 0);
     if (--self->calls_left == 0) { ask_or_finish(self); }
@@ -512,7 +522,7 @@ static bool begin_talk(struct sim_txn_client *self, struct sim_node *gateway) {
     return sim_txn__talk_begin(self, gateway);
 }
 
-static void random_step(struct sim_txn_client *self, struct sim_node *gateway) {
+static void draw_txn(struct sim_txn_client *self) {
     uint64_t what = prng_below(&self->prng, 10);
     self->item_count = 0;
     if (what < 5) {
@@ -528,6 +538,16 @@ static void random_step(struct sim_txn_client *self, struct sim_node *gateway) {
     }
     draw_snapshot(self);
     sim_txn__draw_token(self);
+    sim_txn__contend(self);
+}
+
+static void random_step(struct sim_txn_client *self, struct sim_node *gateway) {
+    self->is_retry = sim_txn__wants_retry(self);
+    if (self->is_retry) {
+        sim_txn__prepare_retry(self);
+    } else {
+        draw_txn(self);
+    }
     if (!begin_talk(self, gateway)) { begin(self, gateway); }
 }
 

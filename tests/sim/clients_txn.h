@@ -108,7 +108,9 @@ struct sim_txn_client {
     enum sim_txn_kind kind;
     uint64_t process;
     uint64_t invoke;
-    uint64_t count;  // of transactions begun
+    uint64_t count;        // of transactions begun
+    uint64_t stale_count;  // `count` when a commit last failed with a stale read
+    bool is_retry;         // keeps `txn`
     struct txn_id txn;
     struct command_snapshot snapshot;  // as it was asked for
     bool wild;                         // the token is one that nobody may believe

@@ -68,6 +68,14 @@ void sim_txn__record_ranges(const struct sim_txn_client *self);
 // Now and then the snapshot is to be at or above a timestamp that is ahead of every clock.
 void sim_txn__draw_token(struct sim_txn_client *self);
 
+// --- clients_txn_contention.c ---
+
+// Adds the plan's contended list to the transaction that was drawn.
+void sim_txn__contend(struct sim_txn_client *self);
+void sim_txn__note_abort(struct sim_txn_client *self, const struct router_result *result);
+bool sim_txn__wants_retry(const struct sim_txn_client *self);
+void sim_txn__prepare_retry(struct sim_txn_client *self);
+
 // --- clients_txn_talk.c ---
 
 // The transaction that was drawn is interactive; else false, and nothing was done.

@@ -212,6 +212,8 @@ static void commit(struct sim_txn_client *self) {
     self->calls_left = 1;
     sim_txn__send(self, 0, talk->node);
     call->call.begin = talk->begin;
+    call->call.holds_claims = gateway_claim_holds_keys(&talk->hold);
+    call->call.is_only_copy = true;
 }
 
 // --- Steps ---
@@ -262,6 +264,9 @@ bool sim_txn__talk_begin(struct sim_txn_client *self, struct sim_node *node) {
     talk->prng = prng;
     talk->for_update = prng_chance(&talk->prng, 1, 3);
     talk->pause_ns_max = prng_chance(&talk->prng, 1, 2) ? 0 : prng_between(&talk->prng, 1, 60) * MS;
+    if (self->world->plan.contention == SIM_CONTENTION_SLOW) {
+        talk->pause_ns_max = self->index == 0 ? 300 * MS : 0;
+    }
     talk->begin = hlc_now(node_core_hlc(node->core), node_core_wall_us(node->core));
     interactive_init(&talk->buffer, BYTES_MAX);
     gateway_claim_init(&talk->hold, node_core_gateway(node->core));

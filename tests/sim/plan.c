@@ -50,6 +50,7 @@ static const struct {
     [SIM_PLAN_V11] = {"v11", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_COUNTERS] = {"v11-counters", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_BUFFER] = {"v11-buffer", CLUSTER_VERSION_11},
+    [SIM_PLAN_V11_QUEUE] = {"v11-queue", CLUSTER_VERSION_11},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -552,6 +553,9 @@ static void print_features(const struct sim_plan *self) {
     if (self->pause_one_of != 0) { (void)printf(" workers"); }
     if (self->debt_every_ns != 0) { (void)printf(" debts"); }
     if (self->sleeper) { (void)printf(" sleeper"); }
+    if (self->contention != SIM_CONTENTION_NONE) {
+        (void)printf(" contention=%d", (int)self->contention);
+    }
     if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }
     if (self->tokens) { (void)printf(" tokens"); }
     if (self->split_every_ns != 0) { (void)printf(" splits"); }

@@ -96,14 +96,24 @@ enum sim_plan_id {
     SIM_PLAN_V11,
     SIM_PLAN_V11_COUNTERS,
     SIM_PLAN_V11_BUFFER,
+    SIM_PLAN_V11_QUEUE,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
+
+// How list transactions contend for one list (clients_txn_contention.c).
+enum sim_contention {
+    SIM_CONTENTION_NONE,
+    SIM_CONTENTION_EVEN,     // all clients append to it
+    SIM_CONTENTION_READERS,  // one appends, and the others read it
+    SIM_CONTENTION_SLOW,     // all append, and one pauses during its interactive transactions
+};
 
 struct sim_plan {
     enum sim_plan_id id;
     uint64_t seed;
     enum sim_mutant mutant;
+    enum sim_contention contention;
     uint32_t node_count;
     uint32_t member_count;
     uint32_t shard_count;

@@ -63,6 +63,11 @@ static void draw_workloads(struct sim_plan *self) {
     if (self->txn_client_count > 0 && feature(self, "interactive", 66)) {
         self->talk_percent = (uint32_t)between(self, "interactive share", 20, 90);
     }
+    if (self->id >= SIM_PLAN_V11_QUEUE && self->txn_client_count > 0 &&
+        feature(self, "contention", 40)) {
+        self->contention = (enum sim_contention)between(self, "contention kind",
+                                                        SIM_CONTENTION_EVEN, SIM_CONTENTION_SLOW);
+    }
     self->ids = feature(self, "ids", 40);
     self->counts = feature(self, "counts", 40);
     self->merges = self->id >= SIM_PLAN_V10_MERGES && feature(self, "merges", 40);

@@ -10,7 +10,8 @@
 
 // Who waits is told of a resolution with the next turn, and may seem to wait for what holds the
 // same locks next.
-#define STANDS_NS UINT64_C(5000000)
+#define STANDS_NS     UINT64_C(5000000)
+#define QUEUED_NS_MAX UINT64_C(1100000000)
 
 void sim_waits_init(struct sim_waits *self, struct sim_world *world) {
     *self = (struct sim_waits){.world = world};
@@ -89,7 +90,25 @@ static bool is_circle(struct sim_waits *self) {
     return self->edge_count > 0;
 }
 
+// A queued commit holds no locks. It can only be part of a cycle through its own claims.
+static bool check_queued(void *ctx, const struct gateway_queued *queued) {
+    struct sim_node *node = ctx;
+    struct sim_world *world = node->world;
+    world->seen.features[SIM_FEATURE_QUEUE] = true;
+    if (sim_node_mono_ns(node) > queued->since_ns + QUEUED_NS_MAX) {
+        sim_fail(world, "a commit is stuck in the queue of node %u", node->id.v);
+    }
+    for (uint32_t i = 0; i < world->txns.client_count; i++) {
+        const struct sim_txn_talk *talk = &world->txns.clients[i].talk;
+        if (talk->on && talk->hold.held > 0 && txn_id_equal(talk->hold.txn, queued->txn)) {
+            sim_fail(world, "client %" PRIu32 " waits in a commit queue while it holds claims", i);
+        }
+    }
+    return true;
+}
+
 void sim_waits_turn(struct sim_waits *self, struct sim_node *node) {
+    gateway_each_queued(node_core_gateway(node->core), check_queued, node);
     const struct waitroom_stats stats =
         waitroom_stats(participant_waitroom(node_core_participant(node->core)));
     const bool more = stats.waits != self->begun[node->position];

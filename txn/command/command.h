@@ -152,6 +152,8 @@ struct command_commit_reader command_commit_mutations(struct slice encoded);
 bool command_commit_each(struct command_commit_reader *self, struct command_mutation *out);
 // Returns the restore that an encoded commit belongs to; zero for any other.
 struct command_restore command_commit_restore(struct slice encoded);
+// Whether a commit validates reads; false for those of a restore. Cheaper than opening it.
+bool command_commit_has_reads(struct slice encoded);
 // Walks everything: STATUS_OK, or STATUS_CORRUPT when opening or taking any operation would be.
 NODISCARD enum status command_commit_verify(struct slice encoded);
 // Smallest and largest key that the commit touches (delete_range: its end counts), for routing.

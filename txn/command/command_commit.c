@@ -335,6 +335,11 @@ void command_commit_encode(struct codec_writer *w, const struct command_commit *
     }
 }
 
+bool command_commit_has_reads(struct slice encoded) {
+    const struct slice commit = command_trace_skip(encoded);
+    return commit.size > 0 && commit.data[0] == COMMIT_FORMAT_READS;
+}
+
 enum status command_commit_open(struct command_commit_reader *self, struct slice encoded) {
     *self = (struct command_commit_reader){0};
     struct codec_reader *r = &self->reader;

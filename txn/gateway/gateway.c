@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Life and entry points of a gateway. What touches one shard goes through untouched: one look into
-// the map, no copy, no allocation.
+// the map, no copy, no allocation. The exception is a commit with reads, which may queue.
 //
 //   gateway_txn.c    transactions over several shards, recoveries
 //   gateway_tell.c   what their clients are told
@@ -8,6 +8,7 @@
 //   gateway_read.c   reads over several shards: of keys, and of ranges, in a file each
 //   gateway_split.c  which operation lies where
 //   gateway_admit.c  what waits for a verdict about the clock
+//   gateway_queue.c  commits that take turns on the same keys
 //   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
 #include "txn/gateway/gateway.h"
@@ -36,6 +37,7 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     heap_init(&self->read_timers);
     heap_init(&self->batch_timers);
     heap_init(&self->claim_timers);
+    gateway__queue_init(self);
     self->txns = mem_alloc_array((size_t)config->txns_max + config->recoveries_max,
                                  sizeof(struct gateway_txn *));
     self->reads = mem_alloc_array(config->txns_max, sizeof(struct gateway_read *));
@@ -50,6 +52,7 @@ void gateway_destroy(struct gateway *self) {
     if (self == NULL) { return; }
     ASSERT(!self->closing);
     self->closing = true;  // calls that a callback starts now end at once
+    gateway__queue_close(self);
     gateway__admit_close(self);
     gateway__settle_close(self);
     for (uint32_t i = 0; i < self->txn_count; i++) {
@@ -126,6 +129,24 @@ static void fit_trace(const struct gateway *self, struct router_call *call) {
     }
 }
 
+static void dispatch(struct gateway *self, struct router_call *call) {
+    const bool is_one_shard = !may_be_many(self, call);
+    // Blind writes to one shard never abort each other, and share a Raft round.
+    if (call->kind == COMMAND_COMMIT &&
+        (!is_one_shard || command_commit_has_reads(call->payload)) &&
+        gateway__queue_enter(self, call, is_one_shard)) {
+        return;
+    }
+    if (is_one_shard) {
+        self->stats.one_phase += call->kind == COMMAND_COMMIT ? 1 : 0;
+        router_start(self->config.router, call);
+    } else if (command_only_reads(call->kind)) {
+        gateway__read_start(self, call);
+    } else {
+        gateway__txn_start(self, call);
+    }
+}
+
 static void recut(void *ctx, struct router_call *call) {
     gateway__start(ctx, call);
 }
@@ -134,6 +155,7 @@ void gateway_start(struct gateway *self, struct router_call *call) {
     call->recut = recut;
     call->recut_ctx = self;
     call->maybe_applied = false;
+    call->ticket = NULL;
     gateway__start(self, call);
 }
 
@@ -159,13 +181,8 @@ void gateway__start(struct gateway *self, struct router_call *call) {
         // Ended, or started again by gateway_turn.
     } else if (call->kind == COMMAND_RESOLVE) {
         gateway__settle_start(self, call);
-    } else if (!may_be_many(self, call)) {
-        self->stats.one_phase += call->kind == COMMAND_COMMIT ? 1 : 0;
-        router_start(self->config.router, call);
-    } else if (command_only_reads(call->kind)) {
-        gateway__read_start(self, call);
     } else {
-        gateway__txn_start(self, call);
+        dispatch(self, call);
     }
     self->may_start = before;
 }
@@ -176,6 +193,8 @@ void gateway_cancel(struct gateway *self, struct router_call *call) {
     if (call->id == GATEWAY_ID_ADMIT) {
         const bool held = gateway__admit_remove(self, call);
         ASSERT(held);
+        gateway__end_call(call, STATUS_CANCELLED, "");
+    } else if (call->id == GATEWAY_ID_QUEUE) {
         gateway__end_call(call, STATUS_CANCELLED, "");
     } else if (call->id == GATEWAY_ID_SETTLE) {
         gateway__settle_cancel(self, call);
@@ -195,7 +214,9 @@ uint64_t gateway_deadline_ns(const struct gateway *self) {
         min_u64(timers_deadline_ns(&self->txn_timers), timers_deadline_ns(&self->read_timers));
     const uint64_t waits =
         min_u64(self->admit.deadline_ns, timers_deadline_ns(&self->claim_timers));
-    return min_u64(min_u64(gateway__batch_deadline(self), waits), timers);
+    const uint64_t sends =
+        min_u64(gateway__batch_deadline(self), timers_deadline_ns(&self->queue.timers));
+    return min_u64(min_u64(sends, waits), timers);
 }
 
 static void fire_txns(struct gateway *self, uint64_t now_ns) {
@@ -225,6 +246,8 @@ void gateway_on_time(struct gateway *self) {
     fire_txns(self, now);
     fire_reads(self, now);
     (void)gateway__batch_flush(self, now);
+    // After the batches, so that a holder's COMMIT reaches a shard before the next PREPARE.
+    (void)timers_fire(&self->queue.timers, now);
     gateway__claims_on_time(self, now);
     self->may_start = before;
 }

@@ -43,6 +43,7 @@ struct gateway_config {
     uint64_t (*retention_us)(void *ctx, struct slice key);
     void *ctx;
     struct trace *trace;  // may be NULL
+    uint32_t queue_max;   // commits that the commit queue tracks; any more bypass it
 };
 
 struct gateway *gateway_create(const struct gateway_config *config);
@@ -85,6 +86,7 @@ struct gateway_stats {
     uint64_t held;         // calls that wait for it, now
     uint64_t in_flight;    // transactions and reads now, those already told included
     uint64_t recovering;   // now
+    uint64_t queued;       // commits that wait in the commit queue, now
 };
 struct gateway_stats gateway_stats(const struct gateway *self);
 
@@ -108,4 +110,17 @@ struct slice gateway_view_anchor(const struct gateway_view *view, uint32_t i);
 // nothing.
 void gateway_each(const struct gateway *self,
                   bool (*visit)(void *ctx, const struct gateway_view *view), void *ctx);
+
+// A commit that waits in the commit queue.
+struct gateway_queued {
+    struct txn_id txn;
+    struct txn_id holder;  // the commit ahead of it
+    struct slice key;      // that both use
+    struct shard_id shard;
+    uint64_t since_ns;
+};
+// Oldest first; stops when visit returns false. visit must change nothing.
+void gateway_each_queued(const struct gateway *self,
+                         bool (*visit)(void *ctx, const struct gateway_queued *queued), void *ctx);
+
 void gateway_check(const struct gateway *self);

@@ -161,6 +161,7 @@ enum status gateway_claim_take(struct gateway_claim *self, const struct slice *k
     }
     qsort((void *)(self->keys + self->held), self->count - self->held, sizeof(self->keys[0]),
           compare_keys);
+    gateway__queue_forfeit(self->gateway, self->txn);
     self->deadline_ns = deadline_ns;
     take_next(self);
     return STATUS_OK;

@@ -44,5 +44,8 @@ void gateway_claim_init(struct gateway_claim *self, struct gateway *gateway);
 // RESOURCE_EXHAUSTED: more than GATEWAY_CLAIM_KEYS_MAX in all, and done will not be called.
 NODISCARD enum status gateway_claim_take(struct gateway_claim *self, const struct slice *keys,
                                          uint32_t count, uint64_t deadline_ns);
+static inline bool gateway_claim_holds_keys(const struct gateway_claim *self) {
+    return self->held > 0;
+}
 // Gives everything back; done is not called any more. May be called again.
 void gateway_claim_end(struct gateway_claim *self);

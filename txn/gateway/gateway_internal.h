@@ -10,8 +10,10 @@
 #pragma once
 
 #include "dataplane/base/heap.h"
+#include "dataplane/base/timers.h"
 #include "txn/coordinator/coordinator.h"
 #include "txn/gateway/gateway.h"
+#include "txn/gateway/gateway_keys.h"
 #include "txn/gateway/gateway_split.h"
 
 enum {
@@ -137,6 +139,9 @@ void gateway__tell_conflict(struct gateway_txn *txn);
 // The time is up, or the client gone (`otherwise`), with nothing known.
 void gateway__tell_open(struct gateway_txn *txn, enum status otherwise);
 void gateway__tell_refused(struct gateway_txn *txn, enum status st, const char *text);
+// Rejects a queued commit whose read `set->stale` was overwritten.
+void gateway__tell_stale(struct gateway *self, struct router_call *call,
+                         const struct gateway_key_set *set, bool is_one_phase);
 // A key as a human reads it.
 void gateway__key_text(struct slice key, char out[GATEWAY_KEY_TEXT_SIZE]);
 
@@ -279,6 +284,26 @@ bool gateway__admit_turn(struct gateway *self);
 void gateway__admit_on_time(struct gateway *self, uint64_t now_ns);
 void gateway__admit_close(struct gateway *self);
 
+// --- The commit queue: gateway_queue.c ---
+
+struct gateway_queue {
+    struct heap timers;
+    struct timer wake;               // rechecks the waiters
+    struct gateway_ticket *waiters;  // in order of arrival
+    uint32_t ticket_count;
+    uint64_t penalty;  // for recent stale reads that were not retried in time
+    struct gateway_ticket *by_id[GATEWAY_BUCKETS];
+    struct gateway_keys keys;
+};
+
+void gateway__queue_init(struct gateway *self);
+// Returns true if the commit has to wait; the queue then restarts or ends it. Either way, the queue
+// may replace the call's `done` until the call ends.
+bool gateway__queue_enter(struct gateway *self, struct router_call *call, bool is_one_phase);
+// Releases the keys that are reserved for a retry of the transaction, if any.
+void gateway__queue_forfeit(struct gateway *self, struct txn_id txn);
+void gateway__queue_close(struct gateway *self);
+
 // --- Keys claimed for interactive transactions: gateway_claim.c ---
 
 void gateway__claims_on_time(struct gateway *self, uint64_t now_ns);
@@ -320,6 +345,7 @@ struct gateway {
     bool may_start;      // the router may be called: this is no callback of it
     bool closing;
     struct gateway_stats stats;
+    struct gateway_queue queue;
 };
 
 // Calls that the gateway itself holds: which one, in the id that is private to whoever holds it.
@@ -327,6 +353,7 @@ struct gateway {
 #define GATEWAY_ID_READ   (UINT64_C(1) << 62)
 #define GATEWAY_ID_ADMIT  (UINT64_C(1) << 61)
 #define GATEWAY_ID_SETTLE (UINT64_C(1) << 60)
+#define GATEWAY_ID_QUEUE  (UINT64_C(1) << 59)
 
 static inline uint64_t gateway__now(const struct gateway *self) {
     return env_now(self->config.env);

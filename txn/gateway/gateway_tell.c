@@ -15,6 +15,7 @@ static const char text_reused[] = "transaction id: already used for a different 
 static const char text_settled[] = "transaction id: a status check settled it as aborted before "
                                    "the commit arrived; retry with a new id";
 static const char text_horizon[] = "the transaction began too long ago";
+#define TEXT_STALE "key \"%s\" was changed after it was read"
 
 void gateway__key_text(struct slice key, char out[GATEWAY_KEY_TEXT_SIZE]) {
     static const char digits[] = "0123456789abcdef";
@@ -144,7 +145,7 @@ static const char *conflict_text(const struct gateway_txn *txn, char out[GATEWAY
     gateway__key_text(buf_slice(&txn->why_key), key);
     const enum command_txn_reason reason = txn->coordinator.why.reason;
     if (reason == COMMAND_REASON_READ) {
-        (void)snprintf(out, GATEWAY_TEXT_SIZE, "key \"%s\" was changed after it was read", key);
+        (void)snprintf(out, GATEWAY_TEXT_SIZE, TEXT_STALE, key);
     } else if (txn->coordinator.too_late) {
         (void)snprintf(
             out, GATEWAY_TEXT_SIZE,
@@ -190,6 +191,28 @@ bool gateway__tell_result(struct gateway_txn *txn) {
 void gateway__tell_conflict(struct gateway_txn *txn) {
     char text[GATEWAY_TEXT_SIZE];
     end_conflict(txn, conflict_text(txn, text));
+}
+
+void gateway__tell_stale(struct gateway *self, struct router_call *call,
+                         const struct gateway_key_set *set, bool is_one_phase) {
+    char key[GATEWAY_KEY_TEXT_SIZE];
+    char text[GATEWAY_TEXT_SIZE];
+    const struct command_txn_answer answer = {.state = COMMAND_TXN_ABORTED,
+                                              .reason = COMMAND_REASON_READ,
+                                              .timestamp = set->stale_at,
+                                              .key = set->stale->name};
+    gateway__key_text(answer.key, key);
+    (void)snprintf(text, sizeof(text), TEXT_STALE, key);
+    struct codec_writer w = codec_rewrite(&self->told);
+    command_txn_answer_encode(&w, &answer);
+    struct router_result result = {.status = STATUS_ABORTED_RETRY,
+                                   .detail = slice_from_string(text)};
+    if (w.status == STATUS_OK) { result.payload = buf_slice(&self->told); }
+    router_count_commit(is_one_phase ? "one" : "many", result.status,
+                        gateway__now(self) - set->arrived_ns);
+    trace_note(self->config.trace, &set->txn,
+               (struct trace_event){.kind = TRACE_TOLD, .state = (uint8_t)result.status});
+    call->done(call, &result);
 }
 
 void gateway__tell_refused(struct gateway_txn *txn, enum status st, const char *text) {

@@ -160,16 +160,12 @@ static enum status wait_until(struct participant_exec *self, enum waitroom_line 
 
 static void trace_wait(const struct participant_exec *self, struct txn_id holder) {
     if (txn_id_is_zero(self->waiter.txn)) { return; }
-    uint64_t first = 0;
-    for (uint32_t i = 0; i < sizeof(first); i++) {
-        first = first << 8 | holder.v[i];
-    }
     const bool prepares = self->kind == COMMAND_PREPARE;
     trace_note(self->participant->config.trace, &self->waiter.txn,
                (struct trace_event){.kind = TRACE_WAITS,
                                     .what = prepares ? TRACE_PREPARE : TRACE_ONE_PHASE,
                                     .shard = self->shard.v,
-                                    .value = first});
+                                    .value = trace_holder(holder)});
 }
 
 bool participant__park(struct participant_exec *self, struct txn_id holder,

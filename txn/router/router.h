@@ -14,6 +14,7 @@
 #include "txn/participant/participant.h"
 
 struct router;
+struct gateway_ticket;
 
 enum { ROUTER_CALLS_MAX = 1 << 20 };  // largest calls_max: the place in the table is 20 bits of ids
 
@@ -88,7 +89,11 @@ struct router_call {
     void (*recut)(void *ctx, struct router_call *self);
     void *recut_ctx;
     bool maybe_applied;  // by an attempt from before it was taken back
+    bool holds_claims;   // COMMIT: its transaction has locked keys with for_update
+    bool is_only_copy;   // COMMIT: no other call can carry the same commit
     uint64_t id;         // private
+    // Private to the gateway: the call's place in the commit queue, or NULL.
+    struct gateway_ticket *ticket;
 };
 
 struct router *router_create(const struct router_config *config);

@@ -19,7 +19,7 @@ enum trace_kind {
     TRACE_ENDED,       // every shard has answered the decision
     TRACE_LEFT,        // by the gateway, to recovery
     TRACE_RECOVERING,  // this node found it prepared and silent
-    TRACE_WAITS,       // at a leader: value = the first eight bytes of whom it waits for
+    TRACE_WAITS,       // at a leader or in the commit queue: value = trace_holder
     TRACE_PROPOSED,    // by a leader: `what`
     TRACE_APPLIED,     // by a replica: `what`, state, reason; value = p or c
     TRACE_KIND_COUNT
@@ -63,6 +63,14 @@ struct trace *trace_create(uint32_t count, struct trace_clock clock);
 void trace_destroy(struct trace *self);
 
 uint64_t trace_hash(struct txn_id txn);
+// The value of a TRACE_WAITS event.
+static inline uint64_t trace_holder(struct txn_id holder) {
+    uint64_t first = 0;
+    for (uint32_t i = 0; i < sizeof(first); i++) {
+        first = first << 8 | holder.v[i];
+    }
+    return first;
+}
 // at and txn are filled in.
 void trace__put(struct trace *self, const struct txn_id *txn, const struct trace_event *event);
 // For the hot path: nothing at all without a ring.

@@ -903,6 +903,7 @@ message TxnWaiter {
   bytes holder = 3;
   fixed64 begin = 4;
   uint64 waited_us = 5;
+  bytes queued_key = 6;
 }
 message TxnHolder {
   bytes txn_id = 1;

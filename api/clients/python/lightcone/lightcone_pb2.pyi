@@ -2524,18 +2524,20 @@ class TxnTraceResponse(_message.Message):
     def __init__(self, node: _Optional[int] = ..., hlc: _Optional[int] = ..., events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., more: bool = ..., oldest: _Optional[int] = ...) -> None: ...
 
 class TxnWaiter(_message.Message):
-    __slots__ = ["begin", "holder", "shard", "txn_id", "waited_us"]
+    __slots__ = ["begin", "holder", "queued_key", "shard", "txn_id", "waited_us"]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     HOLDER_FIELD_NUMBER: _ClassVar[int]
+    QUEUED_KEY_FIELD_NUMBER: _ClassVar[int]
     SHARD_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
     WAITED_US_FIELD_NUMBER: _ClassVar[int]
     begin: int
     holder: bytes
+    queued_key: bytes
     shard: int
     txn_id: bytes
     waited_us: int
-    def __init__(self, txn_id: _Optional[bytes] = ..., shard: _Optional[int] = ..., holder: _Optional[bytes] = ..., begin: _Optional[int] = ..., waited_us: _Optional[int] = ...) -> None: ...
+    def __init__(self, txn_id: _Optional[bytes] = ..., shard: _Optional[int] = ..., holder: _Optional[bytes] = ..., begin: _Optional[int] = ..., waited_us: _Optional[int] = ..., queued_key: _Optional[bytes] = ...) -> None: ...
 
 class TxnWhyRequest(_message.Message):
     __slots__ = ["node", "txn_id"]

@@ -105,6 +105,10 @@ void world_put_shards(struct world *self) {
 }
 
 struct world *world_create(uint32_t txns_max, uint32_t recoveries_max) {
+    return world_create_queued(txns_max, recoveries_max, 0);
+}
+
+struct world *world_create_queued(uint32_t txns_max, uint32_t recoveries_max, uint32_t queue_max) {
     struct world *self = mem_alloc(sizeof(*self));
     the_world = self;
     self->now_ns = 1000000000;
@@ -121,6 +125,7 @@ struct world *world_create(uint32_t txns_max, uint32_t recoveries_max) {
         .map = self->map,
         .txns_max = txns_max,
         .recoveries_max = recoveries_max,
+        .queue_max = queue_max,
         .may_coordinate = may_coordinate,
         .ctx = self,
     };

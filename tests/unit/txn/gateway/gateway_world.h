@@ -37,6 +37,8 @@ struct world {
 };
 
 struct world *world_create(uint32_t txns_max, uint32_t recoveries_max);
+// The same, with a commit queue.
+struct world *world_create_queued(uint32_t txns_max, uint32_t recoveries_max, uint32_t queue_max);
 void world_destroy(struct world *self);
 void world_put_shards(struct world *self);
 void world_advance(struct world *self, uint64_t ms);

@@ -26,7 +26,7 @@ static int setup(void **state) {
     world = world_create_led();
     gateway = gateway_create(&(struct gateway_config){node(4)->id, &node(4)->env, &node(4)->hlc,
                                                       node(4)->router, node(4)->map, .txns_max = 8,
-                                                      .recoveries_max = 8});
+                                                      .recoveries_max = 8, .queue_max = 8});
     split = call = (struct world_call){0};
     return 0;
 }
