@@ -9,25 +9,18 @@
 
 #include <stdbool.h>
 
-enum mutant {
-    MUTANT_NONE,
-#define X(name, number, text) MUTANT_##name,
-#include "dataplane/base/mutant_list.inc"
-#undef X
-    MUTANT_COUNT
-};
-
-// As written in the table, and as `--mutant` of the simulator takes it.
-const char *mutant_name(enum mutant mutant);
+// Turns on the named mutant of mutant_list.inc, or "none". False if this build has no such mutant.
+bool mutant_choose(const char *name);
 
 #ifdef LIGHTCONE_MUTANTS
-extern enum mutant mutant_chosen;
 // The node whose code runs is of the release before (the simulator says so).
 extern bool mutant_old_release;
-#define MUTANT(name) (mutant_chosen == MUTANT_##name)
-static inline void mutant_choose(enum mutant mutant) {
-    mutant_chosen = mutant;
-}
+// Each use declares its own flag, so adding a mutant recompiles only mutant.c.
+#define MUTANT(name)               \
+    __extension__({                \
+        extern bool mutant_##name; \
+        mutant_##name;             \
+    })
 #else
 #define MUTANT(name)       false
 #define mutant_old_release false

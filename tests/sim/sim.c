@@ -54,26 +54,13 @@ static bool parse_faults(const char *text, uint64_t *out_mask) {
     return good;
 }
 
-// A bug in the code itself, which a build with --config=mutants holds (dataplane/base/mutant.h).
-static bool choose_in_product(const char *text) {
-#ifdef LIGHTCONE_MUTANTS
-    for (int i = 0; i < MUTANT_COUNT; i++) {
-        if (strcmp(text, mutant_name((enum mutant)i)) != 0) { continue; }
-        mutant_choose((enum mutant)i);
-        return true;
-    }
-#endif
-    (void)text;
-    return false;
-}
-
 static bool parse_mutant(const char *text, enum sim_mutant *out) {
     for (uint32_t i = 0; i < SIM_MUTANT_COUNT; i++) {
         if (strcmp(text, sim_mutant_name((enum sim_mutant)i)) != 0) { continue; }
         *out = (enum sim_mutant)i;
         return true;
     }
-    return choose_in_product(text);
+    return mutant_choose(text);
 }
 
 static void make_plan(const struct options *options, uint64_t seed, struct sim_plan *out) {
