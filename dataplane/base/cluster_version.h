@@ -68,4 +68,5 @@ enum cluster_version {
     CLUSTER_VERSION_WATCH_STANDBY = CLUSTER_VERSION_11,    // all replicas buffer a watched shard
     CLUSTER_VERSION_TOKEN_RESTORE = CLUSTER_VERSION_11,    // a token is added under its old id
     CLUSTER_VERSION_CHANGE_TYPES = CLUSTER_VERSION_11,     // merge types in PEER_CHANGES
+    CLUSTER_VERSION_LOG_SEGMENTS = CLUSTER_VERSION_11,     // the Raft log in append-only files
 };
