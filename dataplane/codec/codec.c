@@ -9,7 +9,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 
-#include <endian.h>
 #include <string.h>
 
 void codec_writer_init(struct codec_writer *self, struct buf *buf) {
@@ -46,16 +45,14 @@ void codec_put_u8(struct codec_writer *self, uint8_t v) {
 void codec_put_u32(struct codec_writer *self, uint32_t v) {
     uint8_t *at = room_for(self, sizeof(v));
     if (at == NULL) { return; }
-    v = htole32(v);
-    memcpy(at, &v, sizeof(v));
+    codec_store_u32(at, v);
     buf_filled(self->buf, sizeof(v));
 }
 
 void codec_put_u64(struct codec_writer *self, uint64_t v) {
     uint8_t *at = room_for(self, sizeof(v));
     if (at == NULL) { return; }
-    v = htole64(v);
-    memcpy(at, &v, sizeof(v));
+    codec_store_u64(at, v);
     buf_filled(self->buf, sizeof(v));
 }
 
@@ -120,17 +117,13 @@ uint8_t codec_get_u8(struct codec_reader *self) {
 }
 
 uint32_t codec_get_u32(struct codec_reader *self) {
-    uint32_t v = 0;
-    const uint8_t *from = take(self, sizeof(v));
-    if (from != NULL) { memcpy(&v, from, sizeof(v)); }
-    return le32toh(v);
+    const uint8_t *from = take(self, sizeof(uint32_t));
+    return from != NULL ? codec_load_u32(from) : 0;
 }
 
 uint64_t codec_get_u64(struct codec_reader *self) {
-    uint64_t v = 0;
-    const uint8_t *from = take(self, sizeof(v));
-    if (from != NULL) { memcpy(&v, from, sizeof(v)); }
-    return le64toh(v);
+    const uint8_t *from = take(self, sizeof(uint64_t));
+    return from != NULL ? codec_load_u64(from) : 0;
 }
 
 uint64_t codec_get_varint(struct codec_reader *self) {

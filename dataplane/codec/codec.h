@@ -12,33 +12,29 @@
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/status.h"
 
+#include <endian.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 // Little-endian integers at any address.
 static inline void codec_store_u32(uint8_t *out, uint32_t v) {
-    for (unsigned i = 0; i < sizeof(v); i++) {
-        out[i] = (uint8_t)(v >> (8 * i));
-    }
+    v = htole32(v);
+    memcpy(out, &v, sizeof(v));
 }
 static inline void codec_store_u64(uint8_t *out, uint64_t v) {
-    for (unsigned i = 0; i < sizeof(v); i++) {
-        out[i] = (uint8_t)(v >> (8 * i));
-    }
+    v = htole64(v);
+    memcpy(out, &v, sizeof(v));
 }
 static inline uint32_t codec_load_u32(const uint8_t *from) {
     uint32_t v = 0;
-    for (unsigned i = 0; i < sizeof(v); i++) {
-        v |= (uint32_t)from[i] << (8 * i);
-    }
-    return v;
+    memcpy(&v, from, sizeof(v));
+    return le32toh(v);
 }
 static inline uint64_t codec_load_u64(const uint8_t *from) {
     uint64_t v = 0;
-    for (unsigned i = 0; i < sizeof(v); i++) {
-        v |= (uint64_t)from[i] << (8 * i);
-    }
-    return v;
+    memcpy(&v, from, sizeof(v));
+    return le64toh(v);
 }
 
 // Writer: errors are sticky, ask once at the end.
