@@ -44,6 +44,15 @@ class CompareTest(unittest.TestCase):
             self.assertIn(WORKLOADS[name].title, labels)
             self.assertIn(f"{result['ops_s']:,.0f}", labels)
 
+    def test_an_unoptimized_baseline_is_refused(self):
+        """Regression: the manual compared with the -O0 build of the upgrade tests."""
+        cached = self.directory / "lightcone/1cc20c6"
+        cached.mkdir(parents=True)
+        (cached / "lightconed").symlink_to(LIGHTCONED)
+        done = subprocess.run([HERE / "compare", "--no-build", "--baseline", cached, "--loads=none"], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("without optimization; use --baseline 1cc20c6", done.stderr)
+
     def test_goals_are_checked_against_a_baseline(self):
         self.assertIn("throughput to baseline", self.compare("--loads=scan", "--baseline", LIGHTCONED, "--json", self.json))
         ours, baseline = rows = json.loads(self.json.read_text())
