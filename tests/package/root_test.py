@@ -218,7 +218,7 @@ class Upgrade(InRoot):
         self.assertEqual(self.root.run("find", "/usr", "/etc", "-name", "*lightcone*", "!", "-name", "lightcone[23].*"), "")
 
     def test_5_the_tarball_opens_what_the_purge_left(self):
-        self.root.run("dpkg-query", "--status", "librocksdb7.8", code=1)
+        self.root.run("dpkg-query", "--status", "libsnappy1v5", code=1)
         self.root.bring(made("lightcone-*.tar.gz"))
         self.root.online("sh", "-e", "-c", documented("as root"))
         self.assertEqual(self.root.run("readlink", f"/proc/{self.unit('MainPID')}/exe"), "/usr/local/bin/lightconed\n")

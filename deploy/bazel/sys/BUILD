@@ -28,7 +28,6 @@ package(default_visibility = ["//visibility:public"])
     "protobuf_c": ["-lprotobuf-c"],
     "pthread": ["-pthread"],
     "rdkafka": ["-lrdkafka"],
-    "rocksdb": ["-lrocksdb"],
     "uthash": [],  # headers only
     "uv": ["-luv"],
     "xxhash": ["-lxxhash"],
@@ -36,6 +35,24 @@ package(default_visibility = ["//visibility:public"])
     "z": ["-lz"],
     "zstd": ["-lzstd"],
 }.items()]
+
+# Release builds link RocksDB statically, which avoids the PLT and __tls_get_addr in its inner loops.
+# Test builds link faster with the shared library.
+cc_library(
+    name = "rocksdb",
+    linkopts = select({
+        "//deploy/bazel:no_lto": ["-lrocksdb"],
+        "//conditions:default": [
+            "-l:librocksdb.a",
+            "-lsnappy",
+            "-lz",
+            "-lbz2",
+            "-llz4",
+            "-lzstd",
+            "-lstdc++",
+        ],
+    }),
+)
 
 # The allocator of every program (the macros add it); a sanitizer brings its own instead.
 # LIGHTCONE_JEMALLOC tells dataplane/base/mem.c whether <jemalloc/jemalloc.h> may be used.
