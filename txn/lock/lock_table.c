@@ -29,12 +29,12 @@
 enum lock_mode { LOCK_READ, LOCK_WRITE, LOCK_MERGE, LOCK_EFFECT };
 
 struct lock_entry {
-    struct lock_holder holder;  // first: the public face is the entry
-    uint8_t *copy;
+    UT_hash_handle hh;  // next to the id, so that a lookup touches few cache lines
+    struct lock_holder holder;
     uint32_t item_count;
     struct lock_entry *older;  // in order of p
     struct lock_entry *newer;
-    UT_hash_handle hh;
+    uint8_t copy[];  // of the prepare
 };
 
 struct lock_item {
@@ -299,17 +299,12 @@ struct lock_table *lock_table_create(void) {
     return self;
 }
 
-static void entry_free(struct lock_entry *entry) {
-    mem_free(entry->copy);
-    mem_free(entry);
-}
-
 void lock_table_destroy(struct lock_table *self) {
     if (self == NULL) { return; }
     while (self->by_id != NULL) {
         struct lock_entry *entry = self->by_id;
         HASH_DEL(self->by_id, entry);
-        entry_free(entry);
+        mem_free(entry);
     }
     mem_free(self->keys.items);
     mem_free(self->spans.items);
@@ -356,9 +351,7 @@ static void take_items(struct lock_table *self, struct lock_entry *entry, struct
 void lock_table_add(struct lock_table *self, const struct lock_holder *holder) {
     ASSERT(lock_table_find(self, holder->txn) == NULL);
     ASSERT(holder->prepared.v != 0);
-    struct lock_entry *entry = mem_alloc(sizeof(*entry));
-    *entry = (struct lock_entry){0};
-    entry->copy = mem_alloc(holder->prepare.size);
+    struct lock_entry *entry = mem_realloc(NULL, sizeof(*entry) + holder->prepare.size);
     memcpy(entry->copy, holder->prepare.data, holder->prepare.size);
     entry->holder = *holder;
     entry->holder.prepare = slice_make(entry->copy, holder->prepare.size);
@@ -380,7 +373,7 @@ bool lock_table_remove(struct lock_table *self, struct txn_id txn) {
     items_drop(&self->spans, entry);
     unlink_entry(self, entry);
     HASH_DEL(self->by_id, entry);
-    entry_free(entry);
+    mem_free(entry);
     return true;
 }
 
