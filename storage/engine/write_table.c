@@ -9,7 +9,9 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
+#include <endian.h>
 #include <string.h>
 
 enum {
@@ -17,6 +19,8 @@ enum {
     BRANCHING = 4,
     CHUNKS_PER_TABLE = 64,
     BYTES_PER_FILTER_WORD = 1024,
+    HINT_COUNT = 128,
+    HINT_PREFIX_SIZE = 9,  // the kind and the shard or space of an ENGINE_LOCAL key
 };
 
 struct value {
@@ -45,6 +49,11 @@ struct arena {
     size_t free_size;
 };
 
+// On each level, the last entry before some key.
+struct path {
+    struct write_entry *before[HEIGHT_MAX];
+};
+
 struct write_table {
     atomic_uint refs;
     _Atomic uint32_t published;
@@ -60,6 +69,7 @@ struct write_table {
     struct chunk *chunks;
     struct arena entries;  // apart from the values, so that searches touch fewer cache lines
     struct arena values;
+    struct path hints[HINT_COUNT];  // of the last insert with each prefix; zeros if none
 };
 
 // --- Memory ---
@@ -191,56 +201,99 @@ bool write_entry_read(const struct write_entry *self, uint32_t sequence, struct 
     return true;
 }
 
-// Returns the first entry at or after the key, and the last one before it on each level.
-static struct write_entry *search(struct write_entry *head, struct slice key,
-                                  struct write_entry *out_before[HEIGHT_MAX]) {
-    struct write_entry *before = head;
+// Keys are short and share long prefixes, for which a call to memcmp is slow.
+static inline bool is_before(const struct write_entry *entry, struct slice key) {
+    const struct slice own = write_entry_key(entry);
+    const size_t common = min_u64(own.size, key.size);
+    size_t at = 0;
+    for (uint64_t a = 0, b = 0; at + sizeof(a) <= common; at += sizeof(a)) {
+        memcpy(&a, own.data + at, sizeof(a));
+        memcpy(&b, key.data + at, sizeof(b));
+        if (a != b) { return be64toh(a) < be64toh(b); }
+    }
+    while (at < common && own.data[at] == key.data[at]) {
+        at++;
+    }
+    return at < common ? own.data[at] < key.data[at] : own.size < key.size;
+}
+
+// Descends from an entry before the key. Returns the first entry at or after the key, and sets the
+// path from `level` down.
+static struct write_entry *search(struct write_entry *before, int level, struct slice key,
+                                  struct path *path) {
     struct write_entry *after = NULL;
-    for (int level = HEIGHT_MAX - 1; level >= 0; level--) {
+    for (; level >= 0; level--) {
         struct write_entry *next = next_at(before, level);
-        while (next != NULL && next != after && slice_compare(write_entry_key(next), key) < 0) {
+        while (next != NULL && next != after && is_before(next, key)) {
             before = next;
             next = next_at(before, level);
         }
         after = next;
-        out_before[level] = before;
+        path->before[level] = before;
     }
     return after;
 }
 
 const struct write_entry *write_table_seek(const struct write_table *self,
                                            enum engine_family family, struct slice key) {
-    struct write_entry *before[HEIGHT_MAX];
-    return search(self->heads[family], key, before);
+    struct path path;
+    return search(self->heads[family], HEIGHT_MAX - 1, key, &path);
 }
 
 const struct write_entry *write_table_before(const struct write_table *self,
                                              enum engine_family family, struct slice key) {
-    struct write_entry *before[HEIGHT_MAX];
-    (void)search(self->heads[family], key, before);
-    return before[0] != self->heads[family] ? before[0] : NULL;
+    struct path path;
+    (void)search(self->heads[family], HEIGHT_MAX - 1, key, &path);
+    return path.before[0] != self->heads[family] ? path.before[0] : NULL;
 }
 
 // --- Writing ---
 
-static struct write_entry *find_or_insert(struct write_table *self, enum engine_family family,
-                                          struct slice key) {
-    struct write_entry *before[HEIGHT_MAX];
-    struct write_entry *entry = search(self->heads[family], key, before);
-    if (entry != NULL && slice_equal(write_entry_key(entry), key)) { return entry; }
+// Like search, but climbs an earlier path from `level` only until it encloses the key.
+static struct write_entry *search_near(struct write_entry *head, int level, struct slice key,
+                                       struct path *path) {
+    for (; level < HEIGHT_MAX && path->before[level] != NULL; level++) {
+        struct write_entry *before = path->before[level];
+        const struct write_entry *next = next_at(before, level);
+        if (is_before(before, key) && (next == NULL || !is_before(next, key))) {
+            return search(before, level, key, path);
+        }
+    }
+    return search(head, HEIGHT_MAX - 1, key, path);
+}
+
+static uint8_t next_height(const struct write_table *self) {
     uint8_t height = 1;
     for (uint64_t bits = hash64_u64(self->added); height < HEIGHT_MAX && bits % BRANCHING == 0;
          bits /= BRANCHING) {
         height++;
     }
+    return height;
+}
+
+// The records of a shard's transactions arrive nearly in key order.
+static struct path *hint_of(struct write_table *self, struct slice key) {
+    key.size = min_u64(key.size, HINT_PREFIX_SIZE);
+    return &self->hints[hash64(key, 0) % HINT_COUNT];
+}
+
+static struct write_entry *find_or_insert(struct write_table *self, enum engine_family family,
+                                          struct slice key) {
+    const uint8_t height = next_height(self);
+    struct path none = {0};
+    struct path *path = family == ENGINE_LOCAL ? hint_of(self, key) : &none;
+    struct write_entry *entry = search_near(self->heads[family], height - 1, key, path);
+    if (entry != NULL && slice_equal(write_entry_key(entry), key)) { return entry; }
     entry = entry_create(self, family, key, height);
     for (int level = 0; level < height; level++) {
-        atomic_store_explicit(&entry->next[level], next_at(before[level], level),
-                              memory_order_release);
-        atomic_store_explicit(&before[level]->next[level], entry, memory_order_release);
+        struct write_entry *before = path->before[level];
+        atomic_store_explicit(&entry->next[level], next_at(before, level), memory_order_release);
+        atomic_store_explicit(&before->next[level], entry, memory_order_release);
+        path->before[level] = entry;
     }
     const struct probe probe = probe_of(self, family, key);
-    atomic_fetch_or_explicit(probe.word, probe.bits, memory_order_relaxed);
+    const uint64_t word = atomic_load_explicit(probe.word, memory_order_relaxed);
+    atomic_store_explicit(probe.word, word | probe.bits, memory_order_relaxed);
     return entry;
 }
 
