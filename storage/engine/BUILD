@@ -19,6 +19,8 @@ lightcone_cc_library(
 lightcone_cc_library(
     name = "write_buffer",
     srcs = [
+        "id_bounds.c",
+        "id_bounds.h",
         "write_buffer.c",
         "write_buffer_batch.c",
         "write_buffer_cursor.c",

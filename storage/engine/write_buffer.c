@@ -91,6 +91,7 @@ static enum status store_oldest(struct write_buffer *self) {
     if (table == NULL) { return STATUS_OK; }
 
     const enum status st = store_table(self, table);
+    if (st == STATUS_OK && !MUTANT(BOUND_NOT_RAISED)) { id_bounds_raise(self->bounds, table); }
 
     lock(&self->mutex);
     self->failed = st != STATUS_OK;
@@ -140,8 +141,10 @@ static bool try_buffer(struct write_buffer *self, const struct engine_batch *bat
 static enum status ops_write(struct engine *base, struct engine_batch *batch, bool sync) {
     struct write_buffer *self = write_buffer__of(base);
     if (!sync && try_buffer(self, batch)) { return STATUS_OK; }
-    const enum status st = MUTANT(WRITE_PASSES_BUFFER) ? STATUS_OK : drain(self);
-    return st == STATUS_OK ? engine_write(self->store, write_buffer__batch_spill(batch), sync) : st;
+    enum status st = MUTANT(WRITE_PASSES_BUFFER) ? STATUS_OK : drain(self);
+    if (st == STATUS_OK) { st = engine_write(self->store, write_buffer__batch_spill(batch), sync); }
+    if (!MUTANT(BOUND_KEPT)) { id_bounds_clear(self->bounds); }
+    return st;
 }
 
 static enum status ops_flush(struct engine *base) {
@@ -185,7 +188,8 @@ static enum status ops_get(struct engine *base, enum engine_family family, struc
         st = buf_append(out_value, record.value);
     }
     unlock(&self->mutex);
-    return found ? st : engine_get(self->store, family, key, out_value);
+    if (found || (family == ENGINE_LOCAL && id_bounds_exclude(self->bounds, key))) { return st; }
+    return engine_get(self->store, family, key, out_value);
 }
 
 // After a failure, writers must not pause: their next write reports it.
@@ -270,6 +274,7 @@ void write_buffer_discard(struct engine *buffer) {
     for (int i = 0; i < WRITE_BUFFER_TABLE_COUNT; i++) {
         write_table_release(self->tables[i]);
     }
+    id_bounds_destroy(self->bounds);
     engine_batch_destroy(self->store_batch);
     (void)pthread_mutex_destroy(&self->mutex);
     (void)pthread_mutex_destroy(&self->store_mutex);
@@ -302,6 +307,7 @@ struct engine *write_buffer_create(struct engine *store, size_t table_size) {
     struct write_buffer *self = mem_alloc(sizeof(*self));
     self->base.ops = &ops;
     self->store = store;
+    self->bounds = id_bounds_create(store);
     self->table_size = table_size;
     self->mutex = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     self->store_mutex = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;

@@ -7,6 +7,7 @@
 // See:        storage/engine/write_buffer.h
 #pragma once
 
+#include "storage/engine/id_bounds.h"
 #include "storage/engine/write_buffer.h"
 #include "storage/engine/write_table.h"
 
@@ -18,6 +19,7 @@ enum { WRITE_BUFFER_ACTIVE, WRITE_BUFFER_FROZEN, WRITE_BUFFER_TABLE_COUNT };
 struct write_buffer {
     struct engine base;  // first
     struct engine *store;
+    struct id_bounds *bounds;  // raised before a table is retired
     size_t table_size;
     atomic_size_t memory;  // of all tables, including those that only cursors keep alive
 

@@ -27,6 +27,8 @@ lightcone_cc_library(
         "apply_middle.c",
         "apply_prepare.c",
         "apply_range.c",
+        "apply_recent.c",
+        "apply_recent.h",
         "apply_record.c",
         "apply_records.c",
         "apply_resolve.c",

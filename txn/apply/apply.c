@@ -103,6 +103,7 @@ void apply__forget(struct apply *self, struct apply_shard *shard) {
     outbox_index_destroy(shard->effects);
     shard->effects = NULL;
     shard->life = 0;
+    if (!MUTANT(RECENT_KEPT)) { shard->recording = false; }
     if (self->splitting) { return; }
     shard->expiry_bound_known = false;
     if (self->observer.reset != NULL) { self->observer.reset(self->observer.ctx, shard->id); }

@@ -22,10 +22,9 @@ enum { SPACE_KEY = 1 };
 static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
                          struct hlc_ts expires) {
     apply_touched_add(&self->touched, SPACE_KEY, key);
-    if (expires.v != 0) {
-        struct apply_shard *shard = apply__shard(self, self->applying);
-        shard->expiry_bound = hlc_larger(shard->expiry_bound, expires);
-    }
+    struct apply_shard *shard = apply__shard(self, self->applying);
+    shard->expiry_bound = hlc_larger(shard->expiry_bound, expires);
+    apply__recent_note(self, shard, key, ts);
     if (self->observer.written != NULL) {
         self->observer.written(self->observer.ctx, self->applying, key, ts, expires);
     }
@@ -157,6 +156,7 @@ static bool has_newer(struct evaluation *self, const struct command_span *read,
 // The same of one key: its newest version, a delete as well, is a search of its own.
 static bool key_has_newer(struct evaluation *self, struct slice key, struct hlc_ts snapshot,
                           struct hlc_ts *out) {
+    if (apply__recent_is_unchanged(self->apply, key, snapshot)) { return false; }
     *out = rely_on(self, key).ts;
     return hlc_before(snapshot, *out);
 }

@@ -14,6 +14,7 @@
 #include "txn/apply/apply_decided.h"
 #include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_merged.h"
+#include "txn/apply/apply_recent.h"
 #include "txn/apply/apply_touched.h"
 #include "txn/command/command_trace.h"
 #include "txn/command/command_txn.h"
@@ -36,8 +37,6 @@ enum {
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
     APPLY_JOURNAL_BOUND_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(uint64_t),
 };
-
-struct apply_shard;
 
 enum { LOCAL_VALUE_SIZE_MAX = 256 + COMMAND_COUNTERS_SIZE_MAX };
 
@@ -82,6 +81,7 @@ struct apply {
     struct shard_id *unswept;       // shards that wait for a sweep
     uint32_t unswept_count;
     bool flushed_since;  // they were listed
+    struct hlc_ts recent[APPLY_RECENT_SLOTS];
 };
 
 // A space of outcomes and records that a SPLIT has closed, as one shard lists it.
@@ -111,6 +111,8 @@ struct apply_shard {
     struct apply_garbage garbage;
     struct hlc_ts expiry_bound;  // the largest expiry time that was written or swept
     bool expiry_bound_known;     // it covers all stored versions
+    bool recording;              // its writes are noted in `recent`
+    struct hlc_ts unrecorded;    // at or above the versions from before that
     struct bytes *range_start;   // NULL = not told
     struct bytes *range_end;
     bool dirty;

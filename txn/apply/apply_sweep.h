@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // apply_sweep.h - finds the dead stretches of a shard and has them compacted. The store compacts
 // only where it is written to, so a queue or a silent shard would keep its garbage.
-// Invariants: a sweep decides nothing: the store's filter judges each record.
+// Invariants: the store's filter judges each record. Read validation relies on the expiry bound
+//             that a complete sweep finds.
 // Ownership:  the caller owns a sweep from apply_sweep_begin to apply_sweep_end; one at a time.
 // Thread:     the shard loop; apply_sweep_step on any, while the loop leaves the sweep alone.
 // See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c

@@ -97,6 +97,17 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "id_bounds_test",
+    srcs = ["id_bounds_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        "//dataplane/base",
+        "//storage/engine:write_buffer",
+        "//tests/sim/disk",
+    ],
+)
+
+lightcone_cc_test(
     name = "write_buffer_test",
     srcs = ["write_buffer_test.c"],
     visibility = ["//tests/mutants:__pkg__"],

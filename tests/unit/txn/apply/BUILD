@@ -37,6 +37,7 @@ lightcone_cc_library(
     "apply_merge_test",
     "apply_name_test",
     "apply_range_test",
+    "apply_recent_test",
     "apply_replay_test",
     "apply_snapshot_test",
     "apply_test",

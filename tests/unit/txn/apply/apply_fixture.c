@@ -99,6 +99,7 @@ struct apply_result fixture_apply(struct fixture *self, uint64_t shard, struct s
                                     .term = 1,
                                     .shard_epoch = FIXTURE_EPOCH,
                                     .timestamp = self->clock,
+                                    .closed = self->closed,
                                     .kind = LOG_ENTRY_COMMAND,
                                     .payload = payload};
     struct apply_result result;

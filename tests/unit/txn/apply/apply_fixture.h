@@ -17,6 +17,7 @@ struct fixture {
     const struct state_machine *machine;
     uint64_t index[FIXTURE_SHARDS];  // last applied, by shard id - 1
     struct hlc_ts clock;
+    struct hlc_ts closed;  // of later entries
     struct buf payload;
     uint64_t next_id;
 };
