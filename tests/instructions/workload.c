@@ -140,6 +140,7 @@ int main(int argc, char **argv) {
     if (argc > 1) { scan_rows = (uint32_t)strtoul(argv[1], NULL, 10); }
     log_set_level(LOG_LEVEL_ERROR);
     fleet = fleet_create(NODES);
+    fleet->table_size = 4 << 20;
     fleet->digests_off = true;  // their timer would charge them to an arbitrary operation
     for (uint32_t id = 1; id <= NODES; id++) {
         fleet_stop(fleet, id);

@@ -319,6 +319,7 @@ lightcone_cc_library(
     deps = [
         "//controlplane/node:node_core",
         "//dataplane/base",
+        "//storage/engine:write_buffer",
         "//tests/sim/disk",
     ],
 )

@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "storage/engine/write_buffer.h"
 #include "tests/sim/disk/sim_engine.h"
 
 #include <stdio.h>
@@ -95,7 +96,9 @@ void fleet_start(struct fleet *self, uint32_t node) {
     config.env = &at->env;
     config.clock_floor = at->mark;
     config.rebuild = at->rebuild;
-    config.data = at->data_engine;
+    at->buffer =
+        self->table_size > 0 ? write_buffer_create(at->data_engine, self->table_size) : NULL;
+    config.data = at->buffer != NULL ? at->buffer : at->data_engine;
     config.log = at->log;
     if (self->trim_lag_max != 0) { config.trim_lag_max = self->trim_lag_max; }
     if (self->digests_off) { config.digest_interval_ns = 0; }
@@ -111,6 +114,7 @@ void fleet_stop(struct fleet *self, uint32_t node) {
     node_core_destroy(at->core);
     raftlog_destroy(at->log);
     at->core = NULL;
+    if (at->buffer != NULL) { write_buffer_discard(at->buffer); }
     sim_engine_crash_at(at->data_engine, sim_engine_durable(at->data_engine));
 }
 
@@ -187,11 +191,19 @@ static void deliver(struct fleet *self, struct fleet_letter letter) {
     bytes_unref(letter.body);
 }
 
+static void write_tables(struct engine *buffer, enum write_buffer_state from) {
+    while (buffer != NULL && write_buffer_state(buffer) >= from) {
+        write_buffer_write_oldest(buffer);
+    }
+}
+
 static void turn(struct fleet *self, struct fleet_node *node) {
     const uint64_t begun_ns = cpu_ns(self);
     const bool flush_due = self->now_ns / MS % FLUSH_MS == 0 || node_core_flush_wanted(node->core);
+    write_tables(node->buffer, WRITE_BUFFER_READY);
     if (node->flushes && flush_due) {
         const bool begun = node_core_flush_begin(node->core);
+        write_tables(node->buffer, WRITE_BUFFER_FILLING);
         sim_engine_make_durable(node->data_engine, sim_engine_sequence(node->data_engine));
         if (begun) { node_core_flush_done(node->core, true); }
     }

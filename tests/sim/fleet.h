@@ -24,6 +24,7 @@ struct fleet_node {
     struct catalog_rebuild rebuild;  // its durable order
     struct engine *log_engine;
     struct engine *data_engine;
+    struct engine *buffer;  // in front of data_engine; may be NULL
     struct raftlog *log;
     struct node_core *core;  // NULL while it is down
     struct env env;
@@ -43,6 +44,7 @@ struct fleet {
     uint64_t (*cpu_ns)(void);                // may be NULL
     uint64_t txn_count;
     uint64_t trim_lag_max;  // for nodes that start later; 0 = the default
+    size_t table_size;      // of the write buffer, for nodes that start later; 0 = none
     bool digests_off;       // for nodes that start later
     struct buf payload;     // of the next call
     struct buf answer;      // of the latest
