@@ -101,6 +101,7 @@ lightcone_cc_library(
         "node_flush.c",
         "node_found.c",
         "node_internal.h",
+        "node_log.c",
         "node_metrics.c",
         "node_peers.c",
         "node_roster.c",
@@ -133,6 +134,8 @@ lightcone_cc_library(
         "//storage/engine:rocksdb_engine",
         "//storage/engine:write_buffer",
         "//storage/raftlog",
+        "//storage/seglog",
+        "//storage/seglog:seglog_posix",
     ],
 )
 

@@ -137,6 +137,7 @@ static uint64_t disk_free_size(struct node *self) {
     struct engine_pressure data;
     engine_pressure(self->log_engine, &log);
     engine_pressure(self->data_engine, &data);
+    seglog_set_space(self->segments.log, log.disk_free_size, self->options.disk_reserve_size);
     watch_files(self, log.files + data.files, data.files_max);
     return log.disk_free_size < data.disk_free_size ? log.disk_free_size : data.disk_free_size;
 }
@@ -191,6 +192,7 @@ static void on_turn(void *ctx) {
         node_core_turn(self->core);
         log_follow_hlc(node_core_log_hlc, self->core);
         watch_disk(self);
+        node__log_turn(self);
         node__buffer_turn(self);
         node__roster_turn(self);
         // A follower gets the work of many clients in one message.
@@ -233,6 +235,7 @@ static void on_stop(void *ctx) {
     self->stopping = true;
     if (self->reads.pool != NULL) { pool_stop(self->reads.pool); }
     if (self->log_writer != NULL) { worker_stop(self->log_writer); }
+    if (self->segments.preparer != NULL) { worker_stop(self->segments.preparer); }
     if (self->store_writer != NULL) { worker_stop(self->store_writer); }
     if (self->flusher != NULL) { worker_stop(self->flusher); }
     if (self->data_store != NULL) { rocksdb_engine_stop_compacting(self->data_store); }
@@ -388,8 +391,7 @@ static uint64_t memtable_size(const struct node *self, enum rocksdb_engine_use u
     return buffer != 0 ? buffer : NODE_DEFAULT_WRITE_BUFFER;
 }
 
-static enum status open_engine(struct node *self, enum rocksdb_engine_use use, struct engine **out,
-                               struct err *err) {
+static enum status open_engine(struct node *self, enum rocksdb_engine_use use, struct err *err) {
     char path[NODE_PATH_SIZE_MAX + 8];
     (void)snprintf(path, sizeof(path), "%s/%s", self->data_dir,
                    use == ROCKSDB_ENGINE_LOG ? "log" : "data");
@@ -403,13 +405,14 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
         .cache_size = use == ROCKSDB_ENGINE_LOG ? 8 << 20 : cache,
         .write_buffer_size = memtable_size(self, use),
     };
-    return rocksdb_engine_open(&options, out, err);
+    if (use == ROCKSDB_ENGINE_LOG) { return node__log_open(self, &options, err); }
+    return rocksdb_engine_open(&options, &self->data_store, err);
 }
 
 static enum status open_stores(struct node *self, struct err *err) {
-    enum status st = open_engine(self, ROCKSDB_ENGINE_LOG, &self->log_engine, err);
+    enum status st = open_engine(self, ROCKSDB_ENGINE_LOG, err);
     if (st != STATUS_OK) { return st; }
-    st = open_engine(self, ROCKSDB_ENGINE_DATA, &self->data_store, err);
+    st = open_engine(self, ROCKSDB_ENGINE_DATA, err);
     if (st != STATUS_OK) { return st; }
     st = node__buffer_open(self, memtable_size(self, ROCKSDB_ENGINE_DATA), err);
     if (st != STATUS_OK) { return st; }
@@ -550,7 +553,7 @@ void node_destroy(struct node *self) {
     loop_destroy(self->loop);
     if (self->data_engine != NULL) { engine_close(self->data_engine); }
     if (self->data_store != NULL) { engine_close(self->data_store); }
-    if (self->log_engine != NULL) { engine_close(self->log_engine); }
+    node__log_close(self);
     for (uint32_t i = 0; i < self->joiner_count; i++) {
         buf_deinit(&self->joiners[i].payload);
     }

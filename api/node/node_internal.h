@@ -15,6 +15,7 @@
 #include "dataplane/loop/pool.h"
 #include "dataplane/loop/worker.h"
 #include "storage/engine/rocksdb_engine.h"
+#include "storage/seglog/seglog.h"
 #include "txn/apply/apply_sweep.h"
 
 enum { NODE_JOINERS_MAX = 64, NODE_PEERS_SIZE_MAX = 1 << 20 };
@@ -45,6 +46,23 @@ struct node_log_job {
     struct worker_job job;
     struct node *node;
     struct raftlog_group *group;
+};
+
+struct node_segments_job {
+    struct worker_job job;
+    struct node *node;
+    enum status status;
+    bool running;
+};
+
+struct node_segments {
+    struct seglog_dir *dir;
+    struct seglog *log;
+    struct worker *preparer;
+    struct node_segments_job maintain;
+    struct node_segments_job prepare;
+    uint64_t convert_due_ns;
+    bool converted;
 };
 
 struct node_buffer_job {
@@ -155,6 +173,7 @@ struct node {
     struct worker *sweeper;
     struct node_reads reads;
     struct transport *transport;
+    struct node_segments segments;
     struct engine *log_engine;
     struct engine *data_store;
     struct engine *data_engine;  // the write buffer in front of data_store
@@ -242,6 +261,13 @@ void node__mark_on_time(struct node *self);
 void node__versions_on_time(struct node *self);
 // The same with the record of support.
 void node__support_on_time(struct node *self, uint64_t now_ns);
+
+// node_log.c
+// `legacy` is how to open the directory if it has not been converted to segments.
+NODISCARD enum status node__log_open(struct node *self, const struct rocksdb_engine_options *legacy,
+                                     struct err *err);
+void node__log_close(struct node *self);
+void node__log_turn(struct node *self);
 
 // node_buffer.c
 NODISCARD enum status node__buffer_open(struct node *self, uint64_t memtable_size, struct err *err);

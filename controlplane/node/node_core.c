@@ -13,6 +13,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_room.h"
 
 #include <assert.h>
 #include <string.h>
@@ -477,6 +478,11 @@ bool node_core_flush_begin(struct node_core *self) {
 void node_core_flush_done(struct node_core *self, bool flushed) {
     apply_flush_done(self->apply, flushed);
     replica_table_flush_done(self->table, flushed);
+    // The log indexes every entry in memory, so many shards cannot each keep the full lag.
+    struct engine *log = self->config.log_engine;
+    if (flushed && log != NULL && engine_memtable_percent(log) >= 100) {
+        replica_table_shrink_logs(self->table, self->config.trim_lag_max);
+    }
     if (self->removal_waits) { node_core__place_again(self); }
     self->removal_waits = false;
 }

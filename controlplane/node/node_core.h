@@ -42,7 +42,7 @@ struct node_core_config {
     const struct jobs *jobs;  // NULL = everything is read on the loop
     struct engine *data;
     struct raftlog *log;
-    struct engine *log_engine;  // under `log`, for its debt alone; may be NULL
+    struct engine *log_engine;  // under `log`, for its statistics; may be NULL
     uint64_t support_duration_ns;
     uint64_t support_interval_ns;
     uint64_t support_record_ns;  // the latest that was made durable; 0 = none

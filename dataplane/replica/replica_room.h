@@ -26,3 +26,8 @@ void replica_table_set_room(struct replica_table *self, enum replica_room room, 
 void replica_table_set_spare(struct replica_table *self, uint64_t size);
 enum replica_room replica_table_room(const struct replica_table *self);
 const char *replica_table_room_text(const struct replica_table *self);
+
+// Truncates each log to an equal share of `entries_max`, even if lagging peers then need snapshots.
+// Keeps unflushed entries and those after an outgoing snapshot. Call only after a successful
+// replica_table_flush_done.
+void replica_table_shrink_logs(struct replica_table *self, uint64_t entries_max);

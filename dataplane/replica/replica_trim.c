@@ -11,6 +11,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
 uint64_t replica__stored_term(const struct replica *self, uint64_t index) {
@@ -58,12 +59,8 @@ uint64_t replica__trim_safe(const struct replica *self) {
     return bound_by_snapshots(self, safe);
 }
 
-void replica_table_trim(struct replica_table *self, struct shard_id shard, uint64_t flushed) {
-    struct replica *replica = replica_table_find(self, shard);
-    if (replica == NULL || replica->hollow) { return; }
-    if (MUTANT(TRIM_UNFLUSHED)) { flushed = replica->applied; }
-    bool leads = raft_is_leader(replica->raft);
-    uint64_t safe = leads ? replica__trim_safe(replica) : replica->trim_safe;
+static void trim(struct replica_table *self, struct replica *replica, uint64_t flushed,
+                 uint64_t safe) {
     uint64_t index = min_u64(min_u64(flushed, replica->applied), safe);
     uint64_t last = raft_last_index(replica->raft);
     if (index >= last) { index = last > 0 ? last - 1 : 0; }  // the last entry carries the ceiling
@@ -71,10 +68,28 @@ void replica_table_trim(struct replica_table *self, struct shard_id shard, uint6
     ASSERT(index <= replica->applied);
     uint64_t term = replica__term_at(replica, index);
     if (term == 0) { return; }
-    self->config.log->trim(self->config.log->ctx, shard, index, term);
+    self->config.log->trim(self->config.log->ctx, replica->descriptor.id, index, term);
     raft_trimmed(replica->raft, index, term);
     replica->trim = index;
     replica->trim_term = term;
+}
+
+void replica_table_trim(struct replica_table *self, struct shard_id shard, uint64_t flushed) {
+    struct replica *replica = replica_table_find(self, shard);
+    if (replica == NULL || replica->hollow) { return; }
+    if (MUTANT(TRIM_UNFLUSHED)) { flushed = replica->applied; }
+    bool leads = raft_is_leader(replica->raft);
+    trim(self, replica, flushed, leads ? replica__trim_safe(replica) : replica->trim_safe);
+}
+
+void replica_table_shrink_logs(struct replica_table *self, uint64_t entries_max) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        struct replica *replica = self->replicas[i];
+        const uint64_t share = entries_max / self->count;
+        const uint64_t durable = raft_durable_index(replica->raft);
+        if (replica->hollow || durable <= share) { continue; }
+        trim(self, replica, replica->flush_applied, bound_by_snapshots(replica, durable - share));
+    }
 }
 
 // --- flushes

@@ -345,8 +345,9 @@ def between_nodes(peer):
 
 
 def log_bytes(peer):
-    """What the nodes' raft logs have written ahead; they are not flushed within a short run."""
-    return sum(path.stat().st_size for node in peer.cluster.nodes for path in node.data.glob("log/*.log"))
+    """Returns the bytes that the nodes' log writers have written, including the padding of each group to a page."""
+    threads = [task for pid in peer.pids for task in pathlib.Path(f"/proc/{pid}/task").iterdir() if (task / "comm").read_text() == "logwriter\n"]
+    return sum(int(re.search(r"wchar: (\d+)", (task / "io").read_text())[1]) for task in threads)
 
 
 def entries(peer, keyspace):

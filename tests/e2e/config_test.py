@@ -79,7 +79,7 @@ class ConfigTest(unittest.TestCase):
         self.assertFalse((self.home / "Null").exists())
 
     def test_the_memory_limit_reaches_the_stores(self):
-        self.edit("limits:", "limits:\n  memory_mb: 256")
+        self.edit("limits:", "dev_max_cluster_version: 10\nlimits:\n  memory_mb: 256")  # both stores are RocksDB
         self.enterContext(self.cluster)
         line(self.node, "daemon.memory", limit_mb=256, cache_mb=16, write_buffer_mb=8)
         line(self.node, "daemon.memory_low", minimum_mb=512)

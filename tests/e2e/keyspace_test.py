@@ -43,7 +43,7 @@ class KeyspaceTest(KeyspaceCase):
         secret = os.urandom(32)
         for shard in self.cluster.shards("resident", self.cluster.nodes[3]):
             put(self.cluster.nodes[3], "resident", shard.start[4:] + b"!", secret)
-        logs = list(self.cluster.nodes[3].data.rglob("*.log"))
+        logs = list(self.cluster.nodes[3].data.rglob("*.seg"))
         self.assertTrue(logs)
         self.assertFalse(any(secret in read_if_present(path) for path in logs))
 

@@ -191,9 +191,11 @@ class StartTest(unittest.TestCase):
 class StoreTest(unittest.TestCase):
     """A node whose stores were harmed says so; it never goes on with less than it had."""
 
+    SETTINGS = ""
+
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(1)
+        cls.cluster = Cluster(1, cls.SETTINGS)
         cls.cluster.__enter__()
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.node = cls.cluster.nodes[0]
@@ -242,7 +244,7 @@ class StoreTest(unittest.TestCase):
 
     def test_a_harmed_manifest(self):
         for store in ("log", "data"):
-            manifest = self.files(store, r"MANIFEST-\d+")[-1]
+            manifest = self.files(store, r"CURRENT|MANIFEST-\d+")[-1]  # a segment log has only the former
             good = manifest.read_bytes()
             with self.subTest(store=store):
                 manifest.write_bytes(good[:len(good) // 3] + b"\xa5" * 16 + good[len(good) // 3 + 16:])
@@ -252,18 +254,18 @@ class StoreTest(unittest.TestCase):
                 self.setUp()
 
     def test_a_flipped_byte_in_the_log_is_no_silent_loss(self):
-        wal = self.files("log", r"\d+\.log")
+        wal = [item for item in self.files("log", r"\d+\.(log|seg)") if b"-key" in item.read_bytes()]
         self.assertTrue(wal, "the log has a write-ahead file")
         good = wal[-1].read_bytes()
         for part in (0.2, 0.5, 0.8):
-            at = int(len(good) * part)
+            at = int(good.rindex(b"-key") * part)
             with self.subTest(part=part):
                 wal[-1].write_bytes(good[:at] + bytes([good[at] ^ 1]) + good[at + 1:])
                 self.refused("log")
 
     def test_a_missing_table_is_refused(self):
         for store in ("log", "data"):
-            for table in self.files(store, r"\d+\.sst")[:1]:
+            for table in self.files(store, r"\d+\.(sst|seg)")[:1]:
                 with self.subTest(store=store):
                     table.unlink()
                     self.refused(store)
@@ -271,7 +273,7 @@ class StoreTest(unittest.TestCase):
 
     def test_a_truncated_table_is_refused(self):
         for store in ("log", "data"):
-            for table in self.files(store, r"\d+\.sst")[:1]:
+            for table in self.files(store, r"\d+\.(sst|seg)")[:1]:
                 with self.subTest(store=store):
                     table.write_bytes(table.read_bytes()[:-100])
                     self.refused(store)
@@ -284,6 +286,12 @@ class StoreTest(unittest.TestCase):
                 shutil.rmtree(self.node.data / store)
                 self.refused(store)
                 self.setUp()
+
+
+class RocksdbLogTest(StoreTest):
+    """The same faults below cluster version 11, where the log is a RocksDB store."""
+
+    SETTINGS = "dev_max_cluster_version: 10"
 
 
 class DevTest(unittest.TestCase):

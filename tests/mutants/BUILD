@@ -75,6 +75,7 @@ TABLE = [
     "//tests/unit/storage/mvcc:mvcc_gc_test",
     "//tests/unit/storage/raftlog:raftlog_kill_test",
     "//tests/unit/storage/raftlog:raftlog_test",
+    "//tests/unit/storage/seglog:seglog_test",
     "//tests/unit/storage/snapshot:snapshot_stage_test",
     "//tests/unit/storage/snapshot:snapshot_test",
     "//tests/unit/txn/apply:apply_effect_test",

@@ -6,6 +6,7 @@
 
 #include "dataplane/base/assert.h"
 #include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/log_disk.h"
 #include "tests/sim/world.h"
 
 #include <string.h>
@@ -131,8 +132,7 @@ void sim_disk_downgrade(struct sim_node *node) {
         buf_reset(&key);
         enum status st = buf_append(&key, found);
         if (st == STATUS_OK) {
-            st = sim_engine_overwrite(node->log_engine, ENGINE_LOG, buf_slice(&key),
-                                      buf_slice(&record));
+            st = sim_log_disk_overwrite(node, buf_slice(&key), buf_slice(&record));
         }
         ASSERT(st == STATUS_OK);
         node->world->seen.faults[SIM_FAULT_OLD_FORMAT] = true;
@@ -182,16 +182,17 @@ static void rot(struct sim_node *node, struct prng *prng) {
     enum status st = STATUS_OK;
     // LIMIT: a replica whose hard state or start of the log rots does not open, and stops its node
     // for good: what it voted is gone. Only entries rot here.
-    if (key.size != ENTRY_KEY_SIZE) {
+    if (key.size != ENTRY_KEY_SIZE ||
+        (node->segments != NULL && engine_cursor_value(cursor).size == 0)) {
         engine_cursor_destroy(cursor);
         return;
     }
     if (unreadable) {
-        st = sim_engine_corrupt(node->log_engine, ENGINE_LOG, key);
+        st = sim_log_disk_corrupt(node, key);
     } else {
         struct bytes *value = bytes_copy(engine_cursor_value(cursor));
         value->data[prng_below(prng, value->size)] ^= (uint8_t)(1U << prng_below(prng, 8));
-        st = sim_engine_overwrite(node->log_engine, ENGINE_LOG, key, bytes_slice(value));
+        st = sim_log_disk_overwrite(node, key, bytes_slice(value));
         bytes_unref(value);
     }
     ASSERT(st == STATUS_OK);

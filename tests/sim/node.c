@@ -15,6 +15,7 @@
 #include "dataplane/replica/replica_room.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/log_disk.h"
 #include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
 
@@ -102,7 +103,7 @@ static void writer_start(void *ctx, struct raftlog_group *group) {
     self->sync_begun_ns = self->world->now_ns;
     if (self->core != NULL) { node_core_on_sync_started(self->core); }
     // A full disk takes nothing of it; after a sync that failed any part of it may be there.
-    if (self->trouble != SIM_DISK_FULL) { raftlog_group_write(group); }
+    if (self->trouble != SIM_DISK_FULL) { sim_log_disk_write(self, group); }
     if (self->trouble == SIM_DISK_SYNC_FAILS && MUTANT(SYNC_ERROR_IGNORED)) {
         self->trouble = SIM_DISK_WELL;
         self->sync_hole = true;  // recovery ends at the hole
@@ -125,7 +126,7 @@ static void on_sync_done(struct sim_world *world, struct sim_event *event) {
     self->group = NULL;
     bool lies = world->plan.mutant == SIM_MUTANT_LYING_DISK;
     if (!self->sync_hole && (!lies || ++self->durable_lag % LYING_GROUPS == 0)) {
-        sim_engine_make_durable(self->log_engine, self->group_sequence);
+        sim_log_disk_synced(self);
     }
     node_core_on_sync_finished(self->core);
     raftlog_group_done(self->log, group);
@@ -306,7 +307,7 @@ void sim_node_init(struct sim_node *self, struct sim_world *world, uint32_t posi
     // A disk much slower than the network shows who answers before his own is done.
     self->sync_scale = prng_chance(&self->prng, 1, 3) ? prng_between(&self->prng, 2, 30) : 1;
     struct sim_engine_options options = {.deferred = true};
-    self->log_engine = sim_engine_create(&options);
+    sim_log_disk_init(self);
     self->data = self->data_engine = sim_engine_create(&options);
     self->env = (struct env){.ctx = self,
                              .monotonic_ns = env_monotonic,
@@ -336,7 +337,7 @@ static void cancel_events(struct sim_node *self) {
 
 static void lose_memory(struct sim_node *self) {
     sim_store_writer_stop(self);
-    uint64_t log_lost = sim_engine_crash(self->log_engine, &self->prng);
+    uint64_t log_lost = sim_log_disk_crash(self);
     uint64_t data_lost = sim_engine_crash(self->data_engine, &self->prng);
     self->paused_until_ns = 0;
     if (self->recording_ns != 0 && self->boot % 2 == 0) { self->record_ns = self->recording_ns; }
@@ -367,7 +368,7 @@ void sim_node_deinit(struct sim_node *self) {
     if (self->up) { stop_core(self); }
     sim_store_writer_stop(self);
     sim_world_cancel(self->world, &self->restart);
-    engine_close(self->log_engine);
+    sim_log_disk_deinit(self);
     engine_close(self->data_engine);
 }
 
@@ -408,9 +409,9 @@ void sim_node_replace(struct sim_node *self) {
     ASSERT(!self->up);
     sim_world_cancel(self->world, &self->restart);
     struct sim_engine_options options = {.deferred = true};
-    engine_close(self->log_engine);
+    sim_log_disk_deinit(self);
     engine_close(self->data_engine);
-    self->log_engine = sim_engine_create(&options);
+    sim_log_disk_init(self);
     self->data = self->data_engine = sim_engine_create(&options);
     self->id = (struct node_id){0};
     self->incarnation = prng_next(&self->prng) | 1;
@@ -460,7 +461,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->clock_floor = self->clock_mark;
     config->data = self->data;
     config->log = self->log;
-    config->log_engine = self->log_engine;
+    config->log_engine = sim_log_disk_engine(self);
     config->jobs = sim_workers_start(self);
     config->support_duration_ns = plan->support_ns;
     config->support_interval_ns = plan->support_ns / 10;
@@ -500,7 +501,7 @@ void sim_node_start(struct sim_node *self) {
     if (self->boot == 0 || !same) { self->boot++; }
     self->started_ns = world->now_ns;
     SIM_NOTE(world, self, SIM_TRACE_BOOT, "boot", self->boot, 0, 0);
-    struct raftlog_config log = {.engine = self->log_engine,
+    struct raftlog_config log = {.engine = sim_log_disk_engine(self),
                                  .writer = {.ctx = self, .start = writer_start},
                                  .durable = on_durable,
                                  .durable_ctx = self};

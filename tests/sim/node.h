@@ -50,6 +50,7 @@ struct sim_node {
 
     // Disks.
     struct engine *log_engine;
+    struct sim_log *segments;  // NULL unless the plan has them (log_disk.h)
     struct engine *data_engine;
     struct engine *data;  // what the core uses: data_engine, or a write buffer in front of it
     struct raftlog *log;

@@ -51,6 +51,7 @@ static const struct {
     [SIM_PLAN_V11_COUNTERS] = {"v11-counters", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_BUFFER] = {"v11-buffer", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_QUEUE] = {"v11-queue", CLUSTER_VERSION_11},
+    [SIM_PLAN_V11_SEGMENTS] = {"v11-segments", CLUSTER_VERSION_11},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {

@@ -97,6 +97,7 @@ enum sim_plan_id {
     SIM_PLAN_V11_COUNTERS,
     SIM_PLAN_V11_BUFFER,
     SIM_PLAN_V11_QUEUE,
+    SIM_PLAN_V11_SEGMENTS,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -164,6 +165,7 @@ struct sim_plan {
     bool sweeps;            // run between compactions
     uint64_t kept_us;       // outcomes and records of transactions; 0 = as long as in production
     uint32_t buffer_table_size;  // 0 = no write buffer
+    uint32_t log_segment_size;   // 0 = the log is a simulated store
     uint32_t miss_one_of;        // moves of a cursor, for one that is not cached
     uint32_t pause_one_of;   // steps of a worker, for one long pause; 0 = all is read on the loop
     uint64_t debt_every_ns;  // on average; 0 = no store is ever in debt

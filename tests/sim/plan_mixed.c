@@ -92,6 +92,9 @@ static void draw_services(struct sim_plan *self) {
     if (self->id >= SIM_PLAN_V11_BUFFER && feature(self, "write buffer", 50)) {
         self->buffer_table_size = UINT32_C(2048) << between(self, "table size", 0, 5);
     }
+    if (self->id >= SIM_PLAN_V11_SEGMENTS && feature(self, "log segments", 50)) {
+        self->log_segment_size = UINT32_C(4096) << between(self, "segment size", 0, 4);
+    }
     if (feature(self, "workers", 50)) {
         self->miss_one_of = UINT32_C(1) << between(self, "cache misses", 0, 4);
         self->pause_one_of = UINT32_C(8) << between(self, "worker pauses", 0, 4);

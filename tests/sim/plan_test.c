@@ -37,7 +37,8 @@ static bool has_all_features(const struct sim_plan *plan) {
     return plan->txn_client_count > 0 && plan->talk_percent > 0 && plan->ids && plan->counts &&
            plan->effects && plan->traces && plan->streams && plan->grants && plan->expiry &&
            plan->split_every_ns > 0 && plan->operates && plan->retention_ms > 0 &&
-           plan->pause_one_of > 0 && plan->merges && plan->buffer_table_size > 0;
+           plan->pause_one_of > 0 && plan->merges && plan->buffer_table_size > 0 &&
+           plan->log_segment_size > 0;
 }
 
 // Goal: seeds of any magnitude run the newest version, and one in ten has all features. A new

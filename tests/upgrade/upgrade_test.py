@@ -48,6 +48,10 @@ def version(node):
     return node.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=5).cluster_version
 
 
+def log_suffixes(node: Node) -> set[str]:
+    return {path.suffix for path in (node.data / "log").iterdir() if path.name != "CURRENT"}
+
+
 def upgrade(node, *arguments):
     return cli("cluster", "upgrade", *arguments, address=node.rpc, check=False)
 
@@ -112,10 +116,12 @@ class RollingCase(unittest.TestCase):
                     restart(cluster, node, NEW)
                     load.wait_for_progress()
                 self.assertEqual([version(node) for node in cluster.nodes], [release] * 3)
+                self.assertEqual([".seg" in log_suffixes(node) for node in cluster.nodes], [release >= 11] * 3)
                 self.assertIn(f"version {LATEST}", cli("cluster", "upgrade", address=cluster.nodes[1].rpc).stdout)
                 self.assertEqual([version(node) for node in cluster.nodes], [LATEST] * 3)
                 load.wait_for_progress()
                 self.assertEqual(upgrade(cluster.nodes[2]).returncode, 0)  # again: nothing to do
+                wait(lambda: all(log_suffixes(node) == {".seg"} for node in cluster.nodes), 30, "converted logs, without a restart")
                 for node in cluster.nodes:
                     self.assertEqual(node.stop(), 0)
                     if release < LATEST:

@@ -17,3 +17,21 @@ lightcone_cc_library(
         "//storage/engine",
     ],
 )
+
+lightcone_cc_library(
+    name = "sim_log",
+    srcs = [
+        "sim_dir.c",
+        "sim_log.c",
+    ],
+    hdrs = [
+        "sim_dir.h",
+        "sim_log.h",
+    ],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":disk",
+        "//dataplane/base",
+        "//storage/seglog",
+    ],
+)

@@ -3,6 +3,7 @@
 // speaks for the state that comes after it; and what a state that is under way will need stays.
 
 #include "dataplane/base/mark.h"
+#include "dataplane/replica/replica_room.h"
 #include "tests/unit/dataplane/replica/replica_world.h"
 
 // cmocka wants these before it.
@@ -189,12 +190,31 @@ static void test_state_under_way_keeps_the_log_behind_it(void **state) {
     world_destroy(world);
 }
 
+static void test_state_comes_by_snapshot_after_logs_shrink(void **state) {
+    (void)state;
+    struct world *world = world_create(3, 3, 33);
+    start_all(world);
+    world_puts(world, 10);
+    world->cut[2] = true;
+    world_puts(world, 15);  // within the permitted lag of 20
+    world_run(world, 500);
+    for (uint32_t i = 1; i <= 2; i++) {
+        replica_table_shrink_logs(world_node(world, i)->table, 5);
+        assert_int_equal(world_frontiers(world, i).trim, world_frontiers(world, i).last - 5);
+    }
+    world->cut[2] = false;
+    assert_true(world_run_until(world, 3000, world_is_equal));
+    assert_int_equal(world_node(world, 3)->ingests_ended, 1);
+    world_destroy(world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_state_of_a_removed_replica_closes_nothing_for_its_successor),
         cmocka_unit_test(test_state_that_was_lost_closes_nothing),
         cmocka_unit_test(test_state_older_than_the_lost_one_takes_closed_back),
         cmocka_unit_test(test_state_under_way_keeps_the_log_behind_it),
+        cmocka_unit_test(test_state_comes_by_snapshot_after_logs_shrink),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// seglog.h - the store beneath the Raft log: append-only segment files and an in-memory index.
+// Invariants: a batch is atomic, and durable once engine_write returns. Recovery drops a torn last
+//             batch, and never mistakes corruption for one.
+// Ownership:  borrows the directory. engine_close on its engine frees it.
+// Thread:     engine_write and seglog_maintain: one thread, the writer. seglog_prepare: one thread,
+//             usually another. Everything else: any. It starts no thread.
+// See:        storage/seglog/README.md; tests/unit/storage/seglog/seglog_test.c
+#pragma once
+
+#include "storage/engine/engine.h"
+#include "storage/seglog/seglog_dir.h"
+
+struct seglog;
+
+struct seglog_options {
+    struct seglog_dir *dir;
+    // The RocksDB store in the same directory, or NULL if seglog_exists. It serves all reads and
+    // writes until it is converted.
+    struct engine *legacy;
+    // Called once, when `legacy` is no longer needed. May be NULL.
+    void (*close_legacy)(struct engine *legacy);
+    // Segments grow from 1/64 of this size with the amount written. A power of two, at least 4096.
+    uint32_t segment_size;
+    uint64_t index_size;  // bytes of index at which engine_memtable_percent is 100; not 0
+    uint64_t random;      // seeds the salts
+};
+
+// Returns whether the directory holds a segment log rather than a RocksDB store or nothing.
+bool seglog_exists(struct seglog_dir *dir);
+// STATUS_CORRUPT and STATUS_NOT_SUPPORTED leave the files unchanged. err names the file.
+NODISCARD enum status seglog_open(const struct seglog_options *options, struct seglog **out_log,
+                                  struct err *err);
+
+// The part of engine.h that storage/raftlog and the node need: batches, forward cursors and
+// statistics. Keys are in ENGINE_LOG and have 9 bytes (metadata) or 17 (entries). Cursors show the
+// latest state instead of a snapshot. A corrupt entry has an empty value, so its key stays known.
+struct engine *seglog_engine(struct seglog *self);
+
+// Lets seglog_maintain convert the legacy store. Older binaries cannot read the result.
+void seglog_convert(struct seglog *self);
+bool seglog_is_converted(struct seglog *self);
+
+// Reports the disk's free space. Near the reserve, the log keeps no files for reuse.
+void seglog_set_space(struct seglog *self, uint64_t free_size, uint64_t reserve_size);
+
+// Runs one step of conversion or of reclaiming old segments. An error during conversion abandons
+// it until the next seglog_convert. Once seglog_is_converted, an error fails all later writes.
+NODISCARD enum status seglog_maintain(struct seglog *self);
+bool seglog_wants_maintain(const struct seglog *self);
+
+// Runs one step of formatting the next segment or of deleting files.
+void seglog_prepare(struct seglog *self);
+bool seglog_wants_prepare(const struct seglog *self);

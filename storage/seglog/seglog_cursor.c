@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+// A cursor copies its record under the log's mutex and pins nothing between moves. The writer can
+// therefore reuse a segment, or close the legacy store, at any time.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "storage/seglog/seglog_internal.h"
+
+struct seglog_cursor {
+    struct engine_cursor base;
+    struct seglog *log;
+    struct seglog_cursor *next;    // guarded by the log's mu
+    struct engine_cursor *legacy;  // likewise
+    struct buf key;
+    struct buf value;
+    enum status status;
+    bool valid;
+};
+
+static void copy(struct buf *to, struct slice from) {
+    (void)seglog__scratch(to, from.size);
+    const enum status st = buf_append(to, from);
+    ASSERT(st == STATUS_OK);
+}
+
+static void load_legacy(struct seglog_cursor *self) {
+    self->valid = engine_cursor_valid(self->legacy);
+    self->status = self->valid ? STATUS_OK : engine_cursor_status(self->legacy);
+    if (!self->valid) { return; }
+    copy(&self->key, engine_cursor_key(self->legacy));
+    copy(&self->value, engine_cursor_value(self->legacy));
+}
+
+static void load(struct seglog_cursor *self, struct seglog_key key) {
+    uint8_t bytes[SEGLOG_KEY_SIZE_MAX];
+    const struct seglog_slot *slot = seglog_index_seek(&self->log->index, &key, UINT32_MAX);
+    self->status =
+        slot != NULL ? seglog__read_value(self->log, key, slot, &self->value) : STATUS_OK;
+    self->valid = slot != NULL && self->status == STATUS_OK;
+    if (self->valid) { copy(&self->key, seglog_key_format(key, bytes)); }
+}
+
+static void cursor_refresh(struct engine_cursor *base) {
+    struct seglog_cursor *self = (struct seglog_cursor *)base;
+    seglog__lock(self->log);
+    if (self->legacy != NULL) { engine_cursor_refresh(self->legacy); }
+    seglog__unlock(self->log);
+    self->valid = false;
+}
+
+static void cursor_seek(struct engine_cursor *base, struct slice key) {
+    struct seglog_cursor *self = (struct seglog_cursor *)base;
+    seglog__lock(self->log);
+    if (self->legacy != NULL) {
+        engine_cursor_seek(self->legacy, key);
+        load_legacy(self);
+    } else {
+        load(self, key.size > 0 ? seglog_key_parse(key) : (struct seglog_key){0});
+    }
+    seglog__unlock(self->log);
+}
+
+static void cursor_next(struct engine_cursor *base) {
+    struct seglog_cursor *self = (struct seglog_cursor *)base;
+    ASSERT(self->valid);
+    seglog__lock(self->log);
+    if (self->legacy != NULL) {
+        engine_cursor_next(self->legacy);
+        load_legacy(self);
+    } else {
+        load(self, seglog_key_next(seglog_key_parse(buf_slice(&self->key))));
+    }
+    seglog__unlock(self->log);
+}
+
+static bool cursor_valid(const struct engine_cursor *base) {
+    return ((const struct seglog_cursor *)base)->valid;
+}
+
+static struct slice cursor_key(const struct engine_cursor *base) {
+    return buf_slice(&((const struct seglog_cursor *)base)->key);
+}
+
+static struct slice cursor_value(const struct engine_cursor *base) {
+    return buf_slice(&((const struct seglog_cursor *)base)->value);
+}
+
+static enum status cursor_status(const struct engine_cursor *base) {
+    return ((const struct seglog_cursor *)base)->status;
+}
+
+static void cursor_destroy(struct engine_cursor *base) {
+    struct seglog_cursor *self = (struct seglog_cursor *)base;
+    seglog__lock(self->log);
+    struct seglog_cursor **link = &self->log->cursors;
+    while (*link != self) {
+        link = &(*link)->next;
+    }
+    *link = self->next;
+    if (self->legacy != NULL) { engine_cursor_destroy(self->legacy); }
+    seglog__unlock(self->log);
+    buf_deinit(&self->key);
+    buf_deinit(&self->value);
+    mem_free(self);
+}
+
+static const struct engine_cursor_ops OPS = {
+    .refresh = cursor_refresh,
+    .seek = cursor_seek,
+    .next = cursor_next,
+    .valid = cursor_valid,
+    .key = cursor_key,
+    .value = cursor_value,
+    .status = cursor_status,
+    .destroy = cursor_destroy,
+};
+
+struct engine_cursor *seglog__cursor_create(struct engine *engine, enum engine_family family) {
+    ASSERT(family == ENGINE_LOG);
+    struct seglog *log = (struct seglog *)engine;
+    struct seglog_cursor *self = mem_alloc(sizeof(*self));
+    self->base.ops = &OPS;
+    self->log = log;
+    buf_init(&self->key, SEGLOG_BUF_SIZE_MAX);
+    buf_init(&self->value, SEGLOG_BUF_SIZE_MAX);
+    seglog__lock(log);
+    if (log->legacy != NULL) { self->legacy = engine_cursor_create(log->legacy, family); }
+    self->next = log->cursors;
+    log->cursors = self;
+    seglog__unlock(log);
+    return &self->base;
+}
+
+void seglog__cursors_leave_legacy(struct seglog *self) {
+    for (struct seglog_cursor *cursor = self->cursors; cursor != NULL; cursor = cursor->next) {
+        engine_cursor_destroy(cursor->legacy);
+        cursor->legacy = NULL;
+    }
+}

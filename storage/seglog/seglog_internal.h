@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+// seglog_internal.h - the state and helpers that the files of the segment log share.
+// Invariants: segments have consecutive sequence numbers, and all but the last are sealed. Every
+//             slot of the index points into one of them.
+// Ownership:  the log owns the open files of its segments, its spare and its retired segments.
+// Thread:     see the fields of struct seglog. spare_mu is taken before mu.
+// See:        storage/seglog/README.md
+#pragma once
+
+#include "dataplane/codec/codec.h"
+#include "storage/seglog/seglog.h"
+#include "storage/seglog/seglog_index.h"
+
+#include <pthread.h>
+
+#define SEGLOG_MANIFEST "CURRENT"
+
+enum {
+    SEGLOG_PAYLOAD_SIZE = SEGLOG_SECTOR_SIZE - 16,  // the stamp takes the rest
+    SEGLOG_PAGE_SECTORS = 8,
+    SEGLOG_GROUP_HEADER_SIZE = 12,
+    SEGLOG_NAME_SIZE = 16,
+    SEGLOG_BUF_SIZE_MAX = INT32_MAX,
+    SEGLOG_SECTORS_MAX = UINT32_MAX / SEGLOG_SECTOR_SIZE,  // of a file, so offsets fit 32 bits
+};
+
+// Positions and lengths are in sectors.
+struct seglog_segment {
+    int file;
+    uint32_t id;         // names the file
+    uint32_t salt;       // changes when the file is reused
+    uint32_t capacity;   // formatted in advance
+    uint32_t summary;    // where the summary starts; 0 until the segment is sealed
+    uint32_t end;        // of what has been written
+    uint64_t live_size;  // bytes that copying its live records would take
+};
+
+// Says which group a sector belongs to. Filler has a count of 0.
+struct seglog_stamp {
+    uint32_t salt;
+    uint32_t first;
+    uint32_t count;
+};
+
+enum seglog_op_type { SEGLOG_PUT = 1, SEGLOG_REMOVE = 2, SEGLOG_REMOVE_RANGE = 3 };
+
+struct seglog_op {
+    enum seglog_op_type type;
+    struct seglog_key key;
+    struct seglog_key end;  // of a removal, exclusive
+    uint32_t size;          // of a put's value
+};
+
+struct seglog_batch {
+    struct engine_batch base;
+    struct buf ops;
+    struct buf values;
+    uint32_t count;
+};
+
+// What indexing a group requires. A summary is a list of these.
+struct seglog_group {
+    uint32_t first;
+    uint32_t values_size;
+    struct slice ops;
+};
+
+struct seglog {
+    struct engine base;
+    struct seglog_options options;
+    struct seglog_dir *dir;
+    atomic_bool wants_maintain;  // hints: the steps check again under mu
+    atomic_bool wants_prepare;
+
+    // The writer's own.
+    enum status failure;
+    struct buf summary;          // of the last segment
+    struct buf sectors;          // scratch
+    struct seglog_key copy_key;  // where conversion or reclaiming continues
+    uint64_t recent_size;        // bytes of batches since the last maintenance step
+
+    // The writer changes these under mu, and reads them without it.
+    pthread_mutex_t mu;
+    struct engine *legacy;
+    struct seglog_index index;
+    struct seglog_segment *segments;
+    uint32_t segment_count;
+    uint32_t segment_capacity;
+    uint32_t first_sequence;
+    uint32_t victim_count;  // oldest segments that are being reclaimed
+    uint64_t written;       // sectors, since the log was opened
+
+    // Guarded by mu.
+    struct seglog_cursor *cursors;
+    struct seglog_segment *retired;  // no longer in the manifest
+    uint32_t retired_count;
+    uint32_t retired_capacity;
+    uint64_t free_size;
+    bool is_space_low;
+    bool converting;
+    bool has_legacy_files;
+    bool spare_done;         // it is ready, or has failed
+    uint32_t spare_sectors;  // for statistics
+
+    // Guarded by spare_mu, which is held during I/O.
+    pthread_mutex_t spare_mu;
+    struct seglog_segment spare;  // id 0 = none; ready once `end` is not 0
+    uint32_t spare_formatted;     // sectors, out of spare_target
+    uint32_t spare_target;
+    uint32_t last_id;
+};
+
+static inline uint64_t seglog__bytes(uint32_t sectors) {
+    return (uint64_t)sectors * SEGLOG_SECTOR_SIZE;
+}
+static inline struct seglog_segment *seglog__active(const struct seglog *self) {
+    return &self->segments[self->segment_count - 1];
+}
+static inline uint32_t seglog__active_sequence(const struct seglog *self) {
+    return self->first_sequence + self->segment_count - 1;
+}
+
+// seglog.c
+void seglog__lock(struct seglog *self);
+void seglog__unlock(struct seglog *self);
+// Unlocks after a change that may create or finish background work.
+void seglog__unlock_changed(struct seglog *self);
+// Empties the buffer and returns space for `size` bytes. Frees the excess of a large buffer.
+uint8_t *seglog__scratch(struct buf *buf, size_t size);
+
+// seglog_sector.c
+// Returns false if the sector is corrupt or belongs at another position.
+bool seglog__stamp_decode(const uint8_t *sector, uint32_t position, struct seglog_stamp *out);
+void seglog__stamp_encode(uint8_t *sector, uint32_t position, struct seglog_stamp stamp);
+void seglog__fill(uint8_t *sectors, uint32_t position, uint32_t count);
+// Replaces the contents of `out` with verified payload bytes of the segment.
+NODISCARD enum status seglog__read(struct seglog *self, const struct seglog_segment *segment,
+                                   uint32_t offset, uint32_t size, struct buf *out);
+// The same for a record. A corrupt entry is empty; corrupt metadata is STATUS_CORRUPT.
+NODISCARD enum status seglog__read_value(struct seglog *self, struct seglog_key key,
+                                         const struct seglog_slot *slot, struct buf *out);
+
+// seglog_batch.c
+struct seglog_batch *seglog__batch_create(void);
+// Returns false at the end, or with a failed reader.
+bool seglog__op_decode(struct codec_reader *r, struct seglog_op *out);
+
+// seglog_cursor.c
+struct engine_cursor *seglog__cursor_create(struct engine *engine, enum engine_family family);
+// Under mu.
+void seglog__cursors_leave_legacy(struct seglog *self);
+
+// seglog_write.c
+NODISCARD enum status seglog__append(struct seglog *self, const struct seglog_batch *batch,
+                                     bool sync);
+// Indexes a group of the last segment, and adds it to the summary. Under mu.
+NODISCARD enum status seglog__apply(struct seglog *self, const struct seglog_group *group);
+void seglog__slot_dropped(void *ctx, const struct seglog_slot *slot);
+void seglog__push_segment(struct seglog *self, const struct seglog_segment *segment);
+
+// seglog_manifest.c
+const char *seglog__name(uint32_t id, char out[SEGLOG_NAME_SIZE]);
+// Returns 0 if the name is not that of a segment.
+uint32_t seglog__id(const char *name);
+// Writes a temporary manifest without the `skip` oldest segments; commit puts it in force.
+NODISCARD enum status seglog__manifest_stage(struct seglog *self, uint32_t skip);
+NODISCARD enum status seglog__manifest_commit(struct seglog *self);
+// Sets first_sequence. The caller frees the segments, whose files are not open yet.
+NODISCARD enum status seglog__manifest_read(struct seglog *self, struct seglog_segment **out,
+                                            uint32_t *out_count);
+
+// seglog_spare.c
+// Appends the spare to the segments, after finishing it if necessary.
+NODISCARD enum status seglog__start_segment(struct seglog *self);
+// Retires the oldest segments. Under mu, like the next.
+void seglog__retire(struct seglog *self, uint32_t count);
+bool seglog__has_file_work(const struct seglog *self);
+
+// seglog_reclaim.c
+// Returns how many of the oldest segments to reclaim next. Under mu.
+uint32_t seglog__choose_victims(const struct seglog *self);
+NODISCARD enum status seglog__reclaim_step(struct seglog *self, uint64_t budget);
+
+// seglog_convert.c
+NODISCARD enum status seglog__legacy_write(struct seglog *self, const struct seglog_batch *batch);
+NODISCARD enum status seglog__convert_step(struct seglog *self, uint64_t budget);
+void seglog__remove_legacy_files(struct seglog *self);
+
+// seglog_recover.c
+NODISCARD enum status seglog__recover(struct seglog *self, struct err *err);

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// seglog_posix.h - a seglog_dir on a real file system.
+// Invariants: a failed sync stops the process, because the disk's contents are then unknown.
+// Ownership:  the caller destroys it after closing the log. The path is copied.
+// Thread:     any.
+// See:        storage/seglog/README.md
+#pragma once
+
+#include "storage/seglog/seglog_dir.h"
+
+// Does not access the directory, which need not exist yet.
+struct seglog_dir *seglog_posix_create(const char *path);
+// NULL is allowed.
+void seglog_posix_destroy(struct seglog_dir *dir);

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reclaims segments by copying their live records to the end of the log.
+//
+// Only the oldest segments are reclaimed. Removals therefore need no copying: whatever they removed
+// is in the same segment or an older one.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "storage/seglog/seglog_internal.h"
+
+// Returns the length of the prefix whose garbage most exceeds its live data.
+static uint32_t best_prefix(const struct seglog *self) {
+    int64_t gain = 0;
+    int64_t best_gain = 0;
+    uint32_t best = 0;
+    for (uint32_t i = 0; i + 1 < self->segment_count; i++) {
+        const struct seglog_segment *segment = &self->segments[i];
+        // The header and the summary do not count, since a copy needs them too.
+        gain += (int64_t)seglog__bytes(segment->summary - 1) - 2 * (int64_t)segment->live_size;
+        if (gain > best_gain) {
+            best_gain = gain;
+            best = i + 1;
+        }
+    }
+    return best;
+}
+
+// Space comes back only at the end of a round, so a round copies about one segment at most.
+uint32_t seglog__choose_victims(const struct seglog *self) {
+    const uint32_t best = best_prefix(self);
+    uint64_t live_size = 0;
+    uint32_t count = 0;
+    while (count < best && live_size < self->options.segment_size) {
+        live_size += self->segments[count].live_size;
+        if (live_size > self->free_size / 2) { break; }
+        count++;
+    }
+    return count;
+}
+
+static bool victims_are_empty(const struct seglog *self) {
+    for (uint32_t i = 0; i < self->victim_count; i++) {
+        if (self->segments[i].live_size > 0) { return false; }
+    }
+    return true;
+}
+
+static enum status copy_forward(struct seglog *self, uint64_t budget) {
+    struct seglog_batch *batch = seglog__batch_create();
+    struct seglog_key *key = &self->copy_key;
+    enum status st = STATUS_OK;
+    while (st == STATUS_OK && engine_batch_size(&batch->base) < budget) {
+        uint8_t bytes[SEGLOG_KEY_SIZE_MAX];
+        const struct seglog_slot *slot =
+            seglog_index_seek(&self->index, key, self->first_sequence + self->victim_count);
+        if (slot == NULL) { break; }
+        st = seglog__read_value(self, *key, slot, &self->sectors);
+        engine_put(&batch->base, ENGINE_LOG, seglog_key_format(*key, bytes),
+                   buf_slice(&self->sectors));
+        *key = seglog_key_next(*key);
+    }
+    ASSERT(batch->count > 0);
+    if (st == STATUS_OK) { st = seglog__append(self, batch, !MUTANT(COPY_NOT_SYNCED)); }
+    engine_batch_destroy(&batch->base);
+    return st;
+}
+
+static enum status retire_victims(struct seglog *self) {
+    const uint32_t skip = MUTANT(LISTED_SEGMENT_REUSED) ? 0 : self->victim_count;
+    enum status st = seglog__manifest_stage(self, skip);
+    if (st == STATUS_OK) { st = seglog__manifest_commit(self); }
+    if (st != STATUS_OK) { return st; }
+    seglog__lock(self);
+    seglog__retire(self, self->victim_count);
+    self->victim_count = 0;
+    seglog__unlock_changed(self);
+    return STATUS_OK;
+}
+
+enum status seglog__reclaim_step(struct seglog *self, uint64_t budget) {
+    if (self->victim_count == 0) {
+        self->copy_key = (struct seglog_key){0};
+        seglog__lock(self);
+        self->victim_count = seglog__choose_victims(self);
+        seglog__unlock_changed(self);
+    }
+    if (self->victim_count == 0) { return STATUS_OK; }
+    if (victims_are_empty(self) || MUTANT(LIVE_SEGMENT_RETIRED)) { return retire_victims(self); }
+    return copy_forward(self, budget);
+}

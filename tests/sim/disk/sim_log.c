@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+// A batch is a pair: one for the segment log and one for the model.
+#include "tests/sim/disk/sim_log.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/mem.h"
+#include "tests/sim/disk/sim_engine.h"
+
+struct pair {
+    struct engine_batch base;
+    struct engine_batch *real;
+    struct engine_batch *model;
+};
+
+static void pair_put(struct engine_batch *base, enum engine_family family, struct slice key,
+                     struct slice head, struct slice tail) {
+    engine_put_parts(((struct pair *)base)->real, family, key, head, tail);
+    engine_put_parts(((struct pair *)base)->model, family, key, head, tail);
+}
+
+static void pair_remove(struct engine_batch *base, enum engine_family family, struct slice key) {
+    engine_remove(((struct pair *)base)->real, family, key);
+    engine_remove(((struct pair *)base)->model, family, key);
+}
+
+static void pair_remove_range(struct engine_batch *base, enum engine_family family,
+                              struct slice start, struct slice end) {
+    engine_remove_range(((struct pair *)base)->real, family, start, end);
+    engine_remove_range(((struct pair *)base)->model, family, start, end);
+}
+
+static void pair_clear(struct engine_batch *base) {
+    engine_batch_clear(((struct pair *)base)->real);
+    engine_batch_clear(((struct pair *)base)->model);
+}
+
+static uint32_t pair_count(const struct engine_batch *base) {
+    return engine_batch_count(((const struct pair *)base)->real);
+}
+
+static void pair_destroy(struct engine_batch *base) {
+    engine_batch_destroy(((struct pair *)base)->real);
+    engine_batch_destroy(((struct pair *)base)->model);
+    mem_free(base);
+}
+
+static struct engine_batch *ops_batch_create(struct engine *engine) {
+    static const struct engine_batch_ops OPS = {
+        .put = pair_put,
+        .remove = pair_remove,
+        .remove_range = pair_remove_range,
+        .clear = pair_clear,
+        .count = pair_count,
+        .destroy = pair_destroy,
+    };
+    struct sim_log *self = (struct sim_log *)engine;
+    struct pair *pair = mem_alloc(sizeof(*pair));
+    pair->base.ops = &OPS;
+    pair->real = engine_batch_create(seglog_engine(self->log));
+    pair->model = engine_batch_create(self->model);
+    return &pair->base;
+}
+
+static enum status ops_write(struct engine *engine, struct engine_batch *batch, bool sync) {
+    struct sim_log *self = (struct sim_log *)engine;
+    const struct pair *pair = (struct pair *)batch;
+    const enum status st = engine_write(self->model, pair->model, sync);
+    return st == STATUS_OK ? engine_write(seglog_engine(self->log), pair->real, sync) : st;
+}
+
+static struct engine_cursor *ops_cursor_create(struct engine *engine, enum engine_family family) {
+    return engine_cursor_create(seglog_engine(((struct sim_log *)engine)->log), family);
+}
+
+static uint32_t ops_debt(struct engine *engine) {
+    return engine_debt(((struct sim_log *)engine)->model);
+}
+
+static uint32_t ops_memtable_percent(struct engine *engine) {
+    return engine_memtable_percent(seglog_engine(((struct sim_log *)engine)->log));
+}
+
+enum status sim_log_open(struct sim_log *self, struct seglog_dir *dir, struct seglog **out_log) {
+    const struct seglog_options options = {
+        .dir = dir,
+        .legacy = seglog_exists(dir) ? NULL : self->legacy,
+        .segment_size = self->segment_size,
+        .index_size = self->segment_size,
+        .random = hash64_u64(++self->opens),
+    };
+    const bool legacy_intact = sim_dir_get(dir, SIM_LOG_LEGACY_FILE).size > 0 &&
+                               slice_equal(sim_dir_get(dir, "CURRENT"), SLICE_LITERAL("legacy"));
+    if (options.legacy != NULL && !legacy_intact) {
+        return err_set(&self->err, STATUS_CORRUPT, "CURRENT names no store");
+    }
+    return seglog_open(&options, out_log, &self->err);
+}
+
+void sim_log_init(struct sim_log *self, struct engine *model, uint32_t segment_size) {
+    static const struct engine_ops OPS = {
+        .batch_create = ops_batch_create,
+        .write = ops_write,
+        .cursor_create = ops_cursor_create,
+        .debt = ops_debt,
+        .memtable_percent = ops_memtable_percent,
+    };
+    *self = (struct sim_log){
+        .engine = {&OPS},
+        .model = model,
+        .legacy = sim_engine_create(&(struct sim_engine_options){.deferred = true}),
+        .dir = sim_dir_create(),
+        .segment_size = segment_size,
+    };
+    sim_dir_put(self->dir, "CURRENT", SLICE_LITERAL("legacy"));
+    sim_dir_put(self->dir, SIM_LOG_LEGACY_FILE, SLICE_LITERAL("legacy"));
+    const enum status st = sim_log_open(self, self->dir, &self->log);
+    ASSERT(st == STATUS_OK);
+}
+
+void sim_log_deinit(struct sim_log *self) {
+    if (self->log != NULL) { engine_close(seglog_engine(self->log)); }
+    engine_close(self->legacy);
+    sim_dir_destroy(self->dir);
+}
+
+void sim_log_settle(struct sim_log *self) {
+    sim_dir_settle(self->dir);
+    sim_engine_make_durable(self->model, sim_engine_sequence(self->model));
+    sim_engine_make_durable(self->legacy, sim_engine_sequence(self->legacy));
+}
+
+uint64_t sim_log_digest(struct engine *engine) {
+    uint64_t digest = 0;
+    struct engine_cursor *cursor = engine_cursor_create(engine, ENGINE_LOG);
+    engine_cursor_seek(cursor, SLICE_EMPTY);
+    for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
+        digest = hash64(engine_cursor_value(cursor), hash64(engine_cursor_key(cursor), digest));
+    }
+    digest += (uint64_t)engine_cursor_status(cursor);
+    engine_cursor_destroy(cursor);
+    return digest;
+}
+
+bool sim_log_crash(struct sim_log *self, struct prng *prng) {
+    (void)sim_engine_crash(self->legacy, prng);
+    // Sometimes recovery crashes too.
+    do {
+        engine_close(seglog_engine(self->log));
+        self->log = NULL;
+        const uint32_t steps = (uint32_t)prng_between(prng, 0, sim_dir_steps(self->dir));
+        if (prng_chance(prng, 1, 4)) {
+            sim_dir_kill(self->dir, steps);
+        } else {
+            sim_dir_crash(self->dir, steps, prng);
+        }
+        if (sim_log_open(self, self->dir, &self->log) != STATUS_OK) { return false; }
+    } while (prng_chance(prng, 1, 3));
+    const uint64_t digest = sim_log_digest(&self->engine);
+    if (digest != sim_log_digest(self->model)) {
+        sim_engine_crash_at(self->model, sim_engine_durable(self->model));
+    }
+    sim_log_settle(self);
+    (void)err_set(&self->err, STATUS_CORRUPT, "the recovered log differs from the model");
+    return digest == sim_log_digest(self->model);
+}

@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
+
+package(default_visibility = ["//tests/mutants:__pkg__"])
+
+lightcone_cc_test(
+    name = "seglog_test",
+    srcs = ["seglog_test.c"],
+    deps = [
+        "//dataplane/base",
+        "//storage/seglog",
+        "//tests/sim/disk",
+        "//tests/sim/disk:sim_log",
+    ],
+)
