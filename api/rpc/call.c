@@ -216,7 +216,7 @@ void rpc_reply(struct rpc_call *call, struct slice message) {
     rpc_unary_end(call, &message);
 }
 
-void rpc__reply_now(struct rpc_call *call) {
+static void rpc_unary_send(struct rpc_call *call) {
     struct rpc_batch batch;
     batch.count = 0;
     rpc_batch_metadata(&batch, call);
@@ -314,6 +314,28 @@ enum status rpc_gather(struct rpc_call *call, struct slice bytes) {
 
 void rpc_flush(struct rpc_call *call) {
     rpc_stream_push(call);
+}
+
+void rpc_flush_later(struct rpc_call *call) {
+    (void)pthread_mutex_lock(&call->mu);
+    const bool scheduled = call->writing || call->flush_queued;
+    if (!scheduled) { call->flush_queued = true; }
+    (void)pthread_mutex_unlock(&call->mu);
+    if (scheduled) { return; }
+    rpc_call_ref(call);
+    rpc__poller_push(call->poller, call);
+}
+
+void rpc__reply_now(struct rpc_call *call) {
+    if (call->slot->method.kind == RPC_UNARY) {
+        rpc_unary_send(call);
+        return;
+    }
+    (void)pthread_mutex_lock(&call->mu);
+    call->flush_queued = false;
+    (void)pthread_mutex_unlock(&call->mu);
+    rpc_stream_push(call);
+    rpc_call_unref(call);
 }
 
 size_t rpc_gathered(struct rpc_call *call) {

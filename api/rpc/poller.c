@@ -8,6 +8,7 @@
 //         wakes its loop once for all that came
 //   out:  rpc_reply_later leaves the answer with the call's poller; rpc_replies_flush wakes it once
 //         for all of a turn, and it starts the batches, which completes them on the spot
+//         (rpc_flush_later does the same for a message of a stream)
 //
 // A poller is woken by an empty batch on a call of a lame channel: the only completion that the
 // core's public surface gives to whoever asks. `asleep` says whether that is needed. The poller
@@ -35,7 +36,7 @@ static void rpc_poller_ring(struct rpc_poller *self) {
 void rpc__poller_push(struct rpc_poller *self, struct rpc_call *call) {
     struct rpc_call *head = atomic_load_explicit(&self->replies, memory_order_relaxed);
     do {
-        call->next = head;
+        call->next_reply = head;
     } while (!atomic_compare_exchange_weak_explicit(&self->replies, &head, call,
                                                     memory_order_seq_cst, memory_order_relaxed));
 }
@@ -62,15 +63,14 @@ static void rpc_poller_reply(struct rpc_poller *self) {
     struct rpc_call *newest = atomic_exchange(&self->replies, NULL);
     struct rpc_call *oldest = NULL;
     while (newest != NULL) {
-        struct rpc_call *next = newest->next;
-        newest->next = oldest;
+        struct rpc_call *next = newest->next_reply;
+        newest->next_reply = oldest;
         oldest = newest;
         newest = next;
     }
     while (oldest != NULL) {
         struct rpc_call *call = oldest;
-        oldest = call->next;
-        call->next = NULL;
+        oldest = call->next_reply;
         rpc__reply_now(call);
     }
 }

@@ -202,6 +202,8 @@ void rpc_count_as(struct rpc_call *call, enum status st);
 NODISCARD enum status rpc_gather(struct rpc_call *call, struct slice bytes);
 // Sends what gathered, unless a write is in flight: then it goes when that ends.
 void rpc_flush(struct rpc_call *call);
+// Leaves that to the call's poller, which sends after the next rpc_replies_flush at the latest.
+void rpc_flush_later(struct rpc_call *call);
 // Bytes gathered and not yet handed to the transport.
 size_t rpc_gathered(struct rpc_call *call);
 // Bidirectional: asks for the next message. One at a time.

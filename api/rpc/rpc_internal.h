@@ -54,11 +54,12 @@ struct rpc_arena {
 struct rpc_call {
     struct rpc_server *server;
     struct rpc_slot *slot;
-    // Of the free list or of the live streams: guarded by their mutex. Of a poller's replies: its.
+    // Of the free list or of the live streams: guarded by their mutex.
     struct rpc_call *next;
-    struct rpc_call *previous;  // of the live streams
-    bool listed;                // in the live streams; guarded by their mutex
-    atomic_bool drained;        // relaxed: only its own order matters
+    struct rpc_call *previous;    // of the live streams
+    struct rpc_call *next_reply;  // of its poller's replies
+    bool listed;                  // in the live streams; guarded by their mutex
+    atomic_bool drained;          // relaxed: only its own order matters
     // Of a recalled stream: the text is written first, and the status publishes it. OK = none.
     _Atomic enum status recall_status;
     struct slice recall_text;
@@ -82,7 +83,8 @@ struct rpc_call {
     struct buf gathered;
     bool metadata_sent;
     bool writing;
-    bool broken;  // a write failed: nothing goes out any more
+    bool flush_queued;  // it is among its poller's replies, which hold a reference
+    bool broken;        // a write failed: nothing goes out any more
     bool finish_wanted;
     bool finish_started;
     uint64_t writing_since_ns;
@@ -217,7 +219,7 @@ void rpc__on_write(struct rpc_call *call, bool ok);
 void rpc__refuse(struct rpc_call *call, const struct rpc_error *error);
 void rpc__start(struct rpc_call *call, const grpc_op *ops, size_t count, enum rpc_op op);
 
-// Starts the end of a call that rpc_reply_later left with its poller.
+// Sends what rpc_reply_later or rpc_flush_later left with the poller.
 void rpc__reply_now(struct rpc_call *call);
 
 // poller.c

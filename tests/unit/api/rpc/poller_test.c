@@ -105,6 +105,27 @@ static void *answer(void *arg) {
     return NULL;
 }
 
+static void talk_start(void *ctx, struct rpc_call *call, struct slice request) {
+    (void)ctx;
+    (void)request;
+    rpc_read(call);
+}
+
+// Echoes byte by byte. A final period ends the stream while its flush is still queued.
+static void talk_message(void *ctx, struct rpc_call *call, struct slice message) {
+    (void)ctx;
+    for (size_t i = 0; i < message.size; i++) {
+        assert_int_equal(rpc_gather(call, slice_make(message.data + i, 1)), STATUS_OK);
+        rpc_flush_later(call);
+    }
+    if (message.data[message.size - 1] == '.') {
+        rpc_finish(call);
+    } else {
+        rpc_read(call);
+    }
+}
+
+static const struct rpc_handler talk_handler = {.start = talk_start, .message = talk_message};
 static const struct rpc_handler later_handler = {.start = later_start};
 static const struct rpc_handler here_handler = {.start = here_start};
 static const struct rpc_handler now_handler = {.start = now_start};
@@ -115,6 +136,8 @@ static void world_start(struct world *world, uint32_t pollers) {
     struct rpc_method later = {.path = "/test.T/Later", .handler = &later_handler, .ctx = world};
     struct rpc_method here = {.path = "/test.T/Here", .handler = &here_handler, .ctx = world};
     struct rpc_method now = {.path = "/test.T/Now", .handler = &now_handler, .ctx = world};
+    struct rpc_method talk = {
+        .path = "/test.T/Talk", .kind = RPC_BIDI_STREAM, .handler = &talk_handler};
     memset(world, 0, sizeof(*world));
     assert_int_equal(pthread_mutex_init(&world->mu, NULL), 0);
     assert_int_equal(pthread_cond_init(&world->changed, NULL), 0);
@@ -122,6 +145,7 @@ static void world_start(struct world *world, uint32_t pollers) {
     rpc_register(world->server, &later);
     rpc_register(world->server, &here);
     rpc_register(world->server, &now);
+    rpc_register(world->server, &talk);
     rpc_set_burst_end(world->server, on_burst_end, world);
     rpc_start(world->server);
     (void)snprintf(world->address, sizeof(world->address), "127.0.0.1:%u", rpc_port(world->server));
@@ -257,6 +281,27 @@ static void test_poller_stops_under_load(void **state) {
     }
 }
 
+static void test_deferred_flushes_of_a_stream_make_one_message(void **state) {
+    (void)state;
+    struct world world;
+    world_start(&world, 2);
+    struct test_client *client = test_client_create(world.address);
+    struct test_stream *stream = test_stream_open(client, "/test.T/Talk", 10000);
+    for (int left = ROUNDS; left >= 0; left--) {
+        const struct slice text = slice_from_string(left > 0 ? "more" : "last.");
+        (void)test_stream_send(stream, text);
+        struct bytes *message = test_stream_receive(stream);
+        assert_true(slice_equal(bytes_slice(message), text));
+        bytes_unref(message);
+    }
+    assert_null(test_stream_receive(stream));
+    struct test_reply end = test_stream_end(stream);
+    assert_int_equal(end.code, 0);
+    test_reply_free(&end);
+    test_client_destroy(client);
+    world_stop(&world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_poller_forgets_no_call),
@@ -264,6 +309,7 @@ int main(void) {
         cmocka_unit_test(test_poller_answers_its_own_later_replies),
         cmocka_unit_test(test_poller_stops_behind_the_last_answer),
         cmocka_unit_test(test_poller_stops_under_load),
+        cmocka_unit_test(test_deferred_flushes_of_a_stream_make_one_message),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
