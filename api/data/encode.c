@@ -17,10 +17,9 @@ enum {
 };
 
 // The numbers of command_method and CertificateMethod agree (data_test checks).
-static void data_put_certificate(struct data *self, struct proto_writer *w,
+static void data_put_certificate(struct proto_writer *w, uint64_t wall_us,
                                  const struct command_certificate *certificate) {
     if (certificate->method == COMMAND_METHOD_NONE) { return; }
-    uint64_t wall_us = env_wall_us(self->config.env);
     uint64_t at_us = hlc_wall_us(certificate->timestamp);
     size_t mark = proto_open(w, 2, DATA_HEADER_HINT);
     proto_put_uint(w, 1, (uint64_t)certificate->method);
@@ -36,10 +35,11 @@ static void data_put_certificate(struct data *self, struct proto_writer *w,
 
 void data__put_header(struct data *self, struct proto_writer *w,
                       const struct command_certificate *certificate) {
-    struct hlc_ts now = hlc_peek(self->config.hlc, env_wall_us(self->config.env));
+    const uint64_t wall_us = env_wall_us(self->config.env);
+    struct hlc_ts now = hlc_peek(self->config.hlc, wall_us);
     size_t mark = proto_open(w, 1, DATA_HEADER_HINT);
     proto_put_fixed64(w, 1, now.v);
-    data_put_certificate(self, w, certificate);
+    data_put_certificate(w, wall_us, certificate);
     proto_put_uint(w, 3, self->config.self.v);
     proto_close(w, mark);
 }

@@ -175,7 +175,9 @@ bool participant_execute(struct participant_exec *self, const struct command_req
     self->shard = request->shard;
     self->epoch = request->epoch;
     self->payload = request->payload;
-    self->begin = hlc_peek(participant->config.hlc, participant__wall(participant));
+    // The local router has just read the same clock.
+    self->begin = self->lasting ? request->hlc
+                                : hlc_peek(participant->config.hlc, participant__wall(participant));
     self->arrived_ns = participant__now(participant);
     if (!self->lasting && self->story != NULL) {
         *self->story = (struct story){.since_ns = self->arrived_ns};

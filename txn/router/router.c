@@ -12,6 +12,8 @@
 #include "dataplane/base/mem.h"
 #include "txn/router/router_internal.h"
 
+#include <string.h>
+
 enum { MESSAGE_SIZE_MAX = 32 << 20 };
 
 static void init_slots(struct router *self) {
@@ -105,15 +107,15 @@ void router_start(struct router *self, struct router_call *call) {
     }
     self->slots_free = slot->next;
     ASSERT(slot->state == ROUTER_SLOT_FREE && slot->call == NULL);
-    const struct participant_exec exec = slot->exec;
-    *slot = (struct router_slot){.exec = exec,
-                                 .router = self,
-                                 .call = call,
-                                 .state = ROUTER_SLOT_LOCAL,
-                                 .generation = slot->generation + 1,
-                                 .anywhere = may_go_anywhere(call),
-                                 .maybe_applied = call->maybe_applied,
-                                 .last_status = STATUS_OK};
+    const uint64_t generation = slot->generation;
+    // Clears all but the execution, which is large.
+    memset((char *)slot + sizeof(slot->exec), 0, sizeof(*slot) - sizeof(slot->exec));
+    slot->router = self;
+    slot->call = call;
+    slot->state = ROUTER_SLOT_LOCAL;
+    slot->generation = generation + 1;
+    slot->anywhere = may_go_anywhere(call);
+    slot->maybe_applied = call->maybe_applied;
     if (call->kind == COMMAND_COMMIT) { slot->started_ns = router__now(self); }
     if (call->kind == COMMAND_TXN_STATUS) {
         const uint64_t now = router__now(self);
