@@ -15,3 +15,9 @@ filegroup(
     srcs = glob(["kubernetes/*"]) + ["container/Containerfile"],
     visibility = ["//tests:__subpackages__"],
 )
+
+filegroup(
+    name = "units",
+    srcs = glob(["debian/*.service"]),
+    visibility = ["//tests:__subpackages__"],
+)

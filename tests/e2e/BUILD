@@ -31,6 +31,7 @@ DATA = {
     ],
     "lock_faults_test": ["//tests/libraries:fixtures"],
     "lock_test": ["//:docs/how-to/locks.md"],
+    "machines_test": ["//deploy:units"],
     "outbox_test": ["//tests/bench:load"],
     "queue_test": [":visit"],
     "survivor_test": ["//tests/upgrade:clock_shim.so"],
@@ -53,6 +54,7 @@ TAGS = {
     "examples_test": ["full"],
     "hostile_test": ["full"],
     "lock_faults_test": ["full"],
+    "machines_test": ["full"],
 }
 
 # The cases of the other files that only --full runs.

@@ -65,6 +65,14 @@ class InRoot(unittest.TestCase):
     def unit(self, name):
         return self.root.run("systemctl", "show", "--value", f"--property={name}", "lightcone").strip()
 
+    def start_instance(self, name, port):
+        """Starts lightcone@NAME and returns its process id."""
+        config = self.root.path / f"etc/lightcone/node-{name}.yaml"
+        config.write_text(f"data_dir: /var/lib/lightcone-nodes/{name}\nlisten: {{peer: '127.0.0.1:0', rpc: '127.0.0.1:{port}'}}\n")
+        self.root.run("systemctl", "start", f"lightcone@{name}")
+        config.unlink()
+        return int(self.root.run("systemctl", "show", "--value", "--property=MainPID", f"lightcone@{name}"))
+
 
 class Install(InRoot):
     @classmethod
@@ -100,6 +108,13 @@ class Install(InRoot):
         self.root.run("systemctl", "stop", "lightcone-backup@users")
         self.root.run("lightcone", "backup", "restore", "/var/lib/lightcone-backup", "--until", "latest", "--into", "copy")
         self.assertEqual(self.root.run("lightcone", "kv", "get", "copy", "43").strip(), "Grace")
+
+    def test_2_the_template_unit_runs_several_nodes(self):
+        self.addCleanup(self.root.run, "systemctl", "stop", "lightcone@*")
+        for name, port in (("a", 7451), ("b", 7461)):
+            self.start_instance(name, port)
+            self.root.run("lightcone", "--address", f"127.0.0.1:{port}", "cluster", "init")
+            self.assertEqual(self.root.run("stat", "--format=%U %a", f"/var/lib/lightcone-nodes/{name}"), "lightcone 700\n")
 
     def test_3_three_nodes_import_and_read_back(self):
         Install.trio = installed.trio()
@@ -204,9 +219,10 @@ class Upgrade(InRoot):
 
     def test_4_removing_stops_the_node_and_purging_keeps_the_data(self):
         self.root.run("systemctl", "stop", *UNITS[1:])
-        pid = self.trio.pid("lightcone")
+        pids = [self.trio.pid("lightcone"), self.start_instance("a", 7451)]
         self.root.run("apt-get", "remove", "--yes", "lightcone")
-        self.root.run("test", "!", "-e", f"/proc/{pid}")
+        for pid in pids:
+            self.root.run("test", "!", "-e", f"/proc/{pid}")
         data = self.data()
         self.assertIn(self.root.path / "var/lib/lightcone/identity", data)
         audit = self.root.path / "var/log/lightcone/audit.log"
