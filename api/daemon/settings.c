@@ -9,7 +9,7 @@
 
 #include <sched.h>
 
-enum { CORES_PER_POLLER = 4 };
+enum { CORES_PER_POLLER = 4, OFFLOAD_CORES_MIN = 3 };
 enum { DATA_MEMTABLES = 5, LOG_MEMTABLES = 4 };  // in memory under heavy writes
 
 static void log_suspicious(const char *setting, const char *value, const char *why) {
@@ -29,15 +29,26 @@ void settings_init(struct settings *self, struct node_config_source source,
     node_config_each_suspicious(config, log_suspicious);
 }
 
-uint32_t settings_pollers(const struct settings *self) {
-    if (self->initial->pollers != 0) { return (uint32_t)self->initial->pollers; }
+static uint64_t usable_cores(void) {
     uint64_t cores = cgroup_cpu_limit("/proc/self");
     cpu_set_t allowed;
     // This fails only on a machine with more processors than the set holds.
     if (sched_getaffinity(0, sizeof(allowed), &allowed) == 0) {
         cores = min_u64(cores, (uint64_t)CPU_COUNT(&allowed));
     }
-    return (uint32_t)min_u64(max_u64(cores / CORES_PER_POLLER, 1), RPC_POLLERS_MAX);
+    return cores;
+}
+
+uint32_t settings_pollers(const struct settings *self) {
+    if (self->initial->pollers != 0) { return (uint32_t)self->initial->pollers; }
+    return (uint32_t)min_u64(max_u64(usable_cores() / CORES_PER_POLLER, 1), RPC_POLLERS_MAX);
+}
+
+uint32_t settings_read_offload_min(const struct settings *self) {
+    const enum node_config_switch wanted = self->initial->read_offload;
+    const bool on =
+        wanted == NODE_CONFIG_AUTO ? usable_cores() >= OFFLOAD_CORES_MIN : wanted == NODE_CONFIG_ON;
+    return on ? (uint32_t)self->initial->read_offload_min : 0;
 }
 
 void settings_log_memory(const struct settings *self) {

@@ -22,6 +22,8 @@ void settings_init(struct settings *self, struct node_config_source source,
                    struct node_config *config);
 // Returns limits.pollers, or its default for the available cores.
 uint32_t settings_pollers(const struct settings *self);
+// Returns read.offload_min, or 0 if reads are not offloaded.
+uint32_t settings_read_offload_min(const struct settings *self);
 void settings_log_memory(const struct settings *self);
 // Rereads the file and the certificates, and reopens the audit log.
 void settings_reload(const struct settings *self, const struct daemon *daemon,

@@ -24,6 +24,8 @@ enum {
     NODE_CONFIG_FILE_SIZE_MAX = 64 << 10,
 };
 
+enum node_config_switch { NODE_CONFIG_AUTO, NODE_CONFIG_ON, NODE_CONFIG_OFF };
+
 // The table in config_schema.c describes each setting. An unset string is empty.
 struct node_config {
     char data_dir[NODE_CONFIG_PATH_SIZE_MAX];
@@ -53,6 +55,8 @@ struct node_config {
     uint64_t write_buffer_mb;
     uint64_t read_threads;
     uint64_t read_waiting_max;
+    enum node_config_switch read_offload;
+    uint64_t read_offload_min;
     uint64_t support_duration_ms;
     uint64_t election_timeout_ms;
     uint64_t clock_max_lead_ms;

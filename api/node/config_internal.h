@@ -16,6 +16,7 @@ enum config__type {
     CONFIG__NUMBER,   // uint64_t
     CONFIG__DEGREES,  // int32_t microdegrees
     CONFIG__FLAG,     // bool
+    CONFIG__SWITCH,   // enum node_config_switch; defaults to auto
     CONFIG__LEVEL,    // enum log_level
     CONFIG__JOIN,     // join and join_count
     CONFIG__TYPE_COUNT

@@ -10,6 +10,7 @@ static bool differs(const struct config__setting *setting, const struct node_con
         [CONFIG__NUMBER] = sizeof(uint64_t),
         [CONFIG__DEGREES] = sizeof(int32_t),
         [CONFIG__FLAG] = sizeof(bool),
+        [CONFIG__SWITCH] = sizeof(enum node_config_switch),
         [CONFIG__LEVEL] = sizeof(enum log_level),
     };
     const uint32_t count = config__text_count(setting, a);

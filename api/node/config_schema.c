@@ -99,6 +99,12 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {NUMBER("read.waiting_max", read_waiting_max, 1, 1000000),
      .help = "Queue capacity for short reads, and separately for long ones. Further reads fail "
              "with `OVERLOADED`."},
+    {SETTING(CONFIG__SWITCH, "read.offload", read_offload, 0, NODE_CONFIG_OFF),
+     .help = "Runs batches of cached point reads on two extra threads instead of the event loop. "
+             "`auto` enables this if CPU affinity and the cgroup allow more than two cores."},
+    {NUMBER("read.offload_min", read_offload_min, 1, 128),
+     .help = "Number of point reads in one iteration of the event loop at which "
+             "`read.offload` takes effect."},
     {NUMBER("support_duration_ms", support_duration_ms, 50, 60000),
      .help = "Minimum duration of a liveness lease, on which leader leases depend. It is "
              "extended automatically for distant peers, up to 1500ms."},
@@ -146,6 +152,7 @@ void node_config_defaults(struct node_config *self) {
                                  .write_buffer_mb = 64,
                                  .read_threads = 4,
                                  .read_waiting_max = 4096,
+                                 .read_offload_min = 16,
                                  .support_duration_ms = 700,
                                  .election_timeout_ms = 150,
                                  .clock_max_lead_ms = 1000,
@@ -176,6 +183,8 @@ const char *config__type_text(enum config__type type) {
         return "decimal degrees";
     case CONFIG__FLAG:
         return "true or false";
+    case CONFIG__SWITCH:
+        return "auto, true or false";
     case CONFIG__LEVEL:
         return "debug, info, warn or error";
     case CONFIG__JOIN:
@@ -351,6 +360,7 @@ static enum status config_check_text(const struct config__setting *setting, cons
     case CONFIG__NUMBER:
     case CONFIG__DEGREES:
     case CONFIG__FLAG:
+    case CONFIG__SWITCH:
     case CONFIG__LEVEL:
     case CONFIG__TYPE_COUNT:
         break;
@@ -384,6 +394,19 @@ static enum status config_set_flag(const struct config__setting *setting,
     }
     *out = yes;
     return STATUS_OK;
+}
+
+static enum status config_set_switch(const struct config__setting *setting,
+                                     const struct config__scalar *value,
+                                     enum node_config_switch *out, struct err *err) {
+    if (strlen(value->text) == value->size && strcasecmp(value->text, "auto") == 0) {
+        *out = NODE_CONFIG_AUTO;
+        return STATUS_OK;
+    }
+    bool on = false;
+    const enum status st = config_set_flag(setting, value, &on, err);
+    if (st == STATUS_OK) { *out = on ? NODE_CONFIG_ON : NODE_CONFIG_OFF; }
+    return st;
 }
 
 static enum status config_set_level(const struct config__setting *setting,
@@ -424,6 +447,8 @@ enum status config__set(const struct config__setting *setting, const struct conf
         return config_set_degrees(setting, value, place, err);
     case CONFIG__FLAG:
         return config_set_flag(setting, value, place, err);
+    case CONFIG__SWITCH:
+        return config_set_switch(setting, value, place, err);
     case CONFIG__LEVEL:
         return config_set_level(setting, value, place, err);
     case CONFIG__JOIN:
@@ -450,6 +475,7 @@ static enum status config_check_setting(const struct config__setting *setting,
         return config_check_number(setting, *(const uint64_t *)place, err);
     case CONFIG__DEGREES:
         return config_check_degrees(setting, *(const int32_t *)place, err);
+    case CONFIG__SWITCH:
     case CONFIG__LEVEL:
     case CONFIG__FLAG:
         return STATUS_OK;

@@ -329,6 +329,7 @@ enum status node__start_core(struct node *self, struct err *err) {
         LOG_WARN("node.clock.behind", LOG_U64("mark_us", hlc_wall_us(self->mark.mark)));
     }
     config.jobs = pool_jobs(self->reads.pool);
+    config.read_offload_min = self->options.read_offload_min;
     config.data = self->data_engine;
     config.log = self->log;
     config.log_engine = self->log_engine;

@@ -31,6 +31,8 @@ static void print_node_setting(const struct config__setting *setting,
                setting->max, setting->max);
     } else if (setting->type == CONFIG__FLAG) {
         printf("boolean\t%s\t", *(const bool *)value ? "true" : "false");
+    } else if (setting->type == CONFIG__SWITCH) {
+        printf("switch\tauto\t%s", type);
     } else if (setting->type == CONFIG__LEVEL) {
         printf("level\t%s\t%s", log_level_name(*(const enum log_level *)value), type);
     } else {

@@ -156,6 +156,7 @@ static void create_gateway(struct node_core *self) {
         .may_split = node_core__may_split,
         .ctx = self,
         .tells_waits = self->config.tells_waits,
+        .read_offload_min = self->config.read_offload_min,
         .heat = self->heat,
         .trace = self->trace,
     };
@@ -448,6 +449,7 @@ void node_core_turn(struct node_core *self) {
     node_core__skew_turn(self, false);
     bool again = true;
     for (uint32_t pass = 0; again; pass++) {
+        participant_turn(self->participant);
         take_catalog(self);
         node_core__seal_turn(self);
         node_core__purge_turn(self);
@@ -459,7 +461,8 @@ void node_core_turn(struct node_core *self) {
             self->timers.count > 0 &&
             timers_fire(&self->timers, pass == 0 ? env_now(self->config.env) : TIMER_AT_ONCE);
         // What the answers of this turn decide goes into this turn's group commit.
-        again = gateway_turn(self->gateway) || woke || fired || self->catalog_dirty;
+        again = gateway_turn(self->gateway) || woke || fired || self->catalog_dirty ||
+                participant_wants_turn(self->participant);
     }
     raftlog_turn(self->config.log);
 }

@@ -59,6 +59,7 @@ struct node_core_config {
     uint32_t recoveries_max;     // transactions of others that are brought to an end here at once
     uint32_t queue_max;          // see gateway_config
     uint32_t trace_events;       // how many the trace keeps, a power of two; 0 = no trace
+    uint32_t read_offload_min;   // see participant_config
     bool tells_waits;            // see participant_config
     bool operates;               // repairs, balances and hands leaders over (node_operations.h)
     bool samples_heat;           // for `shard hot`

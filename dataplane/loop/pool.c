@@ -112,8 +112,14 @@ static void *thread_main(void *arg) {
     struct pool_thread *self = arg;
     const struct pool_config *config = &self->pool->config;
     struct pool_queue *queue = &self->pool->queues[self->rank];
-    (void)pthread_setname_np(pthread_self(), self->rank == JOB_LONG ? "walker" : "reader");
-    thread_stands_back(self->rank == JOB_LONG ? THREAD_A_TENTH : THREAD_A_QUARTER);
+    static const char *const names[] = {
+        [JOB_SHORT] = "reader", [JOB_LONG] = "walker", [JOB_CACHED] = "cache-reader"};
+    (void)pthread_setname_np(pthread_self(), names[self->rank]);
+    if (self->rank == JOB_CACHED) {
+        thread_never_preempts();
+    } else {
+        thread_stands_back(self->rank == JOB_LONG ? THREAD_A_TENTH : THREAD_A_QUARTER);
+    }
     for (struct job *job = NULL; (job = take(self, queue)) != NULL;) {
         if (!job_is_abandoned(job)) {
             config->run != NULL ? config->run(config->ctx, job) : job->run(job);
@@ -128,6 +134,7 @@ static void *thread_main(void *arg) {
 
 static enum status submit(void *ctx, struct job *job) {
     struct pool *self = ctx;
+    ASSERT(self->config.threads[job->rank] > 0);
     struct pool_queue *queue = &self->queues[job->rank];
     check(pthread_mutex_lock(&queue->mu));
     const bool full = queue->stats.waiting >= self->config.waiting_max;
@@ -163,15 +170,17 @@ enum status pool_create(const struct pool_config *config, struct pool **out, str
     self->port = (struct jobs){self, submit};
     uint32_t count = 0;
     for (int rank = 0; rank < JOB_RANK_COUNT; rank++) {
-        ASSERT(config->threads[rank] > 0 && config->threads[rank] <= POOL_THREADS_MAX);
+        ASSERT(config->threads[rank] <= POOL_THREADS_MAX);
         count += config->threads[rank];
         check(pthread_mutex_init(&self->queues[rank].mu, NULL));
         check(sem_init(&self->queues[rank].work, 0, 0));
     }
     self->threads = mem_alloc_array(count, sizeof(self->threads[0]));
     self->bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int rc = self->bell < 0 ? errno : start_threads(self, JOB_SHORT);
-    if (rc == 0) { rc = start_threads(self, JOB_LONG); }
+    int rc = self->bell < 0 ? errno : 0;
+    for (int rank = 0; rc == 0 && rank < JOB_RANK_COUNT; rank++) {
+        rc = start_threads(self, (enum job_rank)rank);
+    }
     if (rc == 0) { rc = -uv_poll_init(loop_uv(config->loop), &self->ear, self->bell); }
     if (rc != 0) {
         pool_stop(self);

@@ -16,7 +16,7 @@ enum { POOL_THREADS_MAX = 256 };
 
 struct pool_config {
     struct loop *loop;
-    uint32_t threads[JOB_RANK_COUNT];  // 1 to POOL_THREADS_MAX each
+    uint32_t threads[JOB_RANK_COUNT];  // up to POOL_THREADS_MAX each; 0 = the rank gets no jobs
     uint32_t waiting_max;
     // Calls job->run on a thread of the pool, and may measure around it. NULL: the pool calls it.
     void (*run)(void *ctx, struct job *job);

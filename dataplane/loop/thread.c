@@ -38,6 +38,10 @@ static void set_policy(int from, int to) {
     if (sched_getscheduler(0) == from) { (void)sched_setscheduler(0, to, &param); }
 }
 
+void thread_never_preempts(void) {
+    set_policy(SCHED_OTHER, SCHED_BATCH);
+}
+
 // Linux keeps a nice value for each thread. SCHED_IDLE would starve a scan on a busy node. From
 // Linux 6.12 on, a woken thread interrupts the running one only if its own slice is the shorter.
 void thread_stands_back(enum thread_share share) {

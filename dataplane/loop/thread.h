@@ -22,3 +22,5 @@ enum thread_share { THREAD_A_HALF = 0, THREAD_A_QUARTER = 5, THREAD_A_TENTH = 10
 // From now on the thread never interrupts another, and others interrupt it. Only the first call of
 // a thread counts.
 void thread_stands_back(enum thread_share share);
+// The calling thread keeps its priority, but no longer preempts the thread that wakes it.
+void thread_never_preempts(void);

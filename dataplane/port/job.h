@@ -15,8 +15,9 @@
 #include <stddef.h>
 
 enum job_rank {
-    JOB_SHORT,  // a few blocks: it never waits for a long one
-    JOB_LONG,   // a walk: it leaves the processor to all other work
+    JOB_SHORT,   // a few blocks: it never waits for a long one
+    JOB_LONG,    // a walk: it leaves the processor to all other work
+    JOB_CACHED,  // never waits for the disk, and runs at the priority of the loop
     JOB_RANK_COUNT
 };
 

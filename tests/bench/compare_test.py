@@ -38,6 +38,7 @@ class CompareTest(unittest.TestCase):
         self.assertEqual(list(results), list(WORKLOADS))
         for thread in ("shard", "logwriter", "rpc-poller"):
             self.assertGreater(results["put"]["thread_cpu_s"][thread], 0)
+        self.assertIn("cache-reader", results["get-offload"]["thread_cpu_s"])
         self.assertGreater(results["scan-writes"]["writes_s"], 0)
         labels = [text for path in self.directory.glob("*.svg") for text in ElementTree.parse(path).getroot().itertext()]
         for name, result in results.items():

@@ -17,6 +17,7 @@ class Workload:
     writes: bool = False
     beside_writes: bool = False
     contended: bool = False  # needs longer slices, because latencies reach seconds
+    offload: bool = False  # runs with read.offload forced on, as on a node with more than two cores
 
 
 class Goal(NamedTuple):
@@ -31,6 +32,7 @@ WRITE = "load --random-values"
 BACKGROUND = f"{WRITE} --op=put --mode=unary --rate=1000 --outstanding=64"
 WORKLOADS = {workload.name: workload for workload in [
     Workload("get", "Get, batched", "load --op=get", 256, reads=True),
+    Workload("get-offload", "Get, offloaded", "load --op=get", 256, reads=True, offload=True),
     Workload("get-unary", "Get, unary", "load --op=get --mode=unary", 256, reads=True),
     Workload("get10", "Get of ten scattered keys", "load --op=get10 --scattered", 64, reads=True),
     Workload("scan", "Scan of 100 rows", "app_load --op=scan", 16, reads=True),
@@ -53,6 +55,7 @@ GROUPS = {
     "all": list(WORKLOADS),
     "ratios": ["put", "put-single", "put-unary", "put2", "put10", "transfer"],
     "reads": ["get", "scan", "get-writes", "scan-writes"],
+    "loop": ["get-offload", "put", "put2"],
     "ycsb": [name for name in WORKLOADS if name.startswith("ycsb")],
     "basic": ["get", "get-unary", "put", "put-unary"],
 }
@@ -70,6 +73,7 @@ GOALS = [
     *(Goal(name, WORKLOADS[name].outstanding, "throughput", "baseline", 1) for name in GROUPS["reads"]),
     Goal("zipf", 64, "throughput", "baseline", 1.7),
     Goal("zipf", 64, "p99", "baseline", 0.4),
+    Goal("get-offload", 256, "shard loop CPU", "baseline", 0.5),
     Goal("put", 256, "shard loop CPU", "baseline", 0.4),
     Goal("put2", 256, "shard loop CPU", "baseline", 0.4),
 ]

@@ -77,12 +77,12 @@ class Peer:
 class Ours(Peer):
     """Three nodes. With `apart_ms` they are in regions so far apart, one way, and the clients in that of the first.
 
-    `empty` omits the keyspace "bench", and `program` is another lightconed.
+    `empty` omits the keyspace "bench", `program` is another lightconed, and `settings` is YAML for every node.
     """
     name = "lightcone"
 
-    def __init__(self, apart_ms=0, empty=False, cache_mb=None, program=None):
-        self.empty, self.cache_mb, self.program = empty, cache_mb, program
+    def __init__(self, apart_ms=0, empty=False, cache_mb=None, program=None, settings=""):
+        self.empty, self.cache_mb, self.program, self.settings = empty, cache_mb, program, settings
         self.apart_ms = apart_ms
         self.wire = None
 
@@ -91,7 +91,7 @@ class Ours(Peer):
         if self.apart_ms:
             ports = [f"127.0.0.1:{port}" for port in free_ports(5)]
             ends = list(zip(ports[:3], [None, *ports[3:]]))
-        self.cluster = Cluster(3, advertise=ends)
+        self.cluster = Cluster(3, self.settings, advertise=ends)
         for node in self.cluster.nodes:
             node.program = self.program or node.program
             if self.cache_mb:

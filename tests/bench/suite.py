@@ -42,6 +42,17 @@ def run_rounds(peers: dict[str, Any], workload: Workload, arguments: argparse.Na
     return results
 
 
+@contextlib.contextmanager
+def stores_for(workload: Workload, stores: dict[str, Any], arguments: argparse.Namespace) -> Iterator[dict[str, Any]]:
+    """A workload with its own settings gets a temporary cluster, because a restart would reset the others' caches and peak memory."""
+    if not workload.offload:
+        yield stores
+        return
+    with Ours(empty=True, cache_mb=arguments.cache_mb, settings="read.offload: true") as peer:
+        workload.dataset.create(peer, arguments.keys)
+        yield stores | {"lightcone": peer}
+
+
 def run(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[list[Result]]:
     """Yields one row per target after each workload, once its data is verified."""
     with contextlib.ExitStack() as stack:
@@ -62,13 +73,14 @@ def run(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[li
             if written and workload.reads and "etcd" in stores:
                 stores["etcd"].restart()  # etcd 3.4 reads slower after a burst of writes, until it restarts
             written = workload.writes or workload.beside_writes
-            results = run_rounds(stores | echo if workload.name == ECHO_LOAD else stores, workload, arguments)
-            for target, peer in stores.items():
-                history[target, workload.dataset] += results[target]
-                try:
-                    workload.dataset.verify(peer, arguments.keys, history[target, workload.dataset])
-                except SystemExit as error:
-                    raise SystemExit(f"{error} ({target}, after {workload.name})") from None
+            with stores_for(workload, stores, arguments) as used:
+                results = run_rounds(used | echo if workload.name == ECHO_LOAD else used, workload, arguments)
+                for target, peer in used.items():
+                    history[target, workload.dataset] += results[target]
+                    try:
+                        workload.dataset.verify(peer, arguments.keys, history[target, workload.dataset])
+                    except SystemExit as error:
+                        raise SystemExit(f"{error} ({target}, after {workload.name})") from None
             yield [{"load": workload.name, "target": target, "op": rounds[0]["op"], "outstanding": workload.outstanding,
                     "mode": "unary" if target in ("etcd", "echo") else rounds[0].get("mode", "unary"), "rounds": rounds}
                    for target, rounds in results.items()]

@@ -12,7 +12,7 @@ import nemeses
 import netns
 import txn_nemeses
 from apart import start_relay
-from cluster import ROOT, Cluster, Node, free_ports, wait
+from cluster import OFFLOAD_READS, ROOT, Cluster, Node, free_ports, wait
 from stubs import pb
 
 REGIONS = ("us-east", "us-west", "eu-west", "ap-south")
@@ -30,8 +30,8 @@ def make_net(names: list[str], distance: bool) -> contextlib.AbstractContextMana
 def make_cluster(distance: bool, net: netns.Net | None) -> Iterator[Cluster]:
     """Yields nodes that have both shims, and are not started yet."""
     ports = free_ports(len(REGIONS)) if distance else []
-    cluster = Cluster(len(REGIONS), f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {RESERVE_MB}}}\ninsecure: true", hosts=net.hosts if net else None,
-                      advertise=[(f"127.0.0.1:{port}", None) for port in ports])
+    cluster = Cluster(len(REGIONS), f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {RESERVE_MB}}}\ninsecure: true\n{OFFLOAD_READS}",
+                      hosts=net.hosts if net else None, advertise=[(f"127.0.0.1:{port}", None) for port in ports])
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(cluster.directory)
         shims = [nemeses.build_shim(directory), nemeses.build_shim(directory, ROOT / "tests/upgrade/clock_shim.c")]

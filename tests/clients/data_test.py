@@ -5,7 +5,7 @@ import unittest
 
 import grpc
 
-from cluster import Cluster
+from cluster import OFFLOAD_READS, Cluster
 from stubs import pb, rpc
 
 
@@ -19,7 +19,7 @@ def detail(error):
 class DataTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(3)
+        cls.cluster = Cluster(3, OFFLOAD_READS)
         cls.cluster.__enter__()
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.cluster.found().create("t", shards=8)

@@ -10,7 +10,7 @@ import unittest
 import grpc
 
 from bank_fixture import BankFixture
-from cluster import Cluster, channel, wait
+from cluster import OFFLOAD_READS, Cluster, channel, wait
 from stubs import pb, rpc
 
 SHARDS = 8
@@ -34,7 +34,7 @@ def read_all(data, name, timeout=10, **more):
 
 class TxnTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = Cluster(3)
+        self.cluster = Cluster(3, OFFLOAD_READS)
         self.cluster.__enter__()
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.cluster.found().create("t", shards=SHARDS)

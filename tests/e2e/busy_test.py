@@ -8,9 +8,9 @@ import unittest
 
 import lightcone
 
-from cluster import cli, wait
+from cluster import OFFLOAD_READS, cli, wait
 from load import Load
-from scrape import series
+from scrape import series, total
 from secure import SecureCluster, install, reload, tls_dir
 
 ROWS, ORDERS = 3000, 20
@@ -37,7 +37,7 @@ class BusyTest(unittest.TestCase):
             wait(lambda: db.get("session") is None, 60, "the key's expiry")
 
     def test_many_features_under_load_and_a_clean_shutdown(self):
-        cluster = self.cluster = self.enterContext(SecureCluster(4, extra="  write_buffer_mb: 1\n  pollers: 3", http=True))
+        cluster = self.cluster = self.enterContext(SecureCluster(4, extra=f"  write_buffer_mb: 1\n  pollers: 3\n{OFFLOAD_READS}", http=True))
         cluster.found(deadline=120)
         self.cli("cluster", "settings", "balance=off")
         cluster.create("t", shards=4).create("bulk", shards=1)
@@ -63,4 +63,5 @@ class BusyTest(unittest.TestCase):
             self.assertTrue(list(map(json.loads, self.cli("kv", "export", "restored").stdout.splitlines())) == rows)
             load.wait_for_progress(deadline=120)
         load.check(cluster, 0)
+        self.assertGreater(total(cluster.nodes, 'read_jobs_total{rank="cached"}'), 0)
         self.assertEqual([node.stop() for node in cluster.nodes], [0] * 4)

@@ -11,6 +11,7 @@ import unittest
 
 from cluster import LIGHTCONED, Cluster, get, put, wait
 from log_lines import line, lines, parse
+from scrape import series
 from secure import reload
 from stubs import pb
 
@@ -46,6 +47,20 @@ class ConfigTest(unittest.TestCase):
         self.edit("limits:", "limits:\n  pollers: 3")
         self.node.start()
         wait(lambda: pollers() == 3)
+
+    def test_read_offload_follows_the_cpu_affinity_or_the_setting(self):
+        cores = [str(core) for core in os.sched_getaffinity(0)]
+        self.enterContext(self.cluster).found().create("t", shards=1, replicas=1)
+        put(self.node, "t", b"k", b"v")
+        text = self.node.config.read_text()
+        for value, allowed, offloaded in (("auto", cores[:2], False), ("true", cores[:1], True), ("false", cores, False)):
+            self.node.close()
+            self.node.config.write_text(f"{text}read: {{offload: {value}, offload_min: 1}}\n")
+            self.node.command = ["taskset", "-c", ",".join(allowed)]
+            self.node.start()
+            self.cluster.wait_until_whole()
+            self.assertEqual(get(self.node, "t", b"k"), b"v")
+            self.assertEqual(series(self.node)['read_jobs_total{rank="cached"}'] > 0, offloaded, value)
 
     # Regression: a reload reported success and ignored most changes.
     def test_a_reload_names_what_needs_a_restart(self):

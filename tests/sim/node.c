@@ -463,6 +463,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->log = self->log;
     config->log_engine = sim_log_disk_engine(self);
     config->jobs = sim_workers_start(self);
+    config->read_offload_min = plan->offload_min;
     config->support_duration_ns = plan->support_ns;
     config->support_interval_ns = plan->support_ns / 10;
     config->support_record_ns = self->record_ns;

@@ -52,6 +52,7 @@ static const struct {
     [SIM_PLAN_V11_BUFFER] = {"v11-buffer", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_QUEUE] = {"v11-queue", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_SEGMENTS] = {"v11-segments", CLUSTER_VERSION_11},
+    [SIM_PLAN_V11_OFFLOAD] = {"v11-offload", CLUSTER_VERSION_11},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -552,6 +553,7 @@ static void print_features(const struct sim_plan *self) {
     if (self->effects) { (void)printf(" effects%s", self->traces ? " traces" : ""); }
     if (self->streams) { (void)printf(" streams"); }
     if (self->pause_one_of != 0) { (void)printf(" workers"); }
+    if (self->offload_min != 0) { (void)printf(" offload"); }
     if (self->debt_every_ns != 0) { (void)printf(" debts"); }
     if (self->sleeper) { (void)printf(" sleeper"); }
     if (self->contention != SIM_CONTENTION_NONE) {

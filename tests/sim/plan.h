@@ -98,6 +98,7 @@ enum sim_plan_id {
     SIM_PLAN_V11_BUFFER,
     SIM_PLAN_V11_QUEUE,
     SIM_PLAN_V11_SEGMENTS,
+    SIM_PLAN_V11_OFFLOAD,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -168,6 +169,7 @@ struct sim_plan {
     uint32_t log_segment_size;   // 0 = the log is a simulated store
     uint32_t miss_one_of;        // moves of a cursor, for one that is not cached
     uint32_t pause_one_of;   // steps of a worker, for one long pause; 0 = all is read on the loop
+    uint32_t offload_min;    // point reads of a turn that become one job; 0 = never
     uint64_t debt_every_ns;  // on average; 0 = no store is ever in debt
 
     // Clients.

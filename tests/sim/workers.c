@@ -26,7 +26,7 @@ static void pause_job(struct sim_work *self) {
     if (!world->net.calm && prng_chance(prng, 1, world->plan.pause_one_of)) {
         most_ns = PAUSE_MS_MAX * MS >> 2 * prng_below(prng, 3);
     }
-    if (!world->net.calm && !self->ran && self->job->rank == JOB_SHORT &&
+    if (!world->net.calm && !self->ran && self->job->rank != JOB_LONG &&
         sim_expiry_is_patient(self->event.node)) {
         most_ns = PATIENT_MS_MAX * MS;
     }

@@ -5,6 +5,7 @@ lightcone_cc_library(
     name = "participant",
     srcs = [
         "participant.c",
+        "participant_batch.c",
         "participant_claim.c",
         "participant_claims.c",
         "participant_exec.c",
@@ -13,6 +14,7 @@ lightcone_cc_library(
         "participant_inflight.h",
         "participant_internal.h",
         "participant_job.c",
+        "participant_job.h",
         "participant_latch.c",
         "participant_merge.c",
         "participant_outbox.c",

@@ -48,6 +48,7 @@ void participant_destroy(struct participant *self) {
     self->closing = true;
     participant__park_destroy(self);
     ASSERT(self->jobs == NULL);
+    participant__batch_drop(self);
     participant__loop_reader_end(self);
     free_if_closed(self);
 }
@@ -69,6 +70,7 @@ void participant_set_peers(struct participant *self, const struct participant_pe
 }
 
 uint64_t participant_deadline_ns(const struct participant *self) {
+    if (participant_wants_turn(self)) { return participant__now(self); }
     return waitroom_deadline_ns(self->room);
 }
 

@@ -54,6 +54,8 @@ struct participant_config {
     struct trace *trace;         // may be NULL
     bool tells_waits;            // an answer to another node that took long says why
     struct heat *heat;           // may be NULL
+    // The point reads of a turn become one job if there are at least this many; 0 = never.
+    uint32_t read_offload_min;
 };
 
 struct participant *participant_create(const struct participant_config *config);
@@ -143,9 +145,12 @@ static inline uint64_t participant_outcome_patience(uint64_t budget) {
 // Serves a PEER_REQUEST. STATUS_CORRUPT for what does not decode.
 NODISCARD enum status participant_on_request(struct participant *self, struct node_id from,
                                              struct slice body);
-// Returns when participant_on_time is wanted next; UINT64_MAX = never.
+// Returns when participant_on_time or a turn is wanted next; UINT64_MAX = never.
 uint64_t participant_deadline_ns(const struct participant *self);
 void participant_on_time(struct participant *self);
+// Runs or offloads the queued point reads. Call it before the replica table's turn.
+void participant_turn(struct participant *self);
+bool participant_wants_turn(const struct participant *self);
 // The table heard of a leader. May be called in the middle of a turn of the table.
 void participant_on_leader(struct participant *self, struct shard_id shard, struct node_id leader);
 // The table applied a SPLIT of the shard: requests that wait there look again.

@@ -48,11 +48,13 @@ struct participant {
     struct participant_claims claims;
     struct participant_latches latches;
     struct participant_inflight inflight;
-    struct participant_pause *pauses;       // of shards that are about to split
-    size_t kept_bytes;                      // payloads of requests that wait
-    struct participant_job *jobs;           // that are not abandoned
-    struct engine_view cache;               // of the store, for reads on the loop
-    struct mvcc_reader *cache_reader;       // NULL until a read needs it
+    struct participant_pause *pauses;   // of shards that are about to split
+    size_t kept_bytes;                  // payloads of requests that wait
+    struct participant_job *jobs;       // that are not abandoned
+    struct participant_batch *batches;  // the point reads of this turn, oldest first
+    uint32_t busy_batches;              // how many more may be offloaded although they are small
+    struct engine_view cache;           // of the store, for reads on the loop
+    struct mvcc_reader *cache_reader;   // NULL until a read needs it
     uint64_t resumes[PARTICIPANT_RESUMES];  // of long jobs, each at its remainder
     uint64_t chores_due_ns;
     bool closing;
@@ -170,6 +172,14 @@ NODISCARD bool participant__job_start(struct participant_exec *self,
 // Abandons the job of an execution, if it has one.
 void participant__job_end(struct participant_exec *self);
 void participant__jobs_on_time(struct participant *self, uint64_t now_ns);
+
+// --- participant_batch.c: the point reads of a turn as one job ---
+
+// Queues the walk for participant_turn and takes its rows. False if it is not to be batched.
+NODISCARD bool participant__batch_add(struct participant_exec *self,
+                                      const struct participant_walk *walk);
+// Frees the queued reads, which must all be abandoned.
+void participant__batch_drop(struct participant *self);
 
 // --- participant_park.c: requests that wait for their turn ---
 

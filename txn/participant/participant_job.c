@@ -6,31 +6,23 @@
 //
 // Each stage begins anew, which wastes one allowance at most. Only short jobs fill the cache, so a
 // page that begins where a long job has ended is a long job at once. Keys are never a long job: a
-// request bounds them.
+// request bounds them. Their first stage may run in a batch instead (participant_batch.c).
 //
 // A job has copies of all that it reads but the store. An execution that ends before its job just
 // abandons it, so cancelling, removing a replica and stopping never wait for a thread.
+#include "txn/participant/participant_job.h"
+
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "txn/participant/participant_internal.h"
+
+#include <string.h>
 
 #define CHORES_NS UINT64_C(100000000)
 
 enum { SHORT_STEPS = 512, SHORT_BYTES = 128 << 10 };
 
-struct participant_job {
-    struct job job;                 // first
-    struct participant_exec *exec;  // unless it is abandoned
-    struct participant_job *next;   // of the participant
-    struct participant_job **link;
-    struct engine *store;
-    struct bytes *payload;
-    struct shard_descriptor range;  // start and end alone
-    struct participant_walk walk;
-};
-
-static void allow_little(struct engine_view *view) {
+void participant__allow_little(struct engine_view *view) {
     view->steps = SHORT_STEPS;
     view->bytes = SHORT_BYTES;
     view->spent = false;
@@ -46,7 +38,7 @@ static void run(struct job *job) {
     engine_view_init(&view, self->store, is_long ? ENGINE_REACH_BULK : ENGINE_REACH_DISK);
     view.stop = &job->abandoned;
     if (!is_long && command_traits(self->walk.kind).subject != COMMAND_OF_KEYS) {
-        allow_little(&view);
+        participant__allow_little(&view);
     }
     self->walk.reader = mvcc_reader_create(&view.base);
     participant__walk(&self->walk);
@@ -57,9 +49,8 @@ static void run(struct job *job) {
 
 static void job_free(struct participant_job *self) {
     buf_deinit(&self->walk.rows);
-    bytes_unref(self->payload);
-    bytes_unref(self->range.start);
-    bytes_unref(self->range.end);
+    bytes_unref(self->walk.range.start);
+    bytes_unref(self->walk.range.end);
     mem_free(self);
 }
 
@@ -75,6 +66,15 @@ static void refuse_overloaded(struct command_response *out) {
                         "too many reads are waiting for this node's disk (read.waiting_max)");
 }
 
+static bool submit(struct participant_job *self) {
+    struct participant_exec *exec = self->exec;
+    if (jobs_submit(apply_jobs(exec->participant->config.apply), &self->job) != STATUS_OK) {
+        return false;
+    }
+    story_turn(exec->story, participant__now(exec->participant), COMMAND_WAIT_DISK);
+    return true;
+}
+
 static void done(struct job *job) {
     struct participant_job *self = (struct participant_job *)(void *)job;
     if (job_is_abandoned(job)) {
@@ -82,20 +82,22 @@ static void done(struct job *job) {
         return;
     }
     struct participant_exec *exec = self->exec;
-    const bool too_long = self->walk.status == STATUS_NOT_CACHED;
-    if (too_long) {
-        ASSERT(job->rank == JOB_SHORT);
-        job->rank = JOB_LONG;
-        if (jobs_submit(apply_jobs(exec->participant->config.apply), job) == STATUS_OK) { return; }
+    const bool unfinished = self->walk.status == STATUS_NOT_CACHED;
+    if (unfinished) {
+        ASSERT(job->rank != JOB_LONG);
+        job->rank = job->rank == JOB_CACHED ? JOB_SHORT : JOB_LONG;
+        if (submit(self)) { return; }
     }
     detach(self);
     if (job->rank == JOB_LONG && self->walk.resume != 0) {
         exec->participant->resumes[self->walk.resume % PARTICIPANT_RESUMES] = self->walk.resume;
     }
-    story_turn(exec->story, participant__now(exec->participant), COMMAND_WAIT_NODE);
+    if (job->rank != JOB_CACHED) {
+        story_turn(exec->story, participant__now(exec->participant), COMMAND_WAIT_NODE);
+    }
     struct command_response response = {0};
-    if (too_long) { refuse_overloaded(&response); }
-    const bool ended = too_long || participant__read_returned(exec, &self->walk, &response);
+    if (unfinished) { refuse_overloaded(&response); }
+    const bool ended = unfinished || participant__read_returned(exec, &self->walk, &response);
     job_free(self);
     if (ended) { participant__exec_answer(exec, &response); }
 }
@@ -113,36 +115,43 @@ bool participant__continues_long_scan(struct participant_exec *self) {
     return true;
 }
 
-bool participant__job_start(struct participant_exec *self, const struct participant_walk *walk,
-                            bool is_long, struct command_response *out) {
-    struct participant *participant = self->participant;
+struct participant_job *participant__job_create(struct participant_exec *exec,
+                                                const struct participant_walk *walk,
+                                                enum job_rank rank) {
+    struct participant *participant = exec->participant;
     struct apply *apply = participant->config.apply;
-    struct participant_job *job = mem_alloc(sizeof(*job));
+    struct participant_job *job = mem_alloc(sizeof(*job) + walk->payload.size);
     job->job.run = run;
     job->job.done = done;
-    job->job.rank =
-        is_long && command_traits(walk->kind).subject != COMMAND_OF_KEYS ? JOB_LONG : JOB_SHORT;
-    job->exec = self;
+    job->job.rank = rank;
+    job->exec = exec;
     job->store = apply_store(apply);
-    job->payload = bytes_copy(walk->payload);
-    job->range.start = bytes_copy(bytes_slice(walk->descriptor->start));
-    job->range.end = bytes_copy(bytes_slice(walk->descriptor->end));
+    memcpy(job->payload, walk->payload.data, walk->payload.size);
     job->walk = *walk;
-    job->walk.payload = bytes_slice(job->payload);
-    job->walk.descriptor = &job->range;
-    if (!participant__keep(self) || jobs_submit(apply_jobs(apply), &job->job) != STATUS_OK) {
+    job->walk.payload.data = job->payload;
+    job->walk.range.start = bytes_ref(walk->range.start);
+    job->walk.range.end = bytes_ref(walk->range.end);
+    exec->job = job;
+    exec->life = apply_life(apply, exec->shard);
+    job->next = participant->jobs;
+    job->link = &participant->jobs;
+    if (job->next != NULL) { job->next->link = &job->next; }
+    participant->jobs = job;
+    return job;
+}
+
+bool participant__job_start(struct participant_exec *self, const struct participant_walk *walk,
+                            bool is_long, struct command_response *out) {
+    const enum job_rank rank =
+        is_long && command_traits(walk->kind).subject != COMMAND_OF_KEYS ? JOB_LONG : JOB_SHORT;
+    struct participant_job *job = participant__job_create(self, walk, rank);
+    if (!participant__keep(self) || !submit(job)) {
+        detach(job);
         job_free(job);
         refuse_overloaded(out);
         return true;
     }
     MARK("participant.job");
-    self->job = job;
-    self->life = apply_life(apply, self->shard);
-    job->next = participant->jobs;
-    job->link = &participant->jobs;
-    if (job->next != NULL) { job->next->link = &job->next; }
-    participant->jobs = job;
-    story_turn(self->story, participant__now(participant), COMMAND_WAIT_DISK);
     return false;
 }
 
@@ -161,7 +170,7 @@ struct mvcc_reader *participant__loop_reader(struct participant *self) {
         engine_view_init(&self->cache, store, ENGINE_REACH_CACHE);
         self->cache_reader = mvcc_reader_create(&self->cache.base);
     }
-    allow_little(&self->cache);
+    participant__allow_little(&self->cache);
     mvcc_reader_refresh(self->cache_reader);
     return self->cache_reader;
 }

@@ -233,12 +233,13 @@ static bool read_versions(struct participant_exec *self, struct replica *replica
                           struct command_response *out) {
     struct participant_walk walk = {.kind = self->kind,
                                     .payload = self->payload,
-                                    .descriptor = replica_descriptor(replica),
-                                    .reader = participant__loop_reader(self->participant),
+                                    .range = participant__range(replica_descriptor(replica)),
                                     .timestamp = self->read.timestamp,
                                     .contact = self->contact,
                                     .gc = self->gc,
                                     .rows = participant__buf_take(self->participant)};
+    if (participant__batch_add(self, &walk)) { return false; }
+    walk.reader = participant__loop_reader(self->participant);
     if (participant__continues_long_scan(self)) {
         return participant__job_start(self, &walk, true, out);
     }

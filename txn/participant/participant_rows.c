@@ -104,8 +104,7 @@ static enum status read_one(struct participant_walk *self, struct slice key, boo
     return newest ? STATUS_OK : note_uncertain(self, key, SLICE_EMPTY, true);
 }
 
-static enum status read_rows(struct participant_walk *self,
-                             const struct shard_descriptor *descriptor, const char **out_detail) {
+static enum status read_rows(struct participant_walk *self, const char **out_detail) {
     struct command_read_reader reader;
     struct codec_writer w;
     codec_writer_init(&w, &self->rows);
@@ -114,7 +113,7 @@ static enum status read_rows(struct participant_walk *self,
     for (uint32_t i = 0; i < reader.key_count; i++) {
         struct slice key;
         if (command_read_next(&reader, &key) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
-        if (!shard_descriptor_contains(descriptor, key)) {
+        if (!participant__in_range(self->range, key)) {
             *out_detail = "a key of the read is outside the shard";
             return STATUS_INVALID_ARGUMENT;
         }
@@ -168,12 +167,12 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
 }
 
 // The part of the scan that lies in the shard. False when there is none.
-static bool clamp(const struct command_scan *scan, const struct shard_descriptor *descriptor,
+static bool clamp(const struct command_scan *scan, struct participant_range range,
                   struct mvcc_scan *out) {
     uint8_t key[SHARD_KEY_SIZE_MAX];
-    if (!shard_descriptor_contains(descriptor, command_scan_key(scan, key))) { return false; }
-    const struct slice start = bytes_slice(descriptor->start);
-    const struct slice end = bytes_slice(descriptor->end);
+    if (!participant__in_range(range, command_scan_key(scan, key))) { return false; }
+    const struct slice start = bytes_slice(range.start);
+    const struct slice end = bytes_slice(range.end);
     out->start = slice_compare(scan->start, start) < 0 ? start : scan->start;
     out->end = scan->end;
     if (end.size > 0 && (out->end.size == 0 || slice_compare(end, out->end) < 0)) {
@@ -208,8 +207,7 @@ static void scan_bound(struct command_scan *scan, uint8_t next[SHARD_KEYSPACE_PR
     if (scan->end.size == 0) { scan->end = command_keyspace_end(scan->start, next); }
 }
 
-static enum status scan_rows(struct participant_walk *self,
-                             const struct shard_descriptor *descriptor, const char **out_detail) {
+static enum status scan_rows(struct participant_walk *self, const char **out_detail) {
     struct command_scan scan;
     *out_detail = "cannot decode the scan";
     if (command_scan_decode(self->payload, &scan) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
@@ -219,7 +217,7 @@ static enum status scan_rows(struct participant_walk *self,
     codec_writer_init(&page.w, &self->rows);
     struct mvcc_scan part = {
         .ts = self->timestamp, .reverse = scan.reverse, .visit = page_visit, .ctx = &page};
-    if (!clamp(&scan, descriptor, &part)) {
+    if (!clamp(&scan, self->range, &part)) {
         *out_detail = "the scan begins outside the shard";
         return STATUS_INVALID_ARGUMENT;
     }
@@ -247,12 +245,12 @@ void participant__walk(struct participant_walk *self) {
     self->uncertain = HLC_ZERO;
     self->soonest = HLC_ZERO;
     if (subject == COMMAND_OF_KEYS) {
-        self->status = read_rows(self, self->descriptor, &self->detail);
+        self->status = read_rows(self, &self->detail);
     } else if (subject == COMMAND_OF_RANGE) {
-        self->status = scan_rows(self, self->descriptor, &self->detail);
+        self->status = scan_rows(self, &self->detail);
     } else {
         ASSERT(subject == COMMAND_OF_HISTORY);
-        self->status = participant__version_rows(self, self->descriptor, &self->detail);
+        self->status = participant__version_rows(self, &self->detail);
     }
 }
 
@@ -280,7 +278,7 @@ static bool range_blocked(const struct participant_exec *self,
     scan_bound(&scan, next);
     // LIMIT: a lock anywhere in the shard's part of the scan is waited for, also where this page
     // would have ended before it.
-    return clamp(&scan, descriptor, &part) &&
+    return clamp(&scan, participant__range(descriptor), &part) &&
            lock_table_blocks_scan(locks, part.start, part.end, limit, out);
 }
 

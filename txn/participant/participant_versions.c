@@ -37,16 +37,14 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
     return !last && self->w.status == STATUS_OK;
 }
 
-enum status participant__version_rows(struct participant_walk *self,
-                                      const struct shard_descriptor *descriptor,
-                                      const char **out_detail) {
+enum status participant__version_rows(struct participant_walk *self, const char **out_detail) {
     struct command_versions versions;
     *out_detail = "cannot decode the request for versions";
     if (command_versions_decode(self->payload, &versions) != STATUS_OK) {
         return STATUS_INVALID_ARGUMENT;
     }
     *out_detail = "the key is outside the shard";
-    if (!shard_descriptor_contains(descriptor, versions.key)) { return STATUS_INVALID_ARGUMENT; }
+    if (!participant__in_range(self->range, versions.key)) { return STATUS_INVALID_ARGUMENT; }
     struct walk walk = {.snapshot = self->timestamp,
                         .gc = self->gc,
                         .left = versions.limit,

@@ -11,10 +11,24 @@
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command.h"
 
+// The keys of a shard; an empty end is unbounded.
+struct participant_range {
+    struct bytes *start;
+    struct bytes *end;
+};
+
+static inline struct participant_range participant__range(const struct shard_descriptor *shard) {
+    return (struct participant_range){shard->start, shard->end};
+}
+static inline bool participant__in_range(struct participant_range range, struct slice key) {
+    return slice_compare(bytes_slice(range.start), key) <= 0 &&
+           shard_before_end(key, bytes_slice(range.end));
+}
+
 struct participant_walk {
     enum command_kind kind;
     struct slice payload;
-    const struct shard_descriptor *descriptor;  // only its start and end are looked at
+    struct participant_range range;
     struct mvcc_reader *reader;
     struct hlc_ts timestamp;  // the snapshot
     struct hlc_ts contact;    // see participant_exec
@@ -36,5 +50,4 @@ static inline uint64_t participant__place(struct slice key) {
 void participant__walk(struct participant_walk *self);
 // participant_versions.c
 NODISCARD enum status participant__version_rows(struct participant_walk *self,
-                                                const struct shard_descriptor *descriptor,
                                                 const char **out_detail);

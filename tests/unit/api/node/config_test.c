@@ -196,6 +196,7 @@ static void test_config_wrong_types_name_what_is_wanted(void **state) {
     refuse("join: node2:7000\n", "node.yaml:2: join: expected a list of host:port");
     refuse("join: ''\n", "node.yaml:2: join: expected a list of host:port");
     refuse("join:\n  - a:1\n  - {a: 1}\n", "node.yaml:4: join: expected a list of host:port");
+    refuse("read.offload: 1\n", "node.yaml:2: read.offload: \"1\" is not auto, true or false");
     refuse("insecure: yes\n", "node.yaml:2: insecure: \"yes\" is not true or false");
     refuse("insecure: \"true\\0\"\n", "node.yaml:2: insecure: \"true\" is not true or false");
     refuse("log:\n  level: loud\n",
@@ -284,6 +285,7 @@ static const struct {
     {"limits", "cache_mb", 8, 1 << 20},
     {"limits", "write_buffer_mb", 1, 4096},
     {"read", "threads", 1, 256},
+    {"read", "offload_min", 1, 128},
     {"read", "waiting_max", 1, 1000000},
     {"", "support_duration_ms", 50, 60000},
     {"", "election_timeout_ms", 10, 60000},

@@ -68,8 +68,9 @@ static void open_pool(uint32_t threads, uint32_t waiting_max) {
     const struct loop_config config = {"jobs", 4, {.on_stop = on_stop}};
     assert_int_equal(loop_create(&config, &loop, &err), STATUS_OK);
     assert_int_equal(
-        pool_create(&(struct pool_config){loop, {threads, threads}, .waiting_max = waiting_max},
-                    &pool, &err),
+        pool_create(
+            &(struct pool_config){loop, {threads, threads, threads}, .waiting_max = waiting_max},
+            &pool, &err),
         STATUS_OK);
 }
 
@@ -98,6 +99,24 @@ static void test_each_job_comes_back_once(void **state) {
         assert_int_equal(jobs[i].done, ROUNDS);
         assert_true(jobs[i].nice == 19 || jobs[i].nice == own + (i % 2 ? 10 : 5));
     }
+}
+
+static void test_cached_job_passes_disk_reads_at_the_priority_of_the_loop(void **state) {
+    (void)state;
+    static struct counted endless;
+    static struct counted cached;
+    open_pool(1, 1);
+    awaited = 1;
+    assert_int_equal(submit(&endless, JOB_SHORT, run_until_abandoned), STATUS_OK);
+    while (pool_stats(pool, JOB_SHORT).jobs == 0) {
+        (void)usleep(100);
+    }
+    assert_int_equal(submit(&cached, JOB_CACHED, run_counted), STATUS_OK);
+    loop_run(loop);
+    assert_true(cached.done == 1 && endless.done == 0);
+    assert_int_equal(cached.nice, getpriority(PRIO_PROCESS, 0));
+    pool_destroy(pool);
+    loop_destroy(loop);
 }
 
 static void test_short_job_passes_long_ones_and_the_end_brings_those_back(void **state) {
@@ -167,6 +186,7 @@ static void test_jobs_pass_an_idle_thread_that_does_not_run(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_each_job_comes_back_once),
+        TEST(test_cached_job_passes_disk_reads_at_the_priority_of_the_loop),
         TEST(test_short_job_passes_long_ones_and_the_end_brings_those_back),
         TEST(test_jobs_pass_an_idle_thread_that_does_not_run),
     };

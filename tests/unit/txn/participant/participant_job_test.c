@@ -173,8 +173,10 @@ static int teardown(void **state) {
         node(id)->engine->ops = plain_store_ops;
     }
     world_destroy(world);
+    world_read_offload_min = 0;
     while (jobs.count > 0) {
-        assert_true(job_is_abandoned(jobs.items[0]));
+        // In a batch, each read is abandoned separately.
+        assert_true(job_is_abandoned(jobs.items[0]) || jobs.items[0]->rank == JOB_CACHED);
         fake_jobs_done(&jobs);
     }
     world_call_deinit(&call);
@@ -412,7 +414,191 @@ static void test_node_may_end_with_jobs_under_way(void **state) {
     world_call_deinit(&other);
 }
 
+// --- Batches ---
+
+enum { BATCH_MIN = 3, GETS_MAX = 8 };
+
+static struct get {
+    struct participant_exec exec;  // first
+    struct buf payload;
+    uint32_t answers;
+    enum status status;
+    struct bytes *value;
+} reads[GETS_MAX];
+
+static void get_done(struct participant_exec *exec, const struct command_response *response) {
+    struct get *self = (struct get *)(void *)exec;
+    self->answers++;
+    self->status = response->status;
+    if (response->status == STATUS_OK) {
+        bool found = false;
+        self->value = bytes_copy(world_row(&(struct world_call){.result = exec->rows}, &found));
+    }
+    participant_finish(exec);
+}
+
+// Starts a strong read at node 1 without ending the turn.
+static void start_get(uint32_t index, struct slice key) {
+    struct get *self = &reads[index];
+    self->exec = (struct participant_exec){
+        .participant = node(1)->participant, .done = get_done, .lasting = true};
+    buf_init(&self->payload, 256);
+    struct codec_writer w = codec_rewrite(&self->payload);
+    command_read_encode(&w, &(struct command_read){.keys = &key, .key_count = 1});
+    const struct command_request request = {
+        .kind = COMMAND_READ,
+        .shard = WORLD_LEFT,
+        .epoch = replica_descriptor(replica_table_find(node(1)->table, WORLD_LEFT))->epoch,
+        .budget_us = 20000000,
+        .payload = buf_slice(&self->payload)};
+    assert_false(participant_execute(&self->exec, &request, &(struct command_response){0}));
+}
+
+static void get_in_one_turn(uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        start_get(i, KEY("a"));
+    }
+    world_turn(node(1));
+}
+
+static void gets_show(uint32_t from, uint32_t until, const char *value) {
+    for (uint32_t i = from; i < until; i++) {
+        assert_int_equal(reads[i].answers, 1);
+        assert_int_equal(reads[i].status, STATUS_OK);
+        assert_true(slice_equal(bytes_slice(reads[i].value), slice_from_string(value)));
+    }
+}
+
+static int setup_batches(void **state) {
+    world_read_offload_min = BATCH_MIN;
+    (void)setup(state);
+    cold = false;
+    return 0;
+}
+
+static int teardown_batches(void **state) {
+    for (uint32_t i = 0; i < GETS_MAX; i++) {
+        if (reads[i].exec.participant != NULL) { participant_finish(&reads[i].exec); }
+        buf_deinit(&reads[i].payload);
+        bytes_unref(reads[i].value);
+        reads[i] = (struct get){0};
+    }
+    return teardown(state);
+}
+
+static void test_gets_of_a_turn_share_a_job_and_keep_their_snapshots(void **state) {
+    (void)state;
+    (void)put(KEY("b"), "other");
+    start_get(2, KEY("b"));
+    assert_int_equal(participant_deadline_ns(node(1)->participant), world->now_ns);
+    get_in_one_turn(2);
+    (void)put(KEY("a"), "2");
+    fake_jobs_finish(&jobs);
+    gets_show(0, 2, "1");
+    gets_show(2, 3, "other");
+    assert_int_equal(jobs.accepted[JOB_CACHED], 1);
+    assert_int_equal(jobs.accepted[JOB_SHORT], 0);
+    assert_int_equal(mark_count("participant.batched_read_on_loop"), 0);
+}
+
+static void test_small_batch_is_answered_in_its_turn(void **state) {
+    (void)state;
+    get_in_one_turn(BATCH_MIN - 1);
+    gets_show(0, BATCH_MIN - 1, "1");
+}
+
+static void test_small_batches_are_offloaded_only_after_a_large_one(void **state) {
+    (void)state;
+    get_in_one_turn(BATCH_MIN);
+    for (uint32_t i = 0; i < 20; i++) {
+        world_read(node(1), fresh(), KEY("a"), NULL);
+        assert_int_equal(call.ended, i >= 8);
+        fake_jobs_finish(&jobs);
+        shows("1");
+    }
+}
+
+static void test_rejected_batch_is_answered_in_its_turn(void **state) {
+    (void)state;
+    jobs.refuses = true;
+    get_in_one_turn(BATCH_MIN);
+    gets_show(0, BATCH_MIN, "1");
+}
+
+static void test_batch_leaves_cache_misses_to_short_jobs(void **state) {
+    (void)state;
+    cold = true;
+    get_in_one_turn(BATCH_MIN);
+    fake_jobs_finish(&jobs);
+    gets_show(0, BATCH_MIN, "1");
+    assert_int_equal(jobs.accepted[JOB_SHORT], BATCH_MIN);
+}
+
+static void test_batch_holds_few_large_values(void **state) {
+    (void)state;
+    static char large[100000];
+    memset(large, 'x', sizeof(large) - 1);
+    (void)put(KEY("a"), large);
+    get_in_one_turn(GETS_MAX);
+    (void)put(KEY("a"), "later");
+    fake_jobs_finish(&jobs);
+    gets_show(0, GETS_MAX, large);
+    assert_int_equal(mark_count("participant.batched_read_on_loop"), 2);
+    assert_int_equal(jobs.accepted[JOB_SHORT], 0);
+}
+
+static void test_canceled_gets_leave_the_rest_of_their_batch(void **state) {
+    (void)state;
+    get_in_one_turn(4);
+    participant_finish(&reads[0].exec);
+    fake_jobs_run(&jobs);
+    participant_finish(&reads[1].exec);
+    fake_jobs_done(&jobs);
+    assert_int_equal(reads[0].answers + reads[1].answers, 0);
+    gets_show(2, 4, "1");
+}
+
+// CHECKED_BEFORE
+static void test_batch_below_the_gc_threshold_is_read_again(void **state) {
+    (void)state;
+    get_in_one_turn(BATCH_MIN);
+    const struct hlc_ts second = put(KEY("a"), "2");
+    world_run(world, 100);
+    world_frontier(world, WORLD_LEFT, second);
+    compact(1);
+    fake_jobs_finish(&jobs);
+    world_turn(node(1));
+    fake_jobs_finish(&jobs);
+    gets_show(0, BATCH_MIN, "2");
+}
+
+// CONFIRMED_BEFORE
+static void test_batch_of_a_deposed_leader_is_not_served(void **state) {
+    (void)state;
+    get_in_one_turn(BATCH_MIN);
+    fake_jobs_run(&jobs);
+    world->cut = 1;
+    world_run(world, 3000);
+    fake_jobs_done(&jobs);
+    world->cut = 0;
+    world_run(world, 1000);
+    for (uint32_t i = 0; i < BATCH_MIN; i++) {
+        assert_int_equal(reads[i].status, STATUS_NOT_LEADER);
+    }
+}
+
+// The teardown returns the first batch after the participant is freed.
+static void test_node_may_end_with_batches_queued_and_under_way(void **state) {
+    (void)state;
+    get_in_one_turn(BATCH_MIN);
+    start_get(BATCH_MIN, KEY("a"));
+    assert_int_equal(jobs.count, 1);
+    assert_true(participant_wants_turn(node(1)->participant));
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
+#define BATCH_TEST(function) \
+    cmocka_unit_test_setup_teardown(function, setup_batches, teardown_batches)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
@@ -433,6 +619,16 @@ int main(void) {
         TEST(test_cancelled_read_abandons_its_job),
         TEST(test_deadline_of_another_gateway_ends_the_job),
         TEST(test_node_may_end_with_jobs_under_way),
+        BATCH_TEST(test_gets_of_a_turn_share_a_job_and_keep_their_snapshots),
+        BATCH_TEST(test_small_batch_is_answered_in_its_turn),
+        BATCH_TEST(test_small_batches_are_offloaded_only_after_a_large_one),
+        BATCH_TEST(test_rejected_batch_is_answered_in_its_turn),
+        BATCH_TEST(test_batch_leaves_cache_misses_to_short_jobs),
+        BATCH_TEST(test_batch_holds_few_large_values),
+        BATCH_TEST(test_canceled_gets_leave_the_rest_of_their_batch),
+        BATCH_TEST(test_batch_below_the_gc_threshold_is_read_again),
+        BATCH_TEST(test_batch_of_a_deposed_leader_is_not_served),
+        BATCH_TEST(test_node_may_end_with_batches_queued_and_under_way),
     };
     return cmocka_run_group_tests_name("participant_job", tests, NULL, NULL);
 }

@@ -15,6 +15,7 @@
 enum { PENDING_MAX = 64, DEADLINE_MS = 3000, WORLD_WAITS_MAX = 8 };
 
 struct dispatch_limits world_dispatch_limits = {4096, 1 << 20, 4096, 256, 1000000000};
+uint32_t world_read_offload_min;
 
 // --- The outside world of a node ---
 
@@ -221,6 +222,7 @@ static void create_router(struct world_node *node) {
         .recover = on_recover,
         .ctx = node,
         .waits_max = WORLD_WAITS_MAX,
+        .read_offload_min = world_read_offload_min,
         .tells_waits = true,
     });
     const struct router_config config = {
@@ -346,6 +348,7 @@ uint32_t world_leader(struct world *self, struct shard_id shard) {
 // --- Time and messages ---
 
 void world_turn(struct world_node *node) {
+    participant_turn(node->participant);
     replica_table_turn(node->table);
     struct log_completion done[FAKE_LOG_SHARDS_MAX];
     const uint32_t count = node->disk_hangs ? 0 : fake_log_sync(node->log, done);
@@ -408,6 +411,7 @@ void world_run(struct world *self, uint64_t ms) {
                 participant_on_time(node->participant);
                 router_on_time(node->router);
             }
+            participant_turn(node->participant);
             ASSERT(participant_deadline_ns(node->participant) > self->now_ns);
             ASSERT(router_deadline_ns(node->router) > self->now_ns);
             world_turn(node);

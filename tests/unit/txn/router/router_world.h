@@ -83,6 +83,7 @@ struct world {
 
 // Of the worlds that are created from now on.
 extern struct dispatch_limits world_dispatch_limits;
+extern uint32_t world_read_offload_min;
 
 // first_leaders: leaderships as above at once; otherwise nobody campaigns before its time.
 struct world *world_create(uint32_t calls_max, uint32_t served_max, bool first_leaders);
