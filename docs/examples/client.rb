@@ -79,7 +79,7 @@ class Client
 
   # Adds to a counter, once. Returns the commit's timestamp.
   def add(key, amount)
-    request = PB::CommitRequest.new(keyspace: @keyspace, txn_id: SecureRandom.bytes(16), hlc: @hlc,
+    request = PB::CommitRequest.new(keyspace: @keyspace, txn_id: new_txn_id, hlc: @hlc,
                                     mutations: [{ merge: { key: key.b, type: :MERGE_TYPE_COUNTER, amount: } }])
     doubt = false
     answer = repeat do |deadline|
@@ -97,7 +97,7 @@ class Client
 
   # Runs the block and commits its writes, once. Returns the commit's timestamp.
   def transact
-    first = { keyspace: @keyspace, txn_id: SecureRandom.bytes(16) }
+    first = { keyspace: @keyspace, txn_id: new_txn_id }
     answer = repeat do |deadline|
       txn = Transaction.new(stub, deadline)
       first[:begin] = txn.ask(begin: { **first, hlc: @hlc }).begun.begin
@@ -110,7 +110,7 @@ class Client
       told = settle(first[:txn_id], txn.home)
       next told unless told.result == :COMMIT_RESULT_ABORTED
 
-      first[:txn_id] = SecureRandom.bytes(16)
+      first[:txn_id] = new_txn_id
       raise
     ensure
       txn&.close
@@ -149,6 +149,9 @@ class Client
       sleep pause
     end
   end
+
+  # Starts with the time in milliseconds, because ascending IDs are cheaper to store.
+  def new_txn_id = [Process.clock_gettime(Process::CLOCK_REALTIME, :millisecond)].pack('Q>')[2, 6] + SecureRandom.bytes(10)
 
   def settle(txn_id, key)
     request = PB::TxnStatusRequest.new(keyspace: @keyspace, txn_id:, key:, settle: true)
