@@ -300,6 +300,8 @@ void gateway__queue_init(struct gateway *self);
 // Returns true if the commit has to wait; the queue then restarts or ends it. Either way, the queue
 // may replace the call's `done` until the call ends.
 bool gateway__queue_enter(struct gateway *self, struct router_call *call, bool is_one_phase);
+// Returns the commit's age for wait-die; zero = now.
+struct hlc_ts gateway__queue_begin(const struct router_call *call);
 // Releases the keys that are reserved for a retry of the transaction, if any.
 void gateway__queue_forfeit(struct gateway *self, struct txn_id txn);
 void gateway__queue_close(struct gateway *self);

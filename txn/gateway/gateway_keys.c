@@ -13,7 +13,7 @@ static struct gateway_key *add(struct gateway_key_set *set, struct slice name,
     const uint64_t hash = hash64(name, 0);
     for (uint32_t i = 0; i < set->count; i++) {
         struct gateway_key *key = &set->keys[i];
-        if (key->hash != hash) { continue; }
+        if (key->hash != hash || !slice_equal(key->name, name)) { continue; }
         if (key->mode != mode) { key->mode = GATEWAY_KEY_EXCLUSIVE; }
         return key;
     }
@@ -43,6 +43,7 @@ void gateway__keys_collect(struct gateway_key_set *set, struct command_commit_re
         struct command_mutation write;
         if (command_commit_next_mutation(reader, &write) != STATUS_OK) { return; }
         if (write.kind == COMMAND_DELETE_RANGE || command_is_of_effect(write.kind)) { continue; }
+        if (i == 0) { set->home = write.key; }
         add(set, write.key, mode_of(&write, is_one_phase))->is_put = write.kind == COMMAND_PUT;
     }
 }
@@ -111,14 +112,15 @@ bool gateway__keys_conflict(const struct gateway_keys *self, const struct gatewa
     return true;
 }
 
-// Only a put is certain to create a version.
+// Only a put is certain to create a version. A hash collision must not count as one.
 void gateway__keys_mark_stale(const struct gateway_keys *self, const struct gateway_key_set *set,
                               struct hlc_ts timestamp) {
     for (uint32_t i = 0; i < set->count; i++) {
         const struct gateway_key *key = &set->keys[i];
         if (!key->is_put) { continue; }
         for (struct gateway_key *at = self->waiters[bucket_of(key)]; at != NULL; at = at->next) {
-            if (at->hash == key->hash && at->is_read && hlc_before(at->set->snapshot, timestamp)) {
+            if (at->is_read && slice_equal(at->name, key->name) &&
+                hlc_before(at->set->snapshot, timestamp)) {
                 at->set->stale = at;
                 at->set->stale_at = timestamp;
             }

@@ -36,6 +36,7 @@ enum gateway_keys_state { GATEWAY_KEYS_IDLE, GATEWAY_KEYS_WAITING, GATEWAY_KEYS_
 struct gateway_key_set {
     struct txn_id txn;
     struct hlc_ts snapshot;  // of its reads; zero = it has none
+    struct slice home;       // the key of its first mutation; empty if that takes no key
     uint64_t arrived_ns;
     enum gateway_keys_state state;
     uint32_t count;

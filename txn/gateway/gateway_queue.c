@@ -3,8 +3,9 @@
 // each other on the shards (docs/internals/protocols/commit-queue.md). Each has a ticket:
 //
 //   WAITING --> READY --> RUNNING --> answered: freed
-//                            |
-//                            +------> stale read: AWAITING_RETRY, until the retry replaces it
+//                | ^         |
+//                v |         +------> stale read: AWAITING_RETRY, until the retry replaces it
+//             LOOKING_UP
 //
 // Answers arrive in callbacks of the router, which must not start calls. So releasing keys only
 // sets timers, and every waiter is started by its own timer.
@@ -17,6 +18,8 @@
 #include "txn/gateway/gateway_internal.h"
 
 #include <utlist.h>
+
+#include <stddef.h>
 
 #define TURN_NS      UINT64_C(1000000000)  // the longest turn, including retries
 #define WAIT_NS      UINT64_C(1000000000)  // the longest wait
@@ -32,7 +35,13 @@ enum {
     PENALTY_MAX = 16,
 };
 
-enum ticket_state { TICKET_WAITING, TICKET_READY, TICKET_RUNNING, TICKET_AWAITING_RETRY };
+enum ticket_state {
+    TICKET_WAITING,
+    TICKET_READY,
+    TICKET_LOOKING_UP,
+    TICKET_RUNNING,
+    TICKET_AWAITING_RETRY,
+};
 
 struct gateway_ticket {
     struct gateway *gateway;
@@ -41,6 +50,7 @@ struct gateway_ticket {
     struct router_call *call;  // NULL while AWAITING_RETRY
     void (*done)(struct router_call *call, const struct router_result *result);  // the caller's
     struct timer timer;
+    struct hlc_ts begin;  // when the first commit with this ID arrived
     uint64_t started_ns;  // after any wait
     uint64_t turn_end_ns;
     struct gateway_key_conflict conflict;  // WAITING
@@ -48,6 +58,8 @@ struct gateway_ticket {
     struct gateway_ticket *next;
     struct gateway_ticket **bucket;  // by ID
     struct gateway_ticket *bucket_next;
+    struct router_call lookup;  // LOOKING_UP
+    bool is_uncommitted;        // no copy of the commit has committed
     struct gateway_key_set set;
     struct gateway_key keys[];
 };
@@ -153,17 +165,20 @@ static bool is_blocked(struct gateway_ticket *ticket, uint64_t now_ns, bool has_
                                   overtakes_all ? 0 : now_ns - OVERTAKE_NS, &ticket->conflict);
 }
 
+static uint64_t wait_end_ns(const struct router_call *call, uint64_t now_ns) {
+    const uint64_t left_ns = call->deadline_ns > now_ns ? call->deadline_ns - now_ns : 0;
+    return now_ns + min_u64(WAIT_NS, MUTANT(QUEUE_IGNORES_DEADLINE) ? left_ns : left_ns / 2);
+}
+
 static void begin_wait(struct gateway_ticket *ticket, uint64_t now_ns) {
     struct gateway_queue *queue = &ticket->gateway->queue;
     struct router_call *call = ticket->call;
-    const uint64_t left_ns = call->deadline_ns > now_ns ? call->deadline_ns - now_ns : 0;
     ticket->state = TICKET_WAITING;
     call->id = GATEWAY_ID_QUEUE;
     (void)gateway__keys_move(&queue->keys, &ticket->set, GATEWAY_KEYS_WAITING);
     DL_APPEND(queue->waiters, ticket);
     ticket->gateway->stats.queued++;
-    set_timer(ticket,
-              now_ns + min_u64(WAIT_NS, MUTANT(QUEUE_IGNORES_DEADLINE) ? left_ns : left_ns / 2));
+    set_timer(ticket, wait_end_ns(call, now_ns));
     story_turn(call->story, now_ns, COMMAND_WAIT_LOCK);
     trace_note(ticket->gateway->config.trace, &ticket->set.txn,
                (struct trace_event){.kind = TRACE_WAITS,
@@ -201,6 +216,33 @@ static void wake_waiters(void *ctx) {
     }
 }
 
+// --- Early rejection ---
+
+// A payload with NOT_FOUND means that the ID is prepared.
+static void on_looked_up(struct router_call *lookup, const struct router_result *result) {
+    struct gateway_ticket *ticket =
+        (struct gateway_ticket *)(void *)((char *)lookup - offsetof(struct gateway_ticket, lookup));
+    ticket->is_uncommitted = result->status == STATUS_NOT_FOUND &&
+                             result->certificate.method != COMMAND_METHOD_NONE &&
+                             (result->payload.size == 0 || MUTANT(PREPARED_REFUSED_EARLY));
+    if (!ticket->is_uncommitted) { ticket->set.stale = NULL; }
+    ticket->state = TICKET_READY;
+    set_timer(ticket, TIMER_AT_ONCE);
+}
+
+// Another copy of a commit may have committed before its reads went stale, but none can afterward.
+// So one read at the home shard replaces a prepare and an abort in the log of every participant.
+static void look_up(struct gateway_ticket *ticket) {
+    ticket->state = TICKET_LOOKING_UP;
+    ticket->lookup = (struct router_call){
+        .kind = COMMAND_TXN_STATUS,
+        .key = ticket->set.home,
+        .payload = slice_make(ticket->set.txn.v, sizeof(ticket->set.txn.v)),
+        .deadline_ns = wait_end_ns(ticket->call, gateway__now(ticket->gateway)),
+        .done = on_looked_up};
+    router_start(ticket->gateway->config.router, &ticket->lookup);
+}
+
 // --- Running ---
 
 static void set_running(struct gateway_ticket *ticket) {
@@ -210,12 +252,15 @@ static void set_running(struct gateway_ticket *ticket) {
     }
 }
 
-// Another copy of a commit may have committed before its reads went stale. Only the shards know.
 static void resume(struct gateway_ticket *ticket) {
     struct router_call *call = ticket->call;
+    if (ticket->set.stale != NULL && !ticket->is_uncommitted && ticket->set.home.size > 0) {
+        look_up(ticket);
+        return;
+    }
     set_running(ticket);
     call->id = 0;
-    if (ticket->set.stale != NULL && (call->is_only_copy || MUTANT(REPEAT_REFUSED_EARLY))) {
+    if (ticket->set.stale != NULL && ticket->is_uncommitted) {
         gateway__tell_stale(ticket->gateway, call, &ticket->set, ticket->is_one_phase);
     } else {
         gateway__start(ticket->gateway, call);
@@ -230,6 +275,9 @@ static void on_timer(void *ctx) {
         break;
     case TICKET_READY:
         resume(ticket);
+        break;
+    case TICKET_LOOKING_UP:
+        ASSERT(false);  // the router enforces the deadline
         break;
     case TICKET_RUNNING:
         release_keys(ticket);
@@ -263,6 +311,9 @@ static void mark_stale(const struct gateway_ticket *ticket, const struct router_
 static void on_done(struct router_call *call, const struct router_result *result) {
     struct gateway_ticket *ticket = call->ticket;
     if (ticket->state == TICKET_WAITING) { end_wait(ticket, gateway__now(ticket->gateway)); }
+    if (ticket->state == TICKET_LOOKING_UP) {
+        router_cancel(ticket->gateway->config.router, &ticket->lookup);
+    }
     detach_call(ticket);
     if (is_stale_read(result)) {
         await_retry(ticket);
@@ -291,6 +342,7 @@ static struct gateway_ticket *create(struct gateway *self, struct router_call *c
     ticket->done = call->done;
     ticket->timer = (struct timer){.fire = on_timer, .ctx = ticket};
     ticket->bucket = bucket;
+    ticket->is_uncommitted = call->is_only_copy || MUTANT(REPEAT_REFUSED_EARLY);
     ticket->set.keys = ticket->keys;
     ticket->started_ns = ticket->set.arrived_ns = gateway__now(self);
     LL_PREPEND2(*bucket, ticket, bucket_next);
@@ -306,12 +358,14 @@ bool gateway__queue_enter(struct gateway *self, struct router_call *call, bool i
     struct gateway_ticket **bucket = bucket_of(&self->queue, reader.txn);
     struct gateway_ticket *earlier = find(*bucket, reader.txn);
     if (earlier != NULL && earlier->state != TICKET_AWAITING_RETRY) { return false; }
+    const struct hlc_ts begin = earlier != NULL ? earlier->begin : gateway__clock(self);
     const uint64_t turn_end_ns = earlier != NULL ? accept_retry(earlier) : 0;
     if (self->queue.ticket_count == self->config.queue_max) { return false; }
 
     struct gateway_ticket *ticket =
         create(self, call, bucket, reader.read_count + reader.mutation_count);
     const uint64_t now_ns = ticket->set.arrived_ns;
+    ticket->begin = begin;
     ticket->is_one_phase = is_one_phase;
     gateway__keys_collect(&ticket->set, &reader, is_one_phase);
     if (!bypasses(ticket)) {
@@ -325,13 +379,22 @@ bool gateway__queue_enter(struct gateway *self, struct router_call *call, bool i
     return false;
 }
 
+// A commit that got its age only at its turn would be the youngest on every shard, and wait-die
+// would abort it at any lock.
+struct hlc_ts gateway__queue_begin(const struct router_call *call) {
+    if (call->begin.v != 0 || call->ticket == NULL || MUTANT(QUEUE_FORGETS_AGE)) {
+        return call->begin;
+    }
+    return call->ticket->begin;
+}
+
 void gateway__queue_init(struct gateway *self) {
     heap_init(&self->queue.timers);
     self->queue.wake = (struct timer){.fire = wake_waiters, .ctx = self};
 }
 
 static void close_ticket(struct gateway_ticket *ticket) {
-    if (ticket->state == TICKET_WAITING || ticket->state == TICKET_READY) {
+    if (ticket->call != NULL && ticket->state != TICKET_RUNNING) {
         gateway__end_call(ticket->call, STATUS_CANCELLED, "the node is stopping");
         return;
     }

@@ -370,7 +370,7 @@ void gateway__txn_start(struct gateway *self, struct router_call *call) {
         return;
     }
     txn->call = call;
-    txn->begin = call->begin;
+    txn->begin = gateway__queue_begin(call);
     txn->started_ns = gateway__now(self);
     txn->deadline_ns = call->deadline_ns;
     call->id = GATEWAY_ID_TXN | txn->place;

@@ -12,6 +12,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/command/command_claim.h"
 #include "txn/participant/participant_internal.h"
@@ -22,6 +23,8 @@
 #define COMMIT_WAIT_NS  UINT64_C(3000000000)  // commits wait no longer for one claim
 #define RESERVE_NS      UINT64_C(1000000000)  // nor beyond this before their deadline
 #define PREPARE_WAIT_NS UINT64_C(100000000)   // a prepare: others may wait for its other parts
+#define STARVING_NS     UINT64_C(1000000000)  // the age from which a claimant is starving
+#define STARVED_NS_MAX  UINT64_C(30000000000)
 
 // --- Taking and giving back ---
 
@@ -94,12 +97,24 @@ bool participant__exec_claim(struct participant_exec *self, struct replica *repl
 
 // --- Writers ---
 
-// What another transaction holds. Ranges pass: they are rare, and this is a hint.
-static const struct participant_claim *foreign_claim(struct participant_exec *self,
-                                                     struct txn_id txn, struct slice commit) {
+// How old the transaction was when it claimed the key, or 0 if it was not starving. That age spans
+// its failed attempts, so it is enough time for one more.
+static uint64_t starved_ns(const struct participant_exec *self,
+                           const struct participant_claim *claim) {
     struct participant *participant = self->participant;
-    struct command_commit_reader reader = command_commit_mutations(commit);
-    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+    if (!env_has_version(participant->config.env, CLUSTER_VERSION_11)) { return 0; }
+    const uint64_t held_us = (participant__now(participant) - claim->since_ns) / 1000;
+    const uint64_t claimed_us = participant__wall(participant) - held_us;
+    const uint64_t age_ns = (claimed_us - min_u64(claimed_us, hlc_wall_us(claim->begin))) * 1000;
+    return age_ns < STARVING_NS ? 0 : min_u64(age_ns, STARVED_NS_MAX);
+}
+
+// Finds the next written key that another transaction holds. Ranges pass: they are rare, and this
+// is a hint.
+static const struct participant_claim *next_claim(struct participant_exec *self, struct txn_id txn,
+                                                  struct command_commit_reader *reader) {
+    struct participant *participant = self->participant;
+    for (struct command_mutation mutation; command_commit_each(reader, &mutation);) {
         if (mutation.kind == COMMAND_DELETE_RANGE || command_is_of_effect(mutation.kind)) {
             continue;
         }
@@ -116,32 +131,69 @@ static uint64_t prepare_wait_ns(const struct participant_exec *self) {
     return PREPARE_WAIT_NS + 2 * participant__farthest_ns(self->participant, self->shard);
 }
 
-// Counts from the claim, since the request may have come again and again. A hint never costs a
-// request its deadline.
-static uint64_t wait_until(const struct participant_exec *self,
-                           const struct participant_claim *claim) {
-    const uint64_t reserve = self->deadline_ns > RESERVE_NS ? self->deadline_ns - RESERVE_NS : 0;
-    const uint64_t most = self->kind == COMMAND_PREPARE ? self->arrived_ns + prepare_wait_ns(self)
-                                                        : claim->since_ns + COMMIT_WAIT_NS;
-    return most < reserve ? most : reserve;
+// A hint never costs a request its deadline.
+static uint64_t before_deadline(const struct participant_exec *self, uint64_t until_ns) {
+    return min_u64(until_ns, self->deadline_ns > RESERVE_NS ? self->deadline_ns - RESERVE_NS : 0);
+}
+
+// Counts from the claim, since the request may have come again and again.
+static uint64_t protected_until(const struct participant_exec *self,
+                                const struct participant_claim *claim) {
+    const uint64_t age_ns = MUTANT(STARVING_CLAIM_BRIEF) ? 0 : starved_ns(self, claim);
+    return before_deadline(self, claim->since_ns + max_u64(COMMIT_WAIT_NS, age_ns));
+}
+
+static bool park(struct participant_exec *self, const struct participant_claim *claim,
+                 uint64_t until_ns) {
+    story_holder(self->story, claim->txn);
+    const struct txn_id name = name_of(slice_make(claim->key, claim->key_size));
+    return participant__park_in_line(self, WAITROOM_PASSES_BY, name,
+                                     min_u64(again_ns(self, claim), until_ns));
+}
+
+static bool outranks(const struct participant_exec *self, const struct participant_claim *claim,
+                     const struct command_prepare_view *prepare) {
+    return starved_ns(self, claim) > 0 &&
+           txn_is_older(claim->begin, claim->txn, prepare->begin, prepare->txn) &&
+           participant__now(self->participant) < protected_until(self, claim);
+}
+
+enum participant_yield participant__yield_to_starving(struct participant_exec *self,
+                                                      const struct command_prepare_view *prepare,
+                                                      struct participant_blocker *out) {
+    if (self->participant->claims.count == 0 || MUTANT(STARVING_CLAIM_PASSED)) {
+        return PARTICIPANT_PROCEEDS;
+    }
+    struct command_commit_reader reader = command_commit_mutations(prepare->part);
+    const struct participant_claim *claim = NULL;
+    do {
+        claim = next_claim(self, prepare->txn, &reader);
+    } while (claim != NULL && !outranks(self, claim, prepare));
+    if (claim == NULL) { return PARTICIPANT_PROCEEDS; }
+    if (self->alone && park(self, claim, protected_until(self, claim))) {
+        return PARTICIPANT_WAITS;
+    }
+    *out = (struct participant_blocker){claim->txn, claim->begin,
+                                        slice_make(claim->key, claim->key_size)};
+    return PARTICIPANT_ABORTS;
 }
 
 bool participant__waits_for_claim(struct participant_exec *self, struct txn_id txn,
                                   struct slice commit, struct command_response *out,
                                   bool *out_ended) {
     if (self->participant->claims.count == 0) { return false; }
-    const struct participant_claim *claim = foreign_claim(self, txn, commit);
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    const struct participant_claim *claim = next_claim(self, txn, &reader);
     *out_ended = false;
     if (claim == NULL) { return false; }
-    const uint64_t until = wait_until(self, claim);
+    const uint64_t until = self->kind == COMMAND_PREPARE
+                               ? before_deadline(self, self->arrived_ns + prepare_wait_ns(self))
+                               : protected_until(self, claim);
     if (participant__now(self->participant) >= until) {
         MARK("participant.write_passes_claim");
         return false;
     }
-    story_holder(self->story, claim->txn);
-    const uint64_t again = again_ns(self, claim);
-    const struct txn_id name = name_of(slice_make(claim->key, claim->key_size));
-    if (participant__park_in_line(self, WAITROOM_PASSES_BY, name, again < until ? again : until)) {
+    if (park(self, claim, until)) {
         MARK("participant.write_waits_for_claim");
         return true;
     }

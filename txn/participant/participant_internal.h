@@ -144,6 +144,13 @@ NODISCARD bool participant__exec_claim(struct participant_exec *self, struct rep
 NODISCARD bool participant__waits_for_claim(struct participant_exec *self, struct txn_id txn,
                                             struct slice commit, struct command_response *out,
                                             bool *out_ended);
+// A prepare does not pass the claim of an older transaction that is starving. It waits if it holds
+// no locks elsewhere. Otherwise the caller must abort it, and `out` describes the claim.
+enum participant_yield { PARTICIPANT_PROCEEDS, PARTICIPANT_WAITS, PARTICIPANT_ABORTS };
+struct participant_blocker;
+enum participant_yield participant__yield_to_starving(struct participant_exec *self,
+                                                      const struct command_prepare_view *prepare,
+                                                      struct participant_blocker *out);
 
 // --- participant_read.c ---
 

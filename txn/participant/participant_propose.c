@@ -428,7 +428,12 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
         self->begin = prepare->begin;
         return participant__park(self, blocker.txn, out);
     }
-    if (depends) { return refuse_prepare(self, replica, prepare, &blocker, out); }
+    const enum participant_yield yield =
+        depends ? PARTICIPANT_ABORTS : participant__yield_to_starving(self, prepare, &blocker);
+    if (yield == PARTICIPANT_WAITS) { return false; }
+    if (yield == PARTICIPANT_ABORTS) {
+        return refuse_prepare(self, replica, prepare, &blocker, out);
+    }
     bool ended = false;
     if (participant__waits_for_claim(self, prepare->txn, prepare->part, out, &ended)) {
         return ended;

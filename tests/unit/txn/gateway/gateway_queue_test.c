@@ -198,11 +198,11 @@ static void test_queue_waiter_is_overtaken_only_briefly(void **state) {
     assert_false(commit(2, "ab", "ab"));
     assert_true(commit(3, "b", "b"));
     world_advance(world, 201);
-    succeed(3);
+    answer(3, SNAPSHOT);
     assert_false(commit(4, "b", "b"));
-    succeed(1);
+    answer(1, SNAPSHOT);
     assert_false(is_sent(4));
-    succeed(2);
+    answer(2, SNAPSHOT);
     assert_true(is_sent(4));
 }
 
@@ -293,7 +293,7 @@ static void test_queue_waiter_is_canceled(void **state) {
     assert_false(commit(3, "a", "a"));
     gateway_cancel(world->gateway, &clients[2].call);
     assert_int_equal(clients[2].result.status, STATUS_CANCELLED);
-    succeed(1);
+    answer(1, SNAPSHOT);
     assert_true(is_sent(3));
 }
 
@@ -319,12 +319,66 @@ static void test_queue_sends_a_waiter_whose_reads_are_current(void **state) {
     assert_true(is_sent(3));
 }
 
+// Commit 2 goes stale while it waits. Returns the lookup of its ID at its home shard.
+static struct router_call *go_stale(const char *writes, struct shard_id home) {
+    assert_true(commit(1, "a", "a"));
+    assert_false(commit(2, "a", writes));
+    answer(1, SNAPSHOT + 2);
+    struct router_call *lookup = world_find(world, COMMAND_TXN_STATUS, home);
+    assert_non_null(lookup);
+    assert_int_equal(lookup->payload.data[0], 2);
+    return lookup;
+}
+
+static void test_queue_rejects_a_stale_waiter_that_its_home_does_not_know(void **state) {
+    (void)state;
+    struct router_call *lookup = go_stale("hb", WORLD_B);
+    assert_false(commit(3, "a", "a"));
+    world_end(world, lookup,
+              &(struct router_result){.status = STATUS_NOT_FOUND,
+                                      .certificate.method = COMMAND_METHOD_LEASE});
+    assert_int_equal(clients[2].result.status, STATUS_ABORTED_RETRY);
+    assert_int_equal(world->call_count, 0);
+    assert_true(commit(2, "a", "hb"));
+}
+
 static void test_queue_sends_a_possible_duplicate_to_the_shard(void **state) {
     (void)state;
+    const struct command_certificate proof = {.method = COMMAND_METHOD_LEASE};
+    const struct router_result results[] = {
+        {.status = STATUS_OK, .certificate = proof},
+        {.status = STATUS_NOT_FOUND, .certificate = proof, .payload = SLICE_LITERAL("\1")},
+        {.status = STATUS_NOT_FOUND},
+        {.status = STATUS_DEADLINE_EXCEEDED},
+    };
+    for (size_t i = 0; i < sizeof(results) / sizeof(results[0]); i++) {
+        world_end(world, go_stale("a", WORLD_A), &results[i]);
+        answer(2, SNAPSHOT + 1);  // it had committed through another gateway
+        assert_int_equal(clients[2].result.status, STATUS_OK);
+    }
+}
+
+static void test_queue_lookup_is_canceled(void **state) {
+    (void)state;
+    (void)go_stale("a", WORLD_A);
+    gateway_cancel(world->gateway, &clients[2].call);
+    assert_int_equal(clients[2].result.status, STATUS_CANCELLED);
+    assert_int_equal(world->call_count, 0);
+    (void)go_stale("a", WORLD_A);  // the gateway stops during this one
+}
+
+static void test_queue_age_includes_waits_and_retries(void **state) {
+    (void)state;
+    struct command_prepare_view prepare;
+    const uint64_t arrived_us = env_wall_us(&world->env);
     contend();
-    answer(1, SNAPSHOT + 2);
-    answer(2, SNAPSHOT + 1);  // it had committed through another gateway
-    assert_int_equal(clients[2].result.status, STATUS_OK);
+    world_advance(world, 30);
+    answer(1, SNAPSHOT);
+    reject(2);
+    world_advance(world, 30);
+    assert_true(commit(2, "a", "ah"));
+    (void)world_prepare(world, WORLD_B, &prepare);
+    assert_int_equal(hlc_wall_us(prepare.begin), arrived_us);
 }
 
 static bool copy_queued(void *ctx, const struct gateway_queued *waiter) {
@@ -369,6 +423,9 @@ int main(void) {
         QUEUE_TEST(test_queue_rejects_a_stale_waiter_early),
         QUEUE_TEST(test_queue_sends_a_waiter_whose_reads_are_current),
         QUEUE_TEST(test_queue_sends_a_possible_duplicate_to_the_shard),
+        QUEUE_TEST(test_queue_rejects_a_stale_waiter_that_its_home_does_not_know),
+        QUEUE_TEST(test_queue_lookup_is_canceled),
+        QUEUE_TEST(test_queue_age_includes_waits_and_retries),
         QUEUE_TEST(test_queue_reports_the_key_and_its_holder),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -255,6 +255,34 @@ static void test_a_prepare_waits_longer_for_a_distant_holder(void **state) {
     world_call_deinit(&call);
 }
 
+// Regression: prepares passed every claim after 100 ms, so a slower transaction never committed.
+static void test_a_starving_holder_stops_younger_prepares(void **state) {
+    (void)state;
+    struct world_part part = {9, 9, hlc_from_wall(1700000000001000), KEY("b"),
+                              .value = SLICE_LITERAL("v")};
+    static struct world_call call;  // outlives a failed assertion
+    world_run(world, 4000);
+    held(3, 1, COMMAND_CLAIM_TAKE, KEY("b"));
+    world_prepare(world_node(world, 3), &call, &part, 20000);
+    run_until(&call, 50);
+    ends_with(&call, STATUS_OK);
+    assert_int_equal(world_answer(&call).reason, COMMAND_REASON_LOCKED);
+    assert_true(slice_equal(world_answer(&call).key, KEY("b")));
+    world_call_deinit(&call);
+
+    part.attempt++;
+    part.alone = true;
+    world_prepare(world_node(world, 3), &call, &part, 20000);
+    for (uint32_t second = 1; second <= 7; second++) {
+        world_run(world, 1000);
+        held(3, 1, COMMAND_CLAIM_RENEW, KEY("b"));
+        if (second <= 4) { assert_int_equal(call.ended, 0); }
+    }
+    ends_with(&call, STATUS_OK);
+    assert_int_equal(world_answer(&call).state, COMMAND_TXN_PREPARED);
+    world_call_deinit(&call);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_lease_the_next_waits_for_the_release, setup, teardown),
@@ -266,6 +294,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_lease_makes_nobody_miss_a_deadline, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lease_keeps_writers_for_a_while_only, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_prepare_waits_longer_for_a_distant_holder, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_starving_holder_stops_younger_prepares, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
