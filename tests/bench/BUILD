@@ -84,8 +84,10 @@ lightcone_cc_binary(
 lightcone_cc_binary(
     name = "count_load",
     srcs = ["count_load.c"],
+    visibility = ["//tests:__subpackages__"],
     deps = [
         ":program",
+        ":random",
         "//api/client",
         "//dataplane/base",
         "//dataplane/obs",

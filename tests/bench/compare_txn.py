@@ -8,7 +8,7 @@ two    a put of two keys on two shards beside a put of one: latency at 1 and at 
 bank   transfers between two accounts on two shards, reads validated: ours, etcd's Txn, PostgreSQL at SERIALIZABLE
 hot    256 writers of one counter: merges, which never abort, beside read-modify-write by unary calls, and by threads of
        lc_txn_run, with and without for_update
-zipf   two reads and two writes a transaction on 10 000 keys by zipf 0.99: how many abort
+zipf   two reads and two writes a transaction on 10 000 keys by zipf 0.99: how many abort, and lc_txn_run beside unary calls
 stale  how old what a follower serves is, with and without transactions in the background
 cost   segments between nodes, bytes of logs, entries and processor time of one transaction
 
@@ -253,7 +253,7 @@ def hot(arguments):
 
 def zipf(arguments):
     part = Part(arguments)
-    shares = []
+    shares, ratios = [], []
     with Ours() as peer:
         peer.create("zipf", ACCOUNTS)
         fill(part, peer, "zipf")
@@ -261,6 +261,11 @@ def zipf(arguments):
             result = part.txn(peer, "zipf", 64, "zipf")
             show(result, aborts(result))
             shares.append(result["aborts"] / max(result["tries"], 1))
+            command = [COUNT_LOAD, "--address", peer.address, "--keyspace", "zipf", "--zipf", str(ACCOUNTS), "--seconds", str(part.seconds)]
+            library = part.measure(peer, command, mode="run")
+            show(library, aborts(library))
+            ratios.append(library["ops_s"] / result["ops_s"])
+    part.goal("lc_txn_run to unary calls, zipf 0.99", statistics.median(ratios), ">= 0.8", statistics.median(ratios) >= 0.8)
     part.goal("aborted tries, zipf 0.99, 2 reads + 2 writes, 64 outstanding", statistics.median(shares), "stated", None)
     return part
 

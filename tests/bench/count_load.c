@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Threads that count up the same counters by reading and writing them, each through lc_txn_run: how
 // many transactions commit a second, in how many tries, and how long the slowest of them wait.
+// With --zipf they run the zipf workload of txn_load instead.
 //
 // Each thread keeps its own figures; the main thread adds them up when all have ended.
 #include "api/client/lightcone_txn.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/histogram.h"
 #include "tests/bench/program.h"
+#include "tests/bench/random.h"
 
 #include <getopt.h>
 #include <inttypes.h>
@@ -17,6 +19,7 @@
 #include <string.h>
 
 enum { WRITERS_MAX = 1024, COUNTERS_MAX = 16, ADDRESSES_MAX = 16, TIMEOUT_MS = 30000 };
+enum { ZIPF_READS = 2, ZIPF_KEYS = 4 };
 
 struct load {
     struct lc_client *client;
@@ -26,6 +29,9 @@ struct load {
     uint32_t writers;
     uint32_t counters;
     uint32_t window_ms;
+    uint32_t think_ms;
+    uint32_t zipf_keys;  // 0 = counters
+    struct zipf zipf;
     bool for_update;
     atomic_bool stopping;
 };
@@ -33,6 +39,8 @@ struct load {
 struct writer {
     const struct load *load;
     pthread_t thread;
+    struct prng prng;
+    uint32_t keys[ZIPF_KEYS];
     uint64_t tries;
     uint64_t done;
     uint64_t errors;
@@ -59,13 +67,44 @@ static enum status count_up(const struct load *load, struct lc_txn *txn, uint32_
     return lc_txn_put(txn, key, slice_from_string(text));
 }
 
+static void choose_keys(struct writer *self) {
+    for (uint32_t count = 0; count < ZIPF_KEYS;) {
+        self->keys[count] = zipf_key(&self->load->zipf, &self->prng);
+        uint32_t first = 0;
+        while (self->keys[first] != self->keys[count]) {
+            first++;
+        }
+        if (first == count) { count++; }
+    }
+}
+
+static enum status read_and_write(const struct writer *self, struct lc_txn *txn) {
+    char names[ZIPF_KEYS][24];
+    struct slice keys[ZIPF_KEYS];
+    struct lc_reply reply;
+    for (uint32_t i = 0; i < ZIPF_KEYS; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "key-%012" PRIu32, self->keys[i]);
+        keys[i] = slice_from_string(names[i]);
+    }
+    const struct lc_txn_read read = {
+        .keys = keys, .key_count = ZIPF_READS, .for_update = self->load->for_update};
+    enum status st = lc_txn_read(txn, &read, &reply);
+    lc_reply_free(&reply);
+    for (uint32_t i = ZIPF_READS; st == STATUS_OK && i < ZIPF_KEYS; i++) {
+        st = lc_txn_put(txn, keys[i], SLICE_LITERAL("1000"));
+    }
+    return st;
+}
+
 static enum status body(struct lc_txn *txn, void *ctx) {
     struct writer *self = ctx;
     self->tries++;
+    if (self->load->zipf_keys > 0) { return read_and_write(self, txn); }
     for (uint32_t i = 0; i < self->load->counters; i++) {
         const enum status st = count_up(self->load, txn, i);
         if (st != STATUS_OK) { return st; }
     }
+    if (self->load->think_ms > 0) { program_sleep_ms(self->load->think_ms); }
     return STATUS_OK;
 }
 
@@ -75,6 +114,7 @@ static void *write_on(void *arg) {
     const struct lc_txn_options options = {.keyspace = load->keyspace, .timeout_ms = TIMEOUT_MS};
     while (!atomic_load(&load->stopping)) {
         struct lc_reply reply;
+        if (load->zipf_keys > 0) { choose_keys(self); }
         const uint64_t began_ns = program_now_ns();
         const enum status st = lc_txn_run(load->client, &options, body, self, &reply);
         if (st == STATUS_OK) {
@@ -93,11 +133,12 @@ static void *write_on(void *arg) {
 
 static void print(const struct load *load, const struct writer *sum, double seconds) {
     const struct histogram *h = &sum->latency;
-    printf("{\"op\": \"count\", \"outstanding\": %" PRIu32 ", \"counters\": %" PRIu32
+    printf("{\"op\": \"%s\", \"outstanding\": %" PRIu32 ", \"counters\": %" PRIu32
            ", \"for_update\": %s, \"seconds\": %.2f, \"ops\": %" PRIu64 ", \"ops_s\": %.0f, "
            "\"tries\": %" PRIu64 ", \"aborts\": %" PRIu64 ", \"errors\": %" PRIu64 ", ",
-           load->writers, load->counters, load->for_update ? "true" : "false", seconds, sum->done,
-           (double)sum->done / seconds, sum->tries, sum->tries - sum->done, sum->errors);
+           load->zipf_keys > 0 ? "zipf" : "count", load->writers, load->counters,
+           load->for_update ? "true" : "false", seconds, sum->done, (double)sum->done / seconds,
+           sum->tries, sum->tries - sum->done, sum->errors);
     printf("\"p50_us\": %.1f, \"p99_us\": %.1f, \"max_us\": %.1f}\n",
            (double)histogram_percentile(h, 50) / 1e3, (double)histogram_percentile(h, 99) / 1e3,
            (double)h->ns_max / 1e3);
@@ -110,6 +151,7 @@ static void run(struct load *load) {
     histogram_init(&sum->latency);
     for (uint32_t i = 0; i < load->writers; i++) {
         writers[i].load = load;
+        prng_init(&writers[i].prng, random_seed() + i);
         histogram_init(&writers[i].latency);
         if (pthread_create(&writers[i].thread, NULL, write_on, &writers[i]) != 0) { abort(); }
     }
@@ -133,6 +175,8 @@ static const char usage[] = "usage: count_load --address HOST:PORT[,HOST:PORT...
                             "  --keyspace NAME    (bench)\n"
                             "  --writers N        threads (64)\n"
                             "  --counters N       that each transaction counts up (1)\n"
+                            "  --think-ms N       pause between counting and committing (0)\n"
+                            "  --zipf N           instead, read two and write two of N keys\n"
                             "  --seconds N        (5)\n"
                             "  --for-update       reads have the counters held\n";
 
@@ -147,6 +191,10 @@ static bool option_of(struct load *load, struct lc_config *config, int option, c
         return program_number(value, 1, WRITERS_MAX, &load->writers);
     case 'c':
         return program_number(value, 1, COUNTERS_MAX, &load->counters);
+    case 'z':
+        return program_number(value, 8, 100000000, &load->zipf_keys);
+    case 't':
+        return program_number(value, 0, TIMEOUT_MS, &load->think_ms);
     case 's':
         return program_seconds(value, &load->window_ms);
     case 'u':
@@ -162,6 +210,8 @@ static bool arguments(int argc, char **argv, struct load *load, struct lc_config
                                             {"keyspace", required_argument, NULL, 'k'},
                                             {"writers", required_argument, NULL, 'w'},
                                             {"counters", required_argument, NULL, 'c'},
+                                            {"zipf", required_argument, NULL, 'z'},
+                                            {"think-ms", required_argument, NULL, 't'},
                                             {"seconds", required_argument, NULL, 's'},
                                             {"for-update", no_argument, NULL, 'u'},
                                             {NULL, 0, NULL, 0}};
@@ -186,7 +236,9 @@ int main(int argc, char **argv) {
         (void)fprintf(stderr, "count_load: %s\n", err.message);
         return 1;
     }
+    if (load.zipf_keys > 0) { zipf_init(&load.zipf, load.zipf_keys); }
     run(&load);
+    zipf_deinit(&load.zipf);
     lc_close(load.client);
     return 0;
 }
