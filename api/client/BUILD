@@ -26,6 +26,8 @@ lightcone_cc_library(
         "failover.h",
         "follow.c",
         "follow.h",
+        "hot_key.c",
+        "hot_key.h",
         "link.c",
         "link.h",
         "lock.c",

@@ -10,6 +10,7 @@
 
 #include "api/client/admin.h"
 #include "api/client/decode.h"
+#include "api/client/hot_key.h"
 #include "api/client/lightcone.h"
 #include "api/client/link.h"
 #include "api/client/liveness.h"
@@ -200,6 +201,7 @@ struct lc_client {
     uint64_t run;
     struct buf message;  // being encoded
     struct lc_stats stats;
+    struct lc_hot_key hot_key;
     // The client's thread only.
     struct lc_rows rows;
 };

@@ -91,7 +91,8 @@ typedef enum status (*lc_txn_fn)(struct lc_txn *txn, void *ctx);
 // out of time; then the reason of the last try that was refused is returned, or else the deadline.
 // A try that was refused for a key is followed by tries that have it held (for_update) where the
 // body reads it alone or with up to 7 others, unless the body asks for keys to be held itself.
-// After 8 conflicts, a try first locks the keys that earlier ones read, up to 100.
+// A key that the body does not write is held only after 4 conflicts. After 8, a try first locks the
+// keys that earlier ones read, up to 100. The conflict of a try that took over 100 ms counts as 4.
 // result.attempts counts the tries; result.outcome is what is known. A status of the body's own is
 // returned as it is, with LC_ABORTED.
 NODISCARD enum status lc_txn_run(struct lc_client *self, const struct lc_txn_options *options,

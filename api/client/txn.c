@@ -124,6 +124,7 @@ static enum status lc_txn_rows(struct lc_txn *self, struct lc_reply *out) {
         return lc_txn_over(self, out);
     }
     lc_txn_note(self, &result);
+    if (self->snapshot_ns == 0) { self->snapshot_ns = lc__now_ns(); }
     lc__reply_fill(out, &result);
     return STATUS_OK;
 }
@@ -174,7 +175,12 @@ enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan, str
     proto_put_bytes(&w, 2, scan->end);
     proto_put_uint(&w, 3, scan->limit);
     proto_put_uint(&w, 4, scan->reverse ? 1 : 0);
-    return lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
+    const enum status st =
+        lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
+    for (uint32_t i = 0; self->reads != NULL && i < out->result.row_count; i++) {
+        lc__lock_set_add(self->reads, out->result.rows[i].key);
+    }
+    return st;
 }
 
 // --- Writes ---
@@ -206,6 +212,24 @@ static enum status lc_txn_note_home(struct lc_txn *self, const struct lc_mutatio
     return STATUS_OK;
 }
 
+static uint64_t lc_written_bit(struct slice key) {
+    uint64_t hash = 0;
+    for (size_t i = 0; i < key.size; i++) {
+        hash = hash * 31 + key.data[i];
+    }
+    return hash % LC_WRITTEN_BITS;
+}
+
+static void lc_txn_note_written(struct lc_txn *self, struct slice key) {
+    const uint64_t bit = lc_written_bit(key);
+    self->written[bit / 8] |= (uint8_t)(1U << bit % 8);
+}
+
+bool lc__txn_has_written(const struct lc_txn *self, struct slice key) {
+    const uint64_t bit = lc_written_bit(key);
+    return (self->written[bit / 8] & 1U << bit % 8) != 0;
+}
+
 enum status lc_txn_write(struct lc_txn *self, const struct lc_mutation *mutations, uint32_t count) {
     struct proto_writer w;
     enum status st = STATUS_OK;
@@ -213,6 +237,7 @@ enum status lc_txn_write(struct lc_txn *self, const struct lc_mutation *mutation
     for (uint32_t i = 0; i < count && st == STATUS_OK; i++) {
         proto_writer_init(&w, &self->writes);
         lc__put_mutation(&w, 1, &mutations[i]);
+        lc_txn_note_written(self, mutations[i].key);
         st = w.status == STATUS_OK ? lc_txn_note_home(self, &mutations[i]) : w.status;
         bool full = self->writes.size > LC_TXN_WRITES_SOFT_MAX;
         if (st == STATUS_OK && full &&

@@ -51,6 +51,8 @@ struct lc_lock_set {
     uint32_t count;
 };
 
+enum { LC_WRITTEN_BITS = 2048 };
+
 struct lc_txn {
     struct lc_client *client;
     uint32_t keyspace;
@@ -60,6 +62,9 @@ struct lc_txn {
     const struct lc_contended *contended;  // the loop's; NULL = first try
     struct lc_lock_set *reads;             // the loop's; collects the keys read, unless NULL
     bool holds;                            // the caller has asked for keys to be held
+    struct lc_node *turn_at;               // whose commit queue expects this retry, or NULL
+    uint8_t written[LC_WRITTEN_BITS / 8];  // a Bloom filter of keys
+    uint64_t snapshot_ns;                  // when the first read returned; 0 = none has
     uint64_t deadline_ns;
     struct buf writes;  // mutations that were not sent yet, as they lie in a TransactWrite
     // The first key written, or tested: its shard keeps the outcome.
@@ -111,6 +116,8 @@ void lc__txn_hang_up(struct lc_txn *self);
 // --- txn.c ---
 // The key at which the outcome is kept.
 NODISCARD enum status lc__txn_set_home(struct lc_txn *self, struct slice key, bool is_range);
+// Ignores range deletions, and has rare false positives.
+bool lc__txn_has_written(const struct lc_txn *self, struct slice key);
 
 // --- txn_locks.c ---
 // Appends a key, unless the set is full or has it.

@@ -15,7 +15,8 @@
 
 // So often the outcome is only asked for: the commit may be on its way. Then it is settled.
 enum { LC_ASKS_BEFORE_SETTLING = 3, LC_ASK_MS_MAX = 2000 };
-enum { LC_STARVING_AFTER = 8 };  // conflicts
+enum { LC_LOCKING_AFTER = 4, LC_STARVING_AFTER = 8 };  // conflicts
+enum { LC_SLOW_MS = 100 };                             // from the first read to the commit
 static const uint64_t LC_MS = UINT64_C(1000000);
 
 // Jittered; false: it would be longer than there is time.
@@ -76,19 +77,33 @@ struct lc_loop {
     uint32_t conflicts;
     struct lc_lock_set locks;
     bool locks_rejected;
+    struct lc_node *turn_at;  // see lc_txn
 };
 
-static void lc_note_contended(struct lc_loop *self, const struct lc_result *result) {
-    struct lc_contended *contended = &self->contended;
-    const struct slice key = result->conflict_key;
-    if (self->holds || key.size == 0) { return; }
-    self->conflicts++;
-    lc__lock_set_promote(&self->locks, key);
+static void lc_note_contended(struct lc_contended *contended, struct slice key) {
     if (contended->count == LC_CONTENDED_MAX) { return; }
     for (uint32_t i = 0; i < contended->count; i++) {
         if (slice_equal(bytes_slice(contended->keys[i]), key)) { return; }
     }
     contended->keys[contended->count++] = bytes_copy(key);
+}
+
+// Locks are exclusive, whereas readers of a key share their turn in the gateway's commit queue. So
+// a key that the transaction only reads is locked only after several conflicts.
+// A slow attempt would miss its turn, so it counts as that many.
+static void lc_note_conflict(struct lc_loop *self, const struct lc_txn *txn, struct slice key,
+                             bool is_slow) {
+    self->conflicts += is_slow ? LC_LOCKING_AFTER : 1;
+    if (key.size == 0) { return; }
+    lc__lock_set_promote(&self->locks, key);
+    if (self->conflicts >= LC_LOCKING_AFTER || lc__txn_has_written(txn, key)) {
+        lc_note_contended(&self->contended, key);
+        return;
+    }
+    self->turn_at = txn->node;
+    (void)pthread_mutex_lock(&self->client->mu);
+    lc__hot_key_conflict(&self->client->hot_key, txn->keyspace, key);
+    (void)pthread_mutex_unlock(&self->client->mu);
 }
 
 static void lc_drop_contended(struct lc_contended *self) {
@@ -113,12 +128,16 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     struct lc_txn *txn = lc_txn_begin(self->client, &self->options);
     self->tries++;
     self->again = false;
-    const bool locks_all =
-        self->conflicts >= LC_STARVING_AFTER && !self->holds && !self->locks_rejected;
+    txn->turn_at = self->turn_at;
+    self->turn_at = NULL;
+    const bool locks_all = self->conflicts >= LC_STARVING_AFTER && self->locks.count > 0 &&
+                           !self->holds && !self->locks_rejected;
     if (!self->holds && !locks_all) { txn->contended = &self->contended; }
     enum status st = locks_all ? lc__lock_set_acquire(&self->locks, txn) : STATUS_OK;
-    if (self->conflicts + 1 >= LC_STARVING_AFTER) { txn->reads = &self->locks; }
+    if (self->conflicts + LC_LOCKING_AFTER >= LC_STARVING_AFTER) { txn->reads = &self->locks; }
     if (st == STATUS_OK) { st = body(txn, ctx); }
+    const bool is_slow =
+        txn->snapshot_ns != 0 && lc__now_ns() - txn->snapshot_ns > LC_SLOW_MS * LC_MS;
     if (st == STATUS_OK) {
         st = lc_txn_commit(txn, NULL, 0, out);
         ASSERT(st == out->result.status);
@@ -139,8 +158,10 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     self->options.begin = lc_txn_started(txn);
     self->retry_after_ms = txn->retry_after_ms;
     if (txn->holds) { self->holds = true; }
+    if (self->again && !self->holds && out->result.status == STATUS_ABORTED_RETRY) {
+        lc_note_conflict(self, txn, out->result.conflict_key, is_slow);
+    }
     lc_txn_close(txn);
-    if (self->again) { lc_note_contended(self, &out->result); }
 }
 
 // A try that time cut short has no reason to tell: the one before it, if there was one, has.
@@ -176,7 +197,9 @@ enum status lc_txn_run(struct lc_client *client, const struct lc_txn_options *op
         bool settled = out->result.known && out->result.status == STATUS_CANCELLED;
         if (settled && options->txn != NULL) { break; }
         if (settled) { lc_txn_id_make(loop.id); }
-        if (!loop.again ||
+        if (!loop.again) { break; }
+        // Others wait while the gateway keeps the turn.
+        if (loop.turn_at == NULL &&
             !lc_back_off(client, loop.tries, loop.retry_after_ms, loop.deadline_ns)) {
             break;
         }

@@ -199,15 +199,23 @@ static void lc_txn_not_sent(struct lc_txn *self) {
 
 // --- Opening ---
 
-static struct lc_node *lc_txn_route(struct lc_txn *self, struct slice key) {
-    struct lc_client *client = self->client;
+static struct lc_node *lc_txn_route_by(const struct lc_txn *self, struct slice key) {
     uint8_t full[SHARD_KEY_SIZE_MAX];
     shard_keyspace_prefix(self->keyspace, full);
     size_t size = key.size < SHARD_USER_KEY_SIZE_MAX ? key.size : SHARD_USER_KEY_SIZE_MAX;
     if (size > 0) { memcpy(full + SHARD_KEYSPACE_PREFIX_SIZE, key.data, size); }
+    return lc__map_route_near(self->client, slice_make(full, SHARD_KEYSPACE_PREFIX_SIZE + size),
+                              lc__now_ns());
+}
+
+static struct lc_node *lc_txn_route(struct lc_txn *self, struct slice key) {
+    struct lc_client *client = self->client;
+    struct lc_node *node = self->turn_at;
+    self->turn_at = NULL;
     (void)pthread_mutex_lock(&client->mu);
-    struct lc_node *node = lc__map_route_near(
-        client, slice_make(full, SHARD_KEYSPACE_PREFIX_SIZE + size), lc__now_ns());
+    if (!lc__node_is_usable(node, lc__now_ns())) {
+        node = lc_txn_route_by(self, lc__hot_key_route(&client->hot_key, self->keyspace, key));
+    }
     (void)pthread_mutex_unlock(&client->mu);
     return node;
 }

@@ -92,6 +92,15 @@ cluster_test(
 )
 
 cluster_test(
+    name = "contention_test",
+    data = [
+        ":fixtures",
+        "//tests/bench:count_load",
+    ],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "bank_test",
     data = [":fixtures"],
     tags = ["full"],

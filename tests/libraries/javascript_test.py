@@ -105,6 +105,7 @@ class JavaScriptTest(JobCase):
         relay.rules["Transact.get"] = iter([relay.passes, lambda forward, context: fail_with("PERMISSION_DENIED", context)])
         result = self.evaluate(relay, """say(await db.transact(async (txn) => {
               const value = await txn.get('a') ?? await db.put('a', 'conflict');
+              await new Promise((resolve) => setTimeout(resolve, 110)); // Only a slow attempt locks it at once.
               await txn.put('b', '');
               return String(value);
             }))""")

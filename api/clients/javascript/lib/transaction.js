@@ -15,6 +15,8 @@ const { toKeys } = require('./values.js');
 const UNSENT_BYTES_MAX = 1 << 20;
 const UNSENT_MAX = 1000;
 const LOCKS_MAX = 100; // the node's limit
+const SLOW_MS = 100; // from the first read to the commit
+const LOCKING_AFTER = 4; // conflicts
 const STARVING_AFTER = 8; // conflicts
 const GET_KEYS_MAX = 1000;
 const PAGE_ROWS = 1000;
@@ -29,7 +31,9 @@ class Attempt {
   failure;
   isCommitSent = false;
   hasMergedReads = false;
+  isSlow = false;
   read = new Set(); // keys, in hex
+  written = new Set();
   firsts = new Map(); // the first mutation of each kind: they decide on the home
   #call;
   #tries;
@@ -37,6 +41,7 @@ class Attempt {
   #spare; // after a replay, the stream that does not commit
   #journal = new Map(); // entries by request, in order
   #snapshot;
+  #firstReadAt;
   #isNarrowed = false; // the commit will not validate unread rows
   #isOver = false;
   #queue = Promise.resolve(); // Batches take turns.
@@ -66,6 +71,7 @@ class Attempt {
     this.#check();
     const [kind] = Object.keys(mutation);
     if (!this.firsts.has(kind)) this.firsts.set(kind, mutation);
+    this.written.add(mutations.keyOf(mutation).toString('hex'));
     this.#unsent.push(mutation);
     this.#unsentBytes += sizeOf(mutation);
     if (this.#unsentBytes >= UNSENT_BYTES_MAX || this.#unsent.length >= UNSENT_MAX) await this.ask();
@@ -117,6 +123,7 @@ class Attempt {
       for (const row of page.scanned) {
         this.#checkReadable(entry);
         entry.seeRow(row);
+        if (this.read.size < LOCKS_MAX) this.read.add(row.key.toString('hex'));
         yield pairOf(row);
       }
       this.#checkReadable(entry);
@@ -133,6 +140,7 @@ class Attempt {
     const entry = new Entry(request);
     page?.rows.forEach((row) => entry.seeRow(row));
     this.#journal.set(request, entry);
+    if (page) this.#firstReadAt ??= performance.now();
     if (request.scan) this.#snapshot = page.snapshot;
   }
 
@@ -186,6 +194,7 @@ class Attempt {
 
   // Commits the writes. Without writes and conditions there is nothing to do: what was read is one snapshot.
   async commit(conditions) {
+    this.isSlow = performance.now() - (this.#firstReadAt ?? Infinity) > SLOW_MS;
     await this.#queue;
     this.#check();
     if (this.firsts.size === 0 && conditions.length === 0) return undefined;
@@ -290,11 +299,14 @@ function dropOptimization(tries, { failure, isCommitSent, hasMergedReads }) {
   return true;
 }
 
-function noteConflict(tries, { read }, error) {
-  if (!(error instanceof AbortedRetry && read.has(error.key.toString('hex')) && tries.locksKeys)) return;
-  tries.conflicts += 1;
+// Locks are exclusive, whereas readers share their turn in the node's commit queue. So a key that is only read is locked late.
+function noteConflict(tries, { read, written, isSlow }, error) {
+  if (!(error instanceof AbortedRetry && tries.locksKeys)) return;
+  tries.conflicts += isSlow ? LOCKING_AFTER : 1; // A slow attempt would miss its turn.
+  const key = error.key.toString('hex');
+  const first = read.has(key) && (written.has(key) || tries.conflicts >= LOCKING_AFTER) ? [key] : [];
   const others = tries.conflicts >= STARVING_AFTER ? read : [];
-  tries.contended = [...new Set([error.key.toString('hex'), ...tries.contended, ...others])].slice(0, LOCKS_MAX);
+  tries.contended = [...new Set([...first, ...tries.contended, ...others])].slice(0, LOCKS_MAX);
 }
 
 async function run(call, fn, conditions) {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """One attempt of a transaction, on one Transact stream. Requests that are queued together share a round trip."""
 import dataclasses
+import time
 from collections.abc import Iterable, Iterator
 
 from . import fork, wire
@@ -9,10 +10,13 @@ from .call import Call
 from .cursor import Cursor
 from .errors import DeadlineExceeded, FailedPrecondition, LightconeError, from_detail
 from .journal import PAGE_ROWS, Entry
+from .outcome import key_of
 from .row import Row, row_of, rows_of
 from .scan import Remainder
 from .values import Key, expect, new_txn_id, to_keys
 
+LOCKS_MAX = 100  # the node's limit
+_SLOW_SECONDS = 0.1  # from the first read to the commit
 _WRITE_BYTES_MAX = 1 << 20
 _ITEMS_MAX = 1000  # keys or mutations per request
 _ENDED = "the transaction has ended: use it only inside its function"
@@ -45,6 +49,8 @@ class Attempt:
         self.failure: LightconeError | None = None
         self.is_commit_sent = False
         self.has_merged_reads = False
+        self.is_slow = False
+        self.written: set[bytes] = set()
         self.read: set[bytes] = set()
         self.firsts: dict[str, pb.Mutation] = {}  # the first mutation of each kind, which determine the home shard
         self._call, self._history = call, history
@@ -53,6 +59,7 @@ class Attempt:
         self._spare: wire.Stream | None = None  # after a replay, the stream that does not commit
         self._journal: list[Entry] = []
         self._snapshot = 0
+        self._first_read_at: float | None = None
         self._is_narrowed = False  # the commit will not validate unread rows
         self._queue = [_Step(pb.TransactRequest(begin=pb.TransactBegin(keyspace=call.keyspace, txn_id=self.id, begin=history.begin)))]
         if history.contended:
@@ -104,6 +111,7 @@ class Attempt:
                 step = self._enqueue(pb.TransactRequest())
             step.request.write.mutations.append(mutation)
             step.size += mutation.ByteSize()
+            self.written.add(key_of(mutation))
             self.firsts.setdefault(mutation.WhichOneof("kind"), mutation)
 
     async def fetch_page(self, rest: Remainder) -> Iterator[Row]:
@@ -122,6 +130,8 @@ class Attempt:
                     entry.see_end(page)
                     return
                 entry.see_row(row)
+                if len(self.read) < LOCKS_MAX:
+                    self.read.add(row.key)
             yield row_of(row.key, row)
 
     async def commit(self, when: list[pb.Condition]) -> pb.CommitResponse | None:
@@ -129,6 +139,7 @@ class Attempt:
         self._check()
         if not self.firsts and not when:
             return None
+        self.is_slow = self._first_read_at is not None and time.monotonic() - self._first_read_at > _SLOW_SECONDS
         if self._stream is None or len(self._queue) > 1:  # An unreachable node or a rejected bulk write must not leave the outcome in doubt.
             await self._complete(self._queue[-1])
         return (await self._complete(self._enqueue(pb.TransactRequest(commit=pb.TransactCommit(conditions=when))))).committed
@@ -199,7 +210,8 @@ class Attempt:
             raise
 
     def _record(self, step: _Step, response: pb.TransactResponse) -> None:
-        self._snapshot = self._snapshot or response.rows.snapshot
+        if response.rows.snapshot and not self._snapshot:
+            self._snapshot, self._first_read_at = response.rows.snapshot, time.monotonic()
         for row in response.rows.rows:
             step.entry.see_row(row)
         if not step.request.HasField("begin"):

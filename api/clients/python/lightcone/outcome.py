@@ -11,7 +11,7 @@ from .errors import ConditionFailed, DeadlineExceeded, FailedPrecondition, Light
 Outcome = pb.CommitResponse | pb.TxnStatusResponse
 
 
-def _key_of(mutation: pb.Mutation) -> bytes:
+def key_of(mutation: pb.Mutation) -> bytes:
     if mutation.HasField("delete_range"):
         return mutation.delete_range.start
     key: bytes = getattr(mutation, mutation.WhichOneof("kind")).key
@@ -22,7 +22,7 @@ def home_of(mutations: Sequence[pb.Mutation], conditions: Sequence[pb.Condition]
     """Returns the key whose shard keeps the outcome: the first one written, else that of the first effect, else the first one tested."""
     writes = [mutation for mutation in mutations if mutation.WhichOneof("kind") not in ("emit", "consume")]
     if mutations:
-        return _key_of((writes or mutations)[0])
+        return key_of((writes or mutations)[0])
     return conditions[0].key if conditions else b""
 
 
@@ -65,7 +65,7 @@ def _condition_failed(position: int, key: bytes, request: pb.CommitRequest | Non
         key, what = request.conditions[position].key, "the condition does not hold"
     else:
         mutation = request.mutations[position - len(request.conditions)]
-        key = _key_of(mutation)
+        key = key_of(mutation)
         what = "the outbox message was already consumed" if mutation.HasField("consume") else "the counter would go out of bounds"
     return ConditionFailed(f'"{key.decode(errors="backslashreplace")}": {what}' if key else what, key=key)
 

@@ -5,7 +5,7 @@ from typing import Any
 
 from . import default_ttl, mutations, outcome
 from . import lightcone_pb2 as pb
-from .attempt import Attempt, History
+from .attempt import LOCKS_MAX, Attempt, History
 from .call import Call, is_settled, leaves_doubt, may_repeat
 from .effects import Effect
 from .errors import AbortedRetry, InvalidArgument, LightconeError, PermissionDenied, ResourceExhausted
@@ -13,7 +13,7 @@ from .expiry import Duration, Instant
 from .facade import blocking, iterating
 from .values import Data, Key, new_txn_id
 
-_LOCKS_MAX = 100  # the node's limit
+_LOCKING_AFTER = 4  # conflicts
 _STARVING_AFTER = 8  # conflicts
 
 
@@ -81,10 +81,13 @@ def _drop_optimization(history: History, attempt: Attempt) -> bool:
 
 
 def _note_conflict(history: History, attempt: Attempt, error: LightconeError) -> None:
-    if isinstance(error, AbortedRetry) and error.key in attempt.read and history.locks_keys:
-        history.conflicts += 1
-        others = sorted(attempt.read) if history.conflicts >= _STARVING_AFTER else []
-        history.contended = list(dict.fromkeys([error.key, *history.contended, *others]))[:_LOCKS_MAX]
+    """Locks are exclusive, whereas readers share their turn in the node's commit queue. So a key that is only read is locked late."""
+    if not (isinstance(error, AbortedRetry) and history.locks_keys):
+        return
+    history.conflicts += _LOCKING_AFTER if attempt.is_slow else 1  # A slow attempt would miss its turn.
+    first = [error.key] if error.key in attempt.read and (error.key in attempt.written or history.conflicts >= _LOCKING_AFTER) else []
+    others = sorted(attempt.read) if history.conflicts >= _STARVING_AFTER else []
+    history.contended = list(dict.fromkeys([*first, *history.contended, *others]))[:LOCKS_MAX]
 
 
 async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., Any], when: list[pb.Condition]) -> Any:

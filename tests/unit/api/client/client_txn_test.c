@@ -2,6 +2,7 @@
 // Interactive transactions of liblightcone, against the real server over a session in memory.
 #include "api/client/lightcone_txn.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 #include "tests/unit/api/client/world.h"
 
 #include <pthread.h>
@@ -497,6 +498,92 @@ static void test_client_txn_run_gets_in_line(void **state) {
     }
 }
 
+struct reading {
+    struct world *world;
+    uint32_t think_ms;
+    uint32_t locked;  // after the scan of the latest run
+};
+
+static enum status read_without_writing(struct lc_txn *txn, void *ctx) {
+    struct reading *self = ctx;
+    struct lc_reply reply;
+    expect_get(txn, "a", NULL);
+    const enum status st =
+        lc_txn_scan(txn, &(struct lc_txn_scan){.start = world_text("s")}, &reply);
+    lc_reply_free(&reply);
+    self->locked = fake_node_keys_held(self->world->node);
+    system_sleep_ns(self->think_ms * UINT64_C(1000000));
+    put(txn, "b", "1");
+    return st;
+}
+
+static uint32_t locked_after(struct world *world, uint32_t conflicts, uint32_t think_ms) {
+    struct reading reading = {.world = world, .think_ms = think_ms};
+    const struct lc_txn_options options = {.keyspace = FAKE_KEYSPACE, .timeout_ms = 30000};
+    struct lc_reply reply;
+    fake_node_fail(world->node, COMMAND_COMMIT, STATUS_ABORTED_RETRY, conflicts);
+    assert_int_equal(lc_txn_run(world->client, &options, read_without_writing, &reading, &reply),
+                     STATUS_OK);
+    lc_reply_free(&reply);
+    return reading.locked;
+}
+
+// A stalled machine makes an attempt slow, so the quick cases may have to be repeated.
+static void test_client_txn_run_escalates_its_locks(void **state) {
+    struct world *world = *state;
+    const uint8_t key[] = {0, 0, 0, FAKE_KEYSPACE, 'a'};
+    (void)world_put(world->client, "scanned", "1");
+    fake_node_conflict(world->node, slice_make(key, sizeof(key)), (struct txn_id){0});
+    for (uint32_t tries = 0; locked_after(world, 3, 0) != 0 || locked_after(world, 4, 0) != 1;
+         tries++) {
+        assert_true(tries < 10);
+    }
+    assert_int_equal(locked_after(world, 1, 101), 1);
+    assert_int_equal(locked_after(world, 2, 101), 2);
+}
+
+static enum status read_z(struct lc_txn *txn, void *ctx) {
+    (void)ctx;
+    expect_get(txn, "z", NULL);
+    return lc_txn_put(txn, world_text("y"), world_text("1"));
+}
+
+// Returns whether `node` coordinated the commit.
+static bool commits_at(struct lc_client *client, const struct fake_node *node) {
+    const struct lc_txn_options options = {.keyspace = FAKE_KEYSPACE};
+    const uint32_t applied = fake_node_applied(node);
+    struct lc_reply reply;
+    assert_int_equal(lc_txn_run(client, &options, read_z, NULL, &reply), STATUS_OK);
+    lc_reply_free(&reply);
+    return fake_node_applied(node) > applied;
+}
+
+// The first node leads the hot key "a", and the second leads the transactions' first key.
+static void test_client_txn_run_meets_at_the_leader_of_a_hot_key(void **state) {
+    struct world *world = *state;
+    struct fake_node *second = fake_node_create(0, 0);
+    struct fake_node *nodes[] = {world->node, second};
+    const char *address = fake_node_address(world->node);
+    const uint8_t key[] = {0, 0, 0, FAKE_KEYSPACE, 'a'};
+    for (size_t i = 0; i < 2; i++) {
+        fake_node_point_to(nodes[i], address);
+        fake_node_follower(nodes[i], fake_node_address(second));
+        fake_node_split(nodes[i], 2);
+    }
+    fake_node_conflict(second, slice_make(key, sizeof(key)), (struct txn_id){0});
+    struct lc_client *client = world_connect(&address, 1, world->mode);
+    for (uint32_t i = 0; i < 2; i++) {
+        fake_node_fail(second, COMMAND_COMMIT, STATUS_ABORTED_RETRY, 3);
+        assert_true(commits_at(client, second));  // retries stay where their turn is
+    }
+    assert_true(commits_at(client, world->node));
+    for (uint32_t count = 0; !commits_at(client, second); count++) {
+        assert_true(count < 40);
+    }
+    lc_close(client);
+    fake_node_destroy(second);
+}
+
 struct starving {
     struct world *world;
     uint32_t locked;  // before the first read of the latest run
@@ -654,6 +741,8 @@ int main(void) {
         WORLD_BATCH(test_client_txn_run_out_of_time),
         WORLD_BATCH(test_client_txn_run_gets_in_line),
         WORLD_BATCH(test_client_txn_run_locks_its_reads_when_starving),
+        WORLD_BATCH(test_client_txn_run_escalates_its_locks),
+        WORLD_BATCH(test_client_txn_run_meets_at_the_leader_of_a_hot_key),
         WORLD_BATCH(test_client_txn_run_counts_once),
         WORLD_BATCH(test_client_txn_run_goes_around_a_dead_leader),
         WORLD_BATCH(test_client_txn_run_in_many_threads),
