@@ -36,7 +36,7 @@ enum {
     DATA_UNREAD_MAX = 8 << 20,
     DATA_REPLIES_MAX = 16 << 20,
     DATA_DETAIL_HINT = 60,
-    DATA_BUSY_REPLIES = 8,
+    DATA_BUSY_READS = 8,
 };
 
 enum data_end {
@@ -198,7 +198,7 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
         stream->out.size = before;
         stream->overflow = true;
     }
-    stream->data->turn_replies++;
+    stream->data->turn_reads += item->call.kind == COMMAND_READ;
     struct rpc_meter *meter = &stream->data->meters[item->call.kind];
     rpc_meter_count(meter, error != NULL ? error->status : STATUS_OK);
     rpc_meter_time(meter, loop_monotonic_ns() - item->batch->arrived_ns);
@@ -364,7 +364,8 @@ static bool data_stream_takes(struct data_stream *stream, size_t size) {
     return true;
 }
 
-// A busy loop leaves the system call to the poller. For a few replies, that would only add latency.
+// A loop that is busy with reads leaves the system call to the poller. For a few reads, and for
+// commits, the handoff costs more CPU than it saves.
 static void data_stream_send(struct data_stream *stream) {
     struct rpc_call *call = rpc_call_of(stream);
     struct slice rest = buf_slice(&stream->out);
@@ -375,7 +376,7 @@ static void data_stream_send(struct data_stream *stream) {
             stream->overflow = true;
             break;
         }
-        if (stream->data->turn_replies < DATA_BUSY_REPLIES) {
+        if (stream->data->turn_reads < DATA_BUSY_READS) {
             rpc_flush(call);
         } else {
             rpc_flush_later(call);
@@ -423,7 +424,7 @@ void data__streams_flush(struct data *self) {
         data_stream_flush(stream);
         rpc_call_unref(rpc_call_of(stream));
     }
-    self->turn_replies = 0;
+    self->turn_reads = 0;
 }
 
 // Ends the gateway calls of a client that went away.

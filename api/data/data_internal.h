@@ -280,7 +280,7 @@ struct data {
     // The loop's.
     struct buf out;                // one answer
     struct data_stream *flushing;  // streams with answers that gathered in this turn
-    uint32_t turn_replies;         // to all Batch streams in this turn
+    uint32_t turn_reads;           // answered on all Batch streams in this turn
     atomic_uint_fast64_t slow_ns;  // relaxed: a setting
     // Requests of Batch count as their unary twins; those that name no method, as Batch.
     struct rpc_meter meters[COMMAND_KIND_COUNT];
