@@ -31,7 +31,7 @@ uint32_t seglog__choose_victims(const struct seglog *self) {
     uint32_t count = 0;
     while (count < best && live_size < self->options.segment_size) {
         live_size += self->segments[count].live_size;
-        if (live_size > self->free_size / 2) { break; }
+        if (live_size >= self->free_size / 2) { break; }
         count++;
     }
     return count;
@@ -67,6 +67,14 @@ static enum status copy_forward(struct seglog *self, uint64_t budget) {
 static enum status retire_victims(struct seglog *self) {
     const uint32_t skip = MUTANT(LISTED_SEGMENT_REUSED) ? 0 : self->victim_count;
     enum status st = seglog__manifest_stage(self, skip);
+    if (st == STATUS_NO_SPACE) {
+        // Nothing has changed, and groups may still fit. Wait for the next seglog_set_space.
+        seglog__lock(self);
+        self->free_size = 0;
+        self->victim_count = 0;
+        seglog__unlock_changed(self);
+        return STATUS_OK;
+    }
     if (st == STATUS_OK) { st = seglog__manifest_commit(self); }
     if (st != STATUS_OK) { return st; }
     seglog__lock(self);

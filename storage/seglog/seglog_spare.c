@@ -117,7 +117,7 @@ static enum status format_spare(struct seglog *self, uint32_t count_max) {
     mem_free(data);
     if (st != STATUS_OK) { return st; }
     if (!MUTANT(SPARE_NOT_SYNCED)) { self->dir->sync(self->dir, spare->file); }
-    // Large writes leave large folios in the page cache, which make small overwrites expensive.
+    // Nobody reads filler or old sectors, so they should not displace other cached pages.
     self->dir->evict(self->dir, spare->file);
     spare->end = end == self->spare_target;
     return STATUS_OK;

@@ -55,6 +55,7 @@ TAGS = {
     "hostile_test": ["full"],
     "lock_faults_test": ["full"],
     "machines_test": ["full"],
+    "log_segments_test": ["full"],
 }
 
 # The cases of the other files that only --full runs.

@@ -477,6 +477,23 @@ static void test_seglog_full_disk_fails_all_writes_and_loses_nothing(void **stat
     deinit(&f);
 }
 
+static void test_seglog_full_disk_postpones_reclaiming(void **state) {
+    (void)state;
+    struct fixture f;
+    init_converted(&f, SEGMENT_SIZE, 1);
+    write_one(&f, 1, 1, 20000);
+    write_one(&f, 1, 1, 1);
+    sim_dir_set_full(f.sim.dir, true);
+    finish_background_work(&f);
+    write_one(&f, 1, METADATA, 36);
+    sim_dir_set_full(f.sim.dir, false);
+    seglog_set_space(f.sim.log, SEGMENT_SIZE, 1 << 20);
+    finish_background_work(&f);
+    assert_int_equal(sim_dir_get(f.sim.dir, FIRST).size, 0);
+    assert_intact(&f);
+    deinit(&f);
+}
+
 static void test_seglog_ten_thousand_idle_shards_do_not_pin_segments(void **state) {
     (void)state;
     struct fixture f;
@@ -547,6 +564,7 @@ int main(void) {
         cmocka_unit_test(test_seglog_cursor_continues_across_the_conversion),
         cmocka_unit_test(test_seglog_failed_conversion_keeps_the_legacy_store),
         cmocka_unit_test(test_seglog_full_disk_fails_all_writes_and_loses_nothing),
+        cmocka_unit_test(test_seglog_full_disk_postpones_reclaiming),
         cmocka_unit_test(test_seglog_ten_thousand_idle_shards_do_not_pin_segments),
         cmocka_unit_test(test_seglog_truncation_returns_memory_and_space),
         cmocka_unit_test(test_seglog_starts_small_and_takes_the_largest_entry),
