@@ -117,7 +117,6 @@ enum status worker_submit(struct worker *self, struct worker_job *job, struct lo
         job->next = NULL;
         if (self->last == NULL) {
             self->first = job;
-            check(pthread_cond_signal(&self->work));
         } else {
             self->last->next = job;
         }
@@ -125,6 +124,8 @@ enum status worker_submit(struct worker *self, struct worker_job *job, struct lo
         self->waiting++;
     }
     check(pthread_mutex_unlock(&self->mu));
+    // After unlocking, or the thread would wake up only to wait for the mutex.
+    if (st == STATUS_OK) { check(pthread_cond_signal(&self->work)); }
     return st;
 }
 

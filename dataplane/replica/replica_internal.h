@@ -305,8 +305,7 @@ void replica__tell_outcomes(struct replica_table *table);
 // replica_frontier.c
 struct hlc_ts replica__min_in_flight(
     const struct replica *self);  // HLC_MAX when nothing is in flight
-struct hlc_ts replica__ceiling_at(const struct replica *self, struct hlc_ts now,
-                                  uint64_t window_us);
+struct hlc_ts replica__ceiling_at(uint64_t wall_us, struct hlc_ts now, uint64_t window_us);
 void replica__stamp(struct replica *self, struct log_entry *entry, bool writes);
 void replica__note_appended(struct replica *self, const struct log_entry *entry);
 void replica__advance_closed(struct replica *self);

@@ -16,9 +16,10 @@
 
 // Half of the ceiling's window is spent: the next turn appends an empty entry, so that readers
 // rarely meet a spent ceiling.
-static void renew_when_due(struct replica *self) {
-    struct hlc_ts now = hlc_peek(self->table->config.hlc, replica__wall(self));
-    struct hlc_ts due = replica__ceiling_at(self, now, self->table->config.ceiling_window_us / 2);
+static void renew_when_due(struct replica *self, uint64_t wall_us) {
+    struct hlc_ts now = hlc_peek(self->table->config.hlc, wall_us);
+    struct hlc_ts due =
+        replica__ceiling_at(wall_us, now, self->table->config.ceiling_window_us / 2);
     bool in_flight = raft_last_index(self->raft) > self->applied || self->gathered_count > 0;
     if (hlc_before(self->ceiling_committed, due) && !in_flight) {
         self->renew_wanted = true;
@@ -33,9 +34,10 @@ enum status replica_read_begin(struct replica *self, struct replica_read *read) 
         self->stepped_ns >= raft_lease_until_ns(self->raft)) {
         return STATUS_UNAVAILABLE;
     }
-    renew_when_due(self);
+    const uint64_t wall_us = replica__wall(self);
+    renew_when_due(self, wall_us);
     replica__touch(self);
-    struct hlc_ts now = hlc_now(self->table->config.hlc, replica__wall(self));
+    struct hlc_ts now = hlc_now(self->table->config.hlc, wall_us);
     struct hlc_ts in_flight = replica__min_in_flight(self);
     struct hlc_ts r = hlc_equal(in_flight, HLC_MAX) ? now : (struct hlc_ts){in_flight.v - 1};
     r = hlc_smaller(r, self->ceiling_committed);
