@@ -69,4 +69,5 @@ enum cluster_version {
     CLUSTER_VERSION_TOKEN_RESTORE = CLUSTER_VERSION_11,    // a token is added under its old id
     CLUSTER_VERSION_CHANGE_TYPES = CLUSTER_VERSION_11,     // merge types in PEER_CHANGES
     CLUSTER_VERSION_LOG_SEGMENTS = CLUSTER_VERSION_11,     // the Raft log in append-only files
+    CLUSTER_VERSION_STARVING_CLAIMS = CLUSTER_VERSION_11,  // prepares yield to long-retrying claims
 };

@@ -102,7 +102,7 @@ bool participant__exec_claim(struct participant_exec *self, struct replica *repl
 static uint64_t starved_ns(const struct participant_exec *self,
                            const struct participant_claim *claim) {
     struct participant *participant = self->participant;
-    if (!env_has_version(participant->config.env, CLUSTER_VERSION_11)) { return 0; }
+    if (!env_has_version(participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS)) { return 0; }
     const uint64_t held_us = (participant__now(participant) - claim->since_ns) / 1000;
     const uint64_t claimed_us = participant__wall(participant) - held_us;
     const uint64_t age_ns = (claimed_us - min_u64(claimed_us, hlc_wall_us(claim->begin))) * 1000;
