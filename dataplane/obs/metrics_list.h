@@ -50,8 +50,8 @@ X(GAUGE, log_sync_pending_seconds, "Age of the sync in progress.", NULL)        
 X(GAUGE, disk_healthy, "0 while syncs take disk.slow_ms or longer.", NULL)                         \
 X(GAUGE, disk_free_bytes, "Free disk space.", "store")                                             \
 X(GAUGE, disk_reserve_bytes, "Free space below which commits are rejected.", NULL)                 \
-X(GAUGE, store_size_bytes, "Size of the table files.", "store")                                    \
-X(GAUGE, store_memtable_bytes, "Unflushed bytes.", "store")                                        \
+X(GAUGE, store_size_bytes, "Size of the table or log segment files.", "store")                     \
+X(GAUGE, store_memtable_bytes, "Unflushed bytes, or the size of the log index.", "store")          \
 X(GAUGE, store_pending_compaction_bytes, "Bytes awaiting compaction.", "store")                    \
 X(GAUGE, store_level0_files, "Files in level 0.", "store")                                         \
 X(GAUGE, store_write_stopped, "1 during a write stall.", "store")                                  \
