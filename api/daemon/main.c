@@ -10,6 +10,7 @@
 #include "api/daemon/settings.h"
 #include "api/daemon/watch.h"
 #include "api/node/config.h"
+#include "api/rpc/rpc.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/release.h"
 #include "dataplane/obs/log.h"
@@ -94,6 +95,10 @@ static int parse(int argc, const char **argv, struct arguments *out) {
     }
     if (result == 0 && out->dev && out->sets != NULL) {
         result = usage("--set cannot be used with dev", NULL);
+    }
+    _Static_assert(RPC_POLLERS_MAX == 8, "the message names the limit");
+    if (result == 0 && out->pollers > RPC_POLLERS_MAX) {
+        result = usage("--pollers must be at most 8", NULL);
     }
     (void)poptFreeContext(context);
     return result;

@@ -48,6 +48,12 @@ class ConfigTest(unittest.TestCase):
         self.node.start()
         wait(lambda: pollers() == 3)
 
+    # Regression: the node failed an assertion.
+    def test_too_many_pollers_are_refused(self):
+        done = subprocess.run([LIGHTCONED, "--config", self.node.config, "--pollers", "9"], capture_output=True, text=True, timeout=60)
+        self.assertIn("--pollers must be at most 8", done.stderr)
+        self.assertGreater(done.returncode, 0)
+
     def test_read_offload_follows_the_cpu_affinity_or_the_setting(self):
         cores = [str(core) for core in os.sched_getaffinity(0)]
         self.enterContext(self.cluster).found().create("t", shards=1, replicas=1)
