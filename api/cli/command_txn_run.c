@@ -138,8 +138,15 @@ static void print_text(struct txn_run *self, const struct lc_result *result) {
 
 static enum cli_exit fail(struct txn_run *self, const struct lc_result *result) {
     struct cli *cli = self->cli;
+    // A rerun reads from a new snapshot, so it is not recognized as a retry.
+    static const char rerun[] = "nothing was changed by this run; `lightcone txn status` shows "
+                                "whether an earlier one with this ID committed";
+    const bool has_id = args_text(&cli->args, "txn-id") != NULL;
     if (result->status == STATUS_CONDITION_FAILED && self->refusal.status != STATUS_OK) {
-        return cli_fail_err(cli, &self->refusal, "nothing was changed");
+        return cli_fail_err(cli, &self->refusal, has_id ? rerun : "nothing was changed");
+    }
+    if (has_id && result->status == STATUS_INVALID_ARGUMENT && result->outcome != LC_UNKNOWN) {
+        return session_fail(cli, result, rerun);
     }
     if (result->outcome != LC_UNKNOWN) { return session_fail(cli, result, statement_hint(result)); }
     char txn[2 * LC_TXN_ID_SIZE + 1];

@@ -135,6 +135,14 @@ class CommandTest(unittest.TestCase):
         self.cli("kv", "put", "values", "k" * 4097, "v", code=FAILED)
         self.cli("keyspace", "create", "values", code=FAILED)
 
+    # Regression: the error suggested that the transaction had never committed.
+    def test_a_rerun_of_a_script_that_reads_points_to_its_status(self):
+        keyspace = self.keyspace("reruns")
+        for script in (b"get a\nput b 1\n", b"assert-absent c\nput c 1\n"):
+            command = ("txn", "run", keyspace, "-", "--txn-id", os.urandom(16).hex())
+            self.cli(*command, stdin=script)
+            self.assertIn(b"txn status", self.cli(*command, stdin=script, code=FAILED).stderr)
+
     def test_a_repeated_transaction_id_applies_once(self):
         keyspace = self.keyspace("ids")
         txn = os.urandom(16).hex()
