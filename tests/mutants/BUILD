@@ -93,6 +93,7 @@ TABLE = [
     "//tests/unit/txn/command:command_expiry_test",
     "//tests/unit/txn/coordinator:coordinator_test",
     "//tests/unit/txn/dispatch:dispatch_test",
+    "//tests/unit/txn/gateway:gateway_claim_test",
     "//tests/unit/txn/gateway:gateway_expiry_test",
     "//tests/unit/txn/gateway:gateway_queue_test",
     "//tests/unit/txn/gateway:gateway_range_test",

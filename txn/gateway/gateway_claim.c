@@ -167,6 +167,15 @@ enum status gateway_claim_take(struct gateway_claim *self, const struct slice *k
     return STATUS_OK;
 }
 
+static void release_all(struct gateway_claim *self) {
+    for (uint32_t i = 0; i < self->held; i++) {
+        send_letter(self, COMMAND_CLAIM_RELEASE, self->keys[i]);
+    }
+    heap_remove(&self->gateway->claim_timers, &self->timer);
+    self->held = 0;
+    drop_wanted(self);
+}
+
 void gateway_claim_end(struct gateway_claim *self) {
     if (self->gateway == NULL) { return; }
     if (self->taking) {
@@ -175,16 +184,24 @@ void gateway_claim_end(struct gateway_claim *self) {
         // It may have been taken all the same.
         send_letter(self, COMMAND_CLAIM_RELEASE, self->keys[self->held]);
     }
-    for (uint32_t i = 0; i < self->held; i++) {
-        send_letter(self, COMMAND_CLAIM_RELEASE, self->keys[i]);
-    }
-    heap_remove(&self->gateway->claim_timers, &self->timer);
-    self->held = 0;
-    drop_wanted(self);
+    release_all(self);
     mem_free((void *)self->keys);
     self->keys = NULL;
     buf_deinit(&self->payload);
     self->gateway = NULL;
+}
+
+static struct gateway_claim *claim_of_timer(struct heap_node *timer) {
+    return (struct gateway_claim *)(void *)((char *)timer - offsetof(struct gateway_claim, timer));
+}
+
+void gateway__claims_release(struct gateway *self, struct txn_id txn) {
+    for (uint32_t i = 0; i < self->claim_timers.count; i++) {
+        struct gateway_claim *claim = claim_of_timer(self->claim_timers.items[i]);
+        if (claim->taking || !txn_id_equal(claim->txn, txn)) { continue; }
+        release_all(claim);
+        return;
+    }
 }
 
 // --- Renewals ---
@@ -192,8 +209,7 @@ void gateway_claim_end(struct gateway_claim *self) {
 void gateway__claims_on_time(struct gateway *self, uint64_t now_ns) {
     struct heap_node *first = heap_peek(&self->claim_timers);
     while (first != NULL && first->key <= now_ns) {
-        struct gateway_claim *claim =
-            (struct gateway_claim *)(void *)((char *)first - offsetof(struct gateway_claim, timer));
+        struct gateway_claim *claim = claim_of_timer(first);
         MARK("gateway.claim_renewed");
         for (uint32_t i = 0; i < claim->held; i++) {
             send_letter(claim, COMMAND_CLAIM_RENEW, claim->keys[i]);

@@ -309,6 +309,8 @@ void gateway__queue_close(struct gateway *self);
 // --- Keys claimed for interactive transactions: gateway_claim.c ---
 
 void gateway__claims_on_time(struct gateway *self, uint64_t now_ns);
+// Releases the claims of a committing transaction, if it has any.
+void gateway__claims_release(struct gateway *self, struct txn_id txn);
 
 // --- Ids that are to be settled: gateway_settle.c ---
 

@@ -279,6 +279,10 @@ static void begin_where_refused(struct gateway_txn *txn, const struct gateway_sp
     for (uint32_t i = 0; descriptor != NULL && i < split->part_count; i++) {
         if (!shard_id_equal(split->parts[i].shard, descriptor->id)) { continue; }
         MARK("gateway.begins_alone");
+        if (env_has_version(txn->gateway->config.env, CLUSTER_VERSION_STARVING_CLAIMS) &&
+            !MUTANT(PREPARE_WAITS_CLAIMING)) {
+            gateway__claims_release(txn->gateway, txn->txn);
+        }
         coordinator_begin_with(&txn->coordinator, i, &why);
         return;
     }

@@ -81,6 +81,11 @@ static bool take(struct participant_exec *self, const struct command_claim *clai
     return true;
 }
 
+static void release(const struct participant_exec *self, struct slice key, struct txn_id txn) {
+    participant_claims_release(&self->participant->claims, key, txn);
+    waitroom_pass(self->participant->room, self->shard, name_of(key));
+}
+
 bool participant__exec_claim(struct participant_exec *self, struct replica *replica,
                              struct command_response *out) {
     struct command_claim claim;
@@ -90,8 +95,7 @@ bool participant__exec_claim(struct participant_exec *self, struct replica *repl
         return true;
     }
     if (claim.kind != COMMAND_CLAIM_RELEASE) { return take(self, &claim, out); }
-    participant_claims_release(&self->participant->claims, claim.key, claim.txn);
-    waitroom_pass(self->participant->room, self->shard, name_of(claim.key));
+    release(self, claim.key, claim.txn);
     return true;
 }
 
@@ -178,6 +182,28 @@ enum participant_yield participant__yield_to_starving(struct participant_exec *s
     return PARTICIPANT_ABORTS;
 }
 
+// An older claimant may be waiting for this commit's own claims. Those are on the keys that it has
+// read, so a single-shard commit has all of them here.
+static void give_way(const struct participant_exec *self, struct slice commit,
+                     const struct participant_claim *other) {
+    struct participant *participant = self->participant;
+    struct command_commit_reader reader;
+    struct command_span read;
+    if (!env_has_version(participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS) ||
+        MUTANT(COMMIT_WAITS_CLAIMING) || command_commit_open(&reader, commit) != STATUS_OK) {
+        return;
+    }
+    const struct participant_blocker blocker = {other->txn, .begin = other->begin};
+    while (reader.reads_left > 0 && command_commit_next_read(&reader, &read) == STATUS_OK) {
+        const struct participant_claim *own = participant_claims_find(
+            &participant->claims, read.start, participant__now(participant));
+        if (own != NULL && txn_id_equal(own->txn, reader.txn) &&
+            txn_is_older(blocker.begin, blocker.txn, own->begin, own->txn)) {
+            release(self, read.start, reader.txn);
+        }
+    }
+}
+
 bool participant__waits_for_claim(struct participant_exec *self, struct txn_id txn,
                                   struct slice commit, struct command_response *out,
                                   bool *out_ended) {
@@ -195,6 +221,7 @@ bool participant__waits_for_claim(struct participant_exec *self, struct txn_id t
     }
     if (park(self, claim, until)) {
         MARK("participant.write_waits_for_claim");
+        if (self->kind == COMMAND_COMMIT) { give_way(self, commit, claim); }
         return true;
     }
     if (self->kind == COMMAND_PREPARE) { return false; }

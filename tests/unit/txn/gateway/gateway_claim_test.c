@@ -189,6 +189,32 @@ static void test_begin_of_the_first_try_reaches_the_prepare(void **state) {
     client_deinit(&client);
 }
 
+// Regression: it waited for an older transaction, which waited for these claims.
+static void test_claims_are_released_before_a_prepare_waits_alone(void **state) {
+    (void)state;
+    static struct client client;  // outlives a failed assertion
+    const struct command_mutation puts[] = {{COMMAND_PUT, .key = KEY("a")},
+                                            {COMMAND_PUT, .key = KEY("h")}};
+    hold.txn = (struct txn_id){{1}};
+    take_two();
+    asked(COMMAND_CLAIM_TAKE, KEY("a"), false, STATUS_OK);
+    asked(COMMAND_CLAIM_TAKE, KEY("z"), true, STATUS_OK);
+    client_init(&client);
+    client_commit(world, &client, 1, 5000,
+                  &(struct command_commit){.mutations = puts, .mutation_count = 2});
+    assert_true(gateway_claim_holds_keys(&hold));
+    world_refused(world, WORLD_B, COMMAND_REASON_LOCKED);
+    world_resolved(world, WORLD_A, COMMAND_DECIDE_ABORT, COMMAND_TXN_ABORTED, 0);
+    asked(COMMAND_CLAIM_RELEASE, KEY("a"), false, STATUS_OK);
+    asked(COMMAND_CLAIM_RELEASE, KEY("z"), false, STATUS_OK);
+    world_prepared(world, WORLD_B, 5);
+    world_prepared(world, WORLD_A, 5);
+    assert_int_equal(client_outcome(&client).timestamp.v, 5);
+    world_resolved(world, WORLD_A, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 5);
+    world_resolved(world, WORLD_B, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 5);
+    client_deinit(&client);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_hold_takes_keys_in_their_order, setup, teardown),
@@ -199,6 +225,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_hold_is_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_begin_of_the_first_try_reaches_the_prepare, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_claims_are_released_before_a_prepare_waits_alone,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

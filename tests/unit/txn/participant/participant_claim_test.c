@@ -283,6 +283,36 @@ static void test_a_starving_holder_stops_younger_prepares(void **state) {
     world_call_deinit(&call);
 }
 
+// Regression: the claimant and the commit waited for each other until one of them timed out.
+static void test_a_waiting_commit_gives_way_to_an_older_claimant(void **state) {
+    (void)state;
+    static struct world_call take;  // they outlive a failed assertion
+    static struct world_call commit;
+    held(3, 1, COMMAND_CLAIM_TAKE, KEY("a"));
+    held(3, 2, COMMAND_CLAIM_TAKE, KEY("b"));
+    struct command_claim hold = hold_of(1, COMMAND_CLAIM_TAKE, KEY("b"));
+    hold.holds_others = true;
+    world_claim(world_node(world, 3), &take, &hold, 5000);
+    world_run(world, 50);
+    assert_int_equal(take.ended, 0);
+    const struct command_span read = {.start = KEY("b")};
+    const struct command_mutation put = {COMMAND_PUT, .key = KEY("a")};
+    world_commit(world_node(world, 3), &commit, 2, 5000,
+                 &(struct command_commit){.snapshot = hold.begin,
+                                          .reads = &read,
+                                          .read_count = 1,
+                                          .mutations = &put,
+                                          .mutation_count = 1});
+    run_until(&take, 50);
+    ends_with(&take, STATUS_OK);
+    assert_int_equal(commit.ended, 0);
+    held(3, 1, COMMAND_CLAIM_RELEASE, KEY("a"));
+    run_until(&commit, 50);
+    ends_with(&commit, STATUS_OK);
+    world_call_deinit(&take);
+    world_call_deinit(&commit);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_lease_the_next_waits_for_the_release, setup, teardown),
@@ -296,6 +326,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_prepare_waits_longer_for_a_distant_holder, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_starving_holder_stops_younger_prepares, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_waiting_commit_gives_way_to_an_older_claimant, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
