@@ -31,6 +31,7 @@ def first_release_package():
         shutil.copy(programs / name, tree / "usr/bin")
     (tree / "DEBIAN/md5sums").unlink()
     run("sed", "-i", "s/^Version: .*/Version: 0.1/", tree / "DEBIAN/control")
+    run("sed", "-i", "s/^Depends: /&librocksdb7.8, /", tree / "DEBIAN/control")  # it links RocksDB dynamically
     run("sed", "-i", "s/^Type=notify/Type=exec/", tree / "lib/systemd/system/lightcone.service")
     run("dpkg-deb", "-Znone", "--build", tree, packages.folder() / "first.deb")
     return packages.folder() / "first.deb"
