@@ -49,7 +49,7 @@ def write(rows: list[Result], directory: pathlib.Path) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     for name, title, loads, value in (
             ("writes", "Commits per second (higher is better)", writes, rate),
-            ("reads", "Reads per second (higher is better)", [*GROUPS["reads"], "get-unary", "get10"], rate),
+            ("reads", "Reads per second (higher is better)", [*GROUPS["reads"], "get-offload", "get-unary", "get10"], rate),
             ("applications", "Operations per second (higher is better)", [*GROUPS["ycsb"], "tpcc"], rate),
             ("cpu", "Server CPU per commit in µs, all nodes (lower is better)", writes, cpu_us)):
         if shown := [row for load in loads for row in rows if row["load"] == load and row["target"] in SERIES]:
