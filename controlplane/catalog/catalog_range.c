@@ -108,6 +108,7 @@ struct shard_range catalog_first_range(const struct catalog *self,
     ASSERT(range.start.data != NULL);
     const uint32_t keyspace = shard_keyspace_of(range.start);
     const struct shard_descriptor *next = catalog_shard(self, (struct shard_id){shard->id.v + 1});
+    ASSERT(next == NULL || bytes_slice(next->start).data != NULL);
     shard_keyspace_prefix(keyspace + 1, end);
     const bool follows =
         next != NULL && !next->split_off && shard_keyspace_of(bytes_slice(next->start)) == keyspace;
