@@ -50,6 +50,13 @@ static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
                                        "how long a deleted keyspace can be restored"},
     [CATALOG_KEY_AUTH] = {"auth", true, 1, 0, 1,
                           "with TLS, enforce grants; `log` only logs denials"},
+    [CATALOG_KEY_RANGES_BUSY_PERCENT] = {"ranges.busy_percent", false, 25, 1, 100,
+                                         "share of a node's loop time that makes a shard hot"},
+    [CATALOG_KEY_RANGES_BUSY_MS] = {"ranges.busy_ms", false, 60000, 1000, WEEK_MS,
+                                    "how long a shard must be hot before it splits"},
+    [CATALOG_KEY_MERGES] = {"merges", true, 1, 0, 1, "merge small, cold shards automatically"},
+    [CATALOG_KEY_RANGES_COLD_MS] = {"ranges.cold_ms", false, 90000000, 1000, UINT64_C(52) * WEEK_MS,
+                                    "how long neighbors must be small and cold to merge"},
 };
 
 const struct catalog_key_info *catalog_key_info(enum catalog_key key) {
@@ -197,6 +204,14 @@ enum status catalog_set_check(const struct catalog *catalog, const struct catalo
     enum cluster_version needed = CLUSTER_VERSION_SETTINGS;
     if (item_of(self, CATALOG_KEY_KEYSPACES_KEEP_MS) != NULL) { needed = CLUSTER_VERSION_DELETION; }
     if (item_of(self, CATALOG_KEY_AUTH) != NULL) { needed = CLUSTER_VERSION_GRANTS; }
+    if (item_of(self, CATALOG_KEY_RANGES_BUSY_PERCENT) != NULL ||
+        item_of(self, CATALOG_KEY_RANGES_BUSY_MS) != NULL) {
+        needed = CLUSTER_VERSION_SHARD_LOAD;
+    }
+    if (item_of(self, CATALOG_KEY_MERGES) != NULL ||
+        item_of(self, CATALOG_KEY_RANGES_COLD_MS) != NULL) {
+        needed = CLUSTER_VERSION_SHARD_MERGES;
+    }
     const enum status st = catalog__check_version(catalog, needed, "this cluster setting", err);
     return st == STATUS_OK ? check_bounds(self, err) : st;
 }

@@ -28,8 +28,12 @@ enum catalog_key {
     CATALOG_KEY_PLACEMENT_BAND_PERCENT,
     CATALOG_KEY_PLACEMENT_REST_MS,
     CATALOG_KEY_PLACEMENT_SETTLE_MS,
-    CATALOG_KEY_KEYSPACES_KEEP_MS,  // from cluster version 7 on
-    CATALOG_KEY_AUTH,               // from cluster version 9 on
+    CATALOG_KEY_KEYSPACES_KEEP_MS,    // from cluster version 7 on
+    CATALOG_KEY_AUTH,                 // from cluster version 9 on
+    CATALOG_KEY_RANGES_BUSY_PERCENT,  // CLUSTER_VERSION_SHARD_LOAD, like the next one
+    CATALOG_KEY_RANGES_BUSY_MS,
+    CATALOG_KEY_MERGES,  // CLUSTER_VERSION_SHARD_MERGES, like the next one
+    CATALOG_KEY_RANGES_COLD_MS,
     CATALOG_KEY_COUNT
 };
 

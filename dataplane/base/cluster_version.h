@@ -70,4 +70,7 @@ enum cluster_version {
     CLUSTER_VERSION_CHANGE_TYPES = CLUSTER_VERSION_11,     // merge types in PEER_CHANGES
     CLUSTER_VERSION_LOG_SEGMENTS = CLUSTER_VERSION_11,     // the Raft log in append-only files
     CLUSTER_VERSION_STARVING_CLAIMS = CLUSTER_VERSION_11,  // prepares yield to long-retrying claims
+    CLUSTER_VERSION_SHARD_LOAD = CLUSTER_VERSION_11,       // load in heartbeats; its settings
+    CLUSTER_VERSION_SHARD_MERGES = CLUSTER_VERSION_11,     // CEDE, ABSORB and their catalog state
+    CLUSTER_VERSION_READ_REPLICAS = CLUSTER_VERSION_11,    // read regions and a maximum read age
 };

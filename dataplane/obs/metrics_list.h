@@ -30,7 +30,8 @@ X(COUNTER, raft_leader_changes_total, "Leaderships that this node lost.", "reaso
 X(COUNTER, raft_elections_total, "Elections that this node started.", "result")                    \
 X(COUNTER, digest_mismatches_total, "Consistency checks that found diverged replicas.", NULL)      \
 X(COUNTER, range_splits_total, "Finished shard split attempts.", "result")                         \
-X(HISTOGRAM, range_pause_seconds, "Time for which splits delayed prepares.", NULL)                 \
+X(COUNTER, range_merges_total, "Finished shard merge attempts.", "result")                         \
+X(HISTOGRAM, range_pause_seconds, "Time for which splits and merges delayed requests.", NULL)      \
 X(COUNTER, snapshots_total, "Finished snapshot transfers.", "direction", "result")                 \
 X(COUNTER, snapshot_bytes_total, "Snapshot bytes transferred.", "direction")                       \
 X(GAUGE, replication_lag_entries, "Largest log lag of a live follower.", NULL)                     \

@@ -121,6 +121,12 @@ struct state_machine {
     bool (*is_free)(void *ctx, struct shard_id shard, const struct shard_range *range);
     // Makes the shard hollow and gives it a free range, for a snapshot of another epoch.
     void (*rerange)(void *ctx, struct shard_id shard, const struct shard_range *range);
+    // Returns whether the shard has applied a CEDE, and so serves nothing.
+    bool (*ceded)(void *ctx, struct shard_id shard);
+    // Applies an ABSORB of the shard's epoch in the place of apply. `right` is the ceded neighbor in
+    // this store. It is hollow afterward, and holds no keys.
+    void (*absorb)(void *ctx, struct shard_id shard, const struct log_entry *entry,
+                   struct shard_id right);
 
     // --- Digests: equal on replicas that applied the same ---
     // A view of the shard as of applied(), called right after end(). Later applies do not show in

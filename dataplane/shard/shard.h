@@ -105,6 +105,15 @@ struct shard_target {
     enum shard_role role;  // voter or learner
 };
 
+// How far a shard has merged into its left neighbor, as far as the catalog knows.
+enum shard_merge_state {
+    SHARD_MERGE_NONE,
+    SHARD_MERGE_PLANNED,   // moves to the neighbor's nodes, then cedes; can be canceled
+    SHARD_MERGE_CEDED,     // serves nothing, and waits for the neighbor to absorb it
+    SHARD_MERGE_ABSORBED,  // no longer exists
+    SHARD_MERGE_STATE_COUNT
+};
+
 struct shard_descriptor {
     struct shard_id id;
     struct bytes *start;  // full key, never NULL
@@ -124,6 +133,7 @@ struct shard_descriptor {
     uint64_t targets_epoch;
     bool split_off;          // it began as the right half of a split, not with its keyspace
     struct bytes *recovery;  // the latest unsafe recovery, encoded (shard_recovery.h); NULL = none
+    enum shard_merge_state merge;
 };
 
 // Start equals end, and is not empty: such a range holds no key (the catalogue's).
