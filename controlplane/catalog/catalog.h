@@ -69,6 +69,10 @@ struct catalog_policy {
     enum catalog_survive survive;
     char allowed[CATALOG_REGIONS_SIZE];  // empty = all
     char leaders[CATALOG_REGIONS_SIZE];  // the best first; empty = any
+    // The rest needs CLUSTER_VERSION_READ_REPLICAS.
+    char readers[CATALOG_REGIONS_SIZE];         // get a learner if they have no voter
+    char former_readers[CATALOG_REGIONS_SIZE];  // were removed from `readers`; their learners go
+    uint64_t max_read_age_ms;                   // of follower reads; 0 = no limit
 };
 
 struct catalog_node {

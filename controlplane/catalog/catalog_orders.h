@@ -54,11 +54,15 @@ enum catalog_policy_field {
     CATALOG_ALTER_NAME = 32,
     // From cluster version 10 on.
     CATALOG_ALTER_TTL = 64,
+    // From CLUSTER_VERSION_READ_REPLICAS on.
+    CATALOG_POLICY_READERS = 128,
+    CATALOG_POLICY_READ_AGE = 256,
 };
+enum { CATALOG_READ_AGE_MS_MIN = 1000, CATALOG_READ_AGE_MS_MAX = 24 * 3600 * 1000 };
 #define CATALOG_RETENTION_MS_MAX (UINT64_C(3660) * 24 * 3600 * 1000)
 struct catalog_alter_keyspace {
     uint32_t keyspace;
-    uint8_t sets;
+    uint16_t sets;
     struct catalog_policy policy;  // its version is no part of the command
     uint64_t retention_ms;
     char name[CATALOG_NAME_SIZE_MAX];

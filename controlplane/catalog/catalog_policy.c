@@ -53,7 +53,7 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
                                    const struct catalog_alter_keyspace *self) {
     codec_put_u8(w, CATALOG_ALTER_KEYSPACE);
     codec_put_u32(w, self->keyspace);
-    codec_put_u8(w, self->sets);
+    codec_put_varint(w, self->sets);
     catalog__policy_encode(w, &self->policy);
     if ((self->sets & CATALOG_ALTER_RETENTION) != 0) { codec_put_varint(w, self->retention_ms); }
     if ((self->sets & CATALOG_ALTER_TTL) != 0) { codec_put_varint(w, self->ttl_ms); }

@@ -16,6 +16,7 @@ struct operations_violations {
 struct operations_audit {
     struct operations_violations survival;
     struct operations_violations regions;
+    struct operations_violations readers;  // a read region has no replica
     enum catalog_survive catalog;  // a goal of a keyspace that the catalogue misses; AUTO = none
 };
 

@@ -41,6 +41,8 @@ struct gateway_config {
     enum gateway_verdict (*may_coordinate)(void *ctx, char out_text[GATEWAY_TEXT_SIZE]);
     // Returns the retention of the key's keyspace; 0 = it keeps all (may be NULL: all do).
     uint64_t (*retention_us)(void *ctx, struct slice key);
+    // As in participant_config.
+    struct participant_read_age (*read_age)(void *ctx, struct slice key);
     void *ctx;
     struct trace *trace;  // may be NULL
     uint32_t queue_max;   // commits that the commit queue tracks; any more bypass it

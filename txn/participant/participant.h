@@ -32,6 +32,14 @@ enum {
 #define PARTICIPANT_IN_DOUBT_TEXT \
     "the leader's clock has not been confirmed by a quorum; see `node skew`"
 
+// A keyspace's limit on the staleness of follower reads.
+struct participant_read_age {
+    uint64_t max_us;     // 0 = none
+    bool is_measurable;  // a majority of the nodes has confirmed this node's clock
+};
+#define PARTICIPANT_TOO_STALE_TEXT \
+    "the replica may be older than the keyspace's maximum read age, and no leader responded"
+
 struct participant_config {
     struct node_id self;
     const struct env *env;
@@ -56,6 +64,8 @@ struct participant_config {
     struct heat *heat;           // may be NULL
     // The point reads of a turn become one job if there are at least this many; 0 = never.
     uint32_t read_offload_min;
+    // Returns the limit of the key's keyspace (may be NULL: none has one).
+    struct participant_read_age (*read_age)(void *ctx, struct slice key);
 };
 
 struct participant *participant_create(const struct participant_config *config);

@@ -57,6 +57,7 @@ struct router_result {
     // The memory of `payload`, or NULL. The callee may take it, and leaves an empty buf then.
     struct buf *rows;
     enum command_barrier barrier;  // the fence that has refused the call
+    struct slice gaps;             // what a partial call could not read (gateway_partial.h)
 };
 
 // One request of a client. The fields before "private" are the caller's.
@@ -91,7 +92,10 @@ struct router_call {
     bool maybe_applied;  // by an attempt from before it was taken back
     bool holds_claims;   // COMMIT: its transaction has locked keys with for_update
     bool is_only_copy;   // COMMIT: no other call can carry the same commit
-    uint64_t id;         // private
+    // READ and PIN at a gateway: how long to wait for a shard before reporting its keys as missing
+    // (gateway_partial.h); 0 = all shards are required.
+    uint32_t partial_ms;
+    uint64_t id;  // private
     // Private to the gateway: the call's place in the commit queue, or NULL.
     struct gateway_ticket *ticket;
 };

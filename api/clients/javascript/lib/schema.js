@@ -56,6 +56,8 @@ message ReadRequest {
   fixed64 at = 7;
   uint64 max_staleness_us = 8;
   bool ignore_fence = 15;
+  bool partial = 16;
+  uint32 shard_timeout_ms = 17;
 }
 message ReadRow {
   bool found = 1;
@@ -63,10 +65,19 @@ message ReadRow {
   fixed64 version = 3;
   fixed64 expires_at = 4;
   MergeType type = 5;
+  bool missing = 6;
+}
+message MissingRange {
+  bytes start = 1;
+  bytes end = 2;
+  uint64 shard = 3;
+  string status = 4;
+  string message = 5;
 }
 message ReadResponse {
   ResponseHeader header = 1;
   repeated ReadRow rows = 2;
+  repeated MissingRange missing = 3;
 }
 message WatchRequest {
   string keyspace = 1;
@@ -111,13 +122,16 @@ message ScanRequest {
   uint64 max_staleness_us = 13;
   bool one_snapshot = 14;
   bool ignore_fence = 15;
+  bool partial = 16;
+  uint32 shard_timeout_ms = 17;
+  bytes partial_token = 18;
 }
 message CountRequest {
   string keyspace = 1;
   uint32 keyspace_id = 2;
   bytes start = 3;
   bytes end = 4;
-  reserved 5 to 8, 14;
+  reserved 5 to 8, 14, 16 to 18;
   Consistency consistency = 9;
   fixed64 at_least = 10;
   fixed64 hlc = 11;
@@ -141,6 +155,8 @@ message ScanResponse {
   repeated ScanRow rows = 2;
   bool more = 3;
   bytes resume = 4;
+  MissingRange missing = 5;
+  bytes partial_token = 6;
 }
 message Condition {
   bytes key = 1;
@@ -581,6 +597,9 @@ message Policy {
   string survive = 2;
   string regions = 3;
   string leaders = 4;
+  string read_regions = 5;
+  uint64 max_read_age_ms = 6;
+  bool no_max_read_age = 7;
 }
 enum ReplicaRole {
   REPLICA_ROLE_VOTER = 0;

@@ -979,6 +979,20 @@ class MergeBound(_message.Message):
     value: int
     def __init__(self, value: _Optional[int] = ...) -> None: ...
 
+class MissingRange(_message.Message):
+    __slots__ = ["end", "message", "shard", "start", "status"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    message: str
+    shard: int
+    start: bytes
+    status: str
+    def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., shard: _Optional[int] = ..., status: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+
 class Mutation(_message.Message):
     __slots__ = ["assign", "assign_expiring", "consume", "delete", "delete_range", "emit", "increment", "merge", "put", "put_expiring"]
     ASSIGN_EXPIRING_FIELD_NUMBER: _ClassVar[int]
@@ -1336,16 +1350,22 @@ class Pin(_message.Message):
     def __init__(self, id: _Optional[int] = ..., at: _Optional[int] = ..., until: _Optional[int] = ..., owner: _Optional[str] = ..., effects: bool = ...) -> None: ...
 
 class Policy(_message.Message):
-    __slots__ = ["leaders", "regions", "survive", "voters"]
+    __slots__ = ["leaders", "max_read_age_ms", "no_max_read_age", "read_regions", "regions", "survive", "voters"]
     LEADERS_FIELD_NUMBER: _ClassVar[int]
+    MAX_READ_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    NO_MAX_READ_AGE_FIELD_NUMBER: _ClassVar[int]
+    READ_REGIONS_FIELD_NUMBER: _ClassVar[int]
     REGIONS_FIELD_NUMBER: _ClassVar[int]
     SURVIVE_FIELD_NUMBER: _ClassVar[int]
     VOTERS_FIELD_NUMBER: _ClassVar[int]
     leaders: str
+    max_read_age_ms: int
+    no_max_read_age: bool
+    read_regions: str
     regions: str
     survive: str
     voters: int
-    def __init__(self, voters: _Optional[int] = ..., survive: _Optional[str] = ..., regions: _Optional[str] = ..., leaders: _Optional[str] = ...) -> None: ...
+    def __init__(self, voters: _Optional[int] = ..., survive: _Optional[str] = ..., regions: _Optional[str] = ..., leaders: _Optional[str] = ..., read_regions: _Optional[str] = ..., max_read_age_ms: _Optional[int] = ..., no_max_read_age: bool = ...) -> None: ...
 
 class Put(_message.Message):
     __slots__ = ["key", "value"]
@@ -1368,7 +1388,7 @@ class PutExpiring(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., expires_at: _Optional[int] = ...) -> None: ...
 
 class ReadRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "hlc", "ignore_fence", "keys", "keyspace", "keyspace_id", "max_staleness_us"]
+    __slots__ = ["at", "at_least", "consistency", "hlc", "ignore_fence", "keys", "keyspace", "keyspace_id", "max_staleness_us", "partial", "shard_timeout_ms"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
@@ -1378,6 +1398,8 @@ class ReadRequest(_message.Message):
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
     MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
+    SHARD_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     at: int
     at_least: int
     consistency: Consistency
@@ -1387,29 +1409,35 @@ class ReadRequest(_message.Message):
     keyspace: str
     keyspace_id: int
     max_staleness_us: int
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., ignore_fence: bool = ...) -> None: ...
+    partial: bool
+    shard_timeout_ms: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ...) -> None: ...
 
 class ReadResponse(_message.Message):
-    __slots__ = ["header", "rows"]
+    __slots__ = ["header", "missing", "rows"]
     HEADER_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
     ROWS_FIELD_NUMBER: _ClassVar[int]
     header: ResponseHeader
+    missing: _containers.RepeatedCompositeFieldContainer[MissingRange]
     rows: _containers.RepeatedCompositeFieldContainer[ReadRow]
-    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ReadRow, _Mapping]]] = ...) -> None: ...
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ReadRow, _Mapping]]] = ..., missing: _Optional[_Iterable[_Union[MissingRange, _Mapping]]] = ...) -> None: ...
 
 class ReadRow(_message.Message):
-    __slots__ = ["expires_at", "found", "type", "value", "version"]
+    __slots__ = ["expires_at", "found", "missing", "type", "value", "version"]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     FOUND_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     expires_at: int
     found: bool
+    missing: bool
     type: MergeType
     value: bytes
     version: int
-    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ...) -> None: ...
+    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., missing: bool = ...) -> None: ...
 
 class ReadSpan(_message.Message):
     __slots__ = ["end", "start"]
@@ -1530,7 +1558,7 @@ class ResponseHeader(_message.Message):
     def __init__(self, hlc: _Optional[int] = ..., certificate: _Optional[_Union[Certificate, _Mapping]] = ..., served_by: _Optional[int] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "reverse", "start"]
+    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "reverse", "shard_timeout_ms", "start"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
@@ -1544,7 +1572,10 @@ class ScanRequest(_message.Message):
     MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
     ONE_SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     PAGE_ROWS_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_TOKEN_FIELD_NUMBER: _ClassVar[int]
     REVERSE_FIELD_NUMBER: _ClassVar[int]
+    SHARD_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     at: int
     at_least: int
@@ -1559,21 +1590,28 @@ class ScanRequest(_message.Message):
     max_staleness_us: int
     one_snapshot: bool
     page_rows: int
+    partial: bool
+    partial_token: bytes
     reverse: bool
+    shard_timeout_ms: int
     start: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ...) -> None: ...
 
 class ScanResponse(_message.Message):
-    __slots__ = ["header", "more", "resume", "rows"]
+    __slots__ = ["header", "missing", "more", "partial_token", "resume", "rows"]
     HEADER_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_TOKEN_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     ROWS_FIELD_NUMBER: _ClassVar[int]
     header: ResponseHeader
+    missing: MissingRange
     more: bool
+    partial_token: bytes
     resume: bytes
     rows: _containers.RepeatedCompositeFieldContainer[ScanRow]
-    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ..., missing: _Optional[_Union[MissingRange, _Mapping]] = ..., partial_token: _Optional[bytes] = ...) -> None: ...
 
 class ScanRow(_message.Message):
     __slots__ = ["expires_at", "key", "type", "value", "version"]

@@ -112,7 +112,7 @@ static void test_operations_follow_a_policy_and_keep_what_cannot_move(void **sta
     struct world *world = world_create("aabbccd");
     world_keyspace(world, 12, 3);
     world_run(world, 5);
-    struct catalog_policy policy = {0, 5, CATALOG_SURVIVE_REGION, "a,b,c", "b,a"};
+    struct catalog_policy policy = {0, 5, CATALOG_SURVIVE_REGION, "a,b,c", .leaders = "b,a"};
     assert_int_equal(world_alter(world, &policy), STATUS_OK);
     world_run(world, 300);
     for (uint32_t id = FIRST; id < FIRST + 12; id++) {
@@ -120,7 +120,7 @@ static void test_operations_follow_a_policy_and_keep_what_cannot_move(void **sta
     }
     assert_int_equal(world_holds(world, 7), 0);
     assert_int_equal(world_leads(world, 3) + world_leads(world, 4), 12);
-    policy = (struct catalog_policy){0, 3, CATALOG_SURVIVE_AUTO, "a", ""};
+    policy = (struct catalog_policy){0, 3, CATALOG_SURVIVE_AUTO, .allowed = "a"};
     assert_int_equal(world_alter(world, &policy), STATUS_OK);
     world_run(world, 100);
     for (uint32_t id = FIRST; id < FIRST + 12; id++) {
@@ -152,7 +152,7 @@ static void test_operations_placement_equals_an_exhaustive_search(void **state) 
         struct world *world = world_create("aaa");
         world_keyspace(world, 2, 3);
         world_join(world, regions + 3);
-        const struct catalog_policy policy = {0, voters, CATALOG_SURVIVE_REGION, "", "c"};
+        const struct catalog_policy policy = {0, voters, CATALOG_SURVIVE_REGION, .leaders = "c"};
         assert_int_equal(world_alter(world, &policy), STATUS_OK);
         world_run(world, 20);
         uint32_t best = UINT32_MAX;
