@@ -5,6 +5,7 @@ lightcone_cc_library(
     name = "catalog",
     srcs = [
         "catalog.c",
+        "catalog_absorbed.c",
         "catalog_access.c",
         "catalog_access_change.c",
         "catalog_apply.c",
@@ -13,6 +14,7 @@ lightcone_cc_library(
         "catalog_internal.h",
         "catalog_keyspace.c",
         "catalog_machine.c",
+        "catalog_merge.c",
         "catalog_object.c",
         "catalog_policy.c",
         "catalog_range.c",
@@ -29,6 +31,7 @@ lightcone_cc_library(
         "catalog.h",
         "catalog_access.h",
         "catalog_access_change.h",
+        "catalog_merge.h",
         "catalog_orders.h",
         "catalog_range.h",
         "catalog_rebuild.h",

@@ -26,10 +26,18 @@ struct catalog *catalog_create(void) {
     return self;
 }
 
-static void catalog_free_contents(struct catalog *self) {
-    for (uint32_t i = 0; i < self->shard_count; i++) {
-        shard_descriptor_deinit(&self->shards[i]);
+void catalog__clear_shards(struct catalog *self) {
+    while (self->shard_count > 0) {
+        shard_descriptor_deinit(&self->shards[--self->shard_count]);
     }
+    while (self->absorbed.count > 0) {
+        shard_descriptor_deinit(&self->absorbed.shards[--self->absorbed.count]);
+    }
+}
+
+static void catalog_free_contents(struct catalog *self) {
+    catalog__clear_shards(self);
+    mem_free(self->absorbed.shards);
     mem_free(self->shards);
     mem_free(self->keyspaces);
     mem_free(self->by_name);
@@ -296,10 +304,24 @@ static void catalog_insert_shard(struct catalog *self, uint32_t at,
     self->shard_count++;
 }
 
+static void catalog_remove_shard(struct catalog *self, uint32_t at) {
+    shard_descriptor_deinit(&self->shards[at]);
+    self->shard_count--;
+    memmove(&self->shards[at], &self->shards[at + 1],
+            (self->shard_count - at) * sizeof(*self->shards));
+}
+
 enum status catalog__put_shard(struct catalog *self, const struct shard_descriptor *descriptor) {
     ASSERT(descriptor->id.v != 0);
     uint32_t at = catalog_shard_position(self, descriptor->id.v);
-    if (at < self->shard_count && self->shards[at].id.v == descriptor->id.v) {
+    const bool listed = at < self->shard_count && self->shards[at].id.v == descriptor->id.v;
+    if (descriptor->merge == SHARD_MERGE_ABSORBED) {
+        // In the routing map, the higher epoch of the merged shard evicts it and keeps it out.
+        catalog__put_absorbed(self, descriptor);
+        if (listed) { catalog_remove_shard(self, at); }
+        return STATUS_OK;
+    }
+    if (listed) {
         struct shard_descriptor copy = {.id = {0}};
         shard_descriptor_copy(&copy, descriptor);
         shard_descriptor_deinit(&self->shards[at]);
@@ -334,6 +356,7 @@ uint64_t catalog_digest(const struct catalog *self) {
     if (self->settings.version > 0) { catalog__settings_encode(&w, &self->settings); }
     if (self->removals.version > 0) { catalog__removals_encode(&w, &self->removals); }
     if (self->access.version > 0) { catalog__access_encode(&w, &self->access); }
+    if (self->absorbed.forgotten > 0) { codec_put_u64(&w, self->absorbed.forgotten); }
     uint64_t digest = hash64(buf_slice(&buf), 0);
     for (uint32_t i = 0; i < self->node_count; i++) {
         buf_reset(&buf);
@@ -345,9 +368,9 @@ uint64_t catalog_digest(const struct catalog *self) {
         catalog__keyspace_encode(&w, &self->keyspaces[i]);
         digest = hash64(buf_slice(&buf), digest);
     }
-    for (uint32_t i = 0; i < self->shard_count; i++) {
+    for (uint32_t i = 0; i < catalog__descriptor_count(self); i++) {
         buf_reset(&buf);
-        shard_descriptor_encode(&w, &self->shards[i]);
+        shard_descriptor_encode(&w, catalog__descriptor_at(self, i));
         digest = hash64(buf_slice(&buf), digest);
     }
     ASSERT(w.status == STATUS_OK);
@@ -381,6 +404,7 @@ static bool catalog_shards_are_sound(const struct catalog *self) {
         const struct shard_descriptor *shard = &self->shards[i];
         if (shard->id.v >= self->next_shard || shard->replica_count == 0) { return false; }
         if (i > 0 && self->shards[i - 1].id.v >= shard->id.v) { return false; }
+        if (catalog_absorbed(self, shard->id) != NULL) { return false; }
     }
     return true;
 }

@@ -201,6 +201,7 @@ enum catalog_command_kind {
     CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
     CATALOG_REPORT_SPLIT,
     CATALOG_REBUILD,  // catalog_rebuild.h
+    CATALOG_MERGE,    // catalog_merge.h
 };
 
 // state and version of the node are not part of the command. A certificate needs version 9.

@@ -131,6 +131,8 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
         catalog__report_shard_decode(&r, &out->report_shard);
     } else if (kind == CATALOG_REPORT_SPLIT) {
         catalog__report_split_decode(&r, &out->report_split);
+    } else if (kind == CATALOG_MERGE) {
+        catalog__merge_decode(&r, &out->merge);
     } else if (kind == CATALOG_RAISE_VERSION) {
         catalog_raise_version_decode(&r, &out->raise_version);
     } else if (kind == CATALOG_CREATE_TOPIC) {

@@ -11,6 +11,9 @@
 // of the nodes and keyspaces that stay, in front of the objects. Another flag announces the grants
 // and tokens, which come whole behind those.
 //
+// A third flag announces the version up to which absorbed shards were forgotten. A delta from
+// before that version has all shards, and they replace the receiver's.
+//
 // LIMIT: a delta is one message: a full one of 16384 shards is about 2 MB with short keys.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
@@ -19,7 +22,7 @@
 #include "dataplane/base/mutant.h"
 
 enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2, DELTA_FORMAT_SETTINGS = 3 };
-enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40 };  // added to the format
+enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20 };  // added to the format
 
 static void put_removals(const struct catalog *self, struct codec_writer *w) {
     catalog__removals_encode(w, &self->removals);
@@ -33,14 +36,27 @@ static void put_removals(const struct catalog *self, struct codec_writer *w) {
     }
 }
 
+static void put_shards(const struct catalog *self, uint64_t since, struct codec_writer *w) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < catalog__descriptor_count(self); i++) {
+        count += catalog__descriptor_at(self, i)->map_version > since ? 1 : 0;
+    }
+    codec_put_varint(w, count);
+    for (uint32_t i = 0; i < catalog__descriptor_count(self); i++) {
+        const struct shard_descriptor *shard = catalog__descriptor_at(self, i);
+        if (shard->map_version > since) { shard_descriptor_encode(w, shard); }
+    }
+}
+
 void catalog_encode_delta(const struct catalog *self, uint64_t since, struct codec_writer *w) {
     const bool versioned = self->cluster_version > CLUSTER_VERSION_1;
     const bool settings = self->settings.version > since;
     const uint8_t plain = versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT;
     const bool removes = self->removals.version > since && !MUTANT(DELETION_MISSED);
     const bool access = self->access.version > since;
+    const uint64_t forgotten = self->absorbed.forgotten;
     codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : plain) | (removes ? DELTA_REMOVES : 0) |
-                        (access ? DELTA_ACCESS : 0));
+                        (access ? DELTA_ACCESS : 0) | (forgotten > 0 ? DELTA_FORGOTTEN : 0));
     codec_put_varint(w, since);
     codec_put_varint(w, self->version);
     codec_put_u32(w, self->next_node);
@@ -50,6 +66,7 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     if (settings) { catalog__settings_encode(w, &self->settings); }
     if (removes) { put_removals(self, w); }
     if (access) { catalog__access_encode(w, &self->access); }
+    if (forgotten > 0) { codec_put_varint(w, forgotten); }
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->node_count; i++) {
         count += self->nodes[i].version > since ? 1 : 0;
@@ -68,14 +85,7 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
             catalog__keyspace_encode(w, &self->keyspaces[i]);
         }
     }
-    count = 0;
-    for (uint32_t i = 0; i < self->shard_count; i++) {
-        count += self->shards[i].map_version > since ? 1 : 0;
-    }
-    codec_put_varint(w, count);
-    for (uint32_t i = 0; i < self->shard_count; i++) {
-        if (self->shards[i].map_version > since) { shard_descriptor_encode(w, &self->shards[i]); }
-    }
+    put_shards(self, since < forgotten ? 0 : since, w);
 }
 
 struct catalog_delta_head {
@@ -85,6 +95,7 @@ struct catalog_delta_head {
     uint32_t next_keyspace;
     uint64_t next_shard;
     uint32_t cluster_version;
+    uint64_t forgotten;
     struct catalog__settings settings;
     struct catalog__removals removals;  // owned
     struct catalog__access access;      // owned
@@ -106,7 +117,7 @@ static bool has_id(struct slice ids, uint32_t id) {
 
 static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     const uint8_t first = codec_get_u8(r);
-    const uint8_t format = first % DELTA_ACCESS;
+    const uint8_t format = first % DELTA_FORGOTTEN;
     if (format < DELTA_FORMAT || format > DELTA_FORMAT_SETTINGS) { codec_fail(r); }
     struct catalog_delta_head head = {.since = codec_get_varint(r)};
     head.version = codec_get_varint(r);
@@ -125,6 +136,12 @@ static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     if ((first & DELTA_ACCESS) != 0) {
         catalog__access_decode(r, &head.access);
         if (head.cluster_version < CLUSTER_VERSION_9 || head.access.version > head.version) {
+            codec_fail(r);
+        }
+    }
+    if ((first & DELTA_FORGOTTEN) != 0) {
+        head.forgotten = codec_get_varint(r);
+        if (head.cluster_version < CLUSTER_VERSION_SHARD_MERGES || head.forgotten > head.version) {
             codec_fail(r);
         }
     }
@@ -242,7 +259,10 @@ static enum status take(struct catalog *self, struct catalog_delta_head *head,
     if (head->since > self->version) { MARK("catalog.delta.gap"); }
     if (!follows && is_shrinking(self, head)) { return STATUS_OK; }
     if (head->removals.version > self->removals.version) { take_removals(self, head); }
+    if (head->forgotten > self->version && !MUTANT(MERGE_MISSED)) { catalog__clear_shards(self); }
     const enum status st = catalog_delta_walk(self, self, head, r);
+    if (st == STATUS_OK) { self->absorbed.forgotten = head->forgotten; }
+    catalog__prune_absorbed(self);
     if (st != STATUS_OK) { return st; }
     if (head->next_node > self->next_node) { self->next_node = head->next_node; }
     if (head->next_keyspace > self->next_keyspace) { self->next_keyspace = head->next_keyspace; }

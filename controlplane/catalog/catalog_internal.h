@@ -10,6 +10,7 @@
 
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_rebuild.h"
 #include "controlplane/catalog/catalog_recover.h"
@@ -26,6 +27,13 @@ struct catalog__removals {
     uint64_t version;  // of the latest; 0 = there was none, and nothing is encoded
     uint32_t count;
     struct shard_id *shards;  // owned; those erased last
+};
+
+struct catalog__absorbed {
+    uint64_t forgotten;  // split-off shards absorbed up to this version were dropped; 0 = none
+    uint32_t count;
+    uint32_t capacity;
+    struct shard_descriptor *shards;  // owned; by id
 };
 
 struct catalog__access {
@@ -60,6 +68,7 @@ struct catalog {
     struct shard_descriptor *shards;
     uint32_t shard_count;
     uint32_t shard_capacity;
+    struct catalog__absorbed absorbed;
     struct catalog__settings settings;
     struct catalog__removals removals;
     struct catalog__access access;
@@ -74,8 +83,11 @@ NODISCARD enum status catalog__put_node(struct catalog *self, const struct catal
 // CORRUPT when another keyspace has the name.
 NODISCARD enum status catalog__put_keyspace(struct catalog *self,
                                             const struct catalog_keyspace *keyspace);
+// An ABSORBED descriptor moves the shard to the absorbed list.
 NODISCARD enum status catalog__put_shard(struct catalog *self,
                                          const struct shard_descriptor *descriptor);
+// Empties the shard list and the absorbed list, but not the routing map.
+void catalog__clear_shards(struct catalog *self);
 // Both take an id that is held.
 void catalog__drop_node(struct catalog *self, struct node_id id);
 void catalog__drop_keyspace(struct catalog *self, uint32_t id);
@@ -104,6 +116,12 @@ struct catalog__report_split {
     uint64_t epoch;
     struct shard_split split;
 };
+struct catalog__merge {
+    enum shard_merge_state state;  // that the right shard enters
+    struct shard_id shard;         // the left one for ABSORBED, otherwise the right one
+    uint64_t epoch;
+    struct slice end;
+};
 struct catalog__rebuild {
     struct catalog_rebuild order;
     struct shard_map *shards;  // owned; applying adds to it
@@ -111,6 +129,7 @@ struct catalog__rebuild {
 struct catalog__command {
     enum catalog_command_kind kind;
     struct catalog__report_split report_split;
+    struct catalog__merge merge;
     struct catalog_register_node register_node;
     struct catalog_create_keyspace create_keyspace;
     struct catalog_place_shard place_shard;
@@ -151,6 +170,21 @@ NODISCARD enum status catalog__apply_take_id(struct catalog *self, uint64_t *out
 NODISCARD enum status catalog__apply_report_split(struct catalog *self,
                                                   const struct catalog__report_split *command,
                                                   struct err *err);
+
+// --- Merges (catalog_merge.c, catalog_absorbed.c) -----------------------------------------------
+void catalog__merge_decode(struct codec_reader *r, struct catalog__merge *out);
+NODISCARD enum status catalog__apply_merge(struct catalog *self,
+                                           const struct catalog__merge *command, struct err *err);
+void catalog__put_absorbed(struct catalog *self, const struct shard_descriptor *shard);
+// Drops absorbed shards that are forgotten, erased, or live again after a rebuild.
+void catalog__prune_absorbed(struct catalog *self);
+// Forgets the oldest split-off shard if there are too many.
+void catalog__limit_absorbed(struct catalog *self);
+// Both lists as one. Absorbed shards come first, because they make room for live ones.
+uint32_t catalog__descriptor_count(const struct catalog *self);
+const struct shard_descriptor *catalog__descriptor_at(const struct catalog *self,
+                                                      uint32_t position);
+const struct shard_descriptor *catalog__descriptor(const struct catalog *self, struct shard_id id);
 
 // --- Operations (catalog_state.c, catalog_steer.c, catalog_policy.c) ----------------------------
 // FAILED_PRECONDITION below that cluster version; err names the feature.

@@ -64,6 +64,8 @@ struct catalog_machine {
     uint64_t version_stored;  // likewise; objects above it are still to be written
     uint64_t version_told;    // of the last call of changed()
     uint64_t digest;          // at version_stored
+    // absorbed.forgotten when dropped records were last deleted
+    uint64_t forgotten_stored;
     struct buf result;
     struct buf payload;  // scratch of end()
     struct buf sealed;   // likewise
@@ -125,10 +127,10 @@ static bool is_held(const struct catalog *catalog, struct slice key) {
     if (key.data[0] == KEY_KEYSPACE) {
         return id == 0 || catalog_keyspace_by_id(catalog, (uint32_t)id) != NULL;
     }
-    return id == 0 || catalog_shard(catalog, (struct shard_id){id}) != NULL;
+    return id == 0 || catalog__descriptor(catalog, (struct shard_id){id}) != NULL;
 }
 
-static void machine_put_removals(struct catalog_machine *self) {
+static void machine_delete_dropped(struct catalog_machine *self) {
     const struct catalog *catalog = self->state;
     const uint8_t first = KEY_NODE;
     struct engine_cursor *cursor = engine_cursor_create(self->config.engine, ENGINE_LOCAL);
@@ -141,14 +143,20 @@ static void machine_put_removals(struct catalog_machine *self) {
     const enum status st = engine_cursor_status(cursor);
     if (st != STATUS_OK) { FATAL("cannot read the catalog: %s", status_text(st)); }
     engine_cursor_destroy(cursor);
-    struct codec_writer w = codec_rewrite(&self->payload);
-    catalog__removals_encode(&w, &catalog->removals);
-    machine_put(self, &w, KEY_SHARD, 0);
 }
 
 static void machine_put_objects(struct catalog_machine *self) {
     const struct catalog *catalog = self->state;
-    if (catalog->removals.version > self->version_stored) { machine_put_removals(self); }
+    const bool removes = catalog->removals.version > self->version_stored;
+    if (removes || catalog->absorbed.forgotten != self->forgotten_stored) {
+        machine_delete_dropped(self);
+        self->forgotten_stored = catalog->absorbed.forgotten;
+    }
+    if (removes) {
+        struct codec_writer w = codec_rewrite(&self->payload);
+        catalog__removals_encode(&w, &catalog->removals);
+        machine_put(self, &w, KEY_SHARD, 0);
+    }
     if (catalog->access.version > self->version_stored) {
         struct codec_writer w = codec_rewrite(&self->payload);
         catalog__access_encode(&w, &catalog->access);
@@ -168,8 +176,8 @@ static void machine_put_objects(struct catalog_machine *self) {
         catalog__keyspace_encode(&w, keyspace);
         machine_put(self, &w, KEY_KEYSPACE, keyspace->id);
     }
-    for (uint32_t i = 0; i < catalog->shard_count; i++) {
-        const struct shard_descriptor *shard = &catalog->shards[i];
+    for (uint32_t i = 0; i < catalog__descriptor_count(catalog); i++) {
+        const struct shard_descriptor *shard = catalog__descriptor_at(catalog, i);
         if (shard->map_version <= self->version_stored) { continue; }
         struct codec_writer w = codec_rewrite(&self->payload);
         shard_descriptor_encode(&w, shard);
@@ -190,6 +198,7 @@ static void machine_put_meta(struct catalog_machine *self) {
         codec_put_u32(&w, catalog->cluster_version);
     }
     if (catalog->settings.version > 0) { catalog__settings_encode(&w, &catalog->settings); }
+    if (catalog->absorbed.forgotten > 0) { codec_put_u64(&w, catalog->absorbed.forgotten); }
     machine_put(self, &w, KEY_META, 0);
 }
 
@@ -208,6 +217,7 @@ static void machine_drop(struct catalog_machine *self) {
     self->applied = 0;
     self->applied_stored = 0;
     self->version_stored = 0;
+    self->forgotten_stored = 0;
     machine_free_own_state(self);
     self->config.catalog->machine_fed = false;
 }
@@ -234,6 +244,9 @@ static enum status load_meta(struct catalog_load *self, uint8_t format, struct c
     catalog->cluster_version =
         format >= FORMAT_VERSION_META ? codec_get_u32(r) : (uint32_t)CLUSTER_VERSION_1;
     if (format == FORMAT_VERSION_SETTINGS) { catalog__settings_decode(r, &catalog->settings); }
+    if (catalog->cluster_version >= CLUSTER_VERSION_SHARD_MERGES && codec_remaining(r) > 0) {
+        catalog->absorbed.forgotten = codec_get_u64(r);
+    }
     self->begun = true;
     if (catalog->version == 0) { codec_fail(r); }
     return codec_finish(r);
@@ -373,14 +386,15 @@ static void machine_replace(struct catalog *to, struct catalog *from) {
     to->next_node = from->next_node;
     to->next_keyspace = from->next_keyspace;
     to->next_shard = from->next_shard;
+    to->absorbed.forgotten = from->absorbed.forgotten;
     for (uint32_t i = 0; i < from->node_count && st == STATUS_OK; i++) {
         st = catalog__put_node(to, &from->nodes[i]);
     }
     for (uint32_t i = 0; i < from->keyspace_count && st == STATUS_OK; i++) {
         st = catalog__put_keyspace(to, &from->keyspaces[i]);
     }
-    for (uint32_t i = 0; i < from->shard_count && st == STATUS_OK; i++) {
-        st = catalog__put_shard(to, &from->shards[i]);
+    for (uint32_t i = 0; i < catalog__descriptor_count(from) && st == STATUS_OK; i++) {
+        st = catalog__put_shard(to, catalog__descriptor_at(from, i));
     }
     ASSERT(st == STATUS_OK);  // it fitted once
     catalog__take_removals(to, &from->removals);

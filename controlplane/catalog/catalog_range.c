@@ -43,27 +43,19 @@ enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id, struc
     return STATUS_OK;
 }
 
-// The routing map may be ahead of the catalogue, so the catalogue's own list is searched.
-static const struct shard_descriptor *find_left(const struct catalog *self, struct slice key) {
-    for (uint32_t i = 0; i < self->shard_count; i++) {
-        const struct shard_range range = shard_range_of(&self->shards[i]);
-        if (shard_range_splits_at(&range, key)) { return &self->shards[i]; }
-    }
-    return NULL;
-}
-
 enum status catalog__apply_report_split(struct catalog *self,
                                         const struct catalog__report_split *command,
                                         struct err *err) {
     const struct shard_split *split = &command->split;
     enum status st = catalog__check_version(self, CLUSTER_VERSION_SPLITS, "splitting a shard", err);
     if (st != STATUS_OK) { return st; }
-    if (catalog_shard(self, split->right) != NULL) {
+    if (catalog__descriptor(self, split->right) != NULL) {
         MARK("catalog.split.repeated");
         return STATUS_OK;
     }
-    const struct shard_descriptor *held = find_left(self, split->key);
-    if (held == NULL || held->epoch + 1 != command->epoch || split->right.v >= self->next_shard ||
+    const struct shard_descriptor *held = catalog_shard_holding(self, split->key);
+    if (held == NULL || slice_equal(bytes_slice(held->start), split->key) ||
+        held->epoch + 1 != command->epoch || split->right.v >= self->next_shard ||
         split->right.v < CATALOG_FIRST_DATA_SHARD) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
@@ -79,6 +71,7 @@ enum status catalog__apply_report_split(struct catalog *self,
     bytes_unref(halves[0].end);
     halves[0].end = bytes_ref(halves[1].start);
     halves[0].epoch = command->epoch;
+    halves[0].merge = SHARD_MERGE_NONE;
     // Together the halves cover exactly the keys of the whole.
     ASSERT(slice_compare(bytes_slice(halves[0].start), bytes_slice(halves[1].start)) < 0);
     ASSERT(slice_equal(bytes_slice(halves[1].end), bytes_slice(held->end)));
@@ -107,7 +100,8 @@ struct shard_range catalog_first_range(const struct catalog *self,
     if (shard->epoch == 1) { return range; }
     ASSERT(range.start.data != NULL);
     const uint32_t keyspace = shard_keyspace_of(range.start);
-    const struct shard_descriptor *next = catalog_shard(self, (struct shard_id){shard->id.v + 1});
+    const struct shard_descriptor *next =
+        catalog__descriptor(self, (struct shard_id){shard->id.v + 1});
     ASSERT(next == NULL || bytes_slice(next->start).data != NULL);
     shard_keyspace_prefix(keyspace + 1, end);
     const bool follows =

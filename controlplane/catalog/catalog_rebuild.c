@@ -171,6 +171,7 @@ static void replace_shards(struct catalog *self, const struct shard_map *shards)
          it = next_in(shards, it)) {
         put_shard(self, it);
     }
+    catalog__prune_absorbed(self);
     self->removals.version = self->version;  // deletes the stored records of dropped shards
 }
 

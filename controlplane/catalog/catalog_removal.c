@@ -92,6 +92,7 @@ void catalog__take_removals(struct catalog *self, struct catalog__removals *remo
         }
     }
     self->shard_count = kept;
+    catalog__prune_absorbed(self);
     shard_map_drop(self->map, is_erased, self);
 }
 
@@ -197,12 +198,12 @@ static void erase(struct catalog *self, uint32_t keyspace) {
     self->removals.version = removals.version = self->version;
     catalog__drop_keyspace(self, keyspace);
     catalog__move_grants(self, keyspace, 0);
-    removals.shards = mem_realloc(removals.shards,
-                                  (removals.count + self->shard_count) * sizeof(*removals.shards));
-    for (uint32_t i = 0; i < self->shard_count; i++) {
-        if (is_erased(self, &self->shards[i])) {
-            removals.shards[removals.count++] = self->shards[i].id;
-        }
+    const uint32_t count = catalog__descriptor_count(self);
+    removals.shards =
+        mem_realloc(removals.shards, (removals.count + count) * sizeof(*removals.shards));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct shard_descriptor *shard = catalog__descriptor_at(self, i);
+        if (is_erased(self, shard)) { removals.shards[removals.count++] = shard->id; }
     }
     if (removals.count > CATALOG_ERASED_SHARDS_MAX) {
         memmove(removals.shards, removals.shards + removals.count - CATALOG_ERASED_SHARDS_MAX,

@@ -229,6 +229,10 @@ enum status catalog_place_shard_check(const struct catalog *catalog,
                                       const struct catalog_place_shard *self, struct err *err) {
     const struct shard_descriptor *shard = NULL;
     const enum status st = find_shard(catalog, self->shard, &shard, err);
+    if (st == STATUS_OK && shard->merge != SHARD_MERGE_NONE) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "shard: it is merging into its left neighbor, whose members it follows");
+    }
     return st == STATUS_OK ? check_place(catalog, shard, self, err) : st;
 }
 
@@ -272,8 +276,8 @@ static bool has_entered(const struct shard_descriptor *shard) {
     return false;
 }
 
-static enum status cancel(struct catalog *self, const struct shard_descriptor *shard,
-                          struct err *err) {
+static enum status cancel_move(struct catalog *self, const struct shard_descriptor *shard,
+                               struct err *err) {
     if (shard->target_count == 0) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "shard: no operation is under way");
     }
@@ -303,10 +307,28 @@ static enum status cancel(struct catalog *self, const struct shard_descriptor *s
     return STATUS_OK;
 }
 
+// A planned merge ends even if it is too late to cancel the move that prepares it.
+static enum status cancel(struct catalog *self, const struct shard_descriptor *shard,
+                          struct err *err) {
+    if (shard->merge != SHARD_MERGE_PLANNED) { return cancel_move(self, shard, err); }
+    const struct shard_id id = shard->id;
+    const uint64_t before = self->version;
+    (void)cancel_move(self, shard, NULL);
+    self->version = before;  // both changes get one version
+    struct shard_descriptor changed = *catalog_shard(self, id);
+    changed.merge = SHARD_MERGE_NONE;
+    replace_shard(self, &changed);
+    return STATUS_OK;
+}
+
 enum status catalog__apply_cancel(struct catalog *self, const struct catalog_cancel_shard *command,
                                   struct err *err) {
     const struct shard_descriptor *shard = NULL;
     const enum status st = find_shard(self, command->shard, &shard, err);
+    if (st == STATUS_OK && shard->merge == SHARD_MERGE_CEDED) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "shard: too late to cancel the merge; the range has been handed over");
+    }
     return st == STATUS_OK ? cancel(self, shard, err) : st;
 }
 

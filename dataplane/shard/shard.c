@@ -174,6 +174,8 @@ bool shard_descriptor_newer(const struct shard_descriptor *a, const struct shard
 // Format 1 began with the id, which is never 0; so a 0 there tells that a format follows.
 enum { FORMAT_FIRST = 1, FORMAT_MEMBERS = 2, ROLE_OUTGOING = 0x80 };
 enum { FORMAT_SPLIT_OFF = 0x80, FORMAT_RECOVERED = 0x40 };  // added to the format
+enum { FORMAT_MERGE_SHIFT = 4, FORMAT_MERGE = 3 << FORMAT_MERGE_SHIFT };
+static_assert(SHARD_MERGE_STATE_COUNT == 4, "the merge state takes two bits of the format");
 
 static void put_members(struct codec_writer *w, const struct shard_descriptor *self) {
     codec_put_varint(w, self->replica_count);
@@ -195,7 +197,8 @@ void shard_descriptor_encode(struct codec_writer *w, const struct shard_descript
     ASSERT(shard_descriptor_check(self));
     codec_put_varint(w, 0);
     codec_put_u8(w, FORMAT_MEMBERS | (self->split_off ? FORMAT_SPLIT_OFF : 0) |
-                        (self->recovery != NULL ? FORMAT_RECOVERED : 0));
+                        (self->recovery != NULL ? FORMAT_RECOVERED : 0) |
+                        (uint8_t)(self->merge << FORMAT_MERGE_SHIFT));
     codec_put_varint(w, self->id.v);
     codec_put_slice(w, start_of(self));
     codec_put_slice(w, end_of(self));
@@ -259,7 +262,8 @@ enum status shard_descriptor_decode(struct codec_reader *r, struct shard_descrip
         format = codec_get_u8(r);
         read.split_off = (format & FORMAT_SPLIT_OFF) != 0;
         recovered = (format & FORMAT_RECOVERED) != 0;
-        format &= (uint8_t) ~(FORMAT_SPLIT_OFF | FORMAT_RECOVERED);
+        read.merge = (enum shard_merge_state)((format & FORMAT_MERGE) >> FORMAT_MERGE_SHIFT);
+        format &= (uint8_t) ~(FORMAT_SPLIT_OFF | FORMAT_RECOVERED | FORMAT_MERGE);
         if (format != FORMAT_MEMBERS) { codec_fail(r); }
         read.id.v = codec_get_varint(r);
     }

@@ -101,6 +101,13 @@ const struct shard_descriptor *shard_map_at_or_after(const struct shard_map *sel
     return index < self->range_count ? &self->ranges[index]->descriptor : NULL;
 }
 
+const struct shard_descriptor *shard_map_before(const struct shard_map *self, struct slice key) {
+    size_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->range_count,
+                      slice_compare(bytes_slice(self->ranges[at]->descriptor.start), key) < 0);
+    return at > 0 ? &self->ranges[at - 1]->descriptor : NULL;
+}
+
 const struct shard_descriptor *shard_map_find(const struct shard_map *self, struct slice key) {
     const struct shard_descriptor *at = shard_map_at_or_after(self, key);
     return at != NULL && shard_descriptor_contains(at, key) ? at : NULL;

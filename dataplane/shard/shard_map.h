@@ -47,6 +47,8 @@ const struct shard_descriptor *shard_map_by_id(const struct shard_map *self, str
 // after a hole), or NULL.
 const struct shard_descriptor *shard_map_at_or_after(const struct shard_map *self,
                                                      struct slice key);
+// Returns the last descriptor that starts below key, or NULL.
+const struct shard_descriptor *shard_map_before(const struct shard_map *self, struct slice key);
 // Returns the shard of a keyspace that follows `before`, the first one for NULL, or NULL.
 const struct shard_descriptor *shard_map_next_of(const struct shard_map *self, uint32_t keyspace,
                                                  const struct shard_descriptor *before);

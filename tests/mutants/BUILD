@@ -51,6 +51,7 @@ TABLE = [
     "//tests/unit/controlplane/node:node_watchdog_test",
     "//tests/unit/controlplane/catalog:catalog_machine_test",
     "//tests/unit/controlplane/catalog:catalog_keyspace_test",
+    "//tests/unit/controlplane/catalog:catalog_merge_test",
     "//tests/unit/controlplane/catalog:catalog_removal_test",
     "//tests/unit/controlplane/catalog:catalog_topic_test",
     "//tests/unit/controlplane/operations:operations_nodes_test",

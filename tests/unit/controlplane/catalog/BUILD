@@ -69,3 +69,13 @@ lightcone_cc_test(
         "//tests/sim/disk",
     ],
 )
+
+lightcone_cc_test(
+    name = "catalog_merge_test",
+    srcs = ["catalog_merge_test.c"],
+    deps = [
+        ":catalog_kit",
+        "//controlplane/catalog",
+        "//tests/sim/disk",
+    ],
+)
