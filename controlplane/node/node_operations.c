@@ -194,7 +194,7 @@ static void add_sizes(struct node_operations *self, struct operations_beat *out)
         }
         const uint64_t mib = size >> MIB_SHIFT;
         out->sizes[out->size_count++] =
-            (struct operations_size){shard, mib < INT32_MAX ? (uint32_t)mib : INT32_MAX};
+            (struct operations_size){shard, .mib = mib < INT32_MAX ? (uint32_t)mib : INT32_MAX};
     }
 }
 

@@ -23,6 +23,7 @@ struct operations *operations_create(struct node_id self, const struct catalog *
     made->now_ns = (int64_t)now_ns;
     made->started_ns = made->now_ns;
     made->awake_ns = made->now_ns;
+    made->even_ns = made->now_ns;
     return made;
 }
 
@@ -114,7 +115,7 @@ static uint32_t shard_position(const struct operations *self, struct shard_id id
     return at;
 }
 
-static struct operations_shard *find_shard(const struct operations *self, struct shard_id id) {
+struct operations_shard *operations__find_shard(const struct operations *self, struct shard_id id) {
     const uint32_t at = shard_position(self, id);
     return at < self->shard_count && self->shards[at].id.v == id.v ? &self->shards[at] : NULL;
 }
@@ -122,7 +123,7 @@ static struct operations_shard *find_shard(const struct operations *self, struct
 const struct operations_shard *operations__shard(const struct operations *self,
                                                  struct shard_id id) {
     static const struct operations_shard blank;
-    const struct operations_shard *found = find_shard(self, id);
+    const struct operations_shard *found = operations__find_shard(self, id);
     return found != NULL ? found : &blank;
 }
 
@@ -134,7 +135,7 @@ uint32_t operations_size_mib(const struct operations *self, struct shard_id shar
 // The exception is one that a split has just made.
 static struct operations_shard *keep_shard(struct operations *self,
                                            const struct shard_descriptor *shard) {
-    struct operations_shard *found = find_shard(self, shard->id);
+    struct operations_shard *found = operations__find_shard(self, shard->id);
     if (found != NULL) { return found; }
     ARRAY_RESERVE(self->shards, self->shard_count, self->shard_capacity, 16);
     const uint32_t at = shard_position(self, shard->id);
@@ -153,7 +154,7 @@ static uint64_t member_digest(struct node_id node, enum shard_role role) {
 }
 
 void operations__steered(struct operations *self, const struct catalog_place_shard *place) {
-    struct operations_shard *known = find_shard(self, place->shard);
+    struct operations_shard *known = operations__find_shard(self, place->shard);
     if (known == NULL) { return; }
     known->steered = 0;
     for (uint32_t i = 0; i < place->target_count; i++) {
@@ -198,7 +199,7 @@ static void look_at_leader(const struct operations *self,
 
 // --- Events -------------------------------------------------------------------------------------
 
-// Forgets the nodes and shards that have left the catalogue.
+// Forgets the nodes that have left the catalogue.
 static void forget_removed(struct operations *self) {
     if (self->removal_version == catalog_removal_version(self->catalog)) { return; }
     self->removal_version = catalog_removal_version(self->catalog);
@@ -206,6 +207,11 @@ static void forget_removed(struct operations *self) {
         if (catalog_node(self->catalog, self->nodes[i - 1].id) != NULL) { continue; }
         self->nodes[i - 1] = self->nodes[--self->node_count];
     }
+}
+
+// Forgets erased and merged shards. Every shard of the catalog must have a record.
+static void forget_shards(struct operations *self) {
+    if (self->shard_count == catalog_shard_count(self->catalog)) { return; }
     uint32_t kept = 0;
     for (uint32_t i = 0; i < self->shard_count; i++) {
         if (catalog_shard(self->catalog, self->shards[i].id) == NULL) { continue; }
@@ -232,7 +238,9 @@ void operations_look(struct operations *self, const struct operations_replicas *
         struct operations_shard *known = keep_shard(self, shard);
         look_at_members(self, shard, known);
         look_at_leader(self, replicas, known);
+        operations__look_at_load(self, shard, known);
     }
+    forget_shards(self);
 }
 
 static void note_heard(struct operations_node *node, int64_t at_ns) {
@@ -266,7 +274,8 @@ void operations_hear(struct operations *self, struct node_id from,
         if (node_id_equal(heard->node, self->self) && ago_ns < SILENT_NS) { node->hears_us = true; }
     }
     for (uint32_t i = 0; i < beat->size_count; i++) {
-        struct operations_shard *shard = find_shard(self, beat->sizes[i].shard);
+        struct operations_shard *shard = operations__find_shard(self, beat->sizes[i].shard);
         if (shard != NULL) { shard->mib = beat->sizes[i].mib; }
     }
+    operations__hear_load(self, node, beat);
 }

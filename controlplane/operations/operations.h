@@ -44,7 +44,7 @@ void operations_look(struct operations *self, const struct operations_replicas *
 bool operations_is_shy(const struct operations *self);
 // While this node bears its sickness, that does not make it shy: the others are no better off.
 void operations_bear_sickness(struct operations *self, bool bears);
-// Hands over leaderships of this node: all when it is shy, else by region and by number.
+// Hands over leaderships of this node: all when it is shy, else by region, load and count.
 void operations_lead(struct operations *self, const struct operations_replicas *replicas);
 
 // Why the members of a shard are to change; a larger one goes first.

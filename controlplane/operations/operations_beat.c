@@ -1,10 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-// A beat is the node's health, then three lists, each behind its count.
+// A beat is the node's health, then three lists, each behind its count. The load may follow.
 #include "controlplane/operations/operations_beat.h"
 
 #include <string.h>
 
 enum { PERCENT_MAX = 100 };
+
+static void encode_load(struct codec_writer *w, const struct operations_beat *self) {
+    codec_put_varint(w, self->load.busy);
+    codec_put_varint(w, self->load.requests);
+    codec_put_varint(w, self->load.led_rate);
+    for (uint32_t i = 0; i < self->size_count; i++) {
+        codec_put_varint(w, self->sizes[i].rate);
+        codec_put_varint(w, self->sizes[i].size);
+        codec_put_varint(w, self->sizes[i].epoch);
+    }
+}
 
 void operations_beat_encode(struct codec_writer *w, const struct operations_beat *self) {
     codec_put_varint(w, self->health.boot);
@@ -28,6 +39,7 @@ void operations_beat_encode(struct codec_writer *w, const struct operations_beat
         codec_put_varint(w, self->steps[i].shard.v);
         codec_put_slice(w, slice_from_string(self->steps[i].text));
     }
+    if (self->has_load) { encode_load(w, self); }
 }
 
 static uint32_t get_up_to(struct codec_reader *r, uint32_t max) {
@@ -35,6 +47,17 @@ static uint32_t get_up_to(struct codec_reader *r, uint32_t max) {
     if (value <= max) { return (uint32_t)value; }
     codec_fail(r);
     return 0;
+}
+
+static void decode_load(struct codec_reader *r, struct operations_beat *out) {
+    out->load.busy = get_up_to(r, INT32_MAX);
+    out->load.requests = get_up_to(r, INT32_MAX);
+    out->load.led_rate = get_up_to(r, INT32_MAX);
+    for (uint32_t i = 0; i < out->size_count; i++) {
+        out->sizes[i].rate = get_up_to(r, INT32_MAX);
+        out->sizes[i].size = codec_get_varint(r);
+        out->sizes[i].epoch = codec_get_varint(r);
+    }
 }
 
 enum status operations_beat_decode(struct slice body, struct operations_beat *out) {
@@ -63,5 +86,7 @@ enum status operations_beat_decode(struct slice body, struct operations_beat *ou
         if (text.size > 0) { memcpy(out->steps[i].text, text.data, text.size); }
         out->steps[i].text[text.size] = '\0';
     }
+    out->has_load = codec_remaining(&r) > 0;
+    if (out->has_load) { decode_load(&r, out); }
     return codec_finish(&r);
 }

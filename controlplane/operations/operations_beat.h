@@ -38,6 +38,13 @@ static inline bool operations_is_impaired(const struct operations_health *health
 
 enum { OPERATIONS_SIZES_MAX = 64, OPERATIONS_STEPS_MAX = 8, OPERATIONS_STEP_SIZE = 160 };
 
+// Averages per second.
+struct operations_load {
+    uint32_t busy;      // microseconds of shard loop time
+    uint32_t requests;  // served by all its replicas
+    uint32_t led_rate;  // sum of the rates of the shards that it leads
+};
+
 struct operations_beat {
     struct operations_health health;
     uint32_t heard_count;
@@ -49,12 +56,18 @@ struct operations_beat {
     struct operations_size {
         struct shard_id shard;
         uint32_t mib;
+        // The rest is sent only with `has_load`.
+        uint32_t rate;
+        uint64_t size;              // in bytes
+        uint64_t epoch;             // in which both were measured; 0 = not measured yet
     } sizes[OPERATIONS_SIZES_MAX];  // of shards that it leads, in turn
     uint32_t step_count;
     struct operations_step {
         struct shard_id shard;
         char text[OPERATIONS_STEP_SIZE];
     } steps[OPERATIONS_STEPS_MAX];  // of shards that it leads and whose members are changing
+    bool has_load;                  // needs CLUSTER_VERSION_SHARD_LOAD
+    struct operations_load load;
 };
 
 void operations_beat_encode(struct codec_writer *w, const struct operations_beat *self);

@@ -16,6 +16,7 @@ enum {
     OPERATIONS_TEXT_SIZE = 240,
     OPERATIONS_WINDOW = 256,      // shards for which a round searches nodes, for each cause
     OPERATIONS_INCOMING_MAX = 2,  // replicas on their way to one node
+    OPERATIONS_LOAD_PER_PERCENT = 10000,
 };
 
 // Times are signed: another node may have heard something before this node's clock began.
@@ -30,6 +31,28 @@ struct operations_node {
     int64_t unfit_ns;   // when it was last seen unfit to lead, or restarted
     uint32_t step_count;
     struct operations_step steps[OPERATIONS_STEPS_MAX];
+    struct operations_load load;
+    double cost_us;  // loop time per request
+};
+
+struct operations_average {
+    double value;
+    uint32_t seconds;  // measured so far, up to the time constant
+};
+
+// A shard's request rate: measured while it is led here, otherwise as last reported.
+struct operations_meter {
+    uint64_t epoch;
+    int64_t since_ns;  // led here in that epoch
+    double counted;    // requests in the second being measured
+    struct operations_average rate;
+};
+
+struct operations_report {
+    uint64_t epoch;  // 0 = none has arrived
+    int64_t at_ns;
+    uint64_t size;
+    uint32_t load;
 };
 
 struct operations_shard {
@@ -47,6 +70,8 @@ struct operations_shard {
     int64_t led_ns;
     uint64_t led_version;  // of the catalogue at that time
     bool led_here;
+    struct operations_meter meter;
+    struct operations_report report;
 };
 
 // A deleted keyspace, as this node has first seen its record.
@@ -62,8 +87,13 @@ struct operations {
     const struct catalog *catalog;
     int64_t now_ns;  // of the latest look
     int64_t started_ns;
-    int64_t awake_ns;   // since then no look was long in coming
-    int64_t handed_ns;  // when leaders were last handed over by region or number
+    int64_t awake_ns;                // since then no look was long in coming
+    int64_t handed_ns;               // when leaders were last handed over by region or number
+    int64_t even_ns;                 // when this node last had no load worth shedding
+    int64_t shed_ns;                 // when it last shed some
+    struct operations_average busy;  // these three as in operations_load
+    struct operations_average requests;
+    double led_rate;
     bool bears_sickness;
     uint32_t node_count;
     struct operations_node nodes[CATALOG_NODES_MAX];
@@ -80,6 +110,8 @@ struct operations {
 // Both return a blank record for what no look has seen yet.
 const struct operations_node *operations__node(const struct operations *self, struct node_id id);
 const struct operations_shard *operations__shard(const struct operations *self, struct shard_id id);
+// Returns NULL instead.
+struct operations_shard *operations__find_shard(const struct operations *self, struct shard_id id);
 void operations__steered(struct operations *self, const struct catalog_place_shard *place);
 int64_t operations__setting_ns(const struct operations *self, enum catalog_key key);
 int64_t operations__suspect_ns(const struct operations *self);
@@ -91,6 +123,16 @@ bool operations__may_lead(const struct operations *self, const struct catalog_no
 // Returns NULL for the catalogue's own shard.
 const struct catalog_keyspace *operations__keyspace(const struct operations *self,
                                                     const struct shard_descriptor *shard);
+
+// --- operations_load.c ---
+// Restarts the measurement when the shard's leader or range has changed.
+void operations__look_at_load(const struct operations *self, const struct shard_descriptor *shard,
+                              struct operations_shard *known);
+void operations__hear_load(struct operations *self, struct operations_node *node,
+                           const struct operations_beat *beat);
+// Returns whether this node leads the shard, and has measured its rate itself.
+bool operations__is_measured(const struct operations_shard *known);
+uint32_t operations__rate(const struct operations_shard *known);
 
 // --- operations_deleted.c ---
 void operations__look_at_deleted(struct operations *self);

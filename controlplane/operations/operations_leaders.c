@@ -1,17 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 // Leaders are no intent, since nothing durable changes. Each node hands over what it leads itself,
 // by the counts that the beats tell, so this goes on while the catalogue has no majority.
+//
+// One order decides: region, then load, then count. No transfer worsens an earlier term for the
+// sake of a later one, so none is undone.
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_load.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 
 #define STEADY_NS (10 * OPERATIONS_SECOND)
 #define NOTICE_NS (2 * OPERATIONS_SECOND)
+// Heartbeats take this long to show the load that a transfer has moved.
+#define SHED_EVERY_NS (5 * OPERATIONS_SECOND)
 enum {
     BY_REGION_MAX = 200,  // leaders a second
     MORE_PERCENT = 120,
     PERCENT = 100,
     FEWER_MIN = 2,
     EVEN_WITHIN_S = 300,
+    SHED_MAX = 64,             // transfers per round
+    SHED_GAP_PERCENT = 10,     // a round ends once it has moved this much of the gap
+    FIT_PERCENT = 75,          // of the gap; a busier shard would mostly reverse it
+    GAP_MIN_PERCENT = 10,      // of a hot shard's load
+    GAIN_MIN_PERCENT = 10,     // of this node's load must be movable
+    SPARE_BELOW_PERCENT = 80,  // of a loop's time
 };
 
 void operations_bear_sickness(struct operations *self, bool bears) {
@@ -53,14 +67,16 @@ static uint32_t rank_of(const struct catalog_keyspace *keyspace, const struct ca
 struct successor {
     struct node_id node;  // 0 = there is none
     uint32_t rank;
-    uint32_t leads;
+    uint32_t weight;
     uint32_t bit;  // of its place among the members
 };
+
+enum weight { BY_COUNT, BY_LOAD };
 
 // Returns the best voter that has been fit to lead for `steady_ns`, but for those in `refused`.
 static struct successor successor_of(const struct operations *self,
                                      const struct shard_descriptor *shard, int64_t steady_ns,
-                                     uint32_t refused) {
+                                     uint32_t refused, enum weight by) {
     const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
     struct successor best = {.rank = 0};
     for (uint32_t i = 0; i < shard->replica_count; i++) {
@@ -72,9 +88,10 @@ static struct successor successor_of(const struct operations *self,
             self->now_ns - known->unfit_ns < steady_ns) {
             continue;
         }
-        const struct successor next = {id, rank_of(keyspace, node), known->health.leads, 1U << i};
+        const uint32_t weight = by == BY_LOAD ? known->load.led_rate : known->health.leads;
+        const struct successor next = {id, rank_of(keyspace, node), weight, 1U << i};
         if (best.node.v == 0 || next.rank < best.rank ||
-            (next.rank == best.rank && next.leads < best.leads)) {
+            (next.rank == best.rank && next.weight < best.weight)) {
             best = next;
         }
     }
@@ -85,10 +102,18 @@ static struct successor successor_of(const struct operations *self,
 static bool hand_over(struct operations *self, const struct operations_replicas *replicas,
                       struct shard_id shard, struct node_id to) {
     if (!replicas->hand_over(replicas->ctx, shard, to)) { return false; }
+    struct operations_shard *known = operations__find_shard(self, shard);
+    const uint32_t rate = operations__rate(known);
+    known->led_here = false;
     for (uint32_t i = 0; i < self->node_count; i++) {
-        struct operations_health *health = &self->nodes[i].health;
-        health->leads += node_id_equal(self->nodes[i].id, to);
-        health->leads -= node_id_equal(self->nodes[i].id, self->self) && health->leads > 0;
+        struct operations_node *node = &self->nodes[i];
+        if (node_id_equal(node->id, to)) {
+            node->health.leads++;
+            node->load.led_rate += rate;
+        } else if (node_id_equal(node->id, self->self)) {
+            node->health.leads -= node->health.leads > 0;
+            node->load.led_rate -= (uint32_t)min_u64(rate, node->load.led_rate);
+        }
     }
     return true;
 }
@@ -97,7 +122,7 @@ static void give_away(struct operations *self, const struct operations_replicas 
                       const struct shard_descriptor *shard) {
     uint32_t refused = 0;
     for (;;) {
-        const struct successor next = successor_of(self, shard, 0, refused);
+        const struct successor next = successor_of(self, shard, 0, refused, BY_COUNT);
         if (next.node.v == 0) { break; }
         if (hand_over(self, replicas, shard->id, next.node)) { return; }
         refused |= next.bit;
@@ -122,6 +147,160 @@ static bool rests(const struct operations *self, const struct shard_descriptor *
            operations__node(self, known->previous)->unfit_ns < known->led_ns - NOTICE_NS;
 }
 
+// Returns whether the shard's leader may be rebalanced, and the rank of this node's region.
+static bool is_movable(const struct operations *self, const struct shard_descriptor *shard,
+                       uint32_t *out_rank) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
+    const struct catalog_node *own = catalog_node(self->catalog, self->self);
+    if (keyspace == NULL || own == NULL || shard->target_count > 0) { return false; }
+    *out_rank = rank_of(keyspace, own);
+    return !operations_is_merging(self->catalog, shard) || MUTANT(LEADERS_MOVE_IN_MERGE);
+}
+
+static struct successor steady_successor(const struct operations *self,
+                                         const struct shard_descriptor *shard, uint32_t refused,
+                                         enum weight by) {
+    const int64_t settle_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_SETTLE_MS);
+    return successor_of(self, shard, settle_ns < STEADY_NS ? settle_ns : STEADY_NS, refused, by);
+}
+
+static bool is_settled(const struct operations *self) {
+    return self->now_ns - self->awake_ns >=
+           operations__setting_ns(self, CATALOG_KEY_PLACEMENT_SETTLE_MS);
+}
+
+// --- By load
+
+static uint64_t rate_at(const struct operations *self, struct node_id node) {
+    return operations__node(self, node)->load.led_rate;
+}
+
+static bool is_significant(const struct operations *self, uint64_t rate) {
+    const double load = (double)rate * operations__node(self, self->self)->cost_us;
+    return load * PERCENT >= operations_hot_load(self) * GAP_MIN_PERCENT || MUTANT(LOAD_WHEN_IDLE);
+}
+
+// Returns by how much this node's rate exceeds the other's, or 0 if moving `rate` is not worth it.
+static uint64_t gap_for(const struct operations *self, struct node_id to, uint64_t rate) {
+    const uint64_t own = rate_at(self, self->self);
+    const uint64_t other = rate_at(self, to);
+    if (own * PERCENT < other * (MUTANT(LOAD_ANY_GAP) ? PERCENT : MORE_PERCENT)) { return 0; }
+    const uint64_t gap = own - other;
+    const bool fits = rate * PERCENT <= gap * FIT_PERCENT || MUTANT(LOAD_OVERSHOOTS);
+    return fits && is_significant(self, gap) ? gap : 0;
+}
+
+// Returns the least loaded voter of an equally preferred region; node 0 if there is none.
+static struct node_id least_loaded(const struct operations *self,
+                                   const struct shard_descriptor *shard, uint32_t refused) {
+    uint32_t rank = 0;
+    if (!is_movable(self, shard, &rank)) { return (struct node_id){0}; }
+    const struct successor next = steady_successor(self, shard, refused, BY_LOAD);
+    return next.rank == rank || MUTANT(TWO_MINDS) ? next.node : (struct node_id){0};
+}
+
+struct node_id operations_spare_voter(const struct operations *self,
+                                      const struct shard_descriptor *shard) {
+    uint32_t busy = 0;
+    for (uint32_t i = 0; i < shard->replica_count && !MUTANT(SPLIT_NO_SPARE); i++) {
+        const struct operations_node *node = operations__node(self, shard->replicas[i].node);
+        if (node->load.busy >= SPARE_BELOW_PERCENT * OPERATIONS_LOAD_PER_PERCENT) {
+            busy |= 1U << i;
+        }
+    }
+    const struct node_id to = least_loaded(self, shard, busy);
+    const uint32_t half = operations__rate(operations__shard(self, shard->id)) / 2;
+    return gap_for(self, to, half) > 0 ? to : (struct node_id){0};
+}
+
+struct transfer {
+    struct shard_id shard;
+    struct node_id to;
+    uint64_t rate;
+    uint64_t gap;
+};
+
+// The decrease in the sum of the nodes' squared rates, halved.
+static double gain_of(const struct transfer *self) {
+    return (double)self->rate * ((double)self->gap - (double)self->rate);
+}
+
+struct transfers {
+    uint64_t rate;  // of all shards worth moving, including those that rest
+    uint32_t count;
+    struct transfer items[SHED_MAX + 1];  // best first; the last is scratch space
+};
+
+static void keep_best(struct transfers *self, const struct transfer *transfer) {
+    uint32_t at = self->count;
+    for (; at > 0 && gain_of(&self->items[at - 1]) < gain_of(transfer); at--) {
+        self->items[at] = self->items[at - 1];
+    }
+    self->items[at] = *transfer;
+    self->count += self->count < SHED_MAX;
+}
+
+// Load cannot wait for placement.rest_ms, so it ends a rest after ranges.busy_ms.
+static void find_transfers(const struct operations *self, struct transfers *out) {
+    const int64_t busy_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS);
+    for (uint32_t i = 0; i < self->shard_count; i++) {
+        const struct operations_shard *known = &self->shards[i];
+        const uint32_t rate = operations__rate(known);
+        if (!known->led_here || !operations__is_measured(known) || rate == 0) { continue; }
+        const struct shard_descriptor *shard = catalog_shard(self->catalog, known->id);
+        if (shard == NULL) { continue; }
+        const struct node_id to = least_loaded(self, shard, 0);
+        const struct transfer transfer = {known->id, to, rate, gap_for(self, to, rate)};
+        if (to.v == 0 || transfer.gap == 0) { continue; }
+        out->rate += rate;
+        if (!rests(self, shard, known) ||
+            (self->now_ns - known->led_ns >= busy_ns && !MUTANT(LOAD_RESTS))) {
+            keep_best(out, &transfer);
+        }
+    }
+}
+
+// Other nodes may pick the same receiver, so one round closes only a part of the gap.
+static void shed_load(struct operations *self, const struct operations_replicas *replicas) {
+    const uint64_t own = rate_at(self, self->self);
+    struct transfers found = {0};
+    if (is_significant(self, own)) { find_transfers(self, &found); }
+    if (found.rate * PERCENT <= own * GAIN_MIN_PERCENT) {
+        self->even_ns = self->now_ns;
+        return;
+    }
+    const int64_t patience_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS) / 2;
+    if ((self->now_ns - self->even_ns < patience_ns && !MUTANT(LOAD_AT_ONCE)) ||
+        self->now_ns - self->shed_ns < SHED_EVERY_NS || !is_settled(self)) {
+        return;
+    }
+    uint64_t moved = 0;
+    for (uint32_t i = 0; i < found.count; i++) {
+        const struct transfer *next = &found.items[i];
+        if (moved * PERCENT < gap_for(self, next->to, next->rate) * SHED_GAP_PERCENT &&
+            hand_over(self, replicas, next->shard, next->to)) {
+            MARK("operations.shed_load");
+            moved += next->rate;
+            self->shed_ns = self->now_ns;
+        }
+    }
+}
+
+// --- By region and count
+
+// Returns the members that would, with the shard, have more load than this node has now.
+static uint32_t overloaded_by(const struct operations *self, const struct shard_descriptor *shard,
+                              uint32_t rate) {
+    uint32_t members = 0;
+    for (uint32_t i = 0; i < shard->replica_count && rate > 0; i++) {
+        const uint64_t after = rate_at(self, shard->replicas[i].node) + rate;
+        if (after > rate_at(self, self->self) && is_significant(self, 2 * after)) {
+            members |= 1U << i;
+        }
+    }
+    return MUTANT(COUNT_UNDOES_LOAD) ? 0 : members;
+}
+
 struct quota {
     uint32_t by_region;  // handed over in this second
     uint32_t by_number;
@@ -129,31 +308,30 @@ struct quota {
 
 static void even_out(struct operations *self, const struct operations_replicas *replicas,
                      const struct shard_descriptor *shard, struct quota *quota) {
+    uint32_t rank = 0;
+    if (!is_movable(self, shard, &rank)) { return; }
     const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
-    const struct catalog_node *own = catalog_node(self->catalog, self->self);
-    if (keyspace == NULL || own == NULL || shard->target_count > 0) { return; }
     const struct operations_shard *known = operations__shard(self, shard->id);
-    const int64_t settle_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_SETTLE_MS);
     const bool resting = rests(self, shard, known);
-    const uint32_t rank = rank_of(keyspace, own);
     // Only an operator hands a leader to a worse region; a later policy overrules that.
     const struct catalog_node *previous = catalog_node(self->catalog, known->previous);
     if (resting && previous != NULL && rank_of(keyspace, previous) < rank &&
         keyspace->policy.version <= known->led_version) {
         return;
     }
-    const struct successor next =
-        successor_of(self, shard, settle_ns < STEADY_NS ? settle_ns : STEADY_NS, 0);
-    const uint32_t leads = operations__node(self, self->self)->health.leads;
-    if (next.node.v == 0 || (next.rank > rank && !MUTANT(TWO_MINDS))) { return; }
-    if (next.rank < rank) {
+    struct successor next = steady_successor(self, shard, 0, BY_COUNT);
+    if (next.node.v != 0 && next.rank < rank) {
         if (quota->by_region == BY_REGION_MAX) { return; }
         quota->by_region += hand_over(self, replicas, shard->id, next.node);
         return;
     }
-    if (resting || self->now_ns - self->awake_ns < settle_ns || leads < next.leads + FEWER_MIN ||
-        (uint64_t)leads * PERCENT < (uint64_t)next.leads * MORE_PERCENT ||
-        quota->by_number > (leads - next.leads) / 2 / EVEN_WITHIN_S) {
+    const uint32_t overloaded = overloaded_by(self, shard, operations__rate(known));
+    if (overloaded != 0) { next = steady_successor(self, shard, overloaded, BY_COUNT); }
+    if (next.node.v == 0 || (next.rank > rank && !MUTANT(TWO_MINDS))) { return; }
+    const uint32_t leads = operations__node(self, self->self)->health.leads;
+    if (resting || !is_settled(self) || leads < next.weight + FEWER_MIN ||
+        (uint64_t)leads * PERCENT < (uint64_t)next.weight * MORE_PERCENT ||
+        quota->by_number > (leads - next.weight) / 2 / EVEN_WITHIN_S) {
         return;
     }
     quota->by_number += hand_over(self, replicas, shard->id, next.node);
@@ -161,10 +339,13 @@ static void even_out(struct operations *self, const struct operations_replicas *
 
 void operations_lead(struct operations *self, const struct operations_replicas *replicas) {
     const bool shy = operations_is_shy(self);
-    if (!shy && (catalog_setting(self->catalog, CATALOG_KEY_LEADERS) == 0 ||
-                 self->now_ns - self->handed_ns < OPERATIONS_SECOND)) {
-        return;
+    const bool balances = !shy && catalog_setting(self->catalog, CATALOG_KEY_LEADERS) != 0;
+    if (balances) {
+        shed_load(self, replicas);
+    } else {
+        self->even_ns = self->now_ns;
     }
+    if (!shy && (!balances || self->now_ns - self->handed_ns < OPERATIONS_SECOND)) { return; }
     struct quota quota = {0};
     for (uint32_t i = 0; i < self->shard_count; i++) {
         if (!self->shards[i].led_here) { continue; }

@@ -1182,6 +1182,7 @@ message ShardListResponse {
 }
 message ShardHeatRequest {
   string keyspace = 1;
+  bool history = 2;
 }
 message HeatSample {
   uint64 shard = 1;
@@ -1192,8 +1193,30 @@ message HeatSample {
   bool key_is_cut = 6;
   uint32 key_count = 7;
 }
+message HotShard {
+  uint64 shard = 1;
+  uint32 keyspace_id = 2;
+  uint32 load_percent = 3;
+  string reason = 4;
+  bytes key = 5;
+}
+message HeatRange {
+  string keyspace = 1;
+  bytes start = 2;
+  repeated uint32 rates = 3;
+  repeated uint32 shards = 4;
+  repeated uint32 splits = 5;
+  repeated uint32 merges = 6;
+}
+message HeatHistory {
+  uint32 interval_ms = 1;
+  uint32 intervals = 2;
+  repeated HeatRange ranges = 3;
+}
 message ShardHeatResponse {
   repeated HeatSample samples = 1;
+  repeated HotShard hot_shards = 2;
+  HeatHistory history = 3;
 }
 message ShardTroublesRequest {
   string keyspace = 1;

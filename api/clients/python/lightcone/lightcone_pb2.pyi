@@ -689,6 +689,32 @@ class HealthFinding(_message.Message):
     until_s: int
     def __init__(self, check: _Optional[str] = ..., severity: _Optional[str] = ..., text: _Optional[str] = ..., command: _Optional[str] = ..., until_s: _Optional[int] = ...) -> None: ...
 
+class HeatHistory(_message.Message):
+    __slots__ = ["interval_ms", "intervals", "ranges"]
+    INTERVALS_FIELD_NUMBER: _ClassVar[int]
+    INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    RANGES_FIELD_NUMBER: _ClassVar[int]
+    interval_ms: int
+    intervals: int
+    ranges: _containers.RepeatedCompositeFieldContainer[HeatRange]
+    def __init__(self, interval_ms: _Optional[int] = ..., intervals: _Optional[int] = ..., ranges: _Optional[_Iterable[_Union[HeatRange, _Mapping]]] = ...) -> None: ...
+
+class HeatRange(_message.Message):
+    __slots__ = ["keyspace", "merges", "rates", "shards", "splits", "start"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    MERGES_FIELD_NUMBER: _ClassVar[int]
+    RATES_FIELD_NUMBER: _ClassVar[int]
+    SHARDS_FIELD_NUMBER: _ClassVar[int]
+    SPLITS_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    merges: _containers.RepeatedScalarFieldContainer[int]
+    rates: _containers.RepeatedScalarFieldContainer[int]
+    shards: _containers.RepeatedScalarFieldContainer[int]
+    splits: _containers.RepeatedScalarFieldContainer[int]
+    start: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., start: _Optional[bytes] = ..., rates: _Optional[_Iterable[int]] = ..., shards: _Optional[_Iterable[int]] = ..., splits: _Optional[_Iterable[int]] = ..., merges: _Optional[_Iterable[int]] = ...) -> None: ...
+
 class HeatSample(_message.Message):
     __slots__ = ["key", "key_count", "key_is_cut", "keyspace_id", "per_second", "shard", "writes"]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
@@ -706,6 +732,20 @@ class HeatSample(_message.Message):
     shard: int
     writes: bool
     def __init__(self, shard: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., writes: bool = ..., per_second: _Optional[float] = ..., key: _Optional[bytes] = ..., key_is_cut: bool = ..., key_count: _Optional[int] = ...) -> None: ...
+
+class HotShard(_message.Message):
+    __slots__ = ["key", "keyspace_id", "load_percent", "reason", "shard"]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    LOAD_PERCENT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    key: bytes
+    keyspace_id: int
+    load_percent: int
+    reason: str
+    shard: int
+    def __init__(self, shard: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., load_percent: _Optional[int] = ..., reason: _Optional[str] = ..., key: _Optional[bytes] = ...) -> None: ...
 
 class IncompleteReplica(_message.Message):
     __slots__ = ["node", "shard"]
@@ -1680,16 +1720,22 @@ class ShardCancelResponse(_message.Message):
     def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ...) -> None: ...
 
 class ShardHeatRequest(_message.Message):
-    __slots__ = ["keyspace"]
+    __slots__ = ["history", "keyspace"]
+    HISTORY_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    history: bool
     keyspace: str
-    def __init__(self, keyspace: _Optional[str] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., history: bool = ...) -> None: ...
 
 class ShardHeatResponse(_message.Message):
-    __slots__ = ["samples"]
+    __slots__ = ["history", "hot_shards", "samples"]
+    HISTORY_FIELD_NUMBER: _ClassVar[int]
+    HOT_SHARDS_FIELD_NUMBER: _ClassVar[int]
     SAMPLES_FIELD_NUMBER: _ClassVar[int]
+    history: HeatHistory
+    hot_shards: _containers.RepeatedCompositeFieldContainer[HotShard]
     samples: _containers.RepeatedCompositeFieldContainer[HeatSample]
-    def __init__(self, samples: _Optional[_Iterable[_Union[HeatSample, _Mapping]]] = ...) -> None: ...
+    def __init__(self, samples: _Optional[_Iterable[_Union[HeatSample, _Mapping]]] = ..., hot_shards: _Optional[_Iterable[_Union[HotShard, _Mapping]]] = ..., history: _Optional[_Union[HeatHistory, _Mapping]] = ...) -> None: ...
 
 class ShardListRequest(_message.Message):
     __slots__ = ["keyspace", "keyspace_id", "limit", "resume"]

@@ -85,12 +85,16 @@ void world_join(struct world *self, const char *regions) {
 }
 
 struct world *world_create(const char *regions) {
+    return world_create_at(regions, CLUSTER_VERSION_6);
+}
+
+struct world *world_create_at(const char *regions, uint32_t version) {
     struct world *self = mem_alloc(sizeof(*self));
     self->catalog = catalog_create();
     self->copy = catalog_create();
     self->now_ns = SECOND;
     self->driver = 1;
-    catalog_bootstrap(self->catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_6);
+    catalog_bootstrap(self->catalog, &(struct node_id){1}, 1, version);
     world_join(self, regions);
     return self;
 }
@@ -204,6 +208,17 @@ static bool hand_over(void *ctx, struct shard_id shard, struct node_id to) {
     return true;
 }
 
+static void measure(struct world *self, uint32_t id) {
+    struct operations_second second = {.start_ns = self->now_ns - SECOND};
+    for (uint32_t i = 0; i < WORLD_SHARDS_MAX; i++) {
+        if (self->shards[i].leader != id) { continue; }
+        operations_count(self->nodes[id].operations, (struct shard_id){i}, self->shards[i].rate);
+        second.requests += self->shards[i].rate;
+    }
+    second.busy_ns = second.requests * MS / 10 + self->nodes[id].other_percent * SECOND / 100;
+    operations_measure(self->nodes[id].operations, &second);
+}
+
 static void beat(struct world *self, uint32_t id) {
     struct operations_beat told = {.health = self->nodes[id].health};
     told.health.leads = world_leads(self, id);
@@ -215,8 +230,16 @@ static void beat(struct world *self, uint32_t id) {
             (struct operations_heard){{other}, (uint32_t)((self->now_ns - heard_ns) / MS)};
     }
     for (uint32_t i = 0; i < WORLD_SHARDS_MAX && told.size_count < OPERATIONS_SIZES_MAX; i++) {
-        if (self->shards[i].leader != id) { continue; }
-        told.sizes[told.size_count++] = (struct operations_size){{i}, self->shards[i].mib};
+        const struct shard_descriptor *shard = catalog_shard(self->catalog, (struct shard_id){i});
+        if (self->shards[i].leader != id || shard == NULL) { continue; }
+        told.sizes[told.size_count++] =
+            (struct operations_size){{i},
+                                     self->shards[i].mib,
+                                     .size = (uint64_t)self->shards[i].mib << 20,
+                                     .epoch = shard->epoch};
+    }
+    if (catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_SHARD_LOAD) {
+        operations_report_load(self->nodes[id].operations, &told);
     }
     struct command message;
     struct operations_beat heard;
@@ -286,6 +309,7 @@ static void second(struct world *self) {
         const struct operations_replicas replicas = {&self->nodes[id], leader_of, hand_over};
         if (!is_up(self, id)) { continue; }
         operations_look(self->nodes[id].operations, &replicas, self->now_ns);
+        measure(self, id);
         operations_lead(self->nodes[id].operations, &replicas);
     }
     operations_drive(self->nodes[self->driver].operations, &self->orders);

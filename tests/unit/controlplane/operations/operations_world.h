@@ -8,6 +8,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/operations/operations_load.h"
 #include "controlplane/operations/operations_why.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
@@ -17,6 +18,7 @@ struct world_node {
     struct world *world;
     struct operations *operations;  // NULL = there is no such node
     struct operations_health health;
+    uint32_t other_percent;  // loop time that is not spent on the shards that it leads
     bool down;
     uint32_t deaf_to;  // a node that it does not hear, and that does not hear it
     uint64_t heard_ns;
@@ -32,6 +34,7 @@ struct world {
         uint32_t leader;
         uint64_t term;
         uint32_t mib;
+        uint32_t rate;  // requests per second, of 100 us each
         uint32_t waited;
     } shards[WORLD_SHARDS_MAX];  // by id
     struct operations_orders orders;
@@ -42,6 +45,7 @@ struct world {
 
 // Founds a cluster on node 1. Each letter of `regions` is a node in the region of that name.
 struct world *world_create(const char *regions);
+struct world *world_create_at(const char *regions, uint32_t version);
 void world_destroy(struct world *self);
 void world_join(struct world *self, const char *regions);
 void world_keyspace(struct world *self, uint32_t shards, uint32_t replicas);

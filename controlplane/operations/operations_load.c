@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+// Nodes exchange request rates, and convert them to loop time only to compare with a threshold.
+// Batching makes a request cheaper on a busier node, so a shard's loop time changes when its leader
+// moves, whereas its rate does not.
+#include "controlplane/operations/operations_load.h"
+
+#include "controlplane/operations/operations_internal.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+
+enum {
+    AVERAGE_SECONDS = 5,  // time constant of the moving averages
+    MEASURED_SECONDS_MIN = 2,
+    COST_US_MAX = 1000,  // per request; time beyond that is background work
+    PROMINENT_MAX = OPERATIONS_SIZES_MAX / 2,
+    FRESH_SECONDS = 15,  // outlasts a failover and the new leader's first measurement
+};
+
+static uint32_t rounded(double value) {
+    return value < INT32_MAX ? (uint32_t)(value + 0.5) : INT32_MAX;
+}
+
+// --- Measuring
+
+void operations_count(struct operations *self, struct shard_id shard, double requests) {
+    struct operations_shard *known = operations__find_shard(self, shard);
+    if (known != NULL) { known->meter.counted += requests; }
+}
+
+// A plain mean at first, so that the average does not have to climb from zero.
+static void average_in(struct operations_average *self, double value) {
+    self->seconds += self->seconds < AVERAGE_SECONDS;
+    self->value += (value - self->value) / self->seconds;
+}
+
+void operations_measure(struct operations *self, const struct operations_second *second) {
+    average_in(&self->busy, (double)min_u64(second->busy_ns, OPERATIONS_SECOND) / 1000);
+    average_in(&self->requests, (double)second->requests);
+    self->led_rate = 0;
+    for (uint32_t i = 0; i < self->shard_count; i++) {
+        struct operations_meter *meter = &self->shards[i].meter;
+        if (self->shards[i].led_here) {
+            if ((int64_t)second->start_ns >= meter->since_ns) {
+                average_in(&meter->rate, meter->counted);
+            }
+            self->led_rate += meter->rate.value;
+        }
+        meter->counted = 0;
+    }
+}
+
+void operations__look_at_load(const struct operations *self, const struct shard_descriptor *shard,
+                              struct operations_shard *known) {
+    struct operations_meter *meter = &known->meter;
+    if (known->led_here && meter->epoch == shard->epoch && meter->since_ns >= known->led_ns) {
+        return;
+    }
+    meter->epoch = shard->epoch;
+    meter->since_ns = self->now_ns;
+    meter->rate.seconds = 0;
+}
+
+bool operations__is_measured(const struct operations_shard *known) {
+    return known->meter.rate.seconds >= MEASURED_SECONDS_MIN;
+}
+
+uint32_t operations__rate(const struct operations_shard *known) {
+    return rounded(known->meter.rate.value);
+}
+
+// --- Heartbeats
+
+bool operations_is_prominent(const struct operations *self, struct shard_id shard) {
+    const struct operations_shard *known = operations__shard(self, shard);
+    return operations__is_measured(known) && operations__rate(known) > 0 &&
+           known->meter.rate.value * PROMINENT_MAX >= self->led_rate;
+}
+
+void operations_report_load(const struct operations *self, struct operations_beat *beat) {
+    beat->has_load = true;
+    beat->load = (struct operations_load){.busy = rounded(self->busy.value),
+                                          .requests = rounded(self->requests.value),
+                                          .led_rate = rounded(self->led_rate)};
+    for (uint32_t i = 0; i < beat->size_count; i++) {
+        struct operations_size *item = &beat->sizes[i];
+        const struct operations_shard *known = operations__shard(self, item->shard);
+        item->rate = operations__rate(known);
+        if (!operations__is_measured(known) || known->meter.epoch != item->epoch) {
+            item->epoch = 0;
+        }
+    }
+}
+
+// A node's loop also works as a gateway and follower for shards led elsewhere. If it serves few
+// requests itself, its own cost per request is far too high, so the cluster's mean caps it.
+static double cost_us(const struct operations *self, const struct operations_load *load) {
+    double busy = 0;
+    double requests = 0;
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        if (!operations__is_alive(self, self->nodes[i].id)) { continue; }
+        busy += self->nodes[i].load.busy;
+        requests += self->nodes[i].load.requests;
+    }
+    double cost = COST_US_MAX;
+    if (load->busy < cost * load->requests) { cost = (double)load->busy / load->requests; }
+    if (busy < cost * requests && !MUTANT(LOAD_OF_FOLLOWER)) { cost = busy / requests; }
+    return cost;
+}
+
+void operations__hear_load(struct operations *self, struct operations_node *node,
+                           const struct operations_beat *beat) {
+    if (!beat->has_load) { return; }
+    node->load = beat->load;
+    node->cost_us = cost_us(self, &node->load);
+    for (uint32_t i = 0; i < beat->size_count; i++) {
+        const struct operations_size *item = &beat->sizes[i];
+        struct operations_shard *known = operations__find_shard(self, item->shard);
+        if (known == NULL || item->epoch == 0 || item->epoch < known->report.epoch) { continue; }
+        known->report = (struct operations_report){item->epoch, node->told_ns, item->size,
+                                                   rounded(item->rate * node->cost_us)};
+        // A new leader goes by this until it has measured the rate itself.
+        if (known->meter.rate.seconds == 0) { known->meter.rate.value = item->rate; }
+    }
+}
+
+// --- Queries
+
+struct operations_usage operations_usage_of(const struct operations *self,
+                                            const struct shard_descriptor *shard) {
+    const struct operations_shard *known = operations__shard(self, shard->id);
+    // Shards are reported in turn, and one turn may be lost.
+    const int64_t turn_seconds = self->shard_count / (OPERATIONS_SIZES_MAX - PROMINENT_MAX);
+    const bool fresh =
+        self->now_ns - known->report.at_ns < (FRESH_SECONDS + 2 * turn_seconds) * OPERATIONS_SECOND;
+    return (struct operations_usage){
+        .known = fresh && (known->report.epoch == shard->epoch || MUTANT(LOAD_OF_OLD_EPOCH)),
+        .size = known->report.size,
+        .load = known->report.load,
+        .rate = operations__rate(known)};
+}
+
+uint32_t operations_hot_load(const struct operations *self) {
+    return (uint32_t)catalog_setting(self->catalog, CATALOG_KEY_RANGES_BUSY_PERCENT) *
+           OPERATIONS_LOAD_PER_PERCENT;
+}
+
+bool operations_is_merging(const struct catalog *catalog, const struct shard_descriptor *shard) {
+    if (shard->merge != SHARD_MERGE_NONE) { return true; }
+    if (shard->end == NULL || shard->end->size == 0) { return false; }
+    const struct shard_descriptor *right =
+        shard_map_find(catalog_shard_map((struct catalog *)catalog), bytes_slice(shard->end));
+    if (right != NULL) { right = catalog_shard(catalog, right->id); }
+    return right != NULL && right->merge != SHARD_MERGE_NONE;
+}

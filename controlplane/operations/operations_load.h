@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// operations_load.h - the request rate, load and size of each shard. Leaders measure them, and
+// heartbeats carry them to every node.
+// Invariants: a rate counts only requests that need the leader, so it moves with the leadership;
+//             a load is in microseconds of shard loop time per second.
+// Ownership:  as in operations.h.
+// Thread:     as in operations.h.
+// See:        docs/internals/protocols/load.md;
+//             tests/unit/controlplane/operations/operations_load_test.c
+#pragma once
+
+#include "controlplane/operations/operations.h"
+
+struct operations_usage {
+    bool known;     // recently reported for the shard's current epoch; if not, the last report
+    uint64_t size;  // in bytes
+    uint32_t load;
+    uint32_t rate;  // requests per second
+};
+struct operations_usage operations_usage_of(const struct operations *self,
+                                            const struct shard_descriptor *shard);
+// Returns the load at which a shard is hot: ranges.busy_percent.
+uint32_t operations_hot_load(const struct operations *self);
+
+// Returns whether the shard is either side of a merge.
+bool operations_is_merging(const struct catalog *catalog, const struct shard_descriptor *shard);
+// Returns a voter that has time to lead half of a shard led here; node 0 if there is none.
+struct node_id operations_spare_voter(const struct operations *self,
+                                      const struct shard_descriptor *shard);
+
+// --- Measuring
+
+// What this node did in one second.
+struct operations_second {
+    uint64_t start_ns;
+    uint64_t busy_ns;
+    uint64_t requests;  // including follower reads
+};
+// Attributes requests to a shard, for the next operations_measure.
+void operations_count(struct operations *self, struct shard_id shard, double requests);
+void operations_measure(struct operations *self, const struct operations_second *second);
+
+// Returns whether a shard led here belongs in every heartbeat. Such shards fill at most half of it.
+bool operations_is_prominent(const struct operations *self, struct shard_id shard);
+// Adds the load to a heartbeat whose `sizes` have their shard, size and epoch.
+void operations_report_load(const struct operations *self, struct operations_beat *beat);
