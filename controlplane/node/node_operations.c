@@ -2,8 +2,10 @@
 // A round comes each second, and sooner when the catalogue has changed or leaders have to go.
 #include "controlplane/node/node_operations.h"
 
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_health.h"
+#include "controlplane/operations/operations_merge.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -16,6 +18,7 @@
 #define SECOND      (1000 * MS)
 #define SOON_NS     (100 * MS)
 #define PROPOSAL_NS (3 * SECOND)
+#define CEDE_NS     (10 * SECOND)  // twice the longest drain
 // The gossip wakes the loop every 100 ms, so a longer gap is a turn of over 200 ms.
 #define SLOW_GAP_NS (300 * MS)
 enum { SLOW_SECONDS = 10, PAYLOAD_SIZE_MAX = 1 << 16, MIB_SHIFT = 20, PERCENT_MAX = 100 };
@@ -177,6 +180,7 @@ static void describe(const struct node_operations *self, uint64_t now_ns,
         step->shard = watch->shard;
         (void)snprintf(step->text, sizeof(step->text), "%s", watch->progress.text);
     }
+    operations_add_refusals(self->operations, out);
 }
 
 static void add_sizes(struct node_operations *self, struct operations_beat *out) {
@@ -282,6 +286,10 @@ static void tell_orders(const struct operations_orders *orders) {
                  LOG_STR("order", place->target_count > 0 ? "place" : "cancel"),
                  LOG_STR("cause", operations_cause_name(orders->causes[i])));
     }
+    if (orders->merge.v != 0) {
+        LOG_INFO("operations.shard", LOG_U64("shard", orders->merge.v), LOG_STR("order", "merge"),
+                 LOG_STR("cause", "cold"));
+    }
 }
 
 // The next round sees in the catalogue what became of it.
@@ -291,10 +299,42 @@ static void proposed(struct router_call *call, const struct router_result *resul
     if (result->status == STATUS_OK) { tell_orders(&self->orders); }
 }
 
+struct cede_call {
+    struct router_call call;  // first
+    struct node_operations *owner;
+    struct operations_cede order;
+    struct bytes *key;
+};
+
+static void on_cede_answer(struct router_call *call, const struct router_result *result) {
+    struct cede_call *self = (struct cede_call *)call;
+    operations_cede_answered(self->owner->operations, self->order.shard, result->status,
+                             result->detail, env_now(self->owner->core->config.env));
+    bytes_unref(self->key);
+    mem_free(self);
+}
+
+static void request_cede(struct node_operations *self, struct operations_cede order,
+                         uint64_t now_ns) {
+    const struct shard_descriptor *right = catalog_shard(self->core->catalog, order.shard);
+    struct cede_call *made = mem_alloc(sizeof(*made));
+    *made = (struct cede_call){.owner = self, .order = order, .key = bytes_ref(right->start)};
+    made->call = (struct router_call){.kind = COMMAND_CEDE,
+                                      .key = bytes_slice(made->key),
+                                      .payload = slice_make(&made->order.timeouts, 1),
+                                      .deadline_ns = now_ns + CEDE_NS,
+                                      .done = on_cede_answer,
+                                      .epoch = right->epoch};
+    router_start(self->core->router, &made->call);
+}
+
 static void drive(struct node_operations *self, uint64_t now_ns) {
     const struct replica *replica = replica_table_find(self->core->table, SHARD_CATALOG);
     if (self->proposing || replica == NULL || !replica_is_ready(replica)) { return; }
     operations_drive(self->operations, &self->orders);
+    for (uint32_t i = 0; i < self->orders.cede_count; i++) {
+        request_cede(self, self->orders.cedes[i], now_ns);
+    }
     struct codec_writer w = codec_rewrite(&self->payload);
     if (self->orders.states.count > 0) {
         self->orders.states.since = hlc_from_wall(node_core_wall_us(self->core));
@@ -303,6 +343,10 @@ static void drive(struct node_operations *self, uint64_t now_ns) {
         catalog_retire_encode(&w, &self->orders.retire);
     } else if (self->orders.steer.count > 0) {
         catalog_steer_encode(&w, &self->orders.steer);
+    } else if (self->orders.merge.v != 0) {
+        const struct shard_descriptor *right =
+            catalog_shard(self->core->catalog, self->orders.merge);
+        catalog_plan_merge_encode(&w, right->id, right->epoch);
     } else {
         return;
     }

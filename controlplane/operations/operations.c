@@ -31,6 +31,8 @@ void operations_destroy(struct operations *self) {
     if (self == NULL) { return; }
     mem_free(self->shards);
     mem_free(self->deleted);
+    mem_free(self->merges);
+    mem_free(self->cold.shards);
     mem_free(self);
 }
 
@@ -226,6 +228,8 @@ void operations_look(struct operations *self, const struct operations_replicas *
     self->now_ns = (int64_t)now_ns;
     forget_removed(self);
     operations__look_at_deleted(self);
+    operations__forget_merges(self);
+    operations__record_peaks(self);
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         const struct catalog_node *node = catalog_node_at(self->catalog, i);
         struct operations_node *known = keep_node(self, node->id, self->now_ns);

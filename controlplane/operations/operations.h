@@ -51,6 +51,7 @@ void operations_lead(struct operations *self, const struct operations_replicas *
 enum operations_cause {
     OPERATIONS_CAUSE_NONE,
     OPERATIONS_CAUSE_BALANCE,
+    OPERATIONS_CAUSE_MERGE,
     OPERATIONS_CAUSE_POLICY,
     OPERATIONS_CAUSE_LEAVING,
     OPERATIONS_CAUSE_DISK,
@@ -59,12 +60,21 @@ enum operations_cause {
 };
 const char *operations_cause_name(enum operations_cause cause);
 
-// What a round wants proposed: states of nodes, a step of a deleted keyspace, or targets of shards.
+enum { OPERATIONS_MERGES_MAX = 8 };  // no automatic merge starts while this many are planned
+
+// What a round wants proposed: states of nodes, a step of a deleted keyspace, targets of shards, or
+// a merge. The requests to cede are sent in any case.
 struct operations_orders {
     struct catalog_set_state states;  // the caller sets `since`
     struct catalog_retire retire;     // keyspace 0 = none
     struct catalog_steer steer;
     enum operations_cause causes[CATALOG_STEER_MAX];  // of the items of `steer`
+    struct shard_id merge;                            // the right shard; 0 = none
+    uint32_t cede_count;
+    struct operations_cede {
+        struct shard_id shard;
+        uint8_t timeouts;  // drains that have timed out so far
+    } cedes[OPERATIONS_MERGES_MAX];
 };
 // Runs one round of the driver, on the catalogue's leader.
 void operations_drive(struct operations *self, struct operations_orders *out);

@@ -3,6 +3,7 @@
 // move lowers it by a margin, so there is no way round in a circle, and a shard that is heavier
 // than the gap stays. All moves of a window of shards are weighed, so a gap that a policy wants
 // hides no other.
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
@@ -96,6 +97,7 @@ const struct shard_descriptor *operations__balance(struct operations_survey *sur
         const struct operations_shard *known = operations__shard(self, shard->id);
         if (shard_id_equal(shard->id, SHARD_CATALOG) || shard->target_count > 0 ||
             shard_descriptor_is_joint(shard) || operations__is_ordered(ordered, shard->id) ||
+            catalog_merge_of(self->catalog, shard) != NULL ||
             (known->moved && self->now_ns - known->moved_ns < rest_ns)) {
             continue;
         }

@@ -10,8 +10,8 @@
 enum { MANY_ABOVE = 2, MANY_PART = 10, BALANCE_MOVES_MAX = 4 };
 
 const char *operations_cause_name(enum operations_cause cause) {
-    static const char *const names[OPERATIONS_CAUSE_COUNT] = {"none",    "balance", "policy",
-                                                              "leaving", "disk",    "dead"};
+    static const char *const names[OPERATIONS_CAUSE_COUNT] = {
+        "none", "balance", "merge", "policy", "leaving", "disk", "dead"};
     ASSERT(cause < OPERATIONS_CAUSE_COUNT);
     return names[cause];
 }
@@ -72,18 +72,11 @@ static void judge_nodes(const struct operations_survey *survey, struct catalog_s
 
 // --- Shards -------------------------------------------------------------------------------------
 
-struct round {
-    struct operations *operations;
-    struct operations_survey *survey;
-    struct operations_orders *orders;
-};
-
-// Orders the plan's members; a plan without any cancels.
-static void order(const struct round *self, const struct shard_descriptor *shard,
-                  const struct operations_plan *plan) {
+void operations__order(const struct operations_round *self, const struct shard_descriptor *shard,
+                       const struct operations_plan *plan) {
     struct catalog_steer *steer = &self->orders->steer;
     if (steer->count == CATALOG_STEER_MAX) { return; }
-    ASSERT(!shard_descriptor_is_joint(shard));
+    ASSERT_IF(shard_descriptor_is_joint(shard), plan->voters == 0);
     ASSERT_SLOW(!operations__is_ordered(steer, shard->id));
     self->orders->causes[steer->count] = plan->cause;
     struct catalog_steer_item *item = &steer->items[steer->count++];
@@ -169,20 +162,20 @@ static enum pass pass_of(const struct operations_survey *survey,
     return pass;
 }
 
-static void steer_shard(const struct round *self, const struct shard_descriptor *shard) {
+static void steer_shard(const struct operations_round *self, const struct shard_descriptor *shard) {
     struct operations_plan plan = {.cause = OPERATIONS_CAUSE_NONE};
     if (shard_descriptor_is_joint(shard)) { return; }
     if (shard->target_count > 0) {
         plan.cause = why_stuck(self->survey, shard);
         plan.ready = plan.cause != OPERATIONS_CAUSE_NONE;
-    } else {
+    } else if (shard->merge == SHARD_MERGE_NONE) {
         operations__plan(self->survey, shard, &plan);
     }
-    if (plan.ready) { order(self, shard, &plan); }
+    if (plan.ready) { operations__order(self, shard, &plan); }
 }
 
 // Each pass plans for a window of its shards, and the windows move on from round to round.
-static void steer_shards(const struct round *self) {
+static void steer_shards(const struct operations_round *self) {
     const struct operations *operations = self->operations;
     const uint32_t count = catalog_shard_count(operations->catalog);
     uint8_t *passes = mem_alloc(count);
@@ -202,7 +195,7 @@ static void steer_shards(const struct round *self) {
 }
 
 // Waits for sizes to be told after a start.
-static void balance(const struct round *self) {
+static void balance(const struct operations_round *self) {
     const struct operations *operations = self->operations;
     const int64_t settle_ns = operations__setting_ns(operations, CATALOG_KEY_PLACEMENT_SETTLE_MS);
     if (catalog_setting(operations->catalog, CATALOG_KEY_BALANCE) == 0 ||
@@ -214,20 +207,24 @@ static void balance(const struct round *self) {
         const struct shard_descriptor *shard =
             operations__balance(self->survey, &self->orders->steer, &plan);
         if (shard == NULL) { return; }
-        order(self, shard, &plan);
+        operations__order(self, shard, &plan);
     }
 }
 
 void operations_drive(struct operations *self, struct operations_orders *out) {
     const uint32_t count = catalog_shard_count(self->catalog);
-    const struct round round = {self, operations__survey(self), out};
+    const struct operations_round round = {self, operations__survey(self), out};
     out->states = (struct catalog_set_state){.count = 0};
     out->steer.count = 0;
+    out->merge.v = 0;
+    out->cede_count = 0;
     judge_nodes(round.survey, &out->states);
     operations__retire(self, &out->retire);
     if (out->states.count == 0 && out->retire.keyspace == 0 && count > 0) {
         steer_shards(&round);
+        operations__drive_merges(&round);
         balance(&round);
+        if (out->steer.count == 0) { operations__choose_merge(&round); }
         self->cursor = count > OPERATIONS_WINDOW ? (self->cursor + OPERATIONS_WINDOW) % count : 0;
     }
     mem_free(round.survey);

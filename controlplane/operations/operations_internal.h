@@ -82,6 +82,16 @@ struct operations_deleted {
     int64_t seen_ns;
 };
 
+// The recent peaks of all shards (operations_cold.c).
+struct operations_cold {
+    int64_t window_ns;  // ranges.cold_ms
+    int64_t period;
+    uint64_t version;  // of the catalog that `shards` matches
+    uint32_t cursor;
+    uint32_t count;
+    struct operations_history *shards;
+};
+
 struct operations {
     struct node_id self;
     const struct catalog *catalog;
@@ -101,6 +111,10 @@ struct operations {
     uint32_t shard_capacity;
     struct operations_shard *shards;
     uint64_t removal_version;  // of the catalogue at the latest look
+    uint32_t merge_count;
+    uint32_t merge_capacity;
+    struct operations_merge *merges;
+    struct operations_cold cold;
     uint32_t deleted_count;
     struct operations_deleted *deleted;  // in the order of ids
     uint32_t cursor;                     // where the window of the next round begins
@@ -267,9 +281,32 @@ const struct shard_descriptor *operations__balance(struct operations_survey *sur
 bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard);
 
 // --- operations_driver.c ---
+struct operations_round {
+    struct operations *operations;
+    struct operations_survey *survey;
+    struct operations_orders *orders;
+};
+// Orders the plan's members. A plan without any cancels the shard's move and planned merge.
+void operations__order(const struct operations_round *self, const struct shard_descriptor *shard,
+                       const struct operations_plan *plan);
 // Returns for how long a node may be silent before it is dead.
 int64_t operations__grace_ns(const struct operations *self, const struct catalog_node *node);
 
+// --- operations_merge.c ---
+void operations__forget_merges(struct operations *self);
+void operations__drive_merges(const struct operations_round *round);
+NODISCARD enum status operations__check_merge(const struct operations_survey *survey,
+                                              const struct shard_descriptor *right,
+                                              struct err *err);
+void operations__describe_merge(const struct operations_survey *survey,
+                                const struct shard_descriptor *right, char *out, size_t size);
+
+// --- operations_cold.c ---
+void operations__record_peaks(struct operations *self);
+void operations__choose_merge(const struct operations_round *round);
+
 // --- operations_why.c ---
+// Returns the progress that a live node has reported for the shard, or NULL.
+const char *operations__step(const struct operations *self, struct shard_id shard);
 void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, const char *format,
                      ...) __attribute__((format(printf, 3, 4)));

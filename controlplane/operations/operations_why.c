@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Why something waits is never stored: it is the sentence of the plan, made again when an operator
 // asks, or the sentence that the shard's leader has told in its beat.
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
@@ -33,7 +34,7 @@ static const char *sickness_text(const struct operations_health *health) {
 
 // --- Shards -------------------------------------------------------------------------------------
 
-static const char *step_of(const struct operations *self, struct shard_id shard) {
+const char *operations__step(const struct operations *self, struct shard_id shard) {
     for (uint32_t i = 0; i < self->node_count; i++) {
         const struct operations_node *node = &self->nodes[i];
         for (uint32_t k = 0; k < node->step_count; k++) {
@@ -41,7 +42,12 @@ static const char *step_of(const struct operations *self, struct shard_id shard)
             if (told && operations__is_alive(self, node->id)) { return node->steps[k].text; }
         }
     }
-    return "its leader has not reported progress yet; see `shard show`";
+    return NULL;
+}
+
+static const char *step_of(const struct operations *self, struct shard_id shard) {
+    const char *step = operations__step(self, shard);
+    return step != NULL ? step : "its leader has not reported progress yet; see `shard show`";
 }
 
 // Returns the cause as a word, with a sentence in out->why; NULL when the shard is as it should be.
@@ -123,7 +129,12 @@ static bool tell_shard(struct operations_survey *survey, const struct shard_desc
                        const struct operations_listener *to) {
     struct operations_plan plan;
     const char *cause = judge_shard(survey, shard, &plan);
-    if (cause == NULL && awaits_split(survey->operations, shard)) {
+    const struct shard_descriptor *right = catalog_merge_of(survey->operations->catalog, shard);
+    struct shard_recovery recovery;
+    if (right != NULL && !shard_recovery_is_pending(shard, &recovery)) {
+        cause = "merging";
+        operations__describe_merge(survey, right, plan.why, sizeof(plan.why));
+    } else if (cause == NULL && awaits_split(survey->operations, shard)) {
         cause = "split";
         char size[UNITS_TEXT_SIZE];
         const uint64_t mib = operations__shard(survey->operations, shard->id)->mib;
@@ -316,7 +327,7 @@ static void tell_all(struct operations_survey *survey, const struct operations_l
     for (uint32_t i = 0; i < catalog_shard_count(catalog) && more; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         if (shard->target_count == 0 && !shard_id_equal(shard->id, SHARD_CATALOG) &&
-            !awaits_split(survey->operations, shard)) {
+            shard->merge == SHARD_MERGE_NONE && !awaits_split(survey->operations, shard)) {
             continue;
         }
         more = tell_shard(survey, shard, to);

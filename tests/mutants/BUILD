@@ -55,6 +55,7 @@ TABLE = [
     "//tests/unit/controlplane/catalog:catalog_removal_test",
     "//tests/unit/controlplane/catalog:catalog_topic_test",
     "//tests/unit/controlplane/operations:operations_nodes_test",
+    "//tests/unit/controlplane/operations:operations_merge_test",
     "//tests/unit/controlplane/operations:operations_placement_test",
     "//tests/unit/dataplane/hlc:hlc_test",
     "//tests/unit/dataplane/raft:raft_distance_test",

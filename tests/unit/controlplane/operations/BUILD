@@ -22,5 +22,6 @@ lightcone_cc_library(
     deps = [":operations_world"],
 ) for name in [
     "operations_nodes_test",
+    "operations_merge_test",
     "operations_placement_test",
 ]]

@@ -2,6 +2,7 @@
 // The shards' part is played by reports: no Raft runs here.
 #include "tests/unit/controlplane/operations/operations_world.h"
 
+#include "controlplane/operations/operations_merge.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -231,7 +232,9 @@ static void beat(struct world *self, uint32_t id) {
     }
     for (uint32_t i = 0; i < WORLD_SHARDS_MAX && told.size_count < OPERATIONS_SIZES_MAX; i++) {
         const struct shard_descriptor *shard = catalog_shard(self->catalog, (struct shard_id){i});
-        if (self->shards[i].leader != id || shard == NULL) { continue; }
+        if (self->shards[i].leader != id || shard == NULL || self->shards[i].unreported) {
+            continue;
+        }
         told.sizes[told.size_count++] =
             (struct operations_size){{i},
                                      self->shards[i].mib,
@@ -241,6 +244,7 @@ static void beat(struct world *self, uint32_t id) {
     if (catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_SHARD_LOAD) {
         operations_report_load(self->nodes[id].operations, &told);
     }
+    operations_add_refusals(self->nodes[id].operations, &told);
     struct command message;
     struct operations_beat heard;
     operations_beat_encode(begin(&message), &told);

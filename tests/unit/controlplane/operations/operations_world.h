@@ -36,6 +36,7 @@ struct world {
         uint32_t mib;
         uint32_t rate;  // requests per second, of 100 us each
         uint32_t waited;
+        bool unreported;         // its leader does not know its size
     } shards[WORLD_SHARDS_MAX];  // by id
     struct operations_orders orders;
     uint32_t moves;  // replicas of keyspaces that were added
