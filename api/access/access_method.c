@@ -106,6 +106,7 @@ static const struct access_method METHODS[] = {
     {ADMIN "TopicDelete", ACCESS_ADMIN, .change = REQUEST(topic_delete)},
     {ADMIN "ShardCancel", ACCESS_ADMIN, .change = REQUEST(shard_cancel)},
     {ADMIN "ShardSplit", ACCESS_ADMIN, .change = REQUEST(shard_split)},
+    {ADMIN "ShardMerge", ACCESS_ADMIN, .change = REQUEST(shard_merge)},
     {ADMIN "ShardTransferLeader", ACCESS_ADMIN, .change = REQUEST(shard_transfer_leader)},
     {ADMIN "GrantAdd", ACCESS_ADMIN, .change = REQUEST(grant_add)},
     {ADMIN "GrantRemove", ACCESS_ADMIN, .change = REQUEST(grant_remove)},

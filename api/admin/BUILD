@@ -18,6 +18,7 @@ lightcone_cc_library(
         "admin_internal.h",
         "admin_keyspace.c",
         "admin_map.c",
+        "admin_merge.c",
         "admin_operations.c",
         "admin_outbox.c",
         "admin_permit.c",

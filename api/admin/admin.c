@@ -86,6 +86,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__shard_retain, false},
     {"/lightcone.v1.Admin/ShardSplit", &lightcone__v1__shard_split_request__descriptor,
      admin__shard_split, false},
+    {"/lightcone.v1.Admin/ShardMerge", &lightcone__v1__shard_merge_request__descriptor,
+     admin__shard_merge, false},
     {"/lightcone.v1.Admin/ShardTransferLeader",
      &lightcone__v1__shard_transfer_leader_request__descriptor, admin__shard_transfer_leader,
      false},

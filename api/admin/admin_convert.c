@@ -133,6 +133,11 @@ Lightcone__V1__Shard *admin__shard(struct admin_call *call, const struct shard_d
     out->epoch = shard->epoch;
     out->config_epoch = shard->config_epoch;
     out->version = shard->map_version;
+    if (shard->merge != SHARD_MERGE_NONE) {
+        out->merge = shard->merge == SHARD_MERGE_PLANNED
+                         ? LIGHTCONE__V1__SHARD_MERGE_STATE__SHARD_MERGE_STATE_PLANNED
+                         : LIGHTCONE__V1__SHARD_MERGE_STATE__SHARD_MERGE_STATE_CEDED;
+    }
     struct shard_recovery recovery;
     if (shard_recovery_of(shard, &recovery)) { out->recovered_at = recovery.since.v; }
     const struct shard_descriptor *hint =

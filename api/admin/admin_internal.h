@@ -29,6 +29,7 @@ struct admin_call {
     uint64_t result_id;     // what a catalog command returned: an id or a version
     struct hlc_ts created;  // of a new keyspace
     struct catalog_place_shard place;
+    bool cancels_merge;
     uint64_t version;     // of the shard's entry in the catalogue when it was asked for
     void *progress;       // of a call that works in portions, in the call's arena
     enum status outcome;  // of the latest attempt of a call that tries until it succeeds
@@ -216,6 +217,8 @@ void admin__shard_transfer_leader(struct admin_call *call);
 void admin__map_get(struct admin_call *call);
 // admin_retain.c
 void admin__shard_retain(struct admin_call *call);
+// admin_merge.c
+void admin__shard_merge(struct admin_call *call);
 // admin_split.c
 void admin__shard_split(struct admin_call *call);
 // admin_skew.c

@@ -2,6 +2,7 @@
 // admin_operations.c - what differs and why, and orders about nodes.
 
 #include "api/admin/admin_permit.h"
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 
@@ -135,7 +136,8 @@ static bool find_subject(struct admin_call *call, enum operations_subject *out, 
     const struct node_id node = {request->id <= UINT32_MAX ? (uint32_t)request->id : 0};
     if ((*out == OPERATIONS_NODE && catalog_node(catalog, node) == NULL &&
          !catalog_node_is_removed(catalog, node)) ||
-        (*out == OPERATIONS_SHARD && catalog_shard(catalog, (struct shard_id){*out_id}) == NULL)) {
+        (*out == OPERATIONS_SHARD && catalog_shard(catalog, (struct shard_id){*out_id}) == NULL &&
+         catalog_absorbed(catalog, (struct shard_id){*out_id}) == NULL)) {
         char text[TEXT_SIZE];
         (void)snprintf(text, sizeof(text), "there is no %s %" PRIu64, SUBJECTS[*out], *out_id);
         admin__fail(call, STATUS_NOT_FOUND, NULL, text);

@@ -6,6 +6,7 @@
 // leader, which checks it again at the moment that counts. Then the order goes to the catalogue.
 
 #include "api/admin/admin_internal.h"
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
@@ -160,6 +161,7 @@ static void reply_placed(struct admin_call *call) {
 
 static void reply_cancelled(struct admin_call *call) {
     Lightcone__V1__ShardCancelResponse response = LIGHTCONE__V1__SHARD_CANCEL_RESPONSE__INIT;
+    response.merge = call->cancels_merge;
     response.shard = admin__shard(call, shard_here(call));
     admin__reply(call, &response.base);
 }
@@ -297,6 +299,12 @@ void admin__shard_cancel(struct admin_call *call) {
         admin__not_found(call, "shard", "shard", "");
         return;
     }
+    // The left shard stands for its merge, unless it has a move of its own to cancel.
+    const struct shard_descriptor *right =
+        catalog_merge_of(node_core_catalog(admin__core(call)), shard);
+    if (right != NULL && shard->target_count == 0) { shard = right; }
+    call->cancels_merge = shard == right;
+    call->place.shard = cancel.shard = shard->id;
     call->version = shard->map_version;
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);

@@ -53,7 +53,8 @@ void admin__shard_list(struct admin_call *call) {
                           : admin__shard_keyspace(at) == keyspace) {
             // The catalogue's own entry shows what was ordered, too; the map routes.
             const struct shard_descriptor *entry = catalog_shard(catalog, at->id);
-            Lightcone__V1__Shard *shard = admin__shard(call, entry != NULL ? entry : at);
+            const bool current = entry != NULL && entry->epoch == at->epoch;
+            Lightcone__V1__Shard *shard = admin__shard(call, current ? entry : at);
             shard->size_mib = operations != NULL ? operations_size_mib(operations, at->id) : 0;
             response.shards[response.n_shards++] = shard;
         }

@@ -123,6 +123,7 @@ lightcone_cc_library(
         "command_shard_cancel.c",
         "command_shard_hot.c",
         "command_shard_list.c",
+        "command_shard_merge.c",
         "command_shard_move.c",
         "command_shard_place.c",
         "command_shard_show.c",

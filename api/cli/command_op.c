@@ -3,7 +3,6 @@
 #include "api/cli/commands.h"
 #include "api/cli/session/operation.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 static enum cli_exit run_list(struct cli *cli) {
@@ -41,13 +40,12 @@ static enum cli_exit cancel_shard(struct cli *cli) {
     enum cli_exit exit = session_number(cli, 1, "ID", UINT64_MAX - 1, &request.shard);
     if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
     if (exit != CLI_OK) { return exit; }
-    protobuf_c_message_free_unpacked(message, NULL);
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:b}", "ordered", 1));
     } else {
-        (void)fprintf(cli->out, "shard %" PRIu64 " is reverting to its previous members\n",
-                      request.shard);
+        shard_order_print_canceled(cli, request.shard, (const void *)message);
     }
+    protobuf_c_message_free_unpacked(message, NULL);
     return CLI_OK;
 }
 
@@ -72,7 +70,7 @@ const struct cli_command commands_op_list = {
     .summary = "list pending operations and what blocks them",
     .details =
         "Lists nodes that are not live and healthy, keyspaces whose shards do not match their "
-        "placement policy, and shards that are moving.",
+        "placement policy, and shards that are moving or merging.",
     .examples = "  lightcone op list\n",
     .run = run_list,
 };
@@ -97,8 +95,8 @@ const struct cli_command commands_op_cancel = {
     .summary = "cancel an operation on a node or shard",
     .details =
         "For a node, cancels a drain or decommission. Replicas that have already moved are not "
-        "moved back. For a shard, reverts to the previous members. A canceled repair is scheduled "
-        "again unless the `repair` setting is off.",
+        "moved back. For a shard, cancels a merge or reverts to the previous members. A canceled "
+        "repair is scheduled again unless the `repair` setting is off.",
     .examples = "  lightcone op cancel node 7\n"
                 "  lightcone op cancel shard 17\n",
     .operand_min = 2,

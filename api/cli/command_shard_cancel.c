@@ -3,8 +3,6 @@
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/shard_order.h"
 
-#include <inttypes.h>
-
 static enum cli_exit cancel(struct cli *cli, struct lc_client *client, uint64_t shard) {
     Lightcone__V1__ShardCancelRequest request = LIGHTCONE__V1__SHARD_CANCEL_REQUEST__INIT;
     Lightcone__V1__ShardCancelResponse *answer = NULL;
@@ -22,7 +20,7 @@ static enum cli_exit cancel(struct cli *cli, struct lc_client *client, uint64_t 
         (void)json_object_del(json_object_get(object, "shard"), "keyspace");
         cli_print_json(cli, object);
     } else {
-        (void)fprintf(cli->out, "shard %" PRIu64 " is reverting to its previous members\n", shard);
+        shard_order_print_canceled(cli, shard, answer);
     }
     lightcone__v1__shard_cancel_response__free_unpacked(answer, NULL);
     return exit;
@@ -49,9 +47,9 @@ const struct cli_command commands_shard_cancel = {
     .noun = "shard",
     .verb = "cancel",
     .operands = "SHARD",
-    .summary = "cancel a shard's membership change",
+    .summary = "cancel a shard's membership change or merge",
     .details = "A change can be canceled until the voters are switched. Any replicas added so far "
-               "are removed.",
+               "are removed. A merge can be canceled until the right shard cedes its range.",
     .examples = "  lightcone shard cancel 16 --wait\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -49,6 +49,7 @@ static void add_change(struct table *table, const Lightcone__V1__Shard *shard) {
         }
         if (!wanted) { text_addf(&text, "-%" PRIu32 " ", shard->replicas[k]->node); }
     }
+    if (admin_json_merge_state(shard) != NULL) { text_addf(&text, "merging"); }
     if (text.size == 0) { text_addf(&text, shard->n_targets == 0 ? "-" : "finishing"); }
     table_cell_bytes(table, buf_slice(&text));
     buf_deinit(&text);
@@ -161,8 +162,8 @@ const struct cli_command commands_shard_list = {
     .details =
         "Shards are listed in key order. Each covers [START, END), where - means unbounded. A "
         "LEADER of ? means that the responding node does not know the leader. CHANGE shows the "
-        "nodes being added (+) and removed (-). SIZE covers one replica's flushed files, "
-        "rounded down.",
+        "nodes being added (+) and removed (-), and whether the shard is merging into the one "
+        "before it. SIZE covers one replica's flushed files, rounded down.",
     .examples = "  lightcone shard list\n"
                 "  lightcone shard list --worst\n"
                 "  lightcone shard list packages --format json\n",

@@ -83,6 +83,7 @@ bool commands_stands_alone(const char *noun);
     X(shard_move)            \
     X(shard_cancel)          \
     X(shard_split)           \
+    X(shard_merge)           \
     X(shard_transfer)        \
     X(shard_transfer_leader) \
     X(shard_unsafe_recover)  \

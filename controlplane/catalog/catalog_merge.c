@@ -164,6 +164,7 @@ static enum status absorb(struct catalog *self, const struct catalog__merge *com
     struct shard_descriptor merged = *left;  // keys are borrowed
     merged.end = right->end;
     merged.epoch = command->epoch;
+    merged.recovery = shard_recovery_merge(left, MUTANT(MERGE_HIDES_RECOVERY) ? left : right);
     if (merged.merge == SHARD_MERGE_PLANNED) { merged.merge = SHARD_MERGE_NONE; }
     struct shard_descriptor absorbed = *right;
     absorbed.merge = SHARD_MERGE_ABSORBED;
@@ -172,6 +173,7 @@ static enum status absorb(struct catalog *self, const struct catalog__merge *com
     self->version++;
     store(self, &merged);
     store(self, &absorbed);
+    bytes_unref(merged.recovery);
     catalog__limit_absorbed(self);
     return STATUS_OK;
 }

@@ -148,6 +148,15 @@ static bool tell_shard(struct operations_survey *survey, const struct shard_desc
                                                                    cause, plan.why, false});
 }
 
+static void tell_absorbed(const struct operations *self, const struct shard_descriptor *shard,
+                          const struct operations_listener *to) {
+    char why[LINE_SIZE];
+    (void)snprintf(why, sizeof(why), "its first key now belongs to shard %" PRIu64,
+                   catalog_shard_holding(self->catalog, bytes_slice(shard->start))->id.v);
+    (void)to->difference(to->ctx, &(struct operations_difference){OPERATIONS_SHARD, shard->id.v,
+                                                                  "merged", why, true});
+}
+
 // --- The shards of a node or of a keyspace ------------------------------------------------------
 
 struct summary {
@@ -337,6 +346,8 @@ static void tell_all(struct operations_survey *survey, const struct operations_l
 void operations_explain(const struct operations *self, enum operations_subject subject, uint64_t id,
                         const struct operations_listener *listener) {
     struct operations_survey *survey = operations__survey(self);
+    const struct shard_descriptor *absorbed =
+        catalog_absorbed(self->catalog, (struct shard_id){id});
     if (subject == OPERATIONS_NODE &&
         catalog_node_is_removed(self->catalog, (struct node_id){(uint32_t)id})) {
         listener->fact(listener->ctx,
@@ -348,6 +359,8 @@ void operations_explain(const struct operations *self, enum operations_subject s
     } else if (subject == OPERATIONS_KEYSPACE) {
         (void)tell_keyspace(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
         tell_keyspace_facts(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
+    } else if (subject == OPERATIONS_SHARD && absorbed != NULL) {
+        tell_absorbed(self, absorbed, listener);
     } else if (subject == OPERATIONS_SHARD) {
         const struct shard_descriptor *shard = catalog_shard(self->catalog, (struct shard_id){id});
         (void)tell_shard(survey, shard, listener);

@@ -89,6 +89,7 @@ X(TRANSFER_TO_UNFIT, 17, "a leadership is offered to a node that is known to be 
 X(FULL_DISK_LEADS, 17, "a full node keeps its leaderships while its peers are slow")
 X(DELETION_MISSED, 54, "a delta does not tell what has been removed")
 X(MERGE_MISSED, 54, "a node that missed many merges keeps the absorbed shards")
+X(MERGE_HIDES_RECOVERY, 54, "a merged shard forgets that its right part lost commits")
 X(MERGE_REPORT_UNORDERED, 54, "the catalog accepts a merge before earlier range changes")
 X(CEDED_PLANNED_AGAIN, 54, "a late plan makes a ceded shard cancelable")
 X(ERASE_UNGUARDED, 51, "a late order erases a keyspace that was restored")

@@ -12,6 +12,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_recovery.h"
 
 #include <string.h>
 
@@ -181,6 +182,16 @@ static void raise_map_version(struct shard_map_entry *entry, uint64_t map_versio
     }
 }
 
+// Only the catalog knows which recovery a merged shard inherits. The map may learn of the merge
+// from a replica first.
+static void adopt_recovery(struct shard_descriptor *to, const struct shard_descriptor *from) {
+    struct shard_recovery recovery;
+    if (!shard_recovery_of(from, &recovery) || recovery.epoch != 0) { return; }
+    struct bytes *record = shard_recovery_merge(to, from);
+    bytes_unref(to->recovery);
+    to->recovery = record;
+}
+
 bool shard_map_put(struct shard_map *self, const struct shard_descriptor *descriptor) {
     ASSERT(shard_descriptor_check(descriptor));
     struct shard_map_entry *held = entry_by_id(self, descriptor->id);
@@ -201,6 +212,7 @@ bool shard_map_put(struct shard_map *self, const struct shard_descriptor *descri
         map_version = other->map_version > map_version ? other->map_version : map_version;
     }
     if (!newest) {
+        if (held != NULL) { adopt_recovery(&held->descriptor, descriptor); }
         // What stands in for the refused one must be in every delta that the refused one was in.
         if (held != NULL) { raise_map_version(held, descriptor->map_version); }
         for (size_t i = low; i < high; i++) {

@@ -44,7 +44,9 @@ void shard_recovery_decode(struct codec_reader *r, struct shard_recovery *out) {
     out->since.v = codec_get_u64(r);
     get_text(r, out->by, sizeof(out->by));
     get_text(r, out->reason, sizeof(out->reason));
-    if (out->survivor.v == 0 || out->incarnation == 0 || out->epoch <= out->incarnation) {
+    const bool inherited = out->incarnation == 0 && out->epoch == 0;
+    if (out->survivor.v == 0 ||
+        (!inherited && (out->incarnation == 0 || out->epoch <= out->incarnation))) {
         codec_fail(r);
     }
 }
@@ -59,4 +61,21 @@ bool shard_recovery_of(const struct shard_descriptor *shard, struct shard_recove
 
 bool shard_recovery_is_pending(const struct shard_descriptor *shard, struct shard_recovery *out) {
     return shard_recovery_of(shard, out) && shard->config_epoch < out->epoch;
+}
+
+struct bytes *shard_recovery_merge(const struct shard_descriptor *left,
+                                   const struct shard_descriptor *right) {
+    struct shard_recovery own;
+    struct shard_recovery other;
+    if (!shard_recovery_of(right, &other) ||
+        (shard_recovery_of(left, &own) && own.since.v >= other.since.v)) {
+        return bytes_ref(left->recovery);
+    }
+    if (shard_recovery_is_pending(left, &own)) {
+        own.since = other.since;
+        return shard_recovery_record(&own);
+    }
+    other.incarnation = 0;
+    other.epoch = 0;
+    return shard_recovery_record(&other);
 }

@@ -37,3 +37,7 @@ struct bytes *shard_recovery_record(const struct shard_recovery *self);
 bool shard_recovery_of(const struct shard_descriptor *shard, struct shard_recovery *out);
 // Returns true, with the order, while the survivor has not reported.
 bool shard_recovery_is_pending(const struct shard_descriptor *shard, struct shard_recovery *out);
+// Returns the record for a merged shard, with the later `since`, or NULL. The caller unrefs it.
+// A record inherited from the right shard has incarnation and epoch 0, so it is never pending.
+struct bytes *shard_recovery_merge(const struct shard_descriptor *left,
+                                   const struct shard_descriptor *right);

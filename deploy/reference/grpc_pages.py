@@ -25,7 +25,8 @@ TOPICS = {
     "clocks": ("Clocks and fault injection", "Admin.NodeSkew Admin.NodeTrustClock Admin.Dev* SkewState"),
     "keyspaces": ("Keyspaces", "Admin.KeyspaceCreate Admin.KeyspaceList Admin.KeyspaceAlter Admin.KeyspaceDelete "
                                "Admin.KeyspaceRestore Admin.KeyspaceErase"),
-    "shards": ("Shards and placement", "Admin.ShardList Admin.MapGet Admin.ShardPlace Admin.ShardCancel Admin.ShardSplit Admin.ShardTransferLeader"),
+    "shards": ("Shards and placement",
+               "Admin.ShardList Admin.MapGet Admin.ShardPlace Admin.ShardCancel Admin.ShardSplit Admin.ShardMerge Admin.ShardTransferLeader"),
     "shard-status": ("Shard diagnostics", "Admin.ShardShow Admin.ShardHeat Admin.ShardTroubles"),
     "contention": ("Lock contention", "Admin.TxnList Admin.TxnWhy"),
     "tracing": ("Transaction tracing", "Admin.TxnTrace"),

@@ -175,7 +175,8 @@ ROWS = [
     (ADMIN + "ShardUnsafeRecover", ADMINS, pb.ShardUnsafeRecoverRequest(shard=NONE, confirm=1)),
     *((ADMIN + name, ADMINS, b"") for name in (
         "ClusterInit", "ClusterUpgrade", "NodeChange", "KeyspaceCreate", "KeyspaceAlter", "KeyspaceDelete", "KeyspaceRestore", "KeyspaceErase",
-        "TopicCreate", "TopicAlter", "ShardPlace", "ShardCancel", "ShardSplit", "ShardTransferLeader", "GrantAdd", "GrantRemove", "TokenCreate",
+        "TopicCreate", "TopicAlter", "ShardPlace", "ShardCancel", "ShardSplit", "ShardMerge", "ShardTransferLeader",
+        "GrantAdd", "GrantRemove", "TokenCreate",
         "TopicDelete", "KeyspaceFence", "TokenRevoke", "NodeTrustClock", "DevBlock", "DevClock")),
 ]
 

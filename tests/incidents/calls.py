@@ -159,6 +159,7 @@ def admin(side: Side, method: str) -> str:
         "ShardUnsafeRecover": {"shard": 16, "gone": [1, 2] if side.node.number == 3 else [3]},
         "ClusterUnsafeRecover": {"gone": [1, 2] if side.node.number == 3 else [3]},
         "ShardSplit": {"shard": 17, "key": b"x"},
+        "ShardMerge": {"shard": 24, "right": 25},
         "ShardRetain": {"keyspace_id": 1},
         "ShardTransferLeader": {"shard": 16, "target_node": 2},
         "TxnWhy": {"txn_id": os.urandom(16)},

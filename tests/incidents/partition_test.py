@@ -55,6 +55,7 @@ class PartitionTest(unittest.TestCase):
             open_shop(cluster).create("notes", shards=2, splits=[b"m"]).create("lonely", shards=1)
             for name in ("to-delete", "to-restore", "to-erase"):
                 cluster.create(name, shards=1)
+            cluster.create("to-merge", shards=2)
             for line in ("keyspace delete to-restore", "keyspace delete to-erase", "outbox topics create shop mail", "grant add ann operator",
                          "outbox topics create notes old",
                          "shard place 20 --voters 3 --wait", "shard transfer 1 --to 3", "shard transfer 16 --to 3", "shard transfer 17 --to 1"):

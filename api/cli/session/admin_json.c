@@ -184,6 +184,14 @@ json_t *admin_json_replica(const Lightcone__V1__ShardReplica *replica) {
     return object;
 }
 
+const char *admin_json_merge_state(const Lightcone__V1__Shard *shard) {
+    if (shard->merge == LIGHTCONE__V1__SHARD_MERGE_STATE__SHARD_MERGE_STATE_PLANNED) {
+        return "planned";
+    }
+    return shard->merge == LIGHTCONE__V1__SHARD_MERGE_STATE__SHARD_MERGE_STATE_CEDED ? "ceded"
+                                                                                     : NULL;
+}
+
 json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name) {
     struct admin_json_range range = admin_json_range_of(shard);
     json_t *object = json_object();
@@ -202,6 +210,8 @@ json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace
     cli_json_u64(object, "leader", shard->leader);
     cli_json_u64(object, "term", shard->term);
     cli_json_u64(object, "version", shard->version);
+    const char *merge = admin_json_merge_state(shard);
+    if (merge != NULL) { cli_json_string(object, "merge", merge); }
     for (size_t i = 0; i < shard->n_replicas; i++) {
         (void)json_array_append_new(replicas, admin_json_replica(shard->replicas[i]));
     }

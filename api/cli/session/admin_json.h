@@ -35,4 +35,6 @@ struct admin_json_range admin_json_range_of(const Lightcone__V1__Shard *shard);
 struct slice *admin_json_split_keys(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
                                     size_t *out_count);
 json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name);
+// Returns NULL unless the shard is merging into its left neighbor.
+const char *admin_json_merge_state(const Lightcone__V1__Shard *shard);
 json_t *admin_json_topic(const Lightcone__V1__Topic *topic);

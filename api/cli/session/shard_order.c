@@ -225,3 +225,11 @@ enum cli_exit shard_order_run(struct cli *cli, struct lc_client *client,
     lightcone__v1__shard_place_response__free_unpacked(answer, NULL);
     return exit;
 }
+
+void shard_order_print_canceled(struct cli *cli, uint64_t shard,
+                                const Lightcone__V1__ShardCancelResponse *response) {
+    (void)fprintf(cli->out, "shard %" PRIu64 " %s\n", shard,
+                  response->merge
+                      ? "will not merge, unless the handover of the range had already begun"
+                      : "is reverting to its previous members");
+}

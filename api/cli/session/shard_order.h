@@ -61,5 +61,8 @@ enum cli_exit shard_order_run(struct cli *cli, struct lc_client *client,
 // catalogue is older than that is not believed.
 enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
                                const Lightcone__V1__Shard *since, const struct shard_order *order);
+// Prints what a cancellation has achieved, as a sentence.
+void shard_order_print_canceled(struct cli *cli, uint64_t shard,
+                                const Lightcone__V1__ShardCancelResponse *response);
 // Lets a node lead, and waits until it does.
 enum cli_exit shard_order_transfer(struct cli *cli, uint64_t shard, uint32_t target);

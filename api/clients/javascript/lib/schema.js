@@ -533,6 +533,7 @@ service Admin {
   rpc ShardCancel(ShardCancelRequest) returns (ShardCancelResponse);
   rpc ShardUnsafeRecover(ShardUnsafeRecoverRequest) returns (ShardUnsafeRecoverResponse);
   rpc ShardSplit(ShardSplitRequest) returns (ShardSplitResponse);
+  rpc ShardMerge(ShardMergeRequest) returns (ShardMergeResponse);
   rpc ShardRetain(ShardRetainRequest) returns (ShardRetainResponse);
   rpc ShardTransferLeader(ShardTransferLeaderRequest) returns (ShardTransferLeaderResponse);
   rpc TxnList(TxnListRequest) returns (TxnListResponse);
@@ -625,6 +626,7 @@ message Shard {
   repeated ShardReplica targets = 10;
   uint32 size_mib = 11;
   fixed64 recovered_at = 12;
+  ShardMergeState merge = 13;
 }
 message ClusterInitRequest {
   uint32 replicas = 1;
@@ -1417,11 +1419,25 @@ message ShardSplitResponse {
   bool was_border = 3;
   uint64 paused_us = 4;
 }
+enum ShardMergeState {
+  SHARD_MERGE_STATE_UNSPECIFIED = 0;
+  SHARD_MERGE_STATE_PLANNED = 1;
+  SHARD_MERGE_STATE_CEDED = 2;
+}
+message ShardMergeRequest {
+  uint64 shard = 1;
+  uint64 right = 2;
+}
+message ShardMergeResponse {
+  bool done = 1;
+  uint64 catalog_version = 2;
+}
 message ShardCancelRequest {
   uint64 shard = 1;
 }
 message ShardCancelResponse {
   Shard shard = 1;
+  bool merge = 2;
 }
 message ShardTransferLeaderRequest {
   uint64 shard = 1;

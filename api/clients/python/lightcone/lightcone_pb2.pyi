@@ -92,6 +92,9 @@ ROLE_OPERATOR: Role
 ROLE_READER: Role
 ROLE_UNSPECIFIED: Role
 ROLE_WRITER: Role
+SHARD_MERGE_STATE_CEDED: ShardMergeState
+SHARD_MERGE_STATE_PLANNED: ShardMergeState
+SHARD_MERGE_STATE_UNSPECIFIED: ShardMergeState
 SKEW_STATE_DEGRADED: SkewState
 SKEW_STATE_QUARANTINED: SkewState
 SKEW_STATE_SYNCED: SkewState
@@ -1680,12 +1683,13 @@ class Setting(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., default_value: _Optional[str] = ..., help: _Optional[str] = ...) -> None: ...
 
 class Shard(_message.Message):
-    __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "recovered_at", "replicas", "size_mib", "start", "targets", "term", "version"]
+    __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "merge", "recovered_at", "replicas", "size_mib", "start", "targets", "term", "version"]
     CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
+    MERGE_FIELD_NUMBER: _ClassVar[int]
     RECOVERED_AT_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SIZE_MIB_FIELD_NUMBER: _ClassVar[int]
@@ -1698,6 +1702,7 @@ class Shard(_message.Message):
     epoch: int
     id: int
     leader: int
+    merge: ShardMergeState
     recovered_at: int
     replicas: _containers.RepeatedCompositeFieldContainer[ShardReplica]
     size_mib: int
@@ -1705,7 +1710,7 @@ class Shard(_message.Message):
     targets: _containers.RepeatedCompositeFieldContainer[ShardReplica]
     term: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., size_mib: _Optional[int] = ..., recovered_at: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., size_mib: _Optional[int] = ..., recovered_at: _Optional[int] = ..., merge: _Optional[_Union[ShardMergeState, str]] = ...) -> None: ...
 
 class ShardCancelRequest(_message.Message):
     __slots__ = ["shard"]
@@ -1714,10 +1719,12 @@ class ShardCancelRequest(_message.Message):
     def __init__(self, shard: _Optional[int] = ...) -> None: ...
 
 class ShardCancelResponse(_message.Message):
-    __slots__ = ["shard"]
+    __slots__ = ["merge", "shard"]
+    MERGE_FIELD_NUMBER: _ClassVar[int]
     SHARD_FIELD_NUMBER: _ClassVar[int]
+    merge: bool
     shard: Shard
-    def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ...) -> None: ...
+    def __init__(self, shard: _Optional[_Union[Shard, _Mapping]] = ..., merge: bool = ...) -> None: ...
 
 class ShardHeatRequest(_message.Message):
     __slots__ = ["history", "keyspace"]
@@ -1786,6 +1793,22 @@ class ShardMembers(_message.Message):
     text: str
     waited_ms: int
     def __init__(self, leader: _Optional[int] = ..., config_epoch: _Optional[int] = ..., committed_epoch: _Optional[int] = ..., members: _Optional[_Iterable[_Union[ShardMember, _Mapping]]] = ..., step: _Optional[str] = ..., text: _Optional[str] = ..., waited_ms: _Optional[int] = ...) -> None: ...
+
+class ShardMergeRequest(_message.Message):
+    __slots__ = ["right", "shard"]
+    RIGHT_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    right: int
+    shard: int
+    def __init__(self, shard: _Optional[int] = ..., right: _Optional[int] = ...) -> None: ...
+
+class ShardMergeResponse(_message.Message):
+    __slots__ = ["catalog_version", "done"]
+    CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    catalog_version: int
+    done: bool
+    def __init__(self, done: bool = ..., catalog_version: _Optional[int] = ...) -> None: ...
 
 class ShardPlaceRequest(_message.Message):
     __slots__ = ["config_epoch", "learners", "plan", "shard", "voters"]
@@ -2786,6 +2809,9 @@ class ClosedHold(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class ReplicaHealth(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class ShardMergeState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Role(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

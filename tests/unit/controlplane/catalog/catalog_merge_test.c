@@ -3,6 +3,7 @@
 #include "controlplane/catalog/catalog_merge.h"
 
 #include "controlplane/catalog/catalog_range.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
@@ -248,6 +249,27 @@ static void test_neighbors_ignore_a_routing_map_that_is_ahead(void **state) {
     assert_null(catalog_right_neighbor(catalog, shard(19)));
 }
 
+static void test_a_merged_shard_inherits_the_recovery_time(void **state) {
+    (void)state;
+    struct shard_recovery recovery = {{1}, 1, 100, .since = {77}};
+    catalog_recover_encode(writer(),
+                           &(struct catalog_recover){
+                               .shard = {17}, .epoch = 1, .config_epoch = 1, .recovery = recovery});
+    OK(apply());
+    REFUSED(plan(17, 1));
+    struct shard_descriptor hint = *shard(16);
+    hint.end = shard(17)->end;
+    hint.epoch = 2;
+    assert_true(shard_map_put(catalog_shard_map(catalog), &hint));
+    OK(merge(16, 2, KEY("n")));
+    assert_true(shard_recovery_of(shard_map_by_id(catalog_shard_map(catalog), ID(16)), &recovery));
+    OK(merge(16, 3, KEY("t")));
+    assert_survives_restart_and_snapshot();
+    assert_true(shard_recovery_of(shard(16), &recovery));
+    assert_int_equal(recovery.since.v, 77);
+    assert_false(shard_recovery_is_pending(shard(16), &recovery));
+}
+
 static void test_copies_agree_however_many_merges_they_miss(void **state) {
     (void)state;
     struct catalog *near = catalog_create();
@@ -283,6 +305,7 @@ int main(void) {
         TEST(test_reports_apply_once_and_in_order),
         TEST(test_founding_shards_stay_until_erased),
         TEST(test_neighbors_ignore_a_routing_map_that_is_ahead),
+        TEST(test_a_merged_shard_inherits_the_recovery_time),
         TEST(test_copies_agree_however_many_merges_they_miss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

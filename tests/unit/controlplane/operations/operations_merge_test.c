@@ -146,6 +146,7 @@ static void test_the_right_shard_moves_and_cedes_across_a_failover(void **state)
     world->driver = 2;
     run(5);
     assert_null(shard(17));
+    assert_true(world_says(world, OPERATIONS_SHARD, 17, "now belongs to shard 16"));
     assert_int_equal(shard(16)->config_epoch, config_epoch);
 }
 
