@@ -5,6 +5,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "node_core",
     srcs = [
+        "node_absorb.c",
+        "node_absorb.h",
         "node_backlog.c",
         "node_clock.c",
         "node_core.c",
@@ -25,6 +27,7 @@ lightcone_cc_library(
         "node_reopen.c",
         "node_replicas.c",
         "node_retain.c",
+        "node_retire.c",
         "node_seal.c",
         "node_skew.c",
         "node_split.c",

@@ -8,6 +8,7 @@
 #include "controlplane/node/node_core.h"
 
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -105,6 +106,8 @@ static void create_table(struct node_core *self) {
         .wanted = node_core__wanted,
         .fitness = node_core__fitness,
         .split = node_core__on_split,
+        .ceded = node_core__on_ceded,
+        .absorbed = node_core__on_absorbed,
         .ctx = self,
         .election_ns_min = config->election_ns_min,
         .resend_ns = config->resend_ns,
@@ -154,6 +157,7 @@ static void create_gateway(struct node_core *self) {
         .attempt_ns = ATTEMPT_NS,
         .recover = on_recover,
         .may_split = node_core__may_split,
+        .may_cede = node_core__may_cede,
         .ctx = self,
         .tells_waits = self->config.tells_waits,
         .read_offload_min = self->config.read_offload_min,
@@ -275,6 +279,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     node_core__sources_create(self);
     create_gateway(self);
     node_core__streams_init(self);
+    node_core__absorb_create(self);
     node_core__splits_create(self);
     if (self->catalog_machine != NULL) {
         const struct shard_descriptor *descriptor =
@@ -309,6 +314,7 @@ void node_core_destroy(struct node_core *self) {
     self->router = NULL;
     participant_destroy(self->participant);
     node_core__version_end(self);
+    node_core__absorb_destroy(self);
     node_core__splits_destroy(self);
     node_core__operations_deinit(self);
     node_core__sources_destroy(self);
@@ -344,6 +350,7 @@ static void take_catalog(struct node_core *self) {
     node_core__version_learn(self);
     node_core__take_removals(self);
     node_core__place_replicas(self);
+    node_core__advance_merges(self);
     if (node_core__may_regroup(self)) { node_core__group_peers(self); }
     node_core__skew_peers(self);
     node_core__operations_hurry(self);

@@ -136,6 +136,9 @@ struct node_core {
     bool waits_for_catalog;   // a replica was not opened for a gap in it
     bool removal_waits;       // of a replica, for a flush
     struct node_splits *splits;
+    struct node_absorb *absorb;
+    struct shard_id *absorbed;  // see node_core__note_absorbed
+    uint32_t absorbed_count;
     struct node_erase erase;
     struct node_retain retain;
     struct node_seal seal;
@@ -312,6 +315,8 @@ void node_core__splits_begin(struct node_core *self);
 void node_core__report_splits(struct node_core *self, bool first);
 void node_core__on_split(void *ctx, const struct shard_descriptor *left,
                          const struct shard_descriptor *right);
+// Returns for how long a shard may hold back prepares before a split or a merge.
+uint64_t node_core__pause_ns(const struct node_core *self);
 enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
                                  uint64_t *out_pause_ns, struct err *err);
 

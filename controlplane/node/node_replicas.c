@@ -9,7 +9,10 @@
 //   has split before this replica got an entry.
 // - One without it that was split off waits while a whole replica here holds its first key. Else it
 //   is hollow.
+// - One that was merged away opens if it has a log, since its neighbor may have yet to absorb it.
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
+#include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/assert.h"
@@ -17,6 +20,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_merge.h"
 
 // A replica that has moved to the lost nodes is the last copy of its shard.
 static bool keeps_all_replicas(const struct node_core *self) {
@@ -65,6 +69,7 @@ static uint64_t incarnation_here(struct node_core *self, const struct shard_desc
 // The state machine forgets a shard with its replica, so it is told again whenever one asks for it.
 void node_core__describe_shard(struct node_core *self, struct shard_id shard) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
+    if (at == NULL) { at = catalog_absorbed(self->catalog, shard); }
     if (at == NULL || apply_is_ranged(self->apply, shard)) { return; }
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
     const struct shard_range range =
@@ -115,7 +120,7 @@ static void refuse_replica(struct node_core *self, struct shard_id shard) {
 
 static void open_replica(struct node_core *self, const struct shard_descriptor *at,
                          uint64_t incarnation) {
-    if (is_refused(self, at->id)) { return; }
+    if (is_refused(self, at->id) || replica_table_is_retiring(self->table, at->id)) { return; }
     bool first =
         at->config_epoch == 1 && !at->split_off && node_id_equal(at->leader, self->config.self.id);
     enum status st = replica_table_open_as(self->table, at, incarnation, first);
@@ -201,7 +206,8 @@ static void place_ranged(struct node_core *self) {
     const struct state_machine *machine = apply_machine(self->apply);
     struct shard_id id;
     for (uint32_t i = 0; (id = apply_ranged_at(self->apply, i)).v != 0;) {
-        if (replica_table_find(self->table, id) != NULL || is_refused(self, id)) {
+        if (replica_table_find(self->table, id) != NULL || is_refused(self, id) ||
+            replica_table_is_retiring(self->table, id)) {
             i++;
             continue;
         }
@@ -220,6 +226,19 @@ static void place_ranged(struct node_core *self) {
     }
 }
 
+// A right half without a record of its range opens when its SPLIT is replayed.
+static void place_absorbed(struct node_core *self, const struct shard_descriptor *at) {
+    if (replica_table_find(self->table, at->id) != NULL) { return; }
+    const struct log_bounds bounds = bounds_of(self, at->id);
+    const bool logged = written_by(&bounds) > bounds.removed_incarnation;
+    if (logged && (!at->split_off || apply_is_ranged(self->apply, at->id)) &&
+        !MUTANT(ABSORBED_NOT_OPENED)) {
+        open_replica(self, at, written_by(&bounds));
+    } else if (logged || apply_has_state(self->apply, at->id)) {
+        node_core__note_absorbed(self, at->id);
+    }
+}
+
 void node_core__place_again(struct node_core *self) {
     self->opened_version = 0;
     self->catalog_dirty = true;
@@ -231,6 +250,10 @@ void node_core__place_replicas(struct node_core *self) {
     const uint64_t seen = self->waits_for_catalog ? 0 : self->opened_version;
     self->opened_version = catalog_version(self->catalog);
     self->waits_for_catalog = false;
+    for (uint32_t i = 0; i < catalog_absorbed_count(self->catalog); i++) {
+        const struct shard_descriptor *at = catalog_absorbed_at(self->catalog, i);
+        if (at->map_version > seen) { place_absorbed(self, at); }
+    }
     if (count > 0) { place_ranged(self); }
     for (uint32_t i = 0; i < count; i++) {
         const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
@@ -248,7 +271,10 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
     if (at == NULL || (shard_id_equal(shard, SHARD_CATALOG) && !node_core__may_regroup(self))) {
         return NULL;
     }
-    if (is_refused(self, shard) || must_wait(self, at)) { return NULL; }
+    if (is_refused(self, shard) || replica_table_is_retiring(self->table, shard) ||
+        must_wait(self, at)) {
+        return NULL;
+    }
     bool placed = shard_descriptor_has_node(at, self->config.self.id) ||
                   shard_descriptor_target(at, self->config.self.id) != NULL;
     bool removed = node_core__is_removed(self, at, incarnation) && !MUTANT(TOMBSTONE_IGNORED);

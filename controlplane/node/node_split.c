@@ -6,8 +6,10 @@
 // only when the catalogue shows its epoch, so reports come in order, and nothing has to be stored.
 #include "controlplane/node/node_split.h"
 
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -118,7 +120,7 @@ static uint64_t round_trip_ns(const struct node_core *self) {
     return longest_ns;
 }
 
-static uint64_t pause_ns(const struct node_core *self) {
+uint64_t node_core__pause_ns(const struct node_core *self) {
     return catalog_setting(self->catalog, CATALOG_KEY_RANGES_PAUSE_MAX_MS) * MS +
            (MUTANT(SPLIT_PAUSE_FIXED) ? 0 : PAUSE_ROUND_TRIPS * round_trip_ns(self));
 }
@@ -127,7 +129,7 @@ enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard
                                  uint64_t *out_pause_ns, struct err *err) {
     const struct node_core *self = ctx;
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
-    *out_pause_ns = pause_ns(self);
+    *out_pause_ns = node_core__pause_ns(self);
     if (at == NULL || at->epoch != shard->epoch) { return STATUS_UNAVAILABLE; }
     if (at->target_count == 0) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
@@ -154,7 +156,7 @@ static void on_halved(struct node_split_call *call, enum status st,
     if (st == STATUS_OK) {
         timer_by(&self->core->timers, &self->look_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
     } else {
-        self->backoff_until_ns = now_ns(self) + BACKOFF_PAUSES * pause_ns(self->core);
+        self->backoff_until_ns = now_ns(self) + BACKOFF_PAUSES * node_core__pause_ns(self->core);
         char why[ERR_MESSAGE_SIZE];
         (void)snprintf(why, sizeof(why), "%.*s", (int)text.size, (const char *)text.data);
         LOG_WARN("node.split.put_off", LOG_U64("shard", self->shard.v), LOG_STATUS("status", st),
@@ -176,8 +178,8 @@ static bool is_too_large(const struct node_splits *self, const struct replica *r
 }
 
 static void halve(struct node_splits *self, struct bytes *key) {
-    const uint64_t timeout_ns =
-        CALL_MS * MS + pause_ns(self->core) + CALL_ROUND_TRIPS * round_trip_ns(self->core);
+    const uint64_t timeout_ns = CALL_MS * MS + node_core__pause_ns(self->core) +
+                                CALL_ROUND_TRIPS * round_trip_ns(self->core);
     self->halved = key;
     self->halving = (struct node_split_call){
         bytes_slice(key), .deadline_ns = now_ns(self) + timeout_ns, .done = on_halved};
@@ -283,6 +285,7 @@ void node_core__on_split(void *ctx, const struct shard_descriptor *left,
     node_core__report_splits(self, node_id_equal(right->leader, self->config.self.id));
     // The catalogue may have removed the right half while this node was away.
     if (catalog_shard(self->catalog, right->id) != NULL) { node_core__place_again(self); }
+    if (catalog_absorbed_count(self->catalog) > 0) { node_core__advance_merges_soon(self); }
 }
 
 // --- Life ---

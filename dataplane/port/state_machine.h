@@ -117,9 +117,11 @@ struct state_machine {
     // half is whole here or its keys are erased. Any other status: the entry changed nothing.
     void (*split)(void *ctx, struct shard_id shard, const struct state_split *order,
                   struct apply_result *out);
-    // Returns whether no other shard of the store holds a key of the range.
+    // Returns whether no other shard of the store holds a key of the range, apart from shards
+    // that the range has absorbed.
     bool (*is_free)(void *ctx, struct shard_id shard, const struct shard_range *range);
-    // Makes the shard hollow and gives it a free range, for a snapshot of another epoch.
+    // Makes the shard hollow and gives it a free range, for a snapshot of another epoch. Shards
+    // that the range has absorbed lose their state, and must be closed.
     void (*rerange)(void *ctx, struct shard_id shard, const struct shard_range *range);
     // Returns whether the shard has applied a CEDE, and so serves nothing.
     bool (*ceded)(void *ctx, struct shard_id shard);

@@ -229,6 +229,10 @@ static enum status raft_dispatch(struct raft_core *core, const struct raft_event
         return raft__on_hollowed(core);
     case RAFT_EVENT_LINK_FREE:
         return raft__on_link_free(core, event->u.target);
+    case RAFT_EVENT_RESUMED:
+        return raft__on_resumed(core);
+    case RAFT_EVENT_COMMITTED:
+        return raft__on_committed(core, event->u.committed.index, event->u.committed.term);
     case RAFT_EVENT_TYPE_COUNT:
         break;
     }

@@ -141,6 +141,8 @@ enum raft_event_type {
     // that is made anew within one boot has forgotten its promises.
     RAFT_EVENT_HOLLOWED,
     RAFT_EVENT_LINK_FREE,  // the turn that RAFT_ACTION_AWAIT_LINK asked for has come, for target
+    RAFT_EVENT_RESUMED,    // undoes HOLLOWED: the state machine kept its contents, and can go on
+    RAFT_EVENT_COMMITTED,  // another group's log proves that an entry of this one is committed
     RAFT_EVENT_TYPE_COUNT
 };
 
@@ -157,6 +159,10 @@ struct raft_event {
         uint64_t read_token;
         uint64_t persisted_sequence;
         uint64_t applied_index;
+        struct {
+            uint64_t index;
+            uint64_t term;
+        } committed;
         struct {
             struct node_id node;  // whose support ended
             uint64_t term;        // a release names the latest term it may speak of; 0 = any

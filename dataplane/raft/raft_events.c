@@ -101,6 +101,16 @@ enum status raft__on_frontier(struct raft_core *core, const struct raft_event *e
     return STATUS_OK;
 }
 
+// A leader commits by its own rule.
+enum status raft__on_committed(struct raft_core *core, uint64_t index, uint64_t term) {
+    if (core->role != RAFT_LEADER && core->health != RAFT_DAMAGED && index > core->commit &&
+        index <= core->log.last &&
+        (raft__term_at(core, index) == term || MUTANT(PROOF_IGNORES_TERM))) {
+        core->commit = index;
+    }
+    return STATUS_OK;
+}
+
 enum status raft__on_campaign(struct raft_core *core) {
     if (core->role == RAFT_LEADER) { return STATUS_OK; }
     bool reluctant = core->config.support->reluctant && !raft__is_alone(core);

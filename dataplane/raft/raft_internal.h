@@ -336,6 +336,7 @@ enum status raft__on_snapshot_offer(struct raft_core *core, const struct raft_me
 enum status raft__on_snapshot_sent(struct raft_core *core, const struct raft_event *event);
 enum status raft__on_snapshot_installed(struct raft_core *core, const struct raft_event *event);
 enum status raft__on_hollowed(struct raft_core *core);
+enum status raft__on_resumed(struct raft_core *core);
 enum status raft__on_append_reply(struct raft_core *core, const struct raft_message *message);
 enum status raft__on_vote(struct raft_core *core, const struct raft_message *message);
 enum status raft__on_vote_reply(struct raft_core *core, const struct raft_message *message);
@@ -347,6 +348,7 @@ enum status raft__on_persisted(struct raft_core *core, uint64_t sequence);
 enum status raft__on_applied(struct raft_core *core, uint64_t index);
 enum status raft__on_leader_lost(struct raft_core *core, const struct raft_event *event);
 enum status raft__on_frontier(struct raft_core *core, const struct raft_event *event);
+enum status raft__on_committed(struct raft_core *core, uint64_t index, uint64_t term);
 enum status raft__on_campaign(struct raft_core *core);
 enum status raft__on_transfer(struct raft_core *core, struct node_id target);
 enum status raft__on_step_down(struct raft_core *core);

@@ -181,3 +181,10 @@ enum status raft__on_hollowed(struct raft_core *core) {
     raft_hollow_tell(core);
     return STATUS_OK;
 }
+
+enum status raft__on_resumed(struct raft_core *core) {
+    ASSERT(core->health == RAFT_HOLLOW);
+    core->health = RAFT_WHOLE;
+    core->election_deadline_ns = raft__add(core->now_ns, raft__timeout(core));
+    return STATUS_OK;
+}

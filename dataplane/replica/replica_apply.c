@@ -55,22 +55,34 @@ static void settle(struct replica *self, const struct log_entry *entry,
         .applied = {applied->status, {NULL, applied->payload.size}}};
 }
 
-static void apply_one(struct replica *self, const struct log_entry *entry) {
-    ASSERT(entry->index == self->applied + 1);
-    struct apply_result result = {.status = STATUS_OK, .payload = SLICE_EMPTY};
-    if (!MUTANT(LATE_CLOCK)) { hlc_adopt(self->table->config.hlc, entry->timestamp); }
-    if (!replica__apply_split(self, entry, &result)) {
-        self->machine->apply(self->machine->ctx, self->descriptor.id, entry, &result);
-    }
+void replica__applied(struct replica *self, const struct log_entry *entry,
+                      const struct apply_result *result) {
     self->applied = entry->index;
     self->timestamp_applied = hlc_larger(self->timestamp_applied, entry->timestamp);
     self->ceiling_committed = hlc_larger(self->ceiling_committed, entry->ceiling);
     ASSERT_IF(entry->timestamp.v != 0, hlc_before(self->closed, entry->timestamp));
     self->closed = hlc_larger(self->closed, entry->closed);
-    settle(self, entry, &result);
+    settle(self, entry, result);
     replica__note_applied(self, entry->payload.size);
     if (entry->kind == LOG_ENTRY_COMMAND) { self->written = entry->index; }
     if (entry->kind == LOG_ENTRY_DIGEST) { replica__digest_applied(self, entry); }
+}
+
+static void apply_one(struct replica *self, const struct log_entry *entry) {
+    ASSERT(entry->index == self->applied + 1);
+    const bool merges = entry->kind == LOG_ENTRY_COMMAND && shard_is_merge(entry->payload);
+    if (merges && replica__stops_at_absorb(self, entry)) { return; }
+    struct apply_result result = {.status = STATUS_OK, .payload = SLICE_EMPTY};
+    if (!MUTANT(LATE_CLOCK)) { hlc_adopt(self->table->config.hlc, entry->timestamp); }
+    if (!replica__apply_split(self, entry, &result)) {
+        self->machine->apply(self->machine->ctx, self->descriptor.id, entry, &result);
+    }
+    replica__applied(self, entry, &result);
+    if (merges) { replica__follow_ceded(self); }
+}
+
+static bool may_go_on(struct replica *self, bool despite_debt) {
+    return self->absorbing.index == 0 && (despite_debt || replica__may_apply(self));
 }
 
 // Applies everything committed, as far as the store takes it. Entries come from raft's window;
@@ -80,7 +92,7 @@ void replica__apply(struct replica *self, bool despite_debt) {
     if (self->hollow) { return; }
     const bool early = MUTANT(SEND_UNCOMMITTED) && raft_is_leader(self->raft);
     const uint64_t goal = early ? raft_last_index(self->raft) : raft_commit_index(self->raft);
-    while (self->applied < goal && (despite_debt || replica__may_apply(self))) {
+    while (self->applied < goal && may_go_on(self, despite_debt)) {
         uint64_t left = goal - self->applied;
         uint32_t count = left < REPLICA_COLLECT_MAX ? (uint32_t)left : REPLICA_COLLECT_MAX;
         uint32_t got = replica__collect(self, self->applied + 1, count);
@@ -89,7 +101,7 @@ void replica__apply(struct replica *self, bool despite_debt) {
                   (unsigned long long)self->descriptor.id.v);
         }
         replica__touch_machine(self->table, self->machine);
-        for (uint32_t i = 0; i < got && (despite_debt || replica__may_apply(self)); i++) {
+        for (uint32_t i = 0; i < got && may_go_on(self, despite_debt); i++) {
             apply_one(self, &self->table->collect[i]);
         }
         replica__collect_release(self, got);

@@ -359,6 +359,7 @@ void replica__fence(struct replica *self) {
         ASSERT(resigned == STATUS_OK);
     }
     ASSERT(!raft_is_leader(self->raft));
+    replica__absorb_forget(self);
     self->hollow = true;
     self->applied = 0;
     replica__digest_forget(self);

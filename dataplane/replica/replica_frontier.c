@@ -15,10 +15,15 @@
 // A leader may serve and close only once an entry of its own term is applied
 // (docs/internals/protocols/leases.md, rule 9). It pauses while its SPLIT is in the
 // log: other nodes may apply that first, and take writes for the right half.
-bool replica__ready(const struct replica *self) {
+bool replica__in_office(const struct replica *self) {
     if (MUTANT(SERVE_BEFORE_OWN_TERM)) { return raft_is_leader(self->raft); }
     if (self->applied < self->split_proposed && !MUTANT(SPLIT_SERVES)) { return false; }
     return raft_is_leader(self->raft) && self->applied >= raft_term_start_index(self->raft);
+}
+
+// The union writes just above the CEDE, so nothing later may be read or closed.
+bool replica__ready(const struct replica *self) {
+    return replica__in_office(self) && (!self->ceded || MUTANT(CEDED_CLOSES));
 }
 
 // Returns the index up to which reads see the entries.

@@ -13,6 +13,7 @@
 #include "dataplane/base/heap.h"
 #include "dataplane/replica/replica_debt_internal.h"
 #include "dataplane/replica/replica_events.h"
+#include "dataplane/replica/replica_merge_internal.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_table.h"
 
@@ -93,9 +94,11 @@ struct replica {
     uint64_t snapshot_due_ns;  // leader: none is begun before, since one failed just now
     const struct replica_incoming *installing;  // during the step that installs it
 
-    uint64_t split_proposed;   // leader: index of its latest SPLIT; not ready before it is applied
+    uint64_t split_proposed;   // leader: its latest SPLIT, CEDE or ABSORB; not ready before that
     uint64_t split_unflushed;  // index of an applied SPLIT that no flush has covered; 0 = none
     uint64_t split_flushing;   // that index when the flush under way began
+    bool ceded;
+    struct replica_absorbing absorbing;
 
     // Digests.
     uint64_t written;             // index of the latest command applied
@@ -228,6 +231,9 @@ struct replica_table {
 
     struct replica_halves *halves;  // of this turn's splits, in order
     bool removal_waits;             // for a flush (replica__may_go)
+    struct replica *absorbing;
+    struct replica_retiring *retiring;
+    uint32_t retiring_count;
     bool holds_proposals;
     uint64_t sequence_high;  // largest log sequence of any replica that was removed
 
@@ -296,6 +302,9 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index);
 // replica_apply.c
 void replica__touch_machine(struct replica_table *table, const struct state_machine *machine);
 void replica__apply(struct replica *self, bool despite_debt);
+// The state machine has applied the entry.
+void replica__applied(struct replica *self, const struct log_entry *entry,
+                      const struct apply_result *result);
 // Drives all replicas that something has happened to (replica_table.c).
 void replica__drive_all(struct replica_table *self);
 // Takes the replica out of the table and frees it. Its log and its state stay.
@@ -311,6 +320,7 @@ void replica__note_appended(struct replica *self, const struct log_entry *entry)
 void replica__advance_closed(struct replica *self);
 enum replica_hold replica__closed_hold(const struct replica *self);
 void replica__adopt_frontier(struct replica *self);
+bool replica__in_office(const struct replica *self);  // ready, or the leader of a ceded shard
 bool replica__ready(const struct replica *self);
 
 // replica_digest.c

@@ -327,7 +327,7 @@ static void look_at(void *ctx, struct node_id node, struct replica_members_node 
 // Raft refuses what comes too early; the driver does not even ask. So a mutant that is to show what
 // the rule is for has to leave it out here as well.
 static bool may_change(const struct replica *self) {
-    return MUTANT(CONFIG_BEFORE_OWN_TERM) ? raft_is_leader(self->raft) : replica__ready(self);
+    return MUTANT(CONFIG_BEFORE_OWN_TERM) ? raft_is_leader(self->raft) : replica__in_office(self);
 }
 
 static bool is_settled(const struct replica *self, uint64_t config_epoch) {

@@ -162,6 +162,7 @@ static enum status give_state_up(struct replica_incoming *in) {
     struct replica *self = in->replica;
     const enum status st = offer(in, false);
     if (st != STATUS_OK) { return st; }
+    replica__absorb_forget(self);
     self->hollow = true;
     self->applied = 0;
     replica__digest_forget(self);
@@ -204,6 +205,7 @@ static void begin(struct replica_incoming *in, const struct replica_incoming *of
         const enum status st = give_state_up(in);
         ASSERT(st == STATUS_OK);  // raft has just wanted it
         if (differs) {
+            replica__retire_absorbed(self->table, range);
             self->machine->rerange(self->machine->ctx, self->descriptor.id, range);
             replica__follow_range(self);
         }
@@ -230,13 +232,19 @@ static void on_header(struct replica *self, struct node_id from,
         answer(self, &to, REPLICA_SNAPSHOT_DONE, self->snapshot_index);
         return;
     }
+    if (self->absorbing.stuck && message->header.index < self->absorbing.index) {
+        answer(self, &to, REPLICA_SNAPSHOT_REFUSED, 0);  // it would stop at the same ABSORB
+        return;
+    }
     // What is ingested already becomes the state first: then the newer one may prove unnecessary.
     bool late = in != NULL && in->state != REPLICA_INCOMING_INGESTING;
     if (in == NULL) { in = free_place(self->table); }
     const struct shard_range range = {message->header.shard_epoch,
                                       bytes_slice(self->descriptor.start), message->end};
     if (late || in == NULL || !replica__has_place_for(self, &range) ||
-        replica__must_replay(self, range.epoch)) {
+        replica__must_replay(self, range.epoch) ||
+        (replica__range_differs(self, range.epoch) &&
+         replica__absorbed_must_replay(self->table, &range))) {
         answer(self, &to, REPLICA_SNAPSHOT_BUSY, 0);
         return;
     }
@@ -519,6 +527,7 @@ static void install(struct replica_incoming *in) {
         return;
     }
     adopt(self, &in->header);
+    replica__follow_ceded(self);
     in->state = REPLICA_INCOMING_INSTALLED;
     in->sequence = self->sequence_submitted - self->sequence_base;
     metric_add(metric_of(METRIC_snapshots_total, "in", "done"), 1);

@@ -260,7 +260,10 @@ bool replica__may_go(struct replica *self) {
     replica__apply(self, true);
     replica__tell_outcomes(table);
     replica__open_halves(table);
-    if (self->split_unflushed == 0) { return true; }
+    // A SPLIT may follow the ABSORB.
+    if (self->split_unflushed == 0 && (self->absorbing.index == 0 || self->absorbing.stuck)) {
+        return true;
+    }
     MARK("replica.split.removal_waits");
     table->removal_waits = true;
     return false;
@@ -275,7 +278,8 @@ bool replica__range_differs(const struct replica *self, uint64_t epoch) {
 }
 
 bool replica__must_replay(struct replica *self, uint64_t epoch) {
-    if (self->hollow || !replica__range_differs(self, epoch) || MUTANT(SNAPSHOT_SKIPS_SPLIT)) {
+    if (self->hollow || self->absorbing.stuck || !replica__range_differs(self, epoch) ||
+        MUTANT(SNAPSHOT_SKIPS_SPLIT)) {
         return false;
     }
     announce_splits(self);

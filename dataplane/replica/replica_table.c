@@ -48,6 +48,7 @@ static void replica_free(struct replica *self) {
     replica__snapshots_abort(self);
     replica__snapshots_forget(self);
     replica__digest_free(self);
+    replica__absorb_forget(self);
     replica__fail_all(self);
     replica__reads_confirmed(self, UINT64_MAX, false);
     heap_remove(&self->table->deadlines, &self->deadline);
@@ -80,6 +81,7 @@ void replica_table_destroy(struct replica_table *self) {
     mem_free(self->outgoing);
     mem_free(self->incoming);
     mem_free(self->wants);
+    mem_free(self->retiring);
     while (self->gather_free != NULL) {
         struct replica_gather *room = self->gather_free;
         self->gather_free = room->next;
@@ -195,6 +197,7 @@ enum status replica_table_open_as(struct replica_table *self,
         replica__add_peer(self, descriptor->replicas[i].node);
     }
     replica__members_changed(replica);
+    replica__follow_ceded(replica);
     replica__reschedule(replica);
     replica__mark_dirty(replica);
     bool is_new = bounds.last_index == 0 && bounds.hard_state.term == 0;
@@ -285,7 +288,7 @@ static void ask_read_round(struct replica *self) {
 static void drive(struct replica *self) {
     if (self->renew_wanted) {
         self->renew_wanted = false;
-        if (self->gathered_count == 0 && replica__ready(self)) { replica__append_empty(self); }
+        if (self->gathered_count == 0 && replica__in_office(self)) { replica__append_empty(self); }
     }
     replica__flush_gathered(self);
     ask_read_round(self);
@@ -316,6 +319,7 @@ void replica_table_turn(struct replica_table *self) {
     replica__links_serve(self);
     for (uint32_t round = 0; round < TABLE_ROUNDS_MAX; round++) {
         replica__drive_all(self);
+        replica__absorb_all(self);
         replica__snapshots_ended(self);
         replica__snapshots_send(self);  // may append entries, and tells raft what ended
         if (self->dirty_head == NULL) { return; }
@@ -377,7 +381,7 @@ static void replica_check(const struct replica *self) {
     ASSERT(f.applied <= f.last);
     ASSERT(!hlc_before(self->ceiling_log, self->ceiling_committed));
     ASSERT_IF(self->hollow, self->applied == 0 && !raft_is_leader(self->raft));
-    ASSERT_IF(!self->hollow, raft_health_of(self->raft) == RAFT_WHOLE);
+    ASSERT_IF(!self->hollow && !self->absorbing.stuck, raft_health_of(self->raft) == RAFT_WHOLE);
     raft_check(self->raft);
 }
 

@@ -65,6 +65,9 @@ struct replica_table_config {
     // here. Not to be answered by opening or closing replicas.
     void (*split)(void *ctx, const struct shard_descriptor *left,
                   const struct shard_descriptor *right);
+    // Likewise: a shard is known to have ceded; a replica has absorbed `right`.
+    void (*ceded)(void *ctx, struct shard_id shard);
+    void (*absorbed)(void *ctx, const struct shard_descriptor *left, struct shard_id right);
 };
 
 enum {

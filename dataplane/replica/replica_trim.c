@@ -102,10 +102,12 @@ bool replica_table_flush_begin(struct replica_table *self) {
         replica->split_flushing = replica->split_unflushed;
         sum += replica->applied;
     }
-    bool worthwhile = sum != self->flush_sum || replica_table_flush_wanted(self);
+    bool worthwhile =
+        sum != self->flush_sum || self->retiring_count > 0 || replica_table_flush_wanted(self);
     self->flush_sum = sum;
     self->removal_waits = false;
     replica__snapshots_flush_begin(self);
+    replica__retire_flush_begin(self);
     return worthwhile;
 }
 
@@ -116,5 +118,6 @@ void replica_table_flush_done(struct replica_table *self, bool flushed) {
         if (replica->split_flushing == replica->split_unflushed) { replica->split_unflushed = 0; }
         replica_table_trim(self, replica->descriptor.id, replica->flush_applied);
     }
+    if (flushed) { replica__retire_flush_done(self); }
     if (!flushed) { self->flush_sum = 0; }
 }

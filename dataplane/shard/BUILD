@@ -6,12 +6,14 @@ lightcone_cc_library(
     srcs = [
         "shard.c",
         "shard_map.c",
+        "shard_merge.c",
         "shard_recovery.c",
         "shard_split.c",
     ],
     hdrs = [
         "shard.h",
         "shard_map.h",
+        "shard_merge.h",
         "shard_margin.h",
         "shard_recovery.h",
         "shard_split.h",

@@ -161,6 +161,7 @@ struct apply *apply_create(struct engine *engine) {
     apply__snapshot_port(&self->port);
     apply__digest_port(&self->port);
     apply__range_port(&self->port);
+    apply__absorb_port(&self->port);
     apply__ranges_load(self);
     return self;
 }

@@ -76,7 +76,7 @@ struct shard_id apply_ranged_at(const struct apply *self, uint32_t position);
 // Returns whether no other shard holds a key of the range here.
 bool apply_is_free(const struct apply *self, struct shard_id shard,
                    const struct shard_range *range);
-// Returns whether a whole shard holds the key, and keys below it.
+// Returns whether a whole shard holds the key, so that its log may bring a split there.
 bool apply_awaits_split(const struct apply *self, struct slice key);
 // Makes a shard without a recorded range hollow. It holds no keys until a snapshot brings them.
 void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice start);

@@ -52,6 +52,7 @@ static uint32_t place_of(struct apply *self, const struct apply_shard *shard,
 
 static bool needs(struct apply *self, const struct apply_shard *shard, const struct found *found,
                   uint32_t place) {
+    if (shard->lineage != NULL) { return true; }  // see apply_flatten.c
     if (!counts(self, shard, found)) {
         return place_of(self, shard, found, place + 1) <= shard->closed_count;
     }
@@ -121,6 +122,7 @@ static void shorten_lists(struct apply *self) {
     ASSERT(self->collect_after.size == 0);  // only a complete pass knows what is needed
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         struct apply_shard *shard = self->ranged[i];
+        if (shard->lineage != NULL) { continue; }
         uint32_t kept = 0;
         for (uint32_t k = 0; k < shard->closed_count; k++) {
             if (shard->closed[k].needed) { shard->closed[kept++] = shard->closed[k]; }
@@ -143,6 +145,7 @@ static void collect_later(struct apply *self) {
 uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     ASSERT(count_max > 0);
     apply__write(self);
+    apply__flatten(self, count_max);
     mvcc_reader_renew(self->reader);
     static const uint8_t first[] = {APPLY_LOCAL_OUTCOME};
     const bool resumed = self->collect_after.size > 0;

@@ -11,6 +11,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_merge.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_fence.h"
 #include "txn/apply/apply_internal.h"
@@ -490,9 +491,14 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
                     struct apply_result *out) {
     ASSERT(shard->epoch != 0);
     ASSERT(hlc_before(shard->timestamp, entry->timestamp));
-    if (entry->shard_epoch != shard->epoch && !MUTANT(EPOCH_UNCHECKED)) {
+    if ((entry->shard_epoch != shard->epoch || shard->held.ceded) && !MUTANT(EPOCH_UNCHECKED)) {
         MARK("apply.other_epoch");
         out->status = STATUS_STALE_SHARD_MAP;
+        return;
+    }
+    struct hlc_ts left_gc;
+    if (shard_cede_decode(entry->payload, &left_gc)) {
+        out->status = apply__cede(self, shard, entry->timestamp, left_gc);
         return;
     }
     if (command_is_fence_order(entry->payload)) {

@@ -88,6 +88,15 @@ static void set_seal(struct command_fence *fence, bool sealed, uint64_t version)
     }
 }
 
+// The right shard was not fenced, so it is never ahead in a restore that the left one has not seen.
+void apply__fence_absorb(struct command_fence *left, const struct command_fence *right) {
+    set_seal(left, right->sealed, right->seal_version);
+    left->created = hlc_larger(left->created, right->created);
+    if (right->topics_version > left->topics_version) {
+        left->topics_version = right->topics_version;
+    }
+}
+
 enum status apply__fence_order(struct apply_shard *shard, const struct log_entry *entry) {
     struct command_fence *fence = &shard->held.fence;
     struct command_fence_order order;

@@ -181,7 +181,12 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     ASSERT(!hlc_before(shard->timestamp, horizon.timestamp));
     if (MUTANT(FILTER_UNFLUSHED) && horizon.gc.v != 0) { horizon.gc = shard->held.gc; }
     if (MUTANT(OUTCOMES_UNFLUSHED)) { horizon.timestamp = shard->timestamp; }
-    const struct apply__age age = apply__age_of(self, shard, horizon.timestamp);
+    struct apply__age age = apply__age_of(self, shard, horizon.timestamp);
+    // An outcome that won a merge may expire before the one that lost, which must stay hidden.
+    if (shard->lineage != NULL && !MUTANT(FILTER_IGNORES_MERGE) &&
+        !apply__is_old(self->kept_us, apply__lineage_merges(shard->lineage).latest, age.now)) {
+        age.now = HLC_ZERO;
+    }
     for (uint32_t i = 0; i < shard->closed_count; i++) {
         add_space(&table->local, APPLY_LOCAL_OUTCOME, shard->closed[i].name, age);
     }
@@ -208,6 +213,7 @@ static void publish(struct apply *self, struct apply_filters *table) {
 
 void apply_flush_begin(struct apply *self) {
     apply__write(self);
+    apply__flatten_finish(self);
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!it->hollow) {
             it->garbage.flushing =

@@ -13,8 +13,10 @@
 #include "txn/apply/apply.h"
 #include "txn/apply/apply_decided.h"
 #include "txn/apply/apply_garbage.h"
+#include "txn/apply/apply_lineage.h"
 #include "txn/apply/apply_merged.h"
 #include "txn/apply/apply_recent.h"
+#include "txn/apply/apply_record.h"
 #include "txn/apply/apply_touched.h"
 #include "txn/command/command_trace.h"
 #include "txn/command/command_txn.h"
@@ -100,8 +102,11 @@ struct apply_shard {
     uint64_t space;  // name of the open space, which its outcomes and records are written to
     struct apply_space *closed;  // the newest first
     uint32_t closed_count;
-    uint64_t life;  // see apply_life; 0 = not asked for yet
-    uint64_t size;  // as a job has found it, in `size_life`
+    struct bytes *lineage;  // how the closed spaces combine after a merge; NULL = the newest wins
+    struct apply_flattening flattening;
+    bool has_rivals;  // a record with rivals has been read
+    uint64_t life;    // see apply_life; 0 = not asked for yet
+    uint64_t size;    // as a job has found it, in `size_life`
     uint64_t size_life;
     bool size_wanted;  // by the next job
     uint64_t applied;
@@ -196,6 +201,7 @@ void apply__snapshot_port(struct state_machine *port);
 void apply__forget_state(struct apply *self, struct apply_shard *shard);
 void apply__forget_stage(struct apply *self, struct apply_shard *shard);
 void apply__put_base(struct apply *self, struct shard_id id, struct slice base);
+void apply__put_hollow(struct apply *self, struct shard_id id);
 // Writes the batch, with the mark.
 void apply__become_hollow(struct apply *self, struct apply_shard *shard);
 // Removes the versions and effects of [start, end), in the batch.
@@ -210,6 +216,15 @@ void apply__range_load(struct apply *self, struct apply_shard *shard);
 // Adds the record of the range to the batch, or its removal.
 void apply__range_put(struct apply *self, struct apply_shard *shard);
 void apply__range_remove(struct apply *self, struct apply_shard *shard);
+// Starts another epoch with a new open space, in the batch.
+void apply__range_set(struct apply *self, struct apply_shard *shard,
+                      const struct shard_range *range);
+
+// --- Shard merges (apply_absorb.c) ---
+
+void apply__absorb_port(struct state_machine *port);
+NODISCARD enum status apply__cede(struct apply *self, struct apply_shard *shard, struct hlc_ts now,
+                                  struct hlc_ts left_gc);
 
 // --- Sizes (apply_size.c) ---
 
@@ -242,6 +257,9 @@ void apply__spaces_leave(struct apply *self, struct apply_shard *shard);
 // when the shard lists no closed space. It moves forward only.
 struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
                                           uint8_t kind);
+// The same, but it also stops at ids that a lineage gives no value, and shows an empty one.
+struct engine_cursor *apply__space_cursor_with_gaps(struct apply *self,
+                                                    const struct apply_shard *shard, uint8_t kind);
 
 // --- The frontier and its pins (apply_retain.c) ---
 
@@ -254,6 +272,8 @@ void apply__held_put(struct apply *self, const struct apply_shard *shard);
 // Gives the right half those of the left one, in the batch.
 void apply__held_split(struct apply *self, const struct apply_shard *left,
                        struct apply_shard *right);
+// Adds the pins of an absorbed shard, and raises all to the frontier.
+void apply__pins_absorb(struct command_held *held, const struct command_held *right);
 // Notes that the shard may hold garbage of any time from `first` to `last`.
 void apply__note_writes(struct apply_shard *shard, struct hlc_ts first, struct hlc_ts last);
 
@@ -342,49 +362,6 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
 
 // --- Transactions over several shards ---
 
-// What became of the latest attempt of a transaction here. While it is prepared, the lock table has
-// it too.
-struct apply_record {
-    enum command_txn_state state;  // PREPARED, COMMITTED, ABORTED
-    struct txn_attempt attempt;
-    struct hlc_ts begin;
-    struct hlc_ts prepared;
-    struct hlc_ts until;  // PREPARED: it commits only below this; zero = at any time
-    struct hlc_ts commit;
-    struct hlc_ts ended;   // timestamp of the entry that resolved it
-    bool forgotten;        // every participant has resolved it
-    struct slice prepare;  // PREPARED: the encoded command_prepare
-    struct slice anchor;   // COMMITTED in a shard that has met a split, until it is forgotten
-    struct command_counters counters;  // PREPARED: that its part returns
-};
-// STATUS_CORRUPT.
-NODISCARD enum status apply__record_decode(struct slice value, struct apply_record *out);
-// A finished record, as it counts at `now`; STATUS_NOT_FOUND also for one that is too old. Prepared
-// ones are found in the lock table.
-NODISCARD enum status apply__record_find(struct apply *self, struct apply_shard *shard,
-                                         struct txn_id txn, struct hlc_ts now,
-                                         struct apply_record *out);
-bool apply__record_touched(const struct apply *self, struct shard_id shard, struct txn_id txn);
-// What the gathered batch may hold of the id is written out. Not in the middle of an entry.
-void apply__settle_id(struct apply *self, struct shard_id shard, struct txn_id txn);
-void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                       const struct apply_record *record);
-// Marks a record as forgotten whose anchor lies in another shard by now: FORGET goes there.
-void apply__record_place(const struct apply_shard *shard, struct apply_record *record);
-// True when no later entry of the shard can count it.
-bool apply__record_is_dead(uint64_t kept_us, const struct apply_record *record, struct hlc_ts now);
-// What decides whether an outcome or a record of a shard counts. Any thread may use a copy.
-struct apply__age {
-    uint64_t kept_us;
-    struct hlc_ts now;
-    struct bytes *start;  // the shard's range; NULL = unknown
-    struct bytes *end;
-};
-// Borrows the range.
-struct apply__age apply__age_of(const struct apply *self, const struct apply_shard *shard,
-                                struct hlc_ts now);
-// Tells whether a stored outcome or record counts for no entry after `now`.
-bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value);
 // The locks of the shard, from its records.
 void apply__locks_load(struct apply *self, struct apply_shard *shard);
 void apply__locks_clear(struct apply_shard *shard);
@@ -395,5 +372,9 @@ void apply__prepare(struct apply *self, struct apply_shard *shard, const struct 
                     struct apply_result *out);
 void apply__resolve(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                     struct apply_result *out);
+// Applies resolutions that nobody waits for, as the first effects of an entry.
+void apply__resolve_unasked(struct apply *self, struct apply_shard *shard,
+                            const struct command_resolution *items, uint32_t count,
+                            struct hlc_ts now);
 // One answer behind those that are there.
 void apply__answer(struct apply *self, const struct command_txn_answer *answer);

@@ -167,3 +167,52 @@ void apply__journal_expire(struct apply *self, struct apply_shard *shard) {
     shard->held.journal.after = HLC_ZERO;
     apply__held_put(self, shard);
 }
+
+// --- Shard merges
+
+// Copies the journal to `to`, unless that is NULL. Returns false once it exceeds the limit.
+static bool copy(struct apply *self, const struct apply_shard *from, const struct apply_shard *to) {
+    enum { COPY_SIZE_MAX = 4 << 20 };
+    uint8_t low[APPLY_JOURNAL_BOUND_SIZE];
+    uint8_t high[APPLY_JOURNAL_BOUND_SIZE];
+    const struct slice end = apply__journal_bound(from->id, HLC_MAX, high);
+    struct engine_cursor *cursor = engine_cursor_create_below(self->engine, ENGINE_LOCAL, end);
+    size_t size = 0;
+    enum status st = STATUS_OK;
+    for (engine_cursor_seek(cursor, apply__journal_bound(from->id, from->held.journal.after, low));
+         st == STATUS_OK && size <= COPY_SIZE_MAX && engine_cursor_valid(cursor) &&
+         slice_compare(engine_cursor_key(cursor), end) < 0;
+         engine_cursor_next(cursor)) {
+        struct apply__journal_entry entry;
+        size += engine_cursor_key(cursor).size + engine_cursor_value(cursor).size;
+        st = apply__journal_decode(engine_cursor_key(cursor), engine_cursor_value(cursor), &entry);
+        if (st == STATUS_OK && to != NULL) { put(self, to, &entry.record, entry.removed); }
+    }
+    if (st == STATUS_OK) { st = engine_cursor_status(cursor); }
+    if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
+    engine_cursor_destroy(cursor);
+    return size <= COPY_SIZE_MAX;
+}
+
+bool apply__journal_is_small(struct apply *self, const struct apply_shard *shard) {
+    apply__write(self);
+    return !apply__has_journal(shard) || copy(self, shard, NULL);
+}
+
+void apply__journal_absorb(struct apply *self, struct apply_shard *left,
+                           const struct apply_shard *right, struct hlc_ts now) {
+    struct command_journal *journal = &left->held.journal;
+    journal->imported = hlc_larger(journal->imported, right->held.journal.imported);
+    if (!apply__has_journal(left) && !apply__has_journal(right)) { return; }
+    if (apply__has_journal(left) && apply__has_journal(right)) {
+        journal->after = hlc_larger(journal->after, right->held.journal.after);
+    } else if (!MUTANT(ABSORB_KEEPS_JOURNAL)) {
+        journal->after = now;
+    }
+    uint8_t low[APPLY_JOURNAL_BOUND_SIZE];
+    uint8_t high[APPLY_JOURNAL_BOUND_SIZE];
+    engine_remove_range(self->batch, ENGINE_LOCAL, apply__journal_bound(left->id, HLC_ZERO, low),
+                        apply__journal_bound(left->id, journal->after, high));
+    const bool copied = MUTANT(RIGHT_JOURNAL_LOST) || copy(self, right, left);
+    ASSERT(copied);  // the CEDE has checked the size
+}

@@ -46,6 +46,11 @@ struct command_fact apply__outcome_fact(const struct apply_shard *shard, struct 
 void apply__journal_follow_pins(struct apply *self, struct apply_shard *shard, struct hlc_ts now);
 // After an entry: drops the journal if its last pin has expired.
 void apply__journal_expire(struct apply *self, struct apply_shard *shard);
+// Returns whether the journal is small enough for an ABSORB to copy it. Before the entry has effects.
+bool apply__journal_is_small(struct apply *self, const struct apply_shard *shard);
+// Leaves the union with a journal from the time on at which both shards had one.
+void apply__journal_absorb(struct apply *self, struct apply_shard *left,
+                           const struct apply_shard *right, struct hlc_ts now);
 
 // apply_import.c
 void apply__import(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,

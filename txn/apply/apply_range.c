@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The range of a shard as the store has it, and the SPLIT that changes it.
 //
-//   0x18 | be64 shard -> u8 format | varint epoch | slice start | slice end | (u64 name, id)*
+//   0x18 | be64 shard -> u8 format | varint epoch | slice start | slice end
+//                        | [slice lineage, in format 2] | (u64 name, id)*
 //
 // The pairs are the closed spaces with their largest ids (apply_space.c). A shard without the
 // record is in epoch 1, with the range that its keyspace was created with. The record changes in
@@ -13,11 +14,14 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_merge.h"
+#include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
 
 enum { RECORD_SIZE_MAX = 1 << 28, SPACE_SIZE = sizeof(uint64_t) + sizeof(struct txn_id) };
+enum { FORMAT_LINEAGE = 2 };
 
 // --- The record ---
 
@@ -38,10 +42,11 @@ void apply__range_put(struct apply *self, struct apply_shard *shard) {
     struct codec_writer w;
     buf_init(&value, RECORD_SIZE_MAX);
     codec_writer_init(&w, &value);
-    codec_put_u8(&w, APPLY_LOCAL_FORMAT);
+    codec_put_u8(&w, shard->lineage != NULL ? FORMAT_LINEAGE : APPLY_LOCAL_FORMAT);
     codec_put_varint(&w, shard->epoch);
     codec_put_slice(&w, bytes_slice(shard->range_start));
     codec_put_slice(&w, bytes_slice(shard->range_end));
+    if (shard->lineage != NULL) { codec_put_slice(&w, bytes_slice(shard->lineage)); }
     for (uint32_t i = 0; i < shard->closed_count; i++) {
         codec_put_u64(&w, shard->closed[i].name);
         codec_put_raw(&w, slice_make(shard->closed[i].largest.v, sizeof(struct txn_id)));
@@ -70,11 +75,15 @@ void apply__range_remove(struct apply *self, struct apply_shard *shard) {
 static enum status decode(struct apply_shard *shard, struct slice value) {
     struct codec_reader r;
     codec_reader_init(&r, value);
-    if (codec_get_u8(&r) != APPLY_LOCAL_FORMAT) { return STATUS_CORRUPT; }
+    const uint8_t format = codec_get_u8(&r);
+    if (format != APPLY_LOCAL_FORMAT && format != FORMAT_LINEAGE) { return STATUS_CORRUPT; }
     shard->epoch = codec_get_varint(&r);
     shard->space = apply__space_name(shard->id, shard->epoch);
     shard->range_start = bytes_copy(codec_get_slice(&r, SHARD_KEY_SIZE_MAX));
     shard->range_end = bytes_copy(codec_get_slice(&r, SHARD_KEY_SIZE_MAX));
+    if (format == FORMAT_LINEAGE) {
+        shard->lineage = bytes_copy(codec_get_slice(&r, RECORD_SIZE_MAX));
+    }
     if (r.status != STATUS_OK) { return r.status; }
     shard->closed_count = (uint32_t)(codec_remaining(&r) / SPACE_SIZE);
     if (shard->closed_count > 0) {
@@ -169,9 +178,25 @@ bool apply_is_free(const struct apply *self, struct shard_id shard,
 bool apply_awaits_split(const struct apply *self, struct slice key) {
     for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         const struct shard_range held = range_of(it);
-        if (held.epoch != 0 && !it->hollow && shard_range_splits_at(&held, key)) { return true; }
+        if (held.epoch == 0 || it->hollow) { continue; }
+        // A shard with that first key is absorbed before the union splits there.
+        if (shard_range_splits_at(&held, key) ||
+            (slice_equal(held.start, key) && !MUTANT(OPEN_BEFORE_ABSORB))) {
+            return true;
+        }
     }
     return false;
+}
+
+uint64_t apply_epoch_before(const struct apply *self, struct slice key) {
+    for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        const struct shard_range held = range_of(it);
+        if (held.epoch != 0 && !it->hollow &&
+            (shard_range_splits_at(&held, key) || slice_equal(held.end, key))) {
+            return held.epoch;
+        }
+    }
+    return 0;
 }
 
 static bool overlaps_no_other(const struct apply *self, const struct apply_shard *shard) {
@@ -179,9 +204,10 @@ static bool overlaps_no_other(const struct apply *self, const struct apply_shard
     return apply_is_free(self, shard->id, &range) || MUTANT(SNAPSHOT_ANY);
 }
 
-static void set_range(struct apply *self, struct apply_shard *shard,
+void apply__range_set(struct apply *self, struct apply_shard *shard,
                       const struct shard_range *range) {
     shard->epoch = range->epoch;
+    shard->flattening = (struct apply_flattening){0};
     shard->space = apply__space_name(shard->id, range->epoch);
     apply__change_range(self, shard, range->start, range->end);
     apply__range_put(self, shard);
@@ -192,7 +218,17 @@ void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice sta
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(!shard->ranged && start.size > 0);
     apply__forget_state(self, shard);
-    set_range(self, shard, &(struct shard_range){0, start, start});
+    apply__range_set(self, shard, &(struct shard_range){0, start, start});
+    apply__become_hollow(self, shard);
+}
+
+void apply_vacate(struct apply *self, struct shard_id id) {
+    apply__write(self);
+    struct apply_shard *shard = apply__shard(self, id);
+    const struct shard_range held = range_of(shard);
+    if (held.epoch == 0) { return; }
+    apply__drop(self, shard);
+    apply__range_set(self, shard, &(struct shard_range){0, held.start, held.start});
     apply__become_hollow(self, shard);
 }
 
@@ -203,13 +239,23 @@ static struct shard_range port_range(void *ctx, struct shard_id id) {
 }
 
 static bool port_is_free(void *ctx, struct shard_id id, const struct shard_range *range) {
-    return apply_is_free(ctx, id, range);
+    for (const struct apply_shard *it = NULL; (it = apply__next(ctx, it)) != NULL;) {
+        const struct shard_range held = range_of(it);
+        if (is_in_the_way(it, id, range) && !shard_range_has_absorbed(range, &held)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 // The versions that stay in the range are material for the snapshot.
 static void port_rerange(void *ctx, struct shard_id id, const struct shard_range *range) {
     struct apply *self = ctx;
     apply__write(self);
+    for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        const struct shard_range other = range_of(it);
+        if (shard_range_has_absorbed(range, &other)) { apply_vacate(self, it->id); }
+    }
     struct apply_shard *shard = apply__shard(self, id);
     const struct shard_range held = range_of(shard);
     if (held.epoch != 0 && range->end.size > 0 && shard_range_splits_at(&held, range->end)) {
@@ -217,7 +263,7 @@ static void port_rerange(void *ctx, struct shard_id id, const struct shard_range
     }
     apply__forget_state(self, shard);
     apply__space_clear(self, shard->space);
-    set_range(self, shard, range);
+    apply__range_set(self, shard, range);
     ASSERT_SLOW(overlaps_no_other(self, shard));
     apply__become_hollow(self, shard);
 }
@@ -246,6 +292,7 @@ static void make_right(struct apply *self, const struct apply_shard *left,
     // Locks are not handed over, so the right half could not resolve a prepared transaction.
     ASSERT(lock_table_count(left->locks) == 0 || MUTANT(SPLIT_PREPARED));
     if (left->closed_count > 0 && !MUTANT(RECORDS_LEFT)) {
+        right->lineage = bytes_ref(left->lineage);
         right->closed_count = left->closed_count;
         right->closed = mem_alloc_array(left->closed_count, sizeof(left->closed[0]));
         for (uint32_t i = 0; i < left->closed_count; i++) {
@@ -255,7 +302,7 @@ static void make_right(struct apply *self, const struct apply_shard *left,
     }
     right->applied = order->index;
     right->timestamp = left->timestamp;
-    set_range(
+    apply__range_set(
         self, right,
         &(struct shard_range){left->epoch + 1, order->split->key, bytes_slice(left->range_end)});
     apply__held_split(self, left, right);
@@ -295,8 +342,8 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
         apply__erase(self, key, bytes_slice(left->range_end));
     }
     apply__forget_stage(self, left);
-    set_range(self, left,
-              &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start), key});
+    apply__range_set(self, left,
+                     &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start), key});
     self->splitting = false;
     // Both ranges and the applied index go into one batch, so a crash cannot leave half a split.
     ASSERT(left->written + 1 == order->entry->index);

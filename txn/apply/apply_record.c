@@ -2,7 +2,8 @@
 // Records of transactions over several shards: one per id and shard, of the latest attempt.
 //
 //   u8 format | u8 state | u64 number, u32 tag | u64 begin | u64 p | u64 c | u64 ended
-//   | u8 flags | [u64 until] | [counters] | the encoded prepare, while PREPARED; or the anchor
+//   | u8 flags | [u64 until] | [counters] | [slice rivals: (u64 number, u32 tag | u64 c)*]
+//   | the encoded prepare, while PREPARED; or the anchor
 //
 // A prepare is one record, not one lock per key in the store: its keys come out of it, and the lock
 // table in memory is made of the records (decisions/0009). So preparing writes once, resolving once
@@ -15,8 +16,8 @@
 
 #include <string.h>
 
-enum { SPACE_RECORD = 3, RECORD_HEAD_SIZE_MAX = 64 + COMMAND_COUNTERS_SIZE_MAX };
-enum { FLAG_FORGOTTEN = 1, FLAG_UNTIL = 2, FLAG_COUNTERS = 4 };
+enum { SPACE_RECORD = 3 };
+enum { FLAG_FORGOTTEN = 1, FLAG_UNTIL = 2, FLAG_COUNTERS = 4, FLAG_RIVALS = 8 };
 
 enum status apply__record_decode(struct slice value, struct apply_record *out) {
     struct codec_reader r;
@@ -40,6 +41,11 @@ enum status apply__record_decode(struct slice value, struct apply_record *out) {
         }
     }
     if ((flags & FLAG_COUNTERS) != 0) { command_counters_decode(&r, &record.counters); }
+    if ((flags & FLAG_RIVALS) != 0) {
+        record.rivals = codec_get_slice(&r, APPLY_RECORD_SIZE_MAX);
+        record.has_rivals = true;
+        if (record.rivals.size % APPLY_RIVAL_SIZE != 0) { codec_fail(&r); }
+    }
     record.prepare = codec_get_raw(&r, codec_remaining(&r));
     if (r.status != STATUS_OK) { return STATUS_CORRUPT; }
     if (state == COMMAND_TXN_COMMITTED && !record.forgotten &&
@@ -72,7 +78,7 @@ void apply__record_place(const struct apply_shard *shard, struct apply_record *r
 }
 
 bool apply__record_is_dead(uint64_t kept_us, const struct apply_record *record, struct hlc_ts now) {
-    if (record->state == COMMAND_TXN_PREPARED) { return false; }
+    if (record->state == COMMAND_TXN_PREPARED || record->has_rivals) { return false; }
     const bool kept = record->state == COMMAND_TXN_COMMITTED && !record->forgotten;
     if (kept && !MUTANT(FORGOTTEN_EARLY)) { return false; }
     // Below the horizon no prepare of it is admitted any more.
@@ -101,21 +107,51 @@ bool apply__record_touched(const struct apply *self, struct shard_id shard, stru
                              slice_make(txn.v, sizeof(txn.v)));
 }
 
-static enum status record_get(struct apply *self, const struct apply_shard *shard,
-                              struct txn_id txn, struct apply_record *out) {
+// The record views `value`, which this initializes.
+static enum status record_read(struct apply *self, const struct apply_shard *shard,
+                               struct txn_id txn, struct buf *value, struct apply_record *out) {
     struct apply__lookup lookup = {APPLY_LOCAL_TXN, txn, 0};
-    struct buf value;
-    buf_init(&value, (size_t)COMMAND_PAYLOAD_SIZE_MAX + RECORD_HEAD_SIZE_MAX);
-    enum status st = apply__space_get(self, shard, &lookup, &value);
-    if (st == STATUS_OK) { st = apply__record_decode(buf_slice(&value), out); }
+    buf_init(value, APPLY_RECORD_SIZE_MAX);
+    enum status st = apply__space_get(self, shard, &lookup, value);
+    if (st == STATUS_OK) { st = apply__record_decode(buf_slice(value), out); }
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         FATAL("shard %llu: cannot read the record of a transaction: %s",
               (unsigned long long)shard->id.v, status_text(st));
     }
+    return st;
+}
+
+static enum status record_get(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                              struct apply_record *out) {
+    struct buf value;
+    const enum status st = record_read(self, shard, txn, &value, out);
     apply__record_place(shard, out);
-    out->prepare = out->anchor = SLICE_EMPTY;
+    shard->has_rivals = shard->has_rivals || out->has_rivals;
+    out->prepare = out->anchor = out->rivals = SLICE_EMPTY;
     buf_deinit(&value);
     return st;
+}
+
+void apply__rival_encode(struct codec_writer *w, const struct apply_record *record) {
+    codec_put_u64(w, record->attempt.number);
+    codec_put_u32(w, record->attempt.tag);
+    codec_put_u64(w, record->commit.v);
+}
+
+struct hlc_ts apply__record_commit_of(struct apply *self, const struct apply_shard *shard,
+                                      struct txn_id txn, struct txn_attempt attempt) {
+    struct apply_record record = {0};
+    struct buf value;
+    struct codec_reader r;
+    (void)record_read(self, shard, txn, &value, &record);
+    codec_reader_init(&r, record.rivals);
+    while (!txn_attempt_equal(record.attempt, attempt) && codec_remaining(&r) > 0) {
+        record.attempt.number = codec_get_u64(&r);
+        record.attempt.tag = codec_get_u32(&r);
+        record.commit.v = codec_get_u64(&r);
+    }
+    buf_deinit(&value);
+    return txn_attempt_equal(record.attempt, attempt) ? record.commit : HLC_ZERO;
 }
 
 enum status apply__record_find(struct apply *self, struct apply_shard *shard, struct txn_id txn,
@@ -138,28 +174,66 @@ enum status apply__record_find(struct apply *self, struct apply_shard *shard, st
     return st;
 }
 
+static void encode_head(struct codec_writer *w, const struct apply_record *record) {
+    codec_put_u8(w, APPLY_LOCAL_FORMAT);
+    codec_put_u8(w, (uint8_t)record->state);
+    codec_put_u64(w, record->attempt.number);
+    codec_put_u32(w, record->attempt.tag);
+    codec_put_u64(w, record->begin.v);
+    codec_put_u64(w, record->prepared.v);
+    codec_put_u64(w, record->commit.v);
+    codec_put_u64(w, record->ended.v);
+    codec_put_u8(w, (uint8_t)((record->forgotten ? FLAG_FORGOTTEN : 0) |
+                              (record->counters.count > 0 ? FLAG_COUNTERS : 0) |
+                              (record->until.v != 0 ? FLAG_UNTIL : 0) |
+                              (record->rivals.size > 0 ? FLAG_RIVALS : 0)));
+    if (record->until.v != 0) { codec_put_u64(w, record->until.v); }
+    command_counters_encode(w, &record->counters);
+}
+
+static struct slice tail_of(const struct apply_record *record) {
+    return record->prepare.size > 0 ? record->prepare : record->anchor;
+}
+
+void apply__record_encode(struct codec_writer *w, const struct apply_record *record) {
+    encode_head(w, record);
+    if (record->rivals.size > 0) { codec_put_slice(w, record->rivals); }
+    codec_put_raw(w, tail_of(record));
+}
+
+// Only an ABSORB changes the rivals of an id, so the store has them whatever the batch holds.
+static void put_with_rivals(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                            struct apply_record record) {
+    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+    struct apply_record stored = {0};
+    struct buf before;
+    struct buf after;
+    (void)record_read(self, shard, txn, &before, &stored);
+    record.rivals = stored.rivals;
+    buf_init(&after, APPLY_RECORD_SIZE_MAX);
+    struct codec_writer w = codec_rewrite(&after);
+    apply__record_encode(&w, &record);
+    if (w.status != STATUS_OK) { FATAL("out of memory for the record of a transaction"); }
+    engine_put(self->batch, ENGINE_LOCAL, apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
+               buf_slice(&after));
+    buf_deinit(&after);
+    buf_deinit(&before);
+}
+
 void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                        const struct apply_record *record) {
     ASSERT((record->state == COMMAND_TXN_PREPARED) == (record->prepare.size > 0));
-    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-    struct codec_writer w = codec_rewrite(&self->scratch);
-    codec_put_u8(&w, APPLY_LOCAL_FORMAT);
-    codec_put_u8(&w, (uint8_t)record->state);
-    codec_put_u64(&w, record->attempt.number);
-    codec_put_u32(&w, record->attempt.tag);
-    codec_put_u64(&w, record->begin.v);
-    codec_put_u64(&w, record->prepared.v);
-    codec_put_u64(&w, record->commit.v);
-    codec_put_u64(&w, record->ended.v);
-    codec_put_u8(&w, (uint8_t)((record->forgotten ? FLAG_FORGOTTEN : 0) |
-                               (record->counters.count > 0 ? FLAG_COUNTERS : 0) |
-                               (record->until.v != 0 ? FLAG_UNTIL : 0)));
-    if (record->until.v != 0) { codec_put_u64(&w, record->until.v); }
-    command_counters_encode(&w, &record->counters);
-    ASSERT(w.status == STATUS_OK);
-    engine_put_parts(
-        self->batch, ENGINE_LOCAL, apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
-        buf_slice(&self->scratch), record->prepare.size > 0 ? record->prepare : record->anchor);
+    if (shard->has_rivals && !MUTANT(RIVALS_OVERWRITTEN)) {
+        put_with_rivals(self, shard, txn, *record);
+    } else {
+        uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+        struct codec_writer w = codec_rewrite(&self->scratch);
+        encode_head(&w, record);
+        ASSERT(w.status == STATUS_OK);
+        engine_put_parts(self->batch, ENGINE_LOCAL,
+                         apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
+                         buf_slice(&self->scratch), tail_of(record));
+    }
     apply_touched_add(&self->touched, hash64_u64(shard->id.v) + SPACE_RECORD,
                       slice_make(txn.v, sizeof(txn.v)));
     struct apply_record decided = *record;
@@ -179,6 +253,7 @@ static void load_lock(struct apply_shard *shard, struct slice key, struct slice 
               (unsigned long long)shard->id.v);
     }
     if (record.state != COMMAND_TXN_PREPARED || MUTANT(LOCKS_NOT_LOADED)) { return; }
+    shard->has_rivals = shard->has_rivals || record.has_rivals;
     struct lock_holder holder = {.attempt = record.attempt,
                                  .begin = record.begin,
                                  .prepared = record.prepared,

@@ -52,6 +52,7 @@ static enum status take_change(struct paging *self, struct slice key, struct sli
 static enum status take_outcome(struct paging *self, struct slice key, struct slice value) {
     const struct command_export *request = self->request;
     struct command_outcome outcome;
+    if (value.size == 0) { return STATUS_OK; }
     if (key.size != APPLY_OUTCOME_KEY_SIZE || apply__outcome_decode(value, &outcome) != STATUS_OK) {
         return STATUS_CORRUPT;
     }
@@ -120,7 +121,7 @@ static enum status fill(struct paging *self) {
     const struct snapshot_span span = rest_of(self, space);
     struct engine_cursor *cursor =
         self->pass == COMMAND_PASS_OUTCOMES
-            ? apply__space_cursor(self->apply, self->shard, APPLY_LOCAL_OUTCOME)
+            ? apply__space_cursor_with_gaps(self->apply, self->shard, APPLY_LOCAL_OUTCOME)
             : NULL;
     if (cursor == NULL) {
         cursor = engine_cursor_create_below(self->apply->engine, span.family, span.end);

@@ -249,8 +249,23 @@ static void look(struct resolving *self) {
     if (self->recorded) { self->order = txn_attempt_compare(self->record.attempt, item->attempt); }
 }
 
+// Answers for a committed attempt whose record a merge has replaced.
+static bool tell_rival(struct resolving *self) {
+    const struct command_resolution *item = self->item;
+    if (!self->shard->has_rivals || self->order == 0 || item->decision == COMMAND_DECIDE_FORGET ||
+        item->decision == COMMAND_DECIDE_SETTLE) {
+        return false;
+    }
+    self->answer.timestamp =
+        apply__record_commit_of(self->apply, self->shard, item->txn, item->attempt);
+    if (self->answer.timestamp.v == 0) { return false; }
+    tell(self, COMMAND_TXN_COMMITTED, COMMAND_REASON_NONE);
+    return true;
+}
+
 static void resolve_one(struct resolving *self) {
     look(self);
+    if (tell_rival(self)) { return; }
     switch (self->item->decision) {
     case COMMAND_DECIDE_COMMIT:
         on_commit(self);
@@ -309,6 +324,18 @@ static void settle(struct apply *self, const struct apply_shard *shard,
     for (uint32_t i = 0; i < count; i++) {
         make_ready(self, shard, &items[i]);
     }
+}
+
+void apply__resolve_unasked(struct apply *self, struct apply_shard *shard,
+                            const struct command_resolution *items, uint32_t count,
+                            struct hlc_ts now) {
+    settle(self, shard, items, count);
+    apply_decided_open(&self->decided);
+    for (uint32_t i = 0; i < count; i++) {
+        resolve_one(
+            &(struct resolving){.apply = self, .shard = shard, .item = &items[i], .now = now});
+    }
+    apply_decided_close(&self->decided);
 }
 
 void apply__resolve(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,

@@ -43,6 +43,7 @@ static void put_held(struct apply *self, const struct apply_shard *shard, struct
 
 void apply__held_put(struct apply *self, const struct apply_shard *shard) {
     if (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.journal.imported.v != 0 ||
+        shard->held.ceded || shard->held.merged.v != 0 ||
         command_fence_is_used(&shard->held.fence)) {
         put_held(self, shard, HLC_ZERO);
     }
@@ -78,6 +79,7 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
     command_held_deinit(&right->held);
     apply__fence_split(&left->held.fence, &right->held.fence);
     right->held.gc = left->held.gc;
+    right->held.merged = left->held.merged;
     right->held.journal = left->held.journal;
     if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
         right->held.pin_count = left->held.pin_count;
@@ -166,6 +168,25 @@ static enum status set_pin(struct command_held *held, const struct command_retai
     return STATUS_OK;
 }
 
+// The pins of a shard that cedes are renewed all the time, so the owner of one that finds no room
+// gets an error at once.
+void apply__pins_absorb(struct command_held *held, const struct command_held *right) {
+    for (uint32_t i = 0; i < right->pin_count && !MUTANT(RIGHT_PINS_LOST); i++) {
+        const struct command_pin *pin = &right->pins[i];
+        const uint32_t at = find_pin(held, pin->id);
+        if (at == COMMAND_PINS_MAX || !command_pin_follows(pin)) { continue; }
+        if (at == held->pin_count) {
+            held->pins = mem_realloc(held->pins, ++held->pin_count * sizeof(*held->pins));
+            held->pins[at] = *pin;
+        }
+        held->pins[at].at = hlc_smaller(held->pins[at].at, pin->at);
+        held->pins[at].until = hlc_larger(held->pins[at].until, pin->until);
+    }
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        held->pins[i].at = hlc_larger(held->pins[i].at, held->gc);
+    }
+}
+
 // An entry never lowers the frontier, nor raises it past its closed timestamp or a pin.
 static void check_frontier(const struct command_held *held, struct hlc_ts before,
                            const struct log_entry *entry) {
@@ -218,9 +239,7 @@ struct hlc_ts apply_followed_from(struct apply *self, struct shard_id id) {
     struct hlc_ts oldest = HLC_MAX;
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
-        if (pin->effects && pin->at.v != 0 &&
-            slice_has_prefix(slice_from_string(pin->owner),
-                             SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER))) {
+        if (pin->effects && pin->at.v != 0 && command_pin_follows(pin)) {
             oldest = hlc_smaller(oldest, pin->at);
         }
     }

@@ -197,7 +197,8 @@ void apply__span_cursors(struct apply *self, const struct apply_shard *shard,
 
 static void meta_encode(const struct apply_shard *shard, struct buf *out) {
     const bool holds = (shard->held.gc.v != 0 || shard->held.pin_count > 0 ||
-                        shard->held.journal.imported.v != 0 ||
+                        shard->held.journal.imported.v != 0 || shard->held.merged.v != 0 ||
+                        (shard->held.ceded && !MUTANT(CEDE_NOT_SENT)) ||
                         (command_fence_is_used(&shard->held.fence) && !MUTANT(FENCE_NOT_SENT))) &&
                        !MUTANT(FRONTIER_NOT_SENT);
     struct codec_writer w;
@@ -307,17 +308,21 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
     }
 }
 
-void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
+void apply__put_hollow(struct apply *self, struct shard_id id) {
     static const uint8_t mark[] = {APPLY_LOCAL_FORMAT};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
+    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HOLLOW, id, key),
+               slice_make(mark, sizeof(mark)));
+}
+
+void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
     ASSERT(shard->digest == NULL);
     apply__filters_revoke(self, shard);
     if (shard->closed_count > 0) {
         apply__spaces_leave(self, shard);
         apply__range_put(self, shard);
     }
-    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_HOLLOW, shard->id, key),
-               slice_make(mark, sizeof(mark)));
+    apply__put_hollow(self, shard->id);
     apply__write_batch(self);
     shard->hollow = true;
     shard->applied = 0;

@@ -5,7 +5,8 @@
 //
 // What a shard knows of an id is the record of the newest space that has one. That alone is state:
 // snapshots and digests show it as if it lay in the open space, and a snapshot leaves it there.
-// Lists are thus each store's own affair.
+// Lists are thus each store's own affair. After a merge, a lineage decides among the closed spaces
+// (apply_lineage.h).
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"
@@ -29,8 +30,8 @@ static struct slice start_of(uint8_t kind, uint64_t name, uint8_t out[APPLY_SHAR
     return apply__shard_key(kind, (struct shard_id){name}, out);
 }
 
-enum status apply__space_get(struct apply *self, const struct apply_shard *shard,
-                             struct apply__lookup *lookup, struct buf *out) {
+static enum status get_next(struct apply *self, const struct apply_shard *shard,
+                            struct apply__lookup *lookup, struct buf *out) {
     for (; lookup->place <= shard->closed_count; lookup->place++) {
         uint64_t name = shard->space;
         if (lookup->place > 0) {
@@ -47,6 +48,35 @@ enum status apply__space_get(struct apply *self, const struct apply_shard *shard
         if (st != STATUS_NOT_FOUND) { FATAL("cannot read the data store: %s", status_text(st)); }
     }
     return STATUS_NOT_FOUND;
+}
+
+// Goes on from the first closed space that has the id, whose value is in `out`.
+static enum status get_by_lineage(struct apply *self, const struct apply_shard *shard,
+                                  struct apply__lookup *lookup, struct buf *out) {
+    struct apply_stored *stored = mem_alloc_array(shard->closed_count, sizeof(*stored));
+    uint32_t count = 0;
+    do {
+        stored[count++] = (struct apply_stored){shard->closed[lookup->place - 1].name,
+                                                bytes_copy(buf_slice(out))};
+        lookup->place++;
+    } while (get_next(self, shard, lookup, out) == STATUS_OK);
+    struct bytes *value =
+        apply__lineage_evaluate(shard->lineage, lookup->kind, self->kept_us, stored, count);
+    mem_free(stored);
+    if (value == NULL) { return STATUS_NOT_FOUND; }
+    buf_reset(out);
+    if (buf_append(out, bytes_slice(value)) != STATUS_OK) {
+        FATAL("out of memory for the record of a transaction");
+    }
+    bytes_unref(value);
+    return STATUS_OK;
+}
+
+enum status apply__space_get(struct apply *self, const struct apply_shard *shard,
+                             struct apply__lookup *lookup, struct buf *out) {
+    const enum status st = get_next(self, shard, lookup, out);
+    if (st != STATUS_OK || lookup->place == 0 || shard->lineage == NULL) { return st; }
+    return get_by_lineage(self, shard, lookup, out);
 }
 
 // --- Lists ---
@@ -92,6 +122,7 @@ void apply__space_close(struct apply *self, struct apply_shard *shard) {
     shard->closed = mem_realloc(shard->closed, (shard->closed_count + 1) * sizeof(space));
     memmove(shard->closed + 1, shard->closed, shard->closed_count++ * sizeof(space));
     shard->closed[0] = space;
+    if (shard->lineage != NULL) { apply__lineage_push(&shard->lineage, space.name); }
     self->collect_due = HLC_ZERO;  // it may hold old records
 }
 
@@ -112,11 +143,15 @@ void apply__spaces_leave(struct apply *self, struct apply_shard *shard) {
     }
     mem_free(shard->closed);
     shard->closed = NULL;
+    bytes_unref(shard->lineage);
+    shard->lineage = NULL;
+    shard->flattening = (struct apply_flattening){0};
 }
 
 // --- All spaces as one ---
 
 struct source {
+    uint64_t name;
     struct engine_cursor *cursor;
     uint8_t prefix[APPLY_SHARD_KEY_SIZE];
 };
@@ -125,6 +160,10 @@ struct merged {
     struct engine_cursor cursor;  // first
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
     const struct source *at;  // NULL = behind the last record
+    struct bytes *lineage;    // may be NULL
+    struct bytes *evaluated;  // by it, unless the open space has the id
+    uint64_t kept_us;
+    bool shows_gaps;
     enum status status;
     uint32_t count;
     struct source sources[];  // the newest first
@@ -143,7 +182,7 @@ static const uint8_t *id_of(struct merged *self, const struct source *source) {
     return NULL;
 }
 
-static void choose(struct merged *self) {
+static void choose_id(struct merged *self) {
     uint8_t *chosen = self->key + APPLY_SHARD_KEY_SIZE;
     self->at = NULL;
     for (uint32_t i = 0; i < self->count; i++) {
@@ -155,6 +194,43 @@ static void choose(struct merged *self) {
         self->at = &self->sources[i];
     }
     if (self->status != STATUS_OK) { self->at = NULL; }
+}
+
+static bool is_at_id(struct merged *self, const struct source *source) {
+    const uint8_t *id = id_of(self, source);
+    return id != NULL && memcmp(id, self->key + APPLY_SHARD_KEY_SIZE, sizeof(struct txn_id)) == 0;
+}
+
+static void leave_id(struct merged *self) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (is_at_id(self, &self->sources[i])) { engine_cursor_next(self->sources[i].cursor); }
+    }
+}
+
+static bool needs_lineage(const struct merged *self) {
+    return self->lineage != NULL && self->at != NULL && self->at != self->sources;
+}
+
+static void evaluate(struct merged *self) {
+    struct apply_stored *stored = mem_alloc_array(self->count, sizeof(*stored));
+    uint32_t count = 0;
+    for (const struct source *it = self->at; it < self->sources + self->count; it++) {
+        if (!is_at_id(self, it)) { continue; }
+        stored[count++] =
+            (struct apply_stored){it->name, bytes_copy(engine_cursor_value(it->cursor))};
+    }
+    bytes_unref(self->evaluated);
+    self->evaluated =
+        apply__lineage_evaluate(self->lineage, self->key[0], self->kept_us, stored, count);
+    mem_free(stored);
+}
+
+static void choose(struct merged *self) {
+    for (choose_id(self); needs_lineage(self); choose_id(self)) {
+        evaluate(self);
+        if (self->evaluated != NULL || self->shows_gaps) { return; }
+        leave_id(self);
+    }
 }
 
 static void merged_seek(struct engine_cursor *cursor, struct slice key) {
@@ -171,13 +247,7 @@ static void merged_seek(struct engine_cursor *cursor, struct slice key) {
 
 static void merged_next(struct engine_cursor *cursor) {
     struct merged *self = (struct merged *)cursor;
-    for (uint32_t i = 0; i < self->count; i++) {
-        const uint8_t *id = id_of(self, &self->sources[i]);
-        if (id != NULL &&
-            memcmp(id, self->key + APPLY_SHARD_KEY_SIZE, sizeof(struct txn_id)) == 0) {
-            engine_cursor_next(self->sources[i].cursor);
-        }
-    }
+    leave_id(self);
     choose(self);
 }
 
@@ -205,7 +275,9 @@ static struct slice merged_key(const struct engine_cursor *cursor) {
 }
 
 static struct slice merged_value(const struct engine_cursor *cursor) {
-    return engine_cursor_value(((const struct merged *)cursor)->at->cursor);
+    const struct merged *self = (const struct merged *)cursor;
+    return needs_lineage(self) ? bytes_slice(self->evaluated)
+                               : engine_cursor_value(self->at->cursor);
 }
 
 static enum status merged_status(const struct engine_cursor *cursor) {
@@ -217,6 +289,8 @@ static void merged_destroy(struct engine_cursor *cursor) {
     for (uint32_t i = 0; i < self->count; i++) {
         engine_cursor_destroy(self->sources[i].cursor);
     }
+    bytes_unref(self->evaluated);
+    bytes_unref(self->lineage);
     mem_free(self);
 }
 
@@ -236,13 +310,23 @@ struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply
     struct merged *merged = mem_alloc(sizeof(*merged) + count * sizeof(merged->sources[0]));
     merged->cursor.ops = &ops;
     merged->count = count;
+    merged->lineage = bytes_ref(shard->lineage);
+    merged->kept_us = self->kept_us;
     (void)start_of(kind, shard->space, merged->key);
     for (uint32_t i = 0; i < count; i++) {
         const uint64_t name = i == 0 ? shard->space : shard->closed[i - 1].name;
         uint8_t high[APPLY_SHARD_KEY_SIZE];
         (void)start_of(kind, name, merged->sources[i].prefix);
+        merged->sources[i].name = name;
         merged->sources[i].cursor =
             engine_cursor_create_below(self->engine, ENGINE_LOCAL, start_of(kind, name + 1, high));
     }
     return &merged->cursor;
+}
+
+struct engine_cursor *apply__space_cursor_with_gaps(struct apply *self,
+                                                    const struct apply_shard *shard, uint8_t kind) {
+    struct engine_cursor *cursor = apply__space_cursor(self, shard, kind);
+    if (cursor != NULL) { ((struct merged *)cursor)->shows_gaps = true; }
+    return cursor;
 }

@@ -135,6 +135,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     bytes_unref(node->shard.range_end);
     bytes_unref(node->shard.move_next);
     mem_free(node->shard.closed);
+    bytes_unref(node->shard.lineage);
     command_held_deinit(&node->shard.held);
     snapshot_ingest_destroy(node->shard.ingest);
     lock_table_destroy(node->shard.locks);

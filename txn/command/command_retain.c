@@ -2,6 +2,7 @@
 //   order: u8 format | u8 action | varint at | varint id | varint ttl_us | slice owner
 //   held:  u64 gc | [fence] | varint count | (u64 id | u64 at | u64 until | slice owner)*
 //          | if the count has HAS_JOURNAL: u64 mask of `effects` | u64 after | u64 imported
+//          | if it has MERGED: u64 merged
 #include "txn/command/command_retain.h"
 
 #include "dataplane/base/mem.h"
@@ -10,7 +11,7 @@
 #include <string.h>
 
 enum { RETAIN_FORMAT = 0x28 };
-enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000 };
+enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000, CEDED = 0x2000, MERGED = 0x4000 };
 
 static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) {
     const struct slice text = codec_get_slice(r, COMMAND_PIN_OWNER_SIZE - 1);
@@ -77,10 +78,15 @@ static void get_journal(struct codec_reader *r, struct command_held *out) {
     out->journal.imported.v = codec_get_u64(r);
 }
 
+bool command_pin_follows(const struct command_pin *self) {
+    return slice_has_prefix(slice_from_string(self->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
+}
+
 void command_held_encode(struct codec_writer *w, const struct command_held *self) {
     codec_put_u64(w, self->gc.v);
     command_fence_encode(w, &self->fence);
-    codec_put_varint(w, self->pin_count | (has_journal(self) ? HAS_JOURNAL : 0));
+    codec_put_varint(w, self->pin_count | (has_journal(self) ? HAS_JOURNAL : 0) |
+                            (self->ceded ? CEDED : 0) | (self->merged.v != 0 ? MERGED : 0));
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
         codec_put_u64(w, self->pins[i].at.v);
@@ -88,13 +94,15 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
         codec_put_slice(w, slice_from_string(self->pins[i].owner));
     }
     if (has_journal(self)) { put_journal(w, self); }
+    if (self->merged.v != 0) { codec_put_u64(w, self->merged.v); }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
     *out = (struct command_held){.gc = {codec_get_u64(r)}};
     command_fence_decode(r, &out->fence);
     const uint64_t head = codec_get_varint(r);
-    const uint64_t count = head & ~(uint64_t)HAS_JOURNAL;
+    const uint64_t count = head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED);
+    out->ceded = (head & CEDED) != 0;
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK) { return; }
     if (count > 0) { out->pins = mem_alloc_array(count, sizeof(*out->pins)); }
@@ -106,6 +114,7 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
         get_owner(r, pin->owner);
     }
     if ((head & HAS_JOURNAL) != 0) { get_journal(r, out); }
+    if ((head & MERGED) != 0) { out->merged.v = codec_get_u64(r); }
 }
 
 void command_held_deinit(struct command_held *self) {

@@ -42,6 +42,8 @@ struct command_pin {
     char owner[COMMAND_PIN_OWNER_SIZE];
     bool effects;  // it also keeps the shard's journal
 };
+// Returns whether the pin belongs to `backup follow`.
+bool command_pin_follows(const struct command_pin *self);
 
 // See docs/internals/protocols/backup.md.
 struct command_journal {
@@ -56,6 +58,8 @@ struct command_held {
     uint32_t pin_count;
     struct command_pin *pins;  // in the order of their coming
     struct command_journal journal;
+    struct hlc_ts merged;  // of the latest ABSORB that involved its keys
+    bool ceded;            // the shard waits for its left neighbor to absorb it
 };
 void command_held_encode(struct codec_writer *w, const struct command_held *self);
 // Allocates the pins; the caller frees them, also after an error of the reader.

@@ -6,6 +6,7 @@ lightcone_cc_library(
     srcs = [
         "participant.c",
         "participant_batch.c",
+        "participant_cede.c",
         "participant_claim.c",
         "participant_claims.c",
         "participant_exec.c",
@@ -19,6 +20,8 @@ lightcone_cc_library(
         "participant_merge.c",
         "participant_outbox.c",
         "participant_park.c",
+        "participant_pause.c",
+        "participant_pause.h",
         "participant_propose.c",
         "participant_read.c",
         "participant_records.c",

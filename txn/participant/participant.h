@@ -40,6 +40,11 @@ struct participant_read_age {
 #define PARTICIPANT_TOO_STALE_TEXT \
     "the replica may be older than the keyspace's maximum read age, and no leader responded"
 
+struct participant_cede {
+    uint64_t pause_ns;      // of the first attempt
+    struct hlc_ts left_gc;  // the GC threshold of the left neighbor
+};
+
 struct participant_config {
     struct node_id self;
     const struct env *env;
@@ -56,6 +61,9 @@ struct participant_config {
     // are held back. UNAVAILABLE: ask again soon.
     enum status (*may_split)(void *ctx, const struct shard_descriptor *shard,
                              uint64_t *out_pause_ns, struct err *err);
+    // The same for a merge into the left neighbor. NULL = shards do not merge.
+    enum status (*may_cede)(void *ctx, const struct replica *replica, struct participant_cede *out,
+                            struct err *err);
     void *ctx;
     uint64_t recovery_after_us;  // 0 = PARTICIPANT_RECOVERY_AFTER_US
     uint32_t waits_max;          // requests in the waiting room; 0 = PARTICIPANT_WAITS_MAX
@@ -165,6 +173,8 @@ bool participant_wants_turn(const struct participant *self);
 void participant_on_leader(struct participant *self, struct shard_id shard, struct node_id leader);
 // The table applied a SPLIT of the shard: requests that wait there look again.
 void participant_on_split(struct participant *self, struct shard_id shard);
+// Likewise for an ABSORB. Requests for the right shard are sent to the left one.
+void participant_on_absorbed(struct participant *self, struct shard_id left, struct shard_id right);
 
 struct participant_stats {
     uint64_t served;      // requests of other nodes now

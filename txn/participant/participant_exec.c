@@ -6,12 +6,14 @@
 // may find that it has to wait (participant_park.c), and then begins anew.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_merge.h"
 #include "txn/participant/participant_internal.h"
 
 #define AGAIN_NS UINT64_C(1000000)   // the leader cannot serve yet: look again after this
 #define READY_NS UINT64_C(50000000)  // for so long and a round trip; then the gateway backs off
 
 enum { STALE_DESCRIPTORS_MAX = 65 };  // 64 splits by one command
+enum { MERGE_ROUND_TRIPS = 3 };
 
 void participant__refuse(struct command_response *out, enum status status, const char *detail) {
     out->status = status;
@@ -51,6 +53,7 @@ static void answer_stale(const struct participant_exec *exec,
 static void answer_elsewhere(const struct participant_exec *self, struct command_response *out) {
     struct participant *participant = self->participant;
     const struct shard_descriptor *known = shard_map_by_id(participant->config.map, self->shard);
+    if (known == NULL) { known = participant__union_of(participant, self->shard); }
     if (self->kind != COMMAND_CATALOG && known != NULL && known->epoch > self->epoch) {
         answer_stale(self, known, out);
         return;
@@ -86,7 +89,11 @@ const struct lock_table *participant__locks(const struct participant_exec *self)
 }
 
 uint64_t participant__ready_until_ns(const struct participant_exec *self) {
-    return self->arrived_ns + READY_NS + participant__farthest_ns(self->participant, self->shard);
+    const struct replica *replica = participant__replica(self);
+    // The ABSORB wakes the request, which is sooner than a gateway's backoff would end.
+    const uint64_t rounds = replica != NULL && replica_is_ceded(replica) ? MERGE_ROUND_TRIPS : 1;
+    return self->arrived_ns +
+           rounds * (READY_NS + participant__farthest_ns(self->participant, self->shard));
 }
 
 // A leader takes no write before a majority has its first entry, or its SPLIT: a round trip away.
@@ -112,6 +119,7 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
         answer_stale(self, replica_descriptor(replica), out);
         return true;
     }
+    if (self->kind == COMMAND_CEDE) { return participant__exec_cede(self, replica, out); }
     if (awaits_first_entry(self, replica)) { return false; }
     if (self->kind == COMMAND_COMMIT) { return participant__exec_commit(self, replica, out); }
     if (self->kind == COMMAND_PREPARE) { return participant__exec_prepare(self, replica, out); }

@@ -31,6 +31,13 @@ enum {
     PARTICIPANT_KEPT_BYTES_MAX = 64 << 20
 };
 
+// A recent merge. Gateways learn of older ones from the catalog.
+struct participant_union {
+    struct shard_id left;
+    struct shard_id right;
+};
+enum { PARTICIPANT_UNIONS_MAX = 32 };
+
 struct participant {
     struct participant_config config;
     uint8_t retry_after[sizeof(uint32_t)];  // payload of the latest OVERLOADED
@@ -48,7 +55,9 @@ struct participant {
     struct participant_claims claims;
     struct participant_latches latches;
     struct participant_inflight inflight;
-    struct participant_pause *pauses;   // of shards that are about to split
+    struct participant_pause *pauses;  // of shards that are about to split or merge
+    struct participant_union unions[PARTICIPANT_UNIONS_MAX];
+    uint32_t union_count;
     size_t kept_bytes;                  // payloads of requests that wait
     struct participant_job *jobs;       // that are not abandoned
     struct participant_batch *batches;  // the point reads of this turn, oldest first
@@ -274,8 +283,13 @@ NODISCARD bool participant__fence_stops_read(struct participant_exec *self,
 NODISCARD bool participant__fence_refused(const struct participant_exec *self, enum status applied,
                                           struct command_response *out);
 
-// --- participant_split.c ---
+// --- participant_cede.c, participant_split.c, participant_pause.c ---
 
+NODISCARD bool participant__exec_cede(struct participant_exec *self, struct replica *replica,
+                                      struct command_response *out);
+// Returns the shard that has recently absorbed `right`, or NULL.
+const struct shard_descriptor *participant__union_of(const struct participant *self,
+                                                     struct shard_id right);
 NODISCARD bool participant__exec_split(struct participant_exec *self, struct replica *replica,
                                        struct command_response *out);
 // Holds a new prepare back while its shard is about to split, and returns whether it did.

@@ -4,70 +4,13 @@
 // what has to last.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_split.h"
 #include "txn/command/command_split.h"
-#include "txn/participant/participant_internal.h"
+#include "txn/participant/participant_pause.h"
 
 #include <stddef.h>
-
-#define AGAIN_NS UINT64_C(1000000)
-
-// A shard that takes no new prepares. A pause whose request went away ends by its time.
-struct participant_pause {
-    struct participant_pause *next;
-    struct shard_id shard;
-    struct shard_id right;
-    struct bytes *key;
-    uint64_t since_ns;
-    uint64_t until_ns;
-};
-
-static struct participant_pause **find_pause(struct participant *self, struct shard_id shard) {
-    struct participant_pause **link = &self->pauses;
-    while (*link != NULL && !shard_id_equal((*link)->shard, shard)) {
-        link = &(*link)->next;
-    }
-    return link;
-}
-
-void participant__end_pause(struct participant *self, struct shard_id shard) {
-    struct participant_pause **link = find_pause(self, shard);
-    struct participant_pause *pause = *link;
-    if (pause == NULL) { return; }
-    *link = pause->next;
-    bytes_unref(pause->key);
-    mem_free(pause);
-}
-
-void participant__end_pauses(struct participant *self) {
-    while (self->pauses != NULL) {
-        participant__end_pause(self, self->pauses->shard);
-    }
-}
-
-// Returns false when the request waits; else it is told to come again.
-static bool wait_a_moment(struct participant_exec *self, const char *why,
-                          struct command_response *out) {
-    if (participant__park_for(self, AGAIN_NS, UINT64_MAX)) { return false; }
-    participant__refuse(out, STATUS_UNAVAILABLE, why);
-    out->leader = self->participant->config.self;
-    return true;
-}
-
-bool participant__waits_for_split(struct participant_exec *self, struct txn_id txn,
-                                  struct command_response *out, bool *out_ended) {
-    const struct participant_pause *pause = *find_pause(self->participant, self->shard);
-    if (pause == NULL || participant__now(self->participant) >= pause->until_ns ||
-        lock_table_find(participant__locks(self), txn) != NULL) {
-        return false;
-    }
-    MARK("participant.prepare_held_back");
-    *out_ended = wait_a_moment(self, "the shard is about to split", out);
-    return true;
-}
 
 // --- Answers ---
 
@@ -84,11 +27,7 @@ static void answer(struct participant_exec *self, const struct command_split *sp
 static bool refuse(struct participant_exec *self, const struct err *err,
                    struct command_response *out) {
     metrics_count(METRIC_range_splits_total, "refused");
-    self->rows = participant__buf_take(self->participant);
-    (void)!buf_append(&self->rows, slice_from_string(err->message));
-    out->status = err->status;
-    out->detail = buf_slice(&self->rows);
-    return true;
+    return participant__refuse_with(self, err, out);
 }
 
 static void on_proposed(struct replica_proposal *proposal,
@@ -98,7 +37,7 @@ static void on_proposed(struct replica_proposal *proposal,
                                             offsetof(struct participant_exec, proposal));
     struct participant *participant = self->participant;
     if (!participant__reported(self)) { return; }
-    const struct participant_pause *pause = *find_pause(participant, self->shard);
+    const struct participant_pause *pause = participant__pause(participant, self->shard);
     const enum status st = result->status == STATUS_OK ? result->applied.status : result->status;
     struct command_response response = {0};
     if (st == STATUS_OK && pause != NULL) {
@@ -144,20 +83,14 @@ static enum status begin_pause(struct participant_exec *self, const struct repli
         bytes_unref(key);
         return err_set(err, STATUS_INVALID_ARGUMENT, "the key is outside the shard");
     }
-    const uint64_t now_ns = participant__now(participant);
-    struct participant_pause *pause = mem_alloc(sizeof(*pause));
-    *pause = (struct participant_pause){
-        participant->pauses, self->shard, request->right, key, now_ns, now_ns + pause_ns};
-    ASSERT(*find_pause(participant, self->shard) == NULL);  // one split of a shard at a time
-    participant->pauses = pause;
+    struct participant_pause *pause = participant__begin_pause(participant, self->shard, pause_ns);
+    pause->right = request->right;
+    pause->key = key;
     return STATUS_OK;
 }
 
 static bool is_prepared(const struct participant_exec *self) {
-    const struct lock_table *latches =
-        participant_latches_of(&self->participant->latches, self->shard);
-    return !MUTANT(SPLIT_PREPARED) && (lock_table_count(participant__locks(self)) > 0 ||
-                                       (latches != NULL && lock_table_count(latches) > 0));
+    return !MUTANT(SPLIT_PREPARED) && participant__has_prepared(self);
 }
 
 static bool propose(struct participant_exec *self, struct replica *replica,
@@ -190,16 +123,18 @@ bool participant__exec_split(struct participant_exec *self, struct replica *repl
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the split request");
         return true;
     }
-    if (!replica_is_ready(replica)) { return wait_a_moment(self, "the leader is not ready", out); }
+    if (!replica_is_ready(replica)) {
+        return participant__wait_a_moment(self, "the leader is not ready", out);
+    }
     if (slice_equal(request.key, bytes_slice(replica_descriptor(replica)->start))) {
         answer(self, &(struct command_split){self->shard, request.key, 0}, out);
         return true;
     }
     const uint64_t now_ns = participant__now(participant);
-    const struct participant_pause *pause = *find_pause(participant, self->shard);
+    const struct participant_pause *pause = participant__pause(participant, self->shard);
     if (pause != NULL && !shard_id_equal(pause->right, request.right)) {
         if (now_ns < pause->until_ns) {
-            return wait_a_moment(self, "another split is in progress", out);
+            return participant__wait_a_moment(self, "another split or a merge is in progress", out);
         }
         participant__end_pause(participant, self->shard);
         pause = NULL;
@@ -207,20 +142,17 @@ bool participant__exec_split(struct participant_exec *self, struct replica *repl
     if (pause == NULL) {
         const enum status st = begin_pause(self, replica, &request, &err);
         if (st == STATUS_UNAVAILABLE) {
-            return wait_a_moment(self, "the previous split has not reached the catalog yet", out);
+            return participant__wait_a_moment(
+                self, "the previous split has not reached the catalog yet", out);
         }
         if (st != STATUS_OK) { return refuse(self, &err, out); }
         pause = participant->pauses;
     }
     if (!is_prepared(self)) { return propose(self, replica, pause, out); }
     if (now_ns < pause->until_ns) {
-        return wait_a_moment(self, "blocked by a prepared transaction", out);
+        return participant__wait_a_moment(self, "blocked by a prepared transaction", out);
     }
     MARK("participant.split_given_up");
-    (void)err_set(
-        &err, STATUS_ABORTED_RETRY,
-        "a transaction was prepared for over %llu ms (ranges.pause_max_ms plus round trips)",
-        (unsigned long long)((pause->until_ns - pause->since_ns) / 1000000));
-    participant__end_pause(participant, self->shard);
+    participant__pause_timed_out(participant, pause, &err);
     return refuse(self, &err, out);
 }

@@ -187,6 +187,17 @@ void router_on_leader(struct router *self, struct shard_id shard, struct node_id
     }
 }
 
+void router_on_absorbed(struct router *self, struct shard_id shard) {
+    const uint64_t now = router__now(self);
+    for (struct router_slot *slot = *router__waiters(self, shard); slot != NULL;
+         slot = slot->next) {
+        if (!shard_id_equal(slot->shard, shard) || slot->state != ROUTER_SLOT_WAITING) { continue; }
+        slot->avoid = (struct node_id){0};
+        slot->retry_at_ns = now;
+        heap_put(&self->timers, &slot->timer, now);
+    }
+}
+
 struct router_stats router_stats(const struct router *self) {
     return self->stats;
 }

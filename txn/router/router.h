@@ -122,6 +122,8 @@ void router_on_time(struct router *self);
 // a turn of the table.
 void router_on_leader(struct router *self, struct shard_id shard, struct node_id leader,
                       uint64_t term);
+// The shard has merged into its neighbor: calls that back off for it retry at once.
+void router_on_absorbed(struct router *self, struct shard_id shard);
 
 struct router_stats {
     uint64_t calls;         // started

@@ -196,7 +196,7 @@ bool router__route(struct router_slot *slot) {
     slot->epoch = descriptor->epoch;
     if (slot->call->epoch != 0 && slot->call->epoch != descriptor->epoch) {
         MARK("router.epoch_ended");
-        router__finish_text(slot, STATUS_STALE_SHARD_MAP, "the shard has been split");
+        router__finish_text(slot, STATUS_STALE_SHARD_MAP, "the shard has been split or merged");
         return false;
     }
     if (!holds_all(slot->call, descriptor)) {

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+// Completes the merges that the controller starts. Once a shard has ceded, its keys are unavailable
+// until the ABSORB, so that step needs neither the controller nor a catalog quorum.
+#include "controlplane/node/node_absorb.h"
+
+#include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/metrics.h"
+#include "dataplane/replica/replica_merge.h"
+#include "txn/apply/apply_absorb.h"
+
+#include <inttypes.h>
+
+#define MS UINT64_C(1000000)
+
+enum {
+    RETRY_MS = 50,
+    REPORT_RETRY_MS = 200,
+    CALL_MS = 3000,
+    LEFT_LAG_MS = 1000,  // of a closed timestamp that still counts as recent, plus one drain time
+    PAYLOAD_SIZE_MAX = 2 * SHARD_KEY_SIZE_MAX,
+};
+
+struct node_absorb {
+    struct timer timer;
+    struct router_call report;  // id 0 = not in flight
+    struct buf payload;
+    uint64_t reported_version;  // of the catalog, at the latest report
+    uint64_t report_due_ns;     // unless that has changed
+    struct router_call renewal;
+    struct bytes *renewal_key;
+    struct buf renewal_payload;
+    bool renewal_wanted;
+    uint64_t renewal_due_ns;
+};
+
+static uint64_t now_ns(const struct node_core *self) {
+    return env_now(self->config.env);
+}
+
+void node_core__advance_merges_soon(struct node_core *self) {
+    timer_by(&self->timers, &self->absorb->timer, TIMER_AT_ONCE);
+}
+
+// The replicas and the catalog show whether a call has worked.
+static void ignore_result(struct router_call *call, const struct router_result *result) {
+    (void)call;
+    (void)result;
+}
+
+static bool is_current(const struct node_core *self, const struct replica *replica) {
+    const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
+    return at != NULL && at->epoch == replica_descriptor(replica)->epoch;
+}
+
+// Returns this node's replica of the left neighbor, if the catalog shows both as they are here.
+// Adjacent keys are no proof: the right shard may have been absorbed, and the union split again.
+static struct replica *left_of(const struct node_core *self, const struct replica *right) {
+    const struct slice start = bytes_slice(replica_descriptor(right)->start);
+    const struct shard_descriptor *at = catalog_shard_before(self->catalog, start);
+    struct replica *left = at != NULL ? replica_table_find(self->table, at->id) : NULL;
+    if (left == NULL || !slice_equal(bytes_slice(replica_descriptor(left)->end), start)) {
+        return NULL;
+    }
+    return (is_current(self, left) && is_current(self, right)) || MUTANT(BORDER_BY_KEY) ? left
+                                                                                        : NULL;
+}
+
+// --- Before the CEDE ---
+
+// Has the left shard raise its GC threshold, with an entry that also closes the present. The call
+// waits for the timer, outside the router.
+static void want_renewal(struct node_core *self, const struct replica *left, struct hlc_ts gc) {
+    struct node_absorb *state = self->absorb;
+    if (state->renewal.id != 0 || now_ns(self) < state->renewal_due_ns) { return; }
+    bytes_unref(state->renewal_key);
+    state->renewal_key = bytes_ref(replica_descriptor(left)->start);
+    struct codec_writer w = codec_rewrite(&state->renewal_payload);
+    command_retain_encode(&w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = gc});
+    state->renewal_wanted = true;
+    state->renewal_due_ns = now_ns(self) + RETRY_MS * MS;
+    node_core__advance_merges_soon(self);
+}
+
+static void renew(struct node_core *self) {
+    struct node_absorb *state = self->absorb;
+    state->renewal_wanted = false;
+    state->renewal =
+        (struct router_call){COMMAND_RETAIN, bytes_slice(state->renewal_key),
+                             .payload = buf_slice(&state->renewal_payload),
+                             .deadline_ns = now_ns(self) + CALL_MS * MS, .done = ignore_result};
+    router_start(self->router, &state->renewal);
+}
+
+enum status node_core__may_cede(void *ctx, const struct replica *replica,
+                                struct participant_cede *out, struct err *err) {
+    struct node_core *self = ctx;
+    const struct shard_id id = replica_shard(replica);
+    const struct shard_descriptor *at = catalog_shard(self->catalog, id);
+    if (at == NULL || at->merge != SHARD_MERGE_PLANNED) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the leader of shard %" PRIu64 " has not seen the plan yet", id.v);
+    }
+    const struct replica *left = left_of(self, replica);
+    if (left == NULL || replica_is_ceded(left) || !replica_has_voters_of(left, replica)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "the shards are not on the same nodes yet");
+    }
+    const struct hlc_ts now = hlc_peek(&self->hlc, env_wall_us(self->config.env));
+    enum status st = apply_may_merge(self->apply, id, now, err);
+    if (st == STATUS_OK) { st = apply_may_merge(self->apply, replica_shard(left), now, err); }
+    if (st != STATUS_OK) { return st; }
+    // A recent closed timestamp shows that the left shard has a leader with a quorum.
+    struct replica_frontiers f;
+    replica_frontiers(left, &f);
+    *out = (struct participant_cede){node_core__pause_ns(self),
+                                     apply_gc(self->apply, replica_shard(left))};
+    const struct hlc_ts gc = apply_gc(self->apply, id);
+    const uint64_t lag_us = (LEFT_LAG_MS * MS + out->pause_ns) / 1000;
+    if (!hlc_before(out->left_gc, gc) &&
+        (hlc_before(now, hlc_add_us(f.closed, lag_us)) || MUTANT(CEDE_TO_LEADERLESS))) {
+        return STATUS_OK;
+    }
+    want_renewal(self, left, gc);
+    return STATUS_UNAVAILABLE;
+}
+
+// --- The ABSORB ---
+
+static void on_proposed(struct replica_proposal *proposal,
+                        const struct replica_proposal_result *result) {
+    if (result->status == STATUS_OK && result->applied.status == STATUS_OK) {
+        metrics_count(METRIC_range_merges_total, "done");
+    }
+    mem_free(proposal);
+}
+
+// With the same voters, a quorum of the union has the right shard's log.
+static void absorb(struct node_core *self, const struct replica *right) {
+    const struct shard_id id = replica_shard(right);
+    struct replica *left = left_of(self, right);
+    if (left == NULL || !replica_is_ready(left) || !replica_has_voters_of(left, right) ||
+        !apply_may_absorb(self->apply, replica_shard(left), id)) {
+        return;
+    }
+    struct replica_proposal *proposal = mem_alloc(sizeof(*proposal));
+    proposal->done = on_proposed;
+    if (replica_propose_absorb(left, right, apply_latest(self->apply, id),
+                               apply_gc(self->apply, id), proposal) != STATUS_OK) {
+        mem_free(proposal);
+    }
+}
+
+void node_core__on_ceded(void *ctx, struct shard_id shard) {
+    struct node_core *self = ctx;
+    dispatch_forget(self->dispatch, shard);
+    node_core__advance_merges_soon(self);
+}
+
+void node_core__on_absorbed(void *ctx, const struct shard_descriptor *left, struct shard_id right) {
+    struct node_core *self = ctx;
+    (void)shard_map_put(catalog_shard_map(self->catalog), left);
+    participant_on_absorbed(self->participant, left->id, right);
+    router_on_absorbed(self->router, right);
+    node_core__advance_merges_soon(self);
+}
+
+// --- Reports ---
+
+static bool has_grown(const struct shard_descriptor *here, const struct shard_descriptor *at) {
+    return here->epoch > at->epoch && at->end->size > 0 &&
+           shard_descriptor_contains(here, bytes_slice(at->end));
+}
+
+static bool is_unreported(const struct node_core *self, const struct replica *replica) {
+    const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
+    return at != NULL && (replica_is_ceded(replica) ? at->merge != SHARD_MERGE_CEDED
+                                                    : has_grown(replica_descriptor(replica), at));
+}
+
+static void report(struct node_core *self, const struct replica *replica) {
+    struct node_absorb *state = self->absorb;
+    const struct shard_descriptor *here = replica_descriptor(replica);
+    const uint64_t version = catalog_version(self->catalog);
+    if (state->report.id != 0 ||
+        (version == state->reported_version && now_ns(self) < state->report_due_ns)) {
+        return;
+    }
+    state->reported_version = version;
+    state->report_due_ns = now_ns(self) + REPORT_RETRY_MS * MS;
+    struct codec_writer w = codec_rewrite(&state->payload);
+    if (replica_is_ceded(replica)) {
+        catalog_report_cede_encode(&w, here->id, here->epoch);
+    } else {
+        catalog_report_merge_encode(&w, here->id, here->epoch, bytes_slice(here->end));
+    }
+    state->report =
+        (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&state->payload),
+                             .deadline_ns = now_ns(self) + CALL_MS * MS, .done = ignore_result};
+    router_start(self->router, &state->report);
+}
+
+// Reports one shard at random, so that a report that the catalog refuses holds up no other.
+void node_core__advance_merges(struct node_core *self) {
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_SHARD_MERGES)) { return; }
+    bool unfinished = node_core__retire_absorbed(self);
+    const struct replica *chosen = NULL;
+    uint64_t unreported = 0;
+    for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
+        const struct replica *replica = replica_table_at(self->table, i);
+        if (replica_is_ceded(replica)) {
+            unfinished = true;
+            absorb(self, replica);
+        }
+        if (is_unreported(self, replica) && env_random(self->config.env) % ++unreported == 0) {
+            chosen = replica;
+        }
+    }
+    if (chosen != NULL) { report(self, chosen); }
+    if (self->absorb->renewal_wanted) { renew(self); }
+    if (unfinished || chosen != NULL) {
+        timer_by(&self->timers, &self->absorb->timer, now_ns(self) + RETRY_MS * MS);
+    }
+}
+
+// --- Life ---
+
+// A changed catalog is taken in first, which opens the replicas that it names and comes back here.
+static void on_timer(void *ctx) {
+    struct node_core *self = ctx;
+    if (!self->catalog_dirty) { node_core__advance_merges(self); }
+}
+
+void node_core__absorb_create(struct node_core *self) {
+    self->absorb = mem_alloc(sizeof(*self->absorb));
+    self->absorb->timer = (struct timer){.fire = on_timer, .ctx = self};
+    buf_init(&self->absorb->payload, PAYLOAD_SIZE_MAX);
+    buf_init(&self->absorb->renewal_payload, PAYLOAD_SIZE_MAX);
+}
+
+void node_core__absorb_destroy(struct node_core *self) {
+    mem_free(self->absorbed);
+    if (self->absorb == NULL) { return; }
+    timer_stop(&self->timers, &self->absorb->timer);
+    buf_deinit(&self->absorb->payload);
+    buf_deinit(&self->absorb->renewal_payload);
+    bytes_unref(self->absorb->renewal_key);
+    mem_free(self->absorb);
+}

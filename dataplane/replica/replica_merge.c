@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// Proposes the entries of a merge, and tracks whether a shard has ceded.
+#include "dataplane/replica/replica_merge.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_internal.h"
+#include "dataplane/replica/replica_members.h"
+
+bool replica_is_ceded(const struct replica *self) {
+    return self->ceded && !self->hollow;
+}
+
+void replica__follow_ceded(struct replica *self) {
+    const struct state_machine *machine = self->machine;
+    const struct replica_table_config *config = &self->table->config;
+    self->ceded = !self->hollow && machine->ceded != NULL &&
+                  machine->ceded(machine->ctx, self->descriptor.id);
+    if (!self->ceded) { return; }
+    LOG_INFO("replica.ceded", LOG_U64("shard", self->descriptor.id.v));
+    self->renew_wanted =
+        true;  // the empty entry carries the commit index to the left leader's node
+    replica__mark_dirty(self);
+    if (config->ceded != NULL) { config->ceded(config->ctx, self->descriptor.id); }
+}
+
+bool replica_has_merge_ahead(const struct replica *self) {
+    const struct log_store *log = self->table->config.log;
+    bool found = false;
+    for (uint64_t index = raft_last_index(self->raft); index > self->applied && !found; index--) {
+        struct log_entry entry = {0};
+        uint32_t count = 0;
+        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
+                      &count) != STATUS_OK) {
+            break;
+        }
+        found = entry.kind == LOG_ENTRY_COMMAND && shard_is_merge(entry.payload);
+        log_entry_unref(&entry);
+    }
+    return found;
+}
+
+static bool has_no_other_voters(const struct replica *self, const struct replica *other) {
+    const struct raft_membership *members = raft_members(self->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct raft_member *same =
+            raft_membership_find(raft_members(other->raft), members->members[i].node);
+        if (members->members[i].role == RAFT_VOTER && (same == NULL || same->role != RAFT_VOTER)) {
+            return false;
+        }
+    }
+    return !raft_membership_is_joint(members) &&
+           members->config_epoch == replica_members_committed(self)->config_epoch;
+}
+
+bool replica_has_voters_of(const struct replica *self, const struct replica *other) {
+    return (has_no_other_voters(self, other) && has_no_other_voters(other, self)) ||
+           MUTANT(MERGE_ANY_VOTERS);
+}
+
+static enum status propose(struct replica *self, struct slice payload,
+                           struct replica_proposal *proposal) {
+    proposal->payload = payload;
+    proposal->shard_epoch = self->descriptor.epoch;
+    const enum status st = replica_propose(self, proposal);
+    proposal->payload = SLICE_EMPTY;
+    if (st == STATUS_OK) { self->split_proposed = proposal->index; }
+    return st;
+}
+
+enum status replica_propose_cede(struct replica *self, struct hlc_ts left_gc,
+                                 struct replica_proposal *proposal) {
+    uint8_t payload[SHARD_MERGE_ENTRY_SIZE_MAX];
+    const enum status st = propose(self, shard_cede_encode(left_gc, payload), proposal);
+    if (MUTANT(CEDE_SERVES)) { self->split_proposed = 0; }
+    return st;
+}
+
+enum status replica_propose_absorb(struct replica *self, const struct replica *right,
+                                   struct hlc_ts ceded, struct hlc_ts gc,
+                                   struct replica_proposal *proposal) {
+    ASSERT(replica_is_ceded(right));
+    if (!hlc_before(gc, replica__min_in_flight(self))) { return STATUS_UNAVAILABLE; }
+    // After a restart, this node's clock may be below what its store holds.
+    if (!MUTANT(ABSORB_CLOCK)) { hlc_adopt(self->table->config.hlc, ceded); }
+    const struct shard_absorb absorb = {right->descriptor.id, right->applied,
+                                        replica__term_at(right, right->applied)};
+    uint8_t payload[SHARD_MERGE_ENTRY_SIZE_MAX];
+    proposal->in_reserve = true;
+    return propose(self, shard_absorb_encode(&absorb, payload), proposal);
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_merge.h - the replicas of two shards that merge.
+// Invariants: a leader is not ready while its CEDE or ABSORB is in flight, nor ever again after a
+//             CEDE. The log of a merged shard stays until a flush covers the end of its state.
+// Ownership:  as in replica.h.
+// Thread:     the shard loop.
+// See:        docs/internals/protocols/shard-merges.md
+#pragma once
+
+#include "dataplane/replica/replica_table.h"
+
+// Whether this replica has applied a CEDE. Its group still elects leaders and changes members.
+bool replica_is_ceded(const struct replica *self);
+// Whether the log holds a CEDE or an ABSORB that is not applied, committed or not.
+bool replica_has_merge_ahead(const struct replica *self);
+// Whether both have the same voters, and neither has a membership change in its log.
+bool replica_has_voters_of(const struct replica *self, const struct replica *other);
+
+// The payloads of these proposals are ignored. Errors as replica_propose.
+NODISCARD enum status replica_propose_cede(struct replica *self, struct hlc_ts left_gc,
+                                           struct replica_proposal *proposal);
+// `right` is ceded, at timestamp `ceded`. UNAVAILABLE while an entry at or below `gc` is in flight.
+NODISCARD enum status replica_propose_absorb(struct replica *self, const struct replica *right,
+                                             struct hlc_ts ceded, struct hlc_ts gc,
+                                             struct replica_proposal *proposal);
+
+// Closes the replica of a merged shard, if it is open, and removes its log after the next flush.
+// The caller drops its state at once. UNAVAILABLE as replica_table_remove.
+NODISCARD enum status replica_table_retire(struct replica_table *self, struct shard_id shard);
+// Whether the shard's log waits for that flush. It must not be opened.
+bool replica_table_is_retiring(const struct replica_table *self, struct shard_id shard);

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// apply_absorb.h - what a node asks of the store while two shards merge.
+// Invariants: a ceded shard never changes again, so all nodes absorb the same state.
+// Ownership:  as in apply.h.
+// Thread:     the shard loop.
+// See:        docs/internals/protocols/shard-merges.md
+#pragma once
+
+#include "dataplane/base/err.h"
+#include "txn/apply/apply.h"
+
+// FAILED_PRECONDITION names the pin, restore or seal that keeps the shard from merging at `now`.
+NODISCARD enum status apply_may_merge(struct apply *self, struct shard_id id, struct hlc_ts now,
+                                      struct err *err);
+// Returns false while a transaction that the ABSORB would leave prepared could commit below the GC
+// threshold of the right shard.
+bool apply_may_absorb(struct apply *self, struct shard_id left, struct shard_id right);
+// Returns the epoch of the whole shard that holds the keys just below `key` here; 0 = none does.
+uint64_t apply_epoch_before(const struct apply *self, struct slice key);
+// Drops the state and the keys of a closed replica. It stays in the store, hollow and without keys.
+void apply_vacate(struct apply *self, struct shard_id id);

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+// A lineage is a list of steps, each of which computes an id's value from those of earlier steps.
+// Steps are numbered from 1, step 0 has no value, and the last step gives the result.
+//
+//   SPACE  0 | varint earlier | u64 name                 the space's value, or else the earlier one
+//   JOIN   1 | varint left | varint right | u64 timestamp | slice start, boundary, end
+//
+// Equal steps are stored once. Otherwise each split and merge of a shard would double the list.
+#include "txn/apply/apply_lineage.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "txn/apply/apply_internal.h"
+
+enum { LINEAGE_SIZE_MAX = 1 << 27, STEP_SIZE_MIN = 10 };
+
+struct step {
+    bool joins;
+    uint64_t inputs[2];
+    uint64_t space;
+    struct apply_join join;
+};
+
+struct steps {
+    struct codec_reader r;
+    uint64_t number;  // of `step`
+    struct step step;
+};
+
+static struct steps steps_of(struct slice lineage) {
+    struct steps self = {0};
+    codec_reader_init(&self.r, lineage);
+    return self;
+}
+
+static bool next_step(struct steps *self) {
+    struct codec_reader *r = &self->r;
+    if (codec_remaining(r) == 0) { return false; }
+    struct step step = {.joins = codec_get_u8(r) != 0};
+    step.inputs[0] = codec_get_varint(r);
+    if (step.joins) {
+        step.inputs[1] = codec_get_varint(r);
+        step.join.at.v = codec_get_u64(r);
+        for (int i = 0; i < 3; i++) {
+            step.join.bounds[i] = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
+        }
+    } else {
+        step.space = codec_get_u64(r);
+    }
+    if (r->status != STATUS_OK || step.inputs[0] > self->number || step.inputs[1] > self->number) {
+        FATAL("cannot decode the range record of a merged shard");
+    }
+    self->step = step;
+    self->number++;
+    return true;
+}
+
+// Returns a size for arrays that are indexed by step number.
+static size_t numbers_max(const struct bytes *lineage) {
+    return lineage->size / STEP_SIZE_MIN + 1;
+}
+
+// --- Building ---
+
+static bool is_same(const struct step *a, const struct step *b) {
+    return a->joins == b->joins && a->inputs[0] == b->inputs[0] && a->inputs[1] == b->inputs[1] &&
+           a->space == b->space && hlc_equal(a->join.at, b->join.at) &&
+           slice_equal(a->join.bounds[1], b->join.bounds[1]);
+}
+
+// These functions return the number of the step that gives their result.
+static uint64_t add_step(struct buf *out, const struct step *step) {
+    struct steps it = steps_of(buf_slice(out));
+    while (next_step(&it)) {
+        if (is_same(&it.step, step)) { return it.number; }
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, out);
+    codec_put_u8(&w, step->joins);
+    codec_put_varint(&w, step->inputs[0]);
+    if (step->joins) {
+        codec_put_varint(&w, step->inputs[1]);
+        codec_put_u64(&w, step->join.at.v);
+        for (int i = 0; i < 3; i++) {
+            codec_put_slice(&w, step->join.bounds[i]);
+        }
+    } else {
+        codec_put_u64(&w, step->space);
+    }
+    if (w.status != STATUS_OK) { FATAL("out of memory for the range of a shard"); }
+    return it.number + 1;
+}
+
+static uint64_t add_lineage(struct buf *out, const struct bytes *lineage) {
+    uint64_t *numbers = mem_alloc_array(numbers_max(lineage), sizeof(*numbers));
+    uint64_t last = 0;
+    for (struct steps it = steps_of(bytes_slice(lineage)); next_step(&it);) {
+        it.step.inputs[0] = numbers[it.step.inputs[0]];
+        it.step.inputs[1] = numbers[it.step.inputs[1]];
+        last = numbers[it.number] = add_step(out, &it.step);
+    }
+    mem_free(numbers);
+    return last;
+}
+
+static uint64_t add_shard(struct buf *out, const struct apply_shard *shard) {
+    if (shard->lineage != NULL) { return add_lineage(out, shard->lineage); }
+    uint64_t last = 0;
+    for (uint32_t i = shard->closed_count; i > 0; i--) {
+        last = add_step(out, &(struct step){.inputs = {last}, .space = shard->closed[i - 1].name});
+    }
+    return last;
+}
+
+static struct bytes *finish(struct buf *out, const struct step *last) {
+    const size_t before = out->size;
+    (void)add_step(out, last);
+    ASSERT(out->size > before);
+    struct bytes *lineage = bytes_copy(buf_slice(out));
+    buf_deinit(out);
+    return lineage;
+}
+
+struct bytes *apply__lineage_join(const struct apply_shard *left, const struct apply_shard *right,
+                                  struct hlc_ts at) {
+    if (left->closed_count == 0 && right->closed_count == 0) { return NULL; }
+    struct step step = {.joins = true,
+                        .join = {at,
+                                 {bytes_slice(left->range_start), bytes_slice(right->range_start),
+                                  bytes_slice(right->range_end)}}};
+    struct buf out;
+    buf_init(&out, LINEAGE_SIZE_MAX);
+    step.inputs[0] = add_shard(&out, left);
+    step.inputs[1] = add_shard(&out, right);
+    return finish(&out, &step);
+}
+
+void apply__lineage_push(struct bytes **lineage, uint64_t space) {
+    struct buf out;
+    buf_init(&out, LINEAGE_SIZE_MAX);
+    const struct step step = {.inputs = {add_lineage(&out, *lineage)}, .space = space};
+    bytes_unref(*lineage);
+    *lineage = finish(&out, &step);
+}
+
+// --- Reading ---
+
+struct apply_lineage_merges apply__lineage_merges(const struct bytes *lineage) {
+    struct apply_lineage_merges merges = {0};
+    for (struct steps it = steps_of(bytes_slice(lineage)); next_step(&it);) {
+        merges.count += it.step.joins;
+        merges.latest = hlc_larger(merges.latest, it.step.join.at);
+    }
+    return merges;
+}
+
+struct bytes *apply__lineage_evaluate(const struct bytes *lineage, uint8_t kind, uint64_t kept_us,
+                                      const struct apply_stored *stored, uint32_t count) {
+    if (count == 0) { return NULL; }
+    struct bytes **values = mem_alloc_array(numbers_max(lineage), sizeof(struct bytes *));
+    struct steps it = steps_of(bytes_slice(lineage));
+    while (next_step(&it)) {
+        struct bytes *value = values[it.step.inputs[0]];
+        if (it.step.joins) {
+            values[it.number] =
+                apply__join(&it.step.join, kind, kept_us, value, values[it.step.inputs[1]]);
+            continue;
+        }
+        for (uint32_t i = 0; i < count; i++) {
+            if (stored[i].space == it.step.space) { value = stored[i].value; }
+        }
+        values[it.number] = bytes_ref(value);
+    }
+    struct bytes *result = values[it.number];
+    for (uint64_t i = 0; i < it.number; i++) {
+        bytes_unref(values[i]);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        bytes_unref(stored[i].value);
+    }
+    mem_free(values);
+    return result;
+}
