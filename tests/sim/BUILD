@@ -168,6 +168,7 @@ lightcone_cc_library(
         "plan.c",
         "plan_mixed.c",
         "runner.c",
+        "shard_merges.c",
         "splits.c",
         "steward.c",
         "store_writer.c",
@@ -208,6 +209,7 @@ lightcone_cc_library(
         "plan.h",
         "plan_mixed.h",
         "runner.h",
+        "shard_merges.h",
         "splits.h",
         "steward.h",
         "store_writer.h",
@@ -404,6 +406,19 @@ lightcone_cc_test(
         ":fleet",
         "//controlplane/node:node_core",
         "//controlplane/catalog",
+        "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
+    name = "shard_merge_test",
+    size = "medium",
+    srcs = ["shard_merge_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
         "//dataplane/obs",
     ],
 )

@@ -136,9 +136,18 @@ static void look(void *ctx, struct replica *replica) {
     struct hlc_ts *seen = &self->seen[self->node->position][shard->id.v];
     struct hlc_ts *archived = &self->archived[shard->id.v];
     const struct hlc_ts gc = holds_rows(replica) ? gc_of(self, replica) : HLC_ZERO;
-    if (hlc_equal(gc, *seen)) { return; }
+    uint64_t *epoch = &self->seen_epoch[self->node->position][shard->id.v];
+    if (hlc_equal(gc, *seen) && *epoch == shard->epoch) { return; }
     *seen = gc;
+    *epoch = shard->epoch;
     if (gc.v == 0) { return; }
+    // A merge brings keys that were archived only up to the other shard's frontier.
+    struct command_space space;
+    apply_space(node_core_apply(self->node->core), shard->id, &space);
+    if (hlc_before(self->merged[shard->id.v], space.held.merged)) {
+        self->merged[shard->id.v] = space.held.merged;
+        *archived = HLC_ZERO;
+    }
     if (!hlc_before(*archived, copy(self->node->data, self->store, shard, gc))) {
         sim_fail(self->world, "shard %" PRIu64 ": a version came below the frontier", shard->id.v);
     }

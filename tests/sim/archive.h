@@ -19,9 +19,11 @@ struct sim_archive {
     struct engine *store;
     struct hlc_ts archived[SIM_ARCHIVE_SHARDS_MAX];  // by the id of the shard
     struct hlc_ts seen[SIM_NODES_MAX][SIM_ARCHIVE_SHARDS_MAX];
-    struct apply_sweep *sweeps[SIM_NODES_MAX];  // under way
-    struct sim_node *node;                      // that is being looked at
-    uint64_t dropped;                           // by compactions
+    uint64_t seen_epoch[SIM_NODES_MAX][SIM_ARCHIVE_SHARDS_MAX];
+    struct hlc_ts merged[SIM_ARCHIVE_SHARDS_MAX];  // the latest merge that `archived` covers
+    struct apply_sweep *sweeps[SIM_NODES_MAX];     // under way
+    struct sim_node *node;                         // that is being looked at
+    uint64_t dropped;                              // by compactions
     bool ended;
 };
 

@@ -4,8 +4,10 @@
 // that comes back after a crash is walked again from where its log begins.
 #include "tests/sim/checks.h"
 
+#include "controlplane/catalog/catalog_merge.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/replica/replica_merge.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/store_writer.h"
@@ -360,7 +362,12 @@ static void check_gone(struct sim_checks *self) {
     for (uint32_t i = 0; i < self->shard_count; i++) {
         struct sim_shard_record *record = &self->shards[i];
         if (!record->seen[position] && record->open[position]) {
-            note_removal(self, record);
+            // The log of a merged shard waits for a flush, so a crash may bring the replica back.
+            if (replica_table_is_retiring(node_core_table(self->node->core), record->id)) {
+                record->absorbed = true;
+            } else {
+                note_removal(self, record);
+            }
             sim_workers_wake(self->node);
             record->incarnations[position] = 0;
         }
@@ -659,10 +666,15 @@ static bool all_placed(const struct convergence *self) {
         }
         const struct shard_descriptor *at =
             catalog_shard(self->catalog, self->checks->shards[i].id);
+        if (self->replicas[i] == 0 &&
+            catalog_absorbed(self->catalog, self->checks->shards[i].id) != NULL) {
+            continue;
+        }
         if (at == NULL || at->replica_count != self->replicas[i]) { return false; }
         if (at->target_count > 0 || shard_descriptor_is_joint(at)) { return false; }
     }
-    return self->checks->shard_count == catalog_shard_count(self->catalog);
+    return self->checks->shard_count ==
+           catalog_shard_count(self->catalog) + catalog_absorbed_count(self->catalog);
 }
 
 bool sim_checks_converged(struct sim_checks *self) {
@@ -741,13 +753,15 @@ static void print_replica(void *ctx, struct replica *replica) {
     static const char *const roles[] = {"follower", "precandidate", "candidate", "leader"};
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
-    (void)printf(
-        "n%u shard %" PRIu64 " %-12s term %" PRIu64 " leader n%u last %" PRIu64 " durable %" PRIu64
-        " commit %" PRIu64 " applied %" PRIu64 " trim %" PRIu64 " pending %" PRIu64
-        " lease %" PRIu64 " us, incarnation %" PRIu64 " config %" PRIu64 " health %d%s\n",
-        self->node->id.v, replica_shard(replica).v, roles[f.role], f.term, f.leader.v, f.last,
-        f.durable, f.commit, f.applied, f.trim, f.pending, f.lease_remaining_us, f.incarnation,
-        f.config_epoch, (int)f.health, f.snapshot_in ? " snapshot coming" : "");
+    (void)printf("n%u shard %" PRIu64 " %-12s term %" PRIu64 " leader n%u last %" PRIu64
+                 " durable %" PRIu64 " commit %" PRIu64 " applied %" PRIu64 " trim %" PRIu64
+                 " pending %" PRIu64 " lease %" PRIu64 " us, incarnation %" PRIu64
+                 " config %" PRIu64 " health %d epoch %" PRIu64 "%s%s\n",
+                 self->node->id.v, replica_shard(replica).v, roles[f.role], f.term, f.leader.v,
+                 f.last, f.durable, f.commit, f.applied, f.trim, f.pending, f.lease_remaining_us,
+                 f.incarnation, f.config_epoch, (int)f.health, replica_descriptor(replica)->epoch,
+                 replica_is_ceded(replica) ? " ceded" : "",
+                 f.snapshot_in ? " snapshot coming" : "");
 }
 
 static void print_members(const struct shard_descriptor *at) {
@@ -771,7 +785,8 @@ static void print_catalog(const struct sim_checks *self) {
                  catalog == NULL ? ", held by no node that is up" : "");
     for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *at = catalog_shard_at(catalog, i);
-        (void)printf("shard %" PRIu64 " config %" PRIu64 ":", at->id.v, at->config_epoch);
+        (void)printf("shard %" PRIu64 " epoch %" PRIu64 " merge %d config %" PRIu64 ":", at->id.v,
+                     at->epoch, (int)at->merge, at->config_epoch);
         print_members(at);
     }
 }

@@ -40,6 +40,7 @@ struct sim_removal {
 struct sim_shard_record {
     struct shard_id id;
     bool split_off;
+    bool absorbed;                  // on some node
     struct sim_committed *entries;  // entries[i] has index i + 1
     uint64_t count;
     uint64_t capacity;

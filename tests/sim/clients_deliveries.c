@@ -321,7 +321,9 @@ static bool is_drained(struct sim_world *world) {
             struct apply *state = sim_state_of(world, key, &shard);
             outbox_walk_open(&walk, apply_effects(state, shard),
                              (struct command_effect){.key = key});
-            drained = outbox_walk_next(&walk) == STATUS_NOT_FOUND;
+            const enum status st = outbox_walk_next(&walk);
+            drained =
+                st == STATUS_NOT_FOUND || (st == STATUS_OK && slice_compare(walk.at.key, end) >= 0);
             outbox_walk_close(&walk);
         }
     }

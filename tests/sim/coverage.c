@@ -4,9 +4,9 @@
 #include "dataplane/base/assert.h"
 
 static const char *const feature_names[] = {
-    "txns",   "interactive", "ids",     "counts", "merges",  "effects",
-    "traces", "deliveries",  "watches", "splits", "driver",  "gc",
-    "grants", "expiry",      "workers", "buffer", "upgrade", "queue"};
+    "txns",       "interactive", "ids",     "counts", "merges",      "effects", "traces",
+    "deliveries", "watches",     "splits",  "driver", "gc",          "grants",  "expiry",
+    "workers",    "buffer",      "upgrade", "queue",  "shard_merges"};
 _Static_assert(sizeof(feature_names) / sizeof(feature_names[0]) == SIM_FEATURE_COUNT, "names");
 
 static const char *const fault_names[] = {"clock_large", "clock_boot", "broken_node",

@@ -176,10 +176,16 @@ static uint64_t cpu_ns(const struct fleet *self) {
     return self->cpu_ns != NULL ? self->cpu_ns() : 0;
 }
 
+static bool is_for_shard(struct fleet_letter letter, uint64_t shard) {
+    struct codec_reader r;
+    codec_reader_init(&r, bytes_slice(letter.body));
+    return letter.type == PEER_RAFT && codec_get_varint(&r) == shard;
+}
+
 static void deliver(struct fleet *self, struct fleet_letter letter) {
     struct fleet_node *to = &self->nodes[letter.to];
     if (to->core != NULL && to->side == self->nodes[letter.from].side &&
-        to->deaf_to != letter.from) {
+        to->deaf_to != letter.from && !is_for_shard(letter, to->deaf_to_shard)) {
         const uint64_t begun_ns = cpu_ns(self);
         const enum status st =
             node_core_on_message(to->core, (struct node_id){letter.from}, letter.type, letter.body,
@@ -254,8 +260,8 @@ static void on_done(struct router_call *call, const struct router_result *result
     if (self->status == STATUS_OK) { self->status = result->status; }
 }
 
-static enum status call(struct fleet *self, uint32_t through, enum command_kind kind,
-                        struct slice key) {
+enum status fleet_call(struct fleet *self, uint32_t through, enum command_kind kind,
+                       struct slice key) {
     struct fleet_call made = {{kind, key, .payload = buf_slice(&self->payload),
                                .deadline_ns = self->now_ns + CALL_MS * MS, .done = on_done},
                               .fleet = self};
@@ -275,7 +281,7 @@ struct codec_writer fleet_writer(struct fleet *self) {
 }
 
 enum status fleet_order(struct fleet *self, uint32_t through) {
-    return call(self, through, COMMAND_CATALOG, SLICE_EMPTY);
+    return fleet_call(self, through, COMMAND_CATALOG, SLICE_EMPTY);
 }
 
 uint32_t fleet_join(struct fleet *self, uint32_t through) {
@@ -303,7 +309,7 @@ enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, ui
     struct codec_writer w = fleet_writer(self);
     codec_store_u64(commit.txn.v, ++self->txn_count);
     command_commit_encode(&w, &commit);
-    return call(self, through, COMMAND_COMMIT, key);
+    return fleet_call(self, through, COMMAND_COMMIT, key);
 }
 
 uint64_t fleet_get(struct fleet *self, uint32_t through, struct slice key) {
@@ -316,7 +322,7 @@ uint64_t fleet_get_at(struct fleet *self, uint32_t through, struct slice key,
     struct codec_writer w = fleet_writer(self);
     command_read_encode(&w,
                         &(struct command_read){.snapshot = snapshot, .key_count = 1, .keys = &key});
-    if (call(self, through, COMMAND_READ, key) != STATUS_OK) { return UINT64_MAX; }
+    if (fleet_call(self, through, COMMAND_READ, key) != STATUS_OK) { return UINT64_MAX; }
     struct codec_reader r;
     struct command_row row = {0};
     uint64_t value = 0;

@@ -15,9 +15,10 @@ struct fleet_node {
     struct fleet *fleet;
     struct node_id id;
     uint32_t boot;
-    uint32_t side;     // it hears the nodes of its own side
-    uint32_t deaf_to;  // except this one; 0 = none
-    bool flushes;      // its data store is flushed each second
+    uint32_t side;           // it hears the nodes of its own side
+    uint32_t deaf_to;        // except this one; 0 = none
+    uint64_t deaf_to_shard;  // whose Raft messages it loses; 0 = none
+    bool flushes;            // its data store is flushed each second
     bool touched;
     int64_t wall_offset_us;          // from true time
     struct hlc_ts mark;              // its durable clock mark
@@ -67,6 +68,9 @@ struct replica *fleet_replica(struct fleet *self, uint32_t node, uint64_t shard)
 // Returns a writer for the command that fleet_order sends to the catalogue.
 struct codec_writer fleet_writer(struct fleet *self);
 enum status fleet_order(struct fleet *self, uint32_t through);
+// Sends the command to the shard of the key instead.
+enum status fleet_call(struct fleet *self, uint32_t through, enum command_kind kind,
+                       struct slice key);
 enum status fleet_keyspace(struct fleet *self, const char *name, uint32_t shards);
 // Keys are full keys.
 enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, uint64_t value);

@@ -3,6 +3,7 @@
 // entries are the matter of fleet_test.c: no judge of histories holds after one.
 #include "tests/sim/losses.h"
 
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/checksum.h"
@@ -124,7 +125,8 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
         }
         strikes = strikes || !keeps;
     }
-    return strikes && world->checks.shard_count == catalog_shard_count(catalog);
+    return strikes && world->checks.shard_count ==
+                          catalog_shard_count(catalog) + catalog_absorbed_count(catalog);
 }
 
 static void strike(struct sim_losses *self, const struct catalog *catalog) {

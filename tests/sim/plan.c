@@ -53,6 +53,7 @@ static const struct {
     [SIM_PLAN_V11_QUEUE] = {"v11-queue", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_SEGMENTS] = {"v11-segments", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_OFFLOAD] = {"v11-offload", CLUSTER_VERSION_11},
+    [SIM_PLAN_V11_SHARD_MERGES] = {"v11-shard-merges", CLUSTER_VERSION_11},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -562,6 +563,7 @@ static void print_features(const struct sim_plan *self) {
     if (self->talk_percent > 0) { (void)printf(" talks=%" PRIu32, self->talk_percent); }
     if (self->tokens) { (void)printf(" tokens"); }
     if (self->split_every_ns != 0) { (void)printf(" splits"); }
+    if (self->merge_every_ns != 0) { (void)printf(" shard_merges"); }
     if (self->operates) { (void)printf(" driver"); }
     if (self->retention_ms != 0) { (void)printf(" gc"); }
     if (self->grants) { (void)printf(" grants"); }

@@ -99,6 +99,7 @@ enum sim_plan_id {
     SIM_PLAN_V11_QUEUE,
     SIM_PLAN_V11_SEGMENTS,
     SIM_PLAN_V11_OFFLOAD,
+    SIM_PLAN_V11_SHARD_MERGES,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -196,6 +197,7 @@ struct sim_plan {
     bool sleeper;                // a leader stands still for an hour before the faults begin
 
     uint64_t split_every_ns;  // at most, between two splits; 0 = none
+    uint64_t merge_every_ns;  // likewise for merges of shards
     bool halves;              // some leave the key to the leader
 
     // Faults.

@@ -84,6 +84,10 @@ static void draw_services(struct sim_plan *self) {
         self->split_every_ns = chance(self, "split bursts", 25) ? 200 * MS : self->fault_ns / 4;
     }
     self->operates = feature(self, "driver", 75);
+    if (self->id >= SIM_PLAN_V11_SHARD_MERGES && self->operates && self->split_every_ns != 0 &&
+        feature(self, "shard merges", 85)) {
+        self->merge_every_ns = chance(self, "merge bursts", 50) ? 200 * MS : self->fault_ns / 6;
+    }
     if (feature(self, "gc", 50)) {
         self->retention_ms = retentions_ms[between(self, "retention", 0, 4)];
         self->sweeps = true;

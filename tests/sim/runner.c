@@ -109,6 +109,7 @@ void sim_totals_add(struct sim_totals *self, const struct sim_run_report *report
     self->restarts += result->restarts;
     self->upgrades += result->upgrades;
     self->splits += result->splits;
+    self->shard_merges += result->shard_merges;
     self->recoveries += result->recoveries;
     self->collected += result->collected;
     self->revoked += result->revoked;
@@ -133,6 +134,7 @@ void sim_totals_print(const struct sim_totals *self, double cpu_seconds) {
                  self->ops, self->committed_ok, self->unknown, self->refused, self->leader_changes,
                  self->restarts, self->upgrades, self->events, self->undecided);
     if (self->splits > 0) { (void)printf("splits %" PRIu64 "\n", self->splits); }
+    if (self->shard_merges > 0) { (void)printf("shard merges %" PRIu64 "\n", self->shard_merges); }
     if (self->recoveries > 0) { (void)printf("recoveries %" PRIu64 "\n", self->recoveries); }
     if (self->collected > 0) { (void)printf("collected %" PRIu64 "\n", self->collected); }
     if (self->revoked > 0) { (void)printf("revoked %" PRIu64 "\n", self->revoked); }

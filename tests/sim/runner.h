@@ -51,6 +51,7 @@ struct sim_totals {
     uint64_t restarts;
     uint64_t upgrades;
     uint64_t splits;
+    uint64_t shard_merges;
     uint64_t recoveries;
     uint64_t collected;
     uint64_t revoked;

@@ -168,6 +168,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_waits_init(&self->waits, self);
     sim_operator_init(&self->operator, self);
     sim_splits_init(&self->splits, self);
+    sim_shard_merges_init(self);
     sim_steward_init(&self->steward, self);
     sim_losses_init(&self->losses, self);
     sim_storm_init(&self->storm, self);
@@ -222,6 +223,7 @@ static void world_deinit(struct sim_world *self) {
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
     sim_splits_deinit(&self->splits);
+    sim_shard_merges_deinit(self);
     sim_steward_deinit(&self->steward);
     sim_losses_deinit(&self->losses);
     sim_upgrade_deinit(&self->upgrade);
@@ -435,6 +437,7 @@ static void load(struct sim_world *self) {
     sim_debts_start(self);
     sim_operator_start(&self->operator);
     sim_splits_start(&self->splits);
+    sim_shard_merges_start(self);
     sim_steward_start(&self->steward);
     sim_losses_start(&self->losses);
     sim_storm_start(&self->storm);
@@ -541,7 +544,8 @@ static bool is_at_rest(struct sim_world *self) {
     if (self->plan.avoids_outcasts && sim_losses_has_outcast(self)) { return false; }
     // They use the first node's shard map, which is empty right after it joins (seed 151571).
     return converged(self) && catalog_shard_count(node_core_catalog(self->nodes[0].core)) > 1 &&
-           sim_splits_are_settled(self) && sim_effects_are_resolved(self);
+           sim_splits_are_settled(self) && sim_shard_merges_are_done(self) &&
+           sim_effects_are_resolved(self);
 }
 
 static void settle(struct sim_world *self) {
@@ -670,6 +674,7 @@ static void fill_result(struct sim_world *self, struct sim_result *out) {
     out->upgrades = self->upgrade.raised;
     for (uint32_t i = 0; i < self->checks.shard_count; i++) {
         out->splits += self->checks.shards[i].split_off;
+        out->shard_merges += self->checks.shards[i].absorbed;
     }
     out->applied = self->checks.applied;
     out->digests = self->checks.digests;
@@ -691,6 +696,7 @@ static void fill_seen(const struct sim_world *self, struct sim_result *out) {
     seen->features[SIM_FEATURE_INTERACTIVE] = out->txns.talks > 0;
     seen->features[SIM_FEATURE_COUNTS] = self->counts.count > 0;
     seen->features[SIM_FEATURE_SPLITS] = out->splits > 0;
+    seen->features[SIM_FEATURE_SHARD_MERGES] = out->shard_merges > 0;
     seen->features[SIM_FEATURE_GC] = out->collected > 0;
     seen->features[SIM_FEATURE_GRANTS] = out->revoked > 0;
     seen->features[SIM_FEATURE_EXPIRY] = out->expired > 0;

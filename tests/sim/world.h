@@ -29,6 +29,7 @@
 #include "tests/sim/node.h"
 #include "tests/sim/operator.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/shard_merges.h"
 #include "tests/sim/splits.h"
 #include "tests/sim/steward.h"
 #include "tests/sim/storm.h"
@@ -52,6 +53,7 @@ struct sim_world {
     struct sim_faults faults;
     struct sim_operator operator;
     struct sim_splits splits;
+    struct sim_shard_merges shard_merges;
     struct sim_steward steward;
     struct sim_losses losses;
     struct sim_storm_state storm;
@@ -105,6 +107,7 @@ struct sim_result {
     uint64_t leader_changes;
     uint64_t restarts;
     uint64_t splits;
+    uint64_t shard_merges;
     uint64_t recoveries;
     uint64_t collected;  // records that compactions have dropped
     uint64_t revoked;    // grants and tokens that were removed
