@@ -2,8 +2,11 @@
 // admin_heat.c - the names behind the gauges: which shards and keys are busy here, and what is
 // wrong with each shard. A node answers for itself; the command adds the answers up.
 #include "api/admin/admin_internal.h"
+#include "controlplane/node/node_load.h"
 #include "controlplane/node/node_survey.h"
 #include "dataplane/loop/clock.h"
+
+enum { HISTORY_RANGES_MAX = 128 };
 
 struct sampling {
     struct admin_call *call;
@@ -29,10 +32,72 @@ static void add_sample(void *ctx, const struct heat_sample *sample, double per_s
     self->response.samples[self->response.n_samples++] = out;
 }
 
+static void add_hot_shards(struct sampling *self) {
+    struct node_hot_shard hot[NODE_HOT_SHARDS_MAX];
+    const uint32_t count = node_core_hot_shards(admin__core(self->call), hot);
+    self->response.hot_shards =
+        admin__alloc(self->call, sizeof(Lightcone__V1__HotShard *[NODE_HOT_SHARDS_MAX]));
+    for (uint32_t i = 0; i < count; i++) {
+        const uint32_t keyspace = admin__shard_keyspace(hot[i].shard);
+        if (self->keyspace != 0 && keyspace != self->keyspace) { continue; }
+        Lightcone__V1__HotShard *out = ADMIN_NEW(self->call, hot_shard);
+        out->shard = hot[i].shard->id.v;
+        out->keyspace_id = keyspace;
+        out->load_percent = hot[i].load_percent;
+        out->reason = (char *)hot[i].reason;
+        out->key = (ProtobufCBinaryData){hot[i].key.size, (uint8_t *)hot[i].key.data};
+        self->response.hot_shards[self->response.n_hot_shards++] = out;
+    }
+}
+
+static void add_range(void *ctx, const struct operations_range *range) {
+    struct sampling *self = ctx;
+    Lightcone__V1__HeatHistory *history = self->response.history;
+    Lightcone__V1__HeatRange *out = ADMIN_NEW(self->call, heat_range);
+    const size_t size = history->intervals * sizeof(uint32_t);
+    out->keyspace = admin__text(self->call, range->keyspace->name);
+    out->start = (ProtobufCBinaryData){range->start.size - SHARD_KEYSPACE_PREFIX_SIZE,
+                                       (uint8_t *)range->start.data + SHARD_KEYSPACE_PREFIX_SIZE};
+    out->rates = admin__alloc(self->call, size);
+    out->shards = admin__alloc(self->call, size);
+    out->splits = admin__alloc(self->call, size);
+    out->merges = admin__alloc(self->call, size);
+    for (uint32_t i = 0; i < history->intervals; i++) {
+        const struct operations_cell *cell = &range->cells[i];
+        out->rates[out->n_rates++] = (uint32_t)(cell->rate + 0.5F);
+        out->shards[out->n_shards++] = cell->shards;
+        if (cell->split) { out->splits[out->n_splits++] = i; }
+        if (cell->merge) { out->merges[out->n_merges++] = i; }
+    }
+    history->ranges[history->n_ranges++] = out;
+}
+
+static void reply_history(struct sampling *self) {
+    const struct operations_history *history = node_core_load_history(admin__core(self->call));
+    if (history == NULL) {
+        admin__fail(self->call, STATUS_FAILED_PRECONDITION, NULL,
+                    "load history requires cluster version 11: run `lightcone cluster upgrade`");
+        return;
+    }
+    Lightcone__V1__HeatHistory *out = ADMIN_NEW(self->call, heat_history);
+    out->interval_ms = OPERATIONS_INTERVAL_MS;
+    out->intervals = operations_history_length(history);
+    out->ranges = admin__alloc(self->call, sizeof(Lightcone__V1__HeatRange *
+                                                  [HISTORY_RANGES_MAX + CATALOG_KEYSPACES_MAX]));
+    self->response.history = out;
+    operations_history_each(history, self->keyspace, HISTORY_RANGES_MAX, add_range, self);
+    admin__reply(self->call, &self->response.base);
+}
+
 void admin__shard_heat(struct admin_call *call) {
     const Lightcone__V1__ShardHeatRequest *request = (const void *)call->request;
     struct sampling sampling = {.call = call, .response = LIGHTCONE__V1__SHARD_HEAT_RESPONSE__INIT};
     if (!admin__keyspace_asked(call, request->keyspace, 0, &sampling.keyspace)) { return; }
+    if (request->history) {
+        reply_history(&sampling);
+        return;
+    }
+    add_hot_shards(&sampling);
     sampling.response.samples = admin__alloc(
         call, sizeof(Lightcone__V1__HeatSample *[HEAT_SECONDS][HEAT_SAMPLES_A_SECOND]));
     heat_each(node_core_heat(admin__core(call)), loop_monotonic_ns(), add_sample, &sampling);

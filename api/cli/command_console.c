@@ -40,6 +40,7 @@ static const struct console_source sources[] = {
     {"shard", UINT64_MAX - 1, WORDS("shard", "show", "--frontiers")},
     {"worst", 0, WORDS("shard", "list", "--worst", "--limit=100000")},
     {"hot", 0, WORDS("shard", "hot", "--limit=100000")},
+    {"heat", 0, WORDS("shard", "hot", "--history")},
     {"operations", 0, WORDS("op", "list")},
     {"outbox", 0, WORDS("outbox", "topics", "list")},
     {NULL, 0, NULL},

@@ -3,11 +3,13 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
+#include "api/cli/shard_history.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 // With fewer samples a key may be there by chance, and its rate a hundred times too high.
 enum { KEY_SAMPLES_MIN = 5 };
@@ -125,14 +127,81 @@ static void print_sums(struct cli *cli, struct sums sums, bool of_keys,
     buf_deinit(&key);
 }
 
+static const char *advice_for(const char *reason) {
+    static const char *const ADVICE[][2] = {
+        {"observing", "It will split if the load lasts for ranges.busy_ms and can be divided."},
+        {"hot_key", "One key gets most requests, so a split cannot help. "
+                    "Spread its writes over several keys, or use follower reads."},
+        {"sequential", "The load moves through the keys in order, so a split cannot help. "
+                       "Prefix the keys with a hash or a tenant id."},
+        {"spanning", "A split would turn many requests into cross-shard transactions. "
+                     "Give keys that are used together a common prefix."},
+        {"no_spare_node", "No other voter in its leader region has time to lead half of it. "
+                          "Add nodes there, or move a replica to an idle node."},
+        {"changing", "It cannot split during a move or a merge, or while a replica lags."},
+        {"disabled", "Load splits need the cluster settings `splits` and `leaders` to be on."},
+        {"shard_limit", "The cluster has reached its shard limit. Merge cold shards."},
+    };
+    for (size_t i = 0; i < sizeof(ADVICE) / sizeof(ADVICE[0]); i++) {
+        if (strcmp(ADVICE[i][0], reason) == 0) { return ADVICE[i][1]; }
+    }
+    return "";
+}
+
+static json_t *hot_shard_json(uint32_t node, const Lightcone__V1__HotShard *hot,
+                              const struct txn_show_names *names) {
+    json_t *object = json_object();
+    cli_json_u64(object, "shard", hot->shard);
+    cli_json_string(object, "keyspace", txn_show_keyspace(names, hot->keyspace_id));
+    cli_json_u64(object, "node", node);
+    cli_json_u64(object, "load_percent", hot->load_percent);
+    cli_json_string(object, "reason", hot->reason);
+    if (hot->key.len > 0) { cli_json_bytes(object, "key", txn_show_user_key(hot->key)); }
+    cli_json_string(object, "advice", advice_for(hot->reason));
+    return object;
+}
+
+static void print_hot_shard(struct cli *cli, uint32_t node, const Lightcone__V1__HotShard *hot) {
+    struct buf key;
+    buf_init(&key, TEXT_BUF_MAX);
+    if (hot->key.len > 0) {
+        text_addf(&key, ", %s key \"", strcmp(hot->reason, "hot_key") == 0 ? "at" : "around");
+        text_escape(&key, txn_show_user_key(hot->key), TEXT_LINE);
+        text_addf(&key, "\"");
+    }
+    (void)fprintf(cli->out, "\nShard %" PRIu64 " uses %u%% of node %u's shard loop%s.\n%s\n",
+                  hot->shard, hot->load_percent, node, text_string(&key), advice_for(hot->reason));
+    buf_deinit(&key);
+}
+
+// Appends the hot shards to `array`, or prints them if it is NULL. Returns `array`.
+static json_t *show_hot_shards(struct cli *cli, const struct gather *gather,
+                               const struct txn_show_names *names, json_t *array) {
+    for (size_t i = 0; i < gather->count; i++) {
+        const uint32_t node = gather->answers[i].node;
+        const Lightcone__V1__ShardHeatResponse *heat = (const void *)gather->answers[i].response;
+        for (size_t k = 0; heat != NULL && k < heat->n_hot_shards; k++) {
+            if (array == NULL) {
+                print_hot_shard(cli, node, heat->hot_shards[k]);
+            } else {
+                (void)json_array_append_new(array,
+                                            hot_shard_json(node, heat->hot_shards[k], names));
+            }
+        }
+    }
+    return array;
+}
+
 static void show(struct cli *cli, const struct gather *gather, const struct txn_show_names *names) {
     const size_t limit = args_number(&cli->args, "limit");
     const struct sums shards = hottest(gather, false, limit);
     const struct sums keys = hottest(gather, true, limit);
     if (cli->format == CLI_JSON) {
         cli_print_json(cli,
-                       json_pack("{s:o,s:o,s:o}", "shards", sums_json(shards, false, names), "keys",
-                                 sums_json(keys, true, names), "nodes", gather_nodes_json(gather)));
+                       json_pack("{s:o,s:o,s:o,s:o}", "shards", sums_json(shards, false, names),
+                                 "keys", sums_json(keys, true, names), "hot_shards",
+                                 show_hot_shards(cli, gather, names, json_array()), "nodes",
+                                 gather_nodes_json(gather)));
     } else {
         print_sums(cli, shards, false, names);
         if (keys.count > 0) {
@@ -141,6 +210,7 @@ static void show(struct cli *cli, const struct gather *gather, const struct txn_
         } else {
             cli_note(cli, shards.count > 0 ? "no hot keys" : "no requests in the last ten seconds");
         }
+        (void)show_hot_shards(cli, gather, names, NULL);
         gather_note_silent(cli, gather);
     }
     mem_free(shards.items);
@@ -151,6 +221,8 @@ static enum cli_exit run(struct cli *cli) {
     Lightcone__V1__ShardHeatRequest request = LIGHTCONE__V1__SHARD_HEAT_REQUEST__INIT;
     const char *keyspace = args_operand(&cli->args, 0);
     if (keyspace != NULL) { request.keyspace = (char *)keyspace; }
+    request.history = args_flag(&cli->args, "history");
+    if (request.history) { return shard_history_run(cli, &request); }
     return txn_show_gathered(cli, &(struct gather_question){"ShardHeat", .request = &request.base},
                              show);
 }
@@ -163,6 +235,9 @@ static const struct args_option options[] = {
      .fallback = "10",
      .number_min = 1,
      .number_max = 100000},
+    {.name = "history",
+     .kind = ARGS_FLAG,
+     .help = "show the load by key range over the last 30 minutes, with splits and merges"},
 };
 
 const struct cli_command commands_shard_hot = {
@@ -173,7 +248,8 @@ const struct cli_command commands_shard_hot = {
     .details =
         "Covers the last ten seconds. Rates are estimated from a sample of 256 requests per second "
         "on each node. A key is shown if it appears in at least five samples. A scan is attributed "
-        "to its first key.",
+        "to its first key. For a shard above ranges.busy_percent, the command explains why it "
+        "has not split and what to do.",
     .examples = "  lightcone shard hot\n"
                 "  lightcone shard hot users --limit 3 --format json\n",
     .options = {options, sizeof(options) / sizeof(options[0])},

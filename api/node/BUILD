@@ -136,6 +136,7 @@ lightcone_cc_library(
         "//storage/raftlog",
         "//storage/seglog",
         "//storage/seglog:seglog_posix",
+        "//txn/heat",
     ],
 )
 

@@ -17,6 +17,7 @@
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/tls/tls_keeper.h"
+#include "txn/heat/heat_load.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -202,6 +203,10 @@ static void on_turn(void *ctx) {
     }
     if (self->transport != NULL) { transport_turn(self->transport); }
     if (self->options.turn != NULL) { self->options.turn(self->options.ctx); }
+    if (self->core != NULL) {
+        const uint64_t now = loop_monotonic_ns();
+        heat_note_busy(node_core_heat(self->core), now, now - loop_work_began_ns(self->loop));
+    }
     schedule(self);
 }
 

@@ -14,7 +14,7 @@
 enum { DIGITS_MAX = 18, ITEM_SIZE_MIN = 2, WEEK_MS = 604800000 };
 
 static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
-    [CATALOG_KEY_SPLITS] = {"splits", true, 1, 0, 1, "split large shards automatically"},
+    [CATALOG_KEY_SPLITS] = {"splits", true, 1, 0, 1, "split large or hot shards automatically"},
     [CATALOG_KEY_RANGES_SIZE_MAX_MB] = {"ranges.size_max_mb", false, 512, 1, 1 << 20,
                                         "on-disk size at which a shard splits"},
     [CATALOG_KEY_RANGES_PAUSE_MAX_MS] = {"ranges.pause_max_ms", false, 100, 1, 60000,
@@ -22,7 +22,8 @@ static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
     [CATALOG_KEY_REPAIR] = {"repair", true, 1, 0, 1,
                             "replace lost replicas and enforce placement policies"},
     [CATALOG_KEY_BALANCE] = {"balance", true, 1, 0, 1, "rebalance replicas by size and count"},
-    [CATALOG_KEY_LEADERS] = {"leaders", true, 1, 0, 1, "rebalance leaders by region and count"},
+    [CATALOG_KEY_LEADERS] = {"leaders", true, 1, 0, 1,
+                             "rebalance leaders by region, load and count"},
     [CATALOG_KEY_NODES_DEAD_AFTER_MS] = {"nodes.dead_after_ms", false, 300000, 2000, WEEK_MS,
                                          "downtime before a node's replicas are replaced"},
     [CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS] = {"nodes.dead_after_many_ms", false, 3600000, 2000,

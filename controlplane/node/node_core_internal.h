@@ -172,6 +172,7 @@ struct node_core {
     uint32_t refused_count;
 
     struct node_operations *operations;
+    struct node_load *load;
     bool shy;  // it leads nothing that another node can
 
     // Diagnostics.
@@ -220,6 +221,18 @@ void node_core__operations_hurry(struct node_core *self);
 // Measures stalls of the event loop; called at every wakeup.
 void node_core__note_wake(struct node_core *core, uint64_t now_ns);
 void node_core__operations_on_time(void *ctx);
+
+// node_load.c
+void node_core__load_create(struct node_core *core, struct operations *operations);
+void node_core__load_destroy(struct node_core *core);
+bool node_core__measures_load(const struct node_core *core);
+// Called after operations_look.
+void node_core__load_measure(struct node_core *core, uint64_t now_ns);
+// Returns the key at which a hot shard should split now, or NULL. The caller unrefs it.
+struct bytes *node_core__load_split_key(struct node_core *core, struct shard_id *out_shard,
+                                        struct node_id *out_to);
+void node_core__load_split_done(struct node_core *core, struct shard_id left, struct shard_id right,
+                                struct node_id to);
 
 // node_streams.c
 // The replicas' side lives longer than the router, the gateway's side shorter.
@@ -317,6 +330,8 @@ void node_core__on_split(void *ctx, const struct shard_descriptor *left,
                          const struct shard_descriptor *right);
 // Returns for how long a shard may hold back prepares before a split or a merge.
 uint64_t node_core__pause_ns(const struct node_core *self);
+// Returns whether the replica leads, and the catalog allows a split of its shard.
+bool node_core__can_split(const struct node_core *self, const struct replica *replica);
 enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
                                  uint64_t *out_pause_ns, struct err *err);
 

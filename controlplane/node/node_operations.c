@@ -5,6 +5,7 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_health.h"
+#include "controlplane/operations/operations_load.h"
 #include "controlplane/operations/operations_merge.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -67,10 +68,12 @@ void node_core__operations_init(struct node_core *self) {
     made->free_percent = PERCENT_MAX;
     buf_init(&made->payload, PAYLOAD_SIZE_MAX);
     self->operations = made;
+    node_core__load_create(self, made->operations);
 }
 
 void node_core__operations_deinit(struct node_core *self) {
     if (self->operations == NULL) { return; }
+    node_core__load_destroy(self);
     operations_destroy(self->operations->operations);
     buf_deinit(&self->operations->payload);
     mem_free(self->operations);
@@ -183,23 +186,34 @@ static void describe(const struct node_operations *self, uint64_t now_ns,
     operations_add_refusals(self->operations, out);
 }
 
+static void add_size(struct node_core *core, struct shard_id shard, struct operations_beat *out) {
+    const struct replica *replica = replica_table_find(core->table, shard);
+    if (replica == NULL || !replica_is_leader(replica)) { return; }
+    uint64_t size = 0;
+    if (!shard_id_equal(shard, SHARD_CATALOG) && !apply_recent_size(core->apply, shard, &size)) {
+        return;
+    }
+    const uint64_t mib = size >> MIB_SHIFT;
+    out->sizes[out->size_count++] =
+        (struct operations_size){shard, mib < INT32_MAX ? (uint32_t)mib : INT32_MAX, .size = size,
+                                 .epoch = replica_descriptor(replica)->epoch};
+}
+
+// Reports the busiest shards every time, and the others in turn.
 static void add_sizes(struct node_operations *self, struct operations_beat *out) {
     struct node_core *core = self->core;
+    struct shard_id prominent[OPERATIONS_PROMINENT_MAX];
+    const uint32_t prominent_count = operations_prominent(self->operations, prominent);
+    for (uint32_t i = 0; i < prominent_count; i++) {
+        add_size(core, prominent[i], out);
+    }
     const uint32_t count = catalog_shard_count(core->catalog);
     for (uint32_t i = 0; i < count && out->size_count < OPERATIONS_SIZES_MAX; i++) {
         self->size_cursor = (self->size_cursor + 1) % count;
         const struct shard_id shard = catalog_shard_at(core->catalog, self->size_cursor)->id;
-        const struct replica *replica = replica_table_find(core->table, shard);
-        if (replica == NULL || !replica_is_leader(replica)) { continue; }
-        uint64_t size = 0;
-        if (!shard_id_equal(shard, SHARD_CATALOG) &&
-            !apply_recent_size(core->apply, shard, &size)) {
-            continue;
-        }
-        const uint64_t mib = size >> MIB_SHIFT;
-        out->sizes[out->size_count++] =
-            (struct operations_size){shard, .mib = mib < INT32_MAX ? (uint32_t)mib : INT32_MAX};
+        if (!operations_is_prominent(self->operations, shard)) { add_size(core, shard, out); }
     }
+    if (node_core__measures_load(core)) { operations_report_load(self->operations, out); }
 }
 
 static void send_beat(struct node_core *core, const struct operations_beat *beat) {
@@ -370,6 +384,7 @@ void node_core__operations_on_time(void *ctx) {
     if (!is_running(self)) { return; }
     operations->round_ns = now_ns;
     look(operations, now_ns);
+    node_core__load_measure(self, now_ns);
     operations_bear_sickness(operations->operations, self->disk == NODE_DISK_SLOW &&
                                                          self->disk_kept_leaders &&
                                                          self->skew_state != HLC_SKEW_QUARANTINED);

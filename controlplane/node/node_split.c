@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Splits as a node sees to them: it asks for them, by hand or by size, and reports right halves
-// that the catalogue lacks.
+// Splits as a node sees to them: it asks for them, by hand, by size or by load, and reports right
+// halves that the catalogue lacks.
 //
 // Any replica of a right half reports it: that it exists proves its SPLIT committed. A shard splits
 // only when the catalogue shows its epoch, so reports come in order, and nothing has to be stored.
@@ -37,9 +37,10 @@ struct node_splits {
     struct node_core *core;
     struct timer look_timer;
     struct node_split_call halving;
-    struct shard_id shard;  // that is being halved
-    struct job *search;     // for its middle; may be NULL
-    struct bytes *halved;   // the key; NULL = no call is under way
+    struct shard_id shard;        // that is being halved
+    struct job *search;           // for its middle; may be NULL
+    struct bytes *halved;         // the key; NULL = no call is under way
+    struct node_id right_leader;  // of a split by load; otherwise 0
     uint32_t round;
     uint64_t backoff_until_ns;
     uint32_t position;  // in the table: the next look begins there
@@ -131,12 +132,24 @@ enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
     *out_pause_ns = node_core__pause_ns(self);
     if (at == NULL || at->epoch != shard->epoch) { return STATUS_UNAVAILABLE; }
+    if (catalog_merge_of(self->catalog, at) != NULL && !MUTANT(SPLIT_IN_MERGE)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "a merge is in progress: wait for it or cancel it");
+    }
     if (at->target_count == 0) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "a membership change is in progress: wait for it or cancel it");
 }
 
-// --- By size ---
+bool node_core__can_split(const struct node_core *self, const struct replica *replica) {
+    const struct shard_descriptor *shard = replica_descriptor(replica);
+    const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
+    return replica_is_ready(replica) && !shard_descriptor_is_empty(shard) && at != NULL &&
+           at->epoch == shard->epoch && at->target_count == 0 &&
+           catalog_merge_of(self->catalog, at) == NULL;
+}
+
+// --- By size and by load ---
 
 static uint64_t now_ns(const struct node_splits *self) {
     return env_now(self->core->config.env);
@@ -150,7 +163,10 @@ static void look_later(struct node_splits *self) {
 static void on_halved(struct node_split_call *call, enum status st,
                       const struct command_split *answer, struct slice text) {
     struct node_splits *self = call->core->splits;
-    (void)answer;
+    if (st == STATUS_OK && self->right_leader.v != 0) {
+        node_core__load_split_done(self->core, self->shard, answer->right, self->right_leader);
+    }
+    self->right_leader.v = 0;
     bytes_unref(self->halved);
     self->halved = NULL;
     if (st == STATUS_OK) {
@@ -167,12 +183,10 @@ static void on_halved(struct node_split_call *call, enum status st,
 static bool is_too_large(const struct node_splits *self, const struct replica *replica) {
     struct node_core *core = self->core;
     const struct shard_descriptor *shard = replica_descriptor(replica);
-    const struct shard_descriptor *at = catalog_shard(core->catalog, shard->id);
     const uint64_t size_max = catalog_setting(core->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB) << 20;
     struct err err;
     uint64_t size = 0;
-    return replica_is_ready(replica) && !shard_descriptor_is_empty(shard) && at != NULL &&
-           at->epoch == shard->epoch && at->target_count == 0 &&
+    return node_core__can_split(core, replica) &&
            apply_recent_size(core->apply, shard->id, &size) && size > size_max &&
            replica_may_split(replica, &err) == STATUS_OK;
 }
@@ -210,6 +224,11 @@ static void on_look(void *ctx) {
         (now_ns(self) < self->backoff_until_ns && !MUTANT(SPLIT_NO_BACKOFF)) ||
         !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
         catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX) {
+        return;
+    }
+    struct bytes *median = node_core__load_split_key(core, &self->shard, &self->right_leader);
+    if (median != NULL) {
+        halve(self, median);
         return;
     }
     for (uint32_t i = 0; i < count; i++) {

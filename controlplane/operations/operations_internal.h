@@ -16,7 +16,6 @@ enum {
     OPERATIONS_TEXT_SIZE = 240,
     OPERATIONS_WINDOW = 256,      // shards for which a round searches nodes, for each cause
     OPERATIONS_INCOMING_MAX = 2,  // replicas on their way to one node
-    OPERATIONS_LOAD_PER_PERCENT = 10000,
 };
 
 // Times are signed: another node may have heard something before this node's clock began.

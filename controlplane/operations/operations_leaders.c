@@ -4,6 +4,7 @@
 //
 // One order decides: region, then load, then count. No transfer worsens an earlier term for the
 // sake of a later one, so none is undone.
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
@@ -154,7 +155,7 @@ static bool is_movable(const struct operations *self, const struct shard_descrip
     const struct catalog_node *own = catalog_node(self->catalog, self->self);
     if (keyspace == NULL || own == NULL || shard->target_count > 0) { return false; }
     *out_rank = rank_of(keyspace, own);
-    return !operations_is_merging(self->catalog, shard) || MUTANT(LEADERS_MOVE_IN_MERGE);
+    return catalog_merge_of(self->catalog, shard) == NULL || MUTANT(LEADERS_MOVE_IN_MERGE);
 }
 
 static struct successor steady_successor(const struct operations *self,

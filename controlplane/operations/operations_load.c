@@ -12,7 +12,6 @@ enum {
     AVERAGE_SECONDS = 5,  // time constant of the moving averages
     MEASURED_SECONDS_MIN = 2,
     COST_US_MAX = 1000,  // per request; time beyond that is background work
-    PROMINENT_MAX = OPERATIONS_SIZES_MAX / 2,
     FRESH_SECONDS = 15,  // outlasts a failover and the new leader's first measurement
 };
 
@@ -70,10 +69,22 @@ uint32_t operations__rate(const struct operations_shard *known) {
 
 // --- Heartbeats
 
-bool operations_is_prominent(const struct operations *self, struct shard_id shard) {
-    const struct operations_shard *known = operations__shard(self, shard);
+static bool is_prominent(const struct operations *self, const struct operations_shard *known) {
     return operations__is_measured(known) && operations__rate(known) > 0 &&
-           known->meter.rate.value * PROMINENT_MAX >= self->led_rate;
+           known->meter.rate.value * OPERATIONS_PROMINENT_MAX >= self->led_rate;
+}
+
+bool operations_is_prominent(const struct operations *self, struct shard_id shard) {
+    return is_prominent(self, operations__shard(self, shard));
+}
+
+uint32_t operations_prominent(const struct operations *self,
+                              struct shard_id out[OPERATIONS_PROMINENT_MAX]) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < self->shard_count && count < OPERATIONS_PROMINENT_MAX; i++) {
+        if (is_prominent(self, &self->shards[i])) { out[count++] = self->shards[i].id; }
+    }
+    return count;
 }
 
 void operations_report_load(const struct operations *self, struct operations_beat *beat) {
@@ -129,7 +140,8 @@ struct operations_usage operations_usage_of(const struct operations *self,
                                             const struct shard_descriptor *shard) {
     const struct operations_shard *known = operations__shard(self, shard->id);
     // Shards are reported in turn, and one turn may be lost.
-    const int64_t turn_seconds = self->shard_count / (OPERATIONS_SIZES_MAX - PROMINENT_MAX);
+    const int64_t turn_seconds =
+        self->shard_count / (OPERATIONS_SIZES_MAX - OPERATIONS_PROMINENT_MAX);
     const bool fresh =
         self->now_ns - known->report.at_ns < (FRESH_SECONDS + 2 * turn_seconds) * OPERATIONS_SECOND;
     return (struct operations_usage){
@@ -142,13 +154,4 @@ struct operations_usage operations_usage_of(const struct operations *self,
 uint32_t operations_hot_load(const struct operations *self) {
     return (uint32_t)catalog_setting(self->catalog, CATALOG_KEY_RANGES_BUSY_PERCENT) *
            OPERATIONS_LOAD_PER_PERCENT;
-}
-
-bool operations_is_merging(const struct catalog *catalog, const struct shard_descriptor *shard) {
-    if (shard->merge != SHARD_MERGE_NONE) { return true; }
-    if (shard->end == NULL || shard->end->size == 0) { return false; }
-    const struct shard_descriptor *right =
-        shard_map_find(catalog_shard_map((struct catalog *)catalog), bytes_slice(shard->end));
-    if (right != NULL) { right = catalog_shard(catalog, right->id); }
-    return right != NULL && right->merge != SHARD_MERGE_NONE;
 }

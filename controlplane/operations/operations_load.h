@@ -11,6 +11,8 @@
 
 #include "controlplane/operations/operations.h"
 
+enum { OPERATIONS_LOAD_PER_PERCENT = 10000, OPERATIONS_PROMINENT_MAX = OPERATIONS_SIZES_MAX / 2 };
+
 struct operations_usage {
     bool known;     // recently reported for the shard's current epoch; if not, the last report
     uint64_t size;  // in bytes
@@ -22,8 +24,6 @@ struct operations_usage operations_usage_of(const struct operations *self,
 // Returns the load at which a shard is hot: ranges.busy_percent.
 uint32_t operations_hot_load(const struct operations *self);
 
-// Returns whether the shard is either side of a merge.
-bool operations_is_merging(const struct catalog *catalog, const struct shard_descriptor *shard);
 // Returns a voter that has time to lead half of a shard led here; node 0 if there is none.
 struct node_id operations_spare_voter(const struct operations *self,
                                       const struct shard_descriptor *shard);
@@ -40,7 +40,10 @@ struct operations_second {
 void operations_count(struct operations *self, struct shard_id shard, double requests);
 void operations_measure(struct operations *self, const struct operations_second *second);
 
-// Returns whether a shard led here belongs in every heartbeat. Such shards fill at most half of it.
+// Returns whether a shard led here has enough of this node's load to be in every heartbeat.
 bool operations_is_prominent(const struct operations *self, struct shard_id shard);
+// Lists those shards, and returns their number.
+uint32_t operations_prominent(const struct operations *self,
+                              struct shard_id out[OPERATIONS_PROMINENT_MAX]);
 // Adds the load to a heartbeat whose `sizes` have their shard, size and epoch.
 void operations_report_load(const struct operations *self, struct operations_beat *beat);

@@ -95,6 +95,10 @@ void loop_note_work(struct loop *self) {
     if (self->woke_ns == 0) { self->woke_ns = loop_monotonic_ns(); }
 }
 
+uint64_t loop_work_began_ns(const struct loop *self) {
+    return self->woke_ns;
+}
+
 static void on_bell(uv_async_t *bell) {
     struct loop *self = bell->data;
     loop_note_work(self);

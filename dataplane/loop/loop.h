@@ -73,6 +73,8 @@ void loop_destroy(struct loop *self);
 
 // Starts the clock of this turn, unless it runs. For callbacks of handles that others put here.
 void loop_note_work(struct loop *self);
+// Returns when this turn's work began. For the on_turn hook.
+uint64_t loop_work_began_ns(const struct loop *self);
 
 // Runs the task on the loop's thread, soon. STATUS_RESOURCE_EXHAUSTED when the mailbox is full: the
 // caller refuses its own work then, early. STATUS_CANCELLED when the loop has closed its mailbox.

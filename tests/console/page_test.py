@@ -231,6 +231,28 @@ class OtherClustersTest(PageCase):
         self.assertEqual(call("ratesBetween", answer(5, 10), answer(10, 30)), {"failed": 4, "read_buckets": [0, 8]})
         self.assertEqual([call("ratesBetween", answer(5, 10), answer(seconds, 3)) for seconds in (2, 8)], [None, None])
 
+    def test_the_heat_map_shows_what_happened_before_the_page_opened(self):
+        cluster = self.enterContext(Cluster(1)).found().create("shop", 1, 1)
+
+        def ranges_after_load():
+            for _ in range(20):
+                put(cluster.nodes[0], "shop", b"z", b"v")
+            return json.loads(cli("--format", "json", "shard", "hot", "--history", address=cluster.addresses).stdout)["ranges"]
+        wait(ranges_after_load, 60, "recorded load")
+        cli("shard", "split", "16", MARKUP, address=cluster.addresses)
+        wait(lambda: [it for it in ranges_after_load() if it["splits"] and it["rates"][-1]], 60, "load on the right half")
+        self.open(cluster.addresses)
+        browser.shows("#heat .key-to-bars", r"^0 [1-9][\d ]* requests/s")
+        self.assertEqual(browser.value("[...document.querySelectorAll('.heat-keys text')].map(it => it.textContent)"), ["shop ", MARKUP])
+        self.assertEqual(browser.value("[...document.querySelectorAll('.mark.inner')].map(it => it.classList[2])"), ["splits"])
+        browser.value("""(map => map.dispatchEvent(new PointerEvent('pointermove', { bubbles: true, clientX: map.getBoundingClientRect().right - 2,
+                         clientY: map.getBoundingClientRect().bottom - 2 })))(document.querySelector('.heat-map'))""")
+        browser.shows(".readout", f"requests/s · now · 1 shard of shop from {re.escape(MARKUP)} to end")
+        cli("shard", "merge", "16", address=cluster.addresses)
+        browser.shows(".readout", "1 shard of shop from start to end")
+        self.assertEqual(browser.value("document.querySelectorAll('.mark.inner.merges').length"), 1)
+        self.assertEqual(browser.complaints(), [])
+
     def test_the_page_has_the_rights_of_its_user(self):
         cluster = self.enterContext(SecureCluster(1)).found()
         ada = str(cluster.pki.client("ada"))
@@ -239,6 +261,7 @@ class OtherClustersTest(PageCase):
         self.open(cluster.addresses, "--certs", ada)
         browser.shows(".verdict", "^Permission denied .*ada.* operator")
         browser.shows("#nodes", "Permission denied: .*ada")
+        browser.shows("#heat", "Permission denied: .*ada")
         self.assertEqual(browser.texts(".figures"), [])
         browser.photograph("refused")
         cli("--certs", str(cluster.root), "grant", "add", "ada", "operator", address=cluster.addresses)

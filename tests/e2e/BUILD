@@ -48,6 +48,7 @@ TAGS = {
     "cold_test": ["full"],
     "debt_test": ["full"],
     "dev_distance_test": ["full"],
+    "hot_shards_test": ["full"],
     "disk_test": ["full"],
     "distance_test": ["full"],
     "drill_test": ["full"],

@@ -241,6 +241,7 @@ lightcone_cc_library(
         "//txn/apply",
         "//txn/command",
         "//txn/gateway",
+        "//txn/heat",
         "//txn/interactive",
         "//txn/lock",
         "//txn/outbox",

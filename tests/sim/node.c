@@ -480,6 +480,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
                                                  .recover_ns = 8 * plan->disk_slow_ns};
     if (plan->lead_us_max != 0) { config->clock_lead_us_max = plan->lead_us_max; }
     config->operates = plan->operates;
+    config->samples_heat = plan->id >= SIM_PLAN_V11_LOAD;
     if (plan->id < SIM_PLAN_V11_QUEUE) { config->queue_max = 0; }
     config->calls_max = 64;  // a few clients
     config->served_max = 256;

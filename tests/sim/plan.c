@@ -54,6 +54,7 @@ static const struct {
     [SIM_PLAN_V11_SEGMENTS] = {"v11-segments", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_OFFLOAD] = {"v11-offload", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_SHARD_MERGES] = {"v11-shard-merges", CLUSTER_VERSION_11},
+    [SIM_PLAN_V11_LOAD] = {"v11-load", CLUSTER_VERSION_11},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -565,6 +566,7 @@ static void print_features(const struct sim_plan *self) {
     if (self->split_every_ns != 0) { (void)printf(" splits"); }
     if (self->merge_every_ns != 0) { (void)printf(" shard_merges"); }
     if (self->operates) { (void)printf(" driver"); }
+    if (self->request_cost_ns != 0) { (void)printf(" hot-shards"); }
     if (self->retention_ms != 0) { (void)printf(" gc"); }
     if (self->grants) { (void)printf(" grants"); }
     if (self->expiry) { (void)printf(" expiry"); }

@@ -13,7 +13,11 @@
 #include <stdint.h>
 
 enum { SIM_NODES_MAX = 5, SIM_SHARDS_MAX = 6, SIM_KEYS_PER_SHARD_MAX = 6, SIM_CLIENTS_MAX = 8 };
-enum { SIM_SPLITS_MAX = 14, SIM_ALL_SHARDS_MAX = SIM_SHARDS_MAX + SIM_SPLITS_MAX + 1 };
+// Each node may add a split by load after the last planned one.
+enum {
+    SIM_SPLITS_MAX = 14,
+    SIM_ALL_SHARDS_MAX = SIM_SHARDS_MAX + SIM_SPLITS_MAX + SIM_NODES_MAX + 1
+};
 
 enum sim_fault {
     SIM_FAULT_DROP,        // messages are lost, at random, all the time
@@ -100,6 +104,7 @@ enum sim_plan_id {
     SIM_PLAN_V11_SEGMENTS,
     SIM_PLAN_V11_OFFLOAD,
     SIM_PLAN_V11_SHARD_MERGES,
+    SIM_PLAN_V11_LOAD,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -211,6 +216,7 @@ struct sim_plan {
     uint64_t degraded_ns;         // how long workloads go on while some nodes stay broken
     enum sim_storm storm;
     bool operates;              // the driver runs, and a steward gives it orders
+    uint64_t request_cost_ns;   // loop time charged per request; 0 = no shard gets hot
     bool disasters;             // two nodes are lost at once, and shards are recovered
     bool heal_all;              // before liveness is asked for; else only a majority of each group
     uint32_t newest_version;    // that the newest program of the run speaks

@@ -88,6 +88,10 @@ static void draw_services(struct sim_plan *self) {
         feature(self, "shard merges", 85)) {
         self->merge_every_ns = chance(self, "merge bursts", 50) ? 200 * MS : self->fault_ns / 6;
     }
+    if (self->id >= SIM_PLAN_V11_LOAD && self->operates && self->split_every_ns != 0 &&
+        feature(self, "hot shards", 75)) {
+        self->request_cost_ns = between(self, "request cost", MS / 5, MS);
+    }
     if (feature(self, "gc", 50)) {
         self->retention_ms = retentions_ms[between(self, "retention", 0, 4)];
         self->sweeps = true;
@@ -106,6 +110,22 @@ static void draw_services(struct sim_plan *self) {
             self->offload_min = (uint32_t)between(self, "smallest batch", 1, 2);
         }
     }
+}
+
+// A split by load needs several seconds of requests under one leader, and workloads that allow any
+// split key.
+static void draw_load_splits(struct sim_plan *self) {
+    if (self->request_cost_ns == 0 || has_all_features(self) || !chance(self, "load splits", 20)) {
+        return;
+    }
+    self->effects = self->traces = self->streams = self->ids = false;
+    self->txn_client_count = self->talk_percent = 0;
+    self->contention = SIM_CONTENTION_NONE;
+    self->think_ns_max = 10 * MS;
+    self->fault_ns = self->split_every_ns = 16000 * MS;
+    if (self->merge_every_ns != 0) { self->merge_every_ns = self->fault_ns; }
+    self->request_cost_ns = MS;
+    self->fault_every_ns = 4000 * MS;
 }
 
 // The more kinds of faults a run has, the shorter each is: otherwise no quorum would ever form.
@@ -181,5 +201,6 @@ void sim_plan_mix(struct sim_plan *self) {
     draw_workloads(self);
     draw_services(self);
     draw_faults(self);
+    draw_load_splits(self);
     resolve_conflicts(self);
 }

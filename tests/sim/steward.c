@@ -10,6 +10,7 @@
 #include "dataplane/base/checksum.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
+#include "txn/heat/heat_load.h"
 
 #define STEP_NS   UINT64_C(250000000)
 #define BUDGET_NS UINT64_C(2000000000)
@@ -31,6 +32,30 @@ static void write_settings(struct sim_steward *self, struct codec_writer *w) {
         command.items[command.count] = items[command.count];
     }
     catalog_set_encode(w, &command);
+}
+
+static bool wants_load_settings(const struct sim_world *world, const struct catalog *catalog) {
+    return world->plan.request_cost_ns != 0 && !world->clients_stop &&
+           catalog_cluster_version(catalog) >= CLUSTER_VERSION_SHARD_LOAD &&
+           catalog_setting(catalog, CATALOG_KEY_RANGES_BUSY_PERCENT) != 1;
+}
+
+static void write_load_settings(const struct sim_plan *plan, struct codec_writer *w) {
+    const struct catalog_set command = {3,
+                                        {{CATALOG_KEY_SPLITS, plan->halves},
+                                         {CATALOG_KEY_RANGES_BUSY_PERCENT, 1},
+                                         {CATALOG_KEY_RANGES_BUSY_MS, 1000}}};
+    catalog_set_encode(w, &command);
+}
+
+// Requests become free before splits can exceed the number of shards that the checkers track.
+static void charge_requests(const struct sim_world *world) {
+    const bool charges = world->checks.shard_count < SIM_SPLITS_MAX && !world->clients_stop;
+    for (uint32_t i = 0; i < world->plan.node_count && world->plan.request_cost_ns != 0; i++) {
+        if (!world->nodes[i].up) { continue; }
+        heat_set_request_cost(node_core_heat(world->nodes[i].core),
+                              charges ? world->plan.request_cost_ns : 0);
+    }
 }
 
 static bool is_ordered(const struct catalog_node *node) {
@@ -101,6 +126,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     const struct catalog *catalog = sim_newest_catalog(world);
     if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_6) { return; }
     note_driver(world, catalog);
+    charge_requests(world);
     struct sim_node *gateway = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     const struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     if (!self->call.active && gateway->up && !sim_node_is_paused(gateway) &&
@@ -110,6 +136,8 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         codec_writer_init(&w, &self->call.payload);
         if (catalog_setting(catalog, CATALOG_KEY_CATALOG_REPLACE_AFTER_MS) != SHORT_MS) {
             write_settings(self, &w);
+        } else if (wants_load_settings(world, catalog)) {
+            write_load_settings(&world->plan, &w);
         } else if (world->clients_stop) {
             write_end(catalog, &w);
         } else if (!world->plan.disasters || sim_losses_are_recovered(world)) {

@@ -3,8 +3,15 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "heat",
-    srcs = ["heat.c"],
-    hdrs = ["heat.h"],
+    srcs = [
+        "heat.c",
+        "heat_internal.h",
+        "heat_search.c",
+    ],
+    hdrs = [
+        "heat.h",
+        "heat_load.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

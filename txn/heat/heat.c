@@ -5,8 +5,11 @@
 #include "txn/heat/heat.h"
 
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/prng.h"
 #include "txn/command/command_txn.h"
+#include "txn/heat/heat_internal.h"
 
 #include <string.h>
 
@@ -21,13 +24,17 @@ struct slow_shard {
 struct second {
     uint64_t number;  // of the monotonic clock
     uint64_t requests;
+    uint64_t busy_ns;
     struct slow_shard slowest[SLOWEST_MAX];
     struct heat_sample samples[HEAT_SAMPLES_A_SECOND];
+    bool needs_leader[HEAT_SAMPLES_A_SECOND];
 };
 
 struct heat {
     uint64_t created_ns;
     struct prng prng;
+    uint64_t request_cost_ns;
+    struct heat_search *searches;
     struct second seconds[HEAT_SECONDS];
 };
 
@@ -42,12 +49,21 @@ void heat_destroy(struct heat *self) {
     mem_free(self);
 }
 
+void heat_set_request_cost(struct heat *self, uint64_t cost_ns) {
+    self->request_cost_ns = cost_ns;
+}
+
+struct heat_search **heat__searches(struct heat *self) {
+    return &self->searches;
+}
+
 static struct second *second_at(struct heat *self, uint64_t now_ns) {
     const uint64_t number = now_ns / SECOND_NS;
     struct second *second = &self->seconds[number % HEAT_SECONDS];
     if (second->number != number) {
         second->number = number;
         second->requests = 0;
+        second->busy_ns = 0;
         memset(second->slowest, 0, sizeof(second->slowest));
     }
     return second;
@@ -103,18 +119,31 @@ static void offer_keys(struct heat *self, struct heat_sample *sample, enum comma
 
 // --- Notes
 
+bool heat__needs_leader(enum command_kind kind, struct slice payload) {
+    struct command_snapshot snapshot;
+    return kind == COMMAND_COMMIT || kind == COMMAND_PREPARE || MUTANT(FOLLOWER_READS_LOAD) ||
+           (command_snapshot_peek(payload, &snapshot) == STATUS_OK &&
+            command_consistency_is_strong(snapshot.consistency));
+}
+
 void heat_note(struct heat *self, uint64_t now_ns, struct shard_id shard, enum command_kind kind,
                struct slice payload) {
     const bool writes = kind == COMMAND_COMMIT || kind == COMMAND_PREPARE;
     if (!writes && kind != COMMAND_READ && kind != COMMAND_SCAN && kind != COMMAND_COUNT_ROWS) {
         return;
     }
+    if (self->searches != NULL) { heat__search_note(self->searches, shard, kind, payload); }
     struct second *second = second_at(self, now_ns);
     uint64_t place = second->requests++;
     if (place >= HEAT_SAMPLES_A_SECOND) { place = prng_next(&self->prng) % second->requests; }
     if (place >= HEAT_SAMPLES_A_SECOND) { return; }
     second->samples[place] = (struct heat_sample){.shard = shard, .writes = writes};
+    second->needs_leader[place] = heat__needs_leader(kind, payload);
     offer_keys(self, &second->samples[place], kind, payload);
+}
+
+void heat_note_busy(struct heat *self, uint64_t now_ns, uint64_t busy_ns) {
+    second_at(self, now_ns)->busy_ns += busy_ns;
 }
 
 void heat_note_time(struct heat *self, uint64_t now_ns, struct shard_id shard, uint64_t took_ns) {
@@ -145,6 +174,20 @@ void heat_each(const struct heat *self, uint64_t now_ns,
                   (double)second->requests / (double)count * 1e9 / (double)span_ns);
         }
     }
+}
+
+struct heat_totals heat_of_second(const struct heat *self, uint64_t number,
+                                  void (*count)(void *ctx, struct shard_id shard, double requests),
+                                  void *ctx) {
+    const struct second *second = &self->seconds[number % HEAT_SECONDS];
+    if (second->number != number) { return (struct heat_totals){0}; }
+    const uint64_t samples = min_u64(second->requests, HEAT_SAMPLES_A_SECOND);
+    for (uint64_t i = 0; i < samples; i++) {
+        if (!second->needs_leader[i]) { continue; }
+        count(ctx, second->samples[i].shard, (double)second->requests / (double)samples);
+    }
+    return (struct heat_totals){second->requests,
+                                second->busy_ns + second->requests * self->request_cost_ns};
 }
 
 uint64_t heat_slowest_ns(const struct heat *self, uint64_t now_ns, struct shard_id shard) {

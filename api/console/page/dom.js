@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Builds elements, and brings the document in line with them. A string always becomes a text node.
 
-const SHAPES = new Set(['svg', 'rect', 'polyline', 'path']);
+const SHAPES = new Set(['svg', 'rect', 'polyline', 'path', 'text', 'tspan']);
 
 // The name may carry classes: 'td.number.dim'. Children and attributes that are null or false are left out.
 export function h(name, ...children) {

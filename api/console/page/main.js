@@ -4,6 +4,7 @@ import { show } from './dom.js';
 import { askWhatIsDue, beginDrawing, feed, hurry, listener } from './feed.js';
 import { span } from './format.js';
 import { drawHealth } from './health.js';
+import { drawHeatMap } from './heat_map.js';
 import { drawNodes } from './nodes.js';
 import { drawRegions } from './regions.js';
 import { drawShards } from './shards.js';
@@ -11,7 +12,8 @@ import { drawCapacity, drawKeyspaces } from './storage.js';
 import { drawTraffic } from './traffic.js';
 import { drawHot, drawOperations, drawOutbox, drawSlow } from './work.js';
 
-const PARTS = [drawHealth, drawNodes, drawTraffic, drawCapacity, drawKeyspaces, drawRegions, drawOperations, drawShards, drawSlow, drawHot, drawOutbox];
+const PARTS = [drawHealth, drawNodes, drawTraffic, drawCapacity, drawKeyspaces, drawRegions, drawOperations, drawShards, drawHeatMap,
+  drawSlow, drawHot, drawOutbox];
 const [pause, refresh] = ['pause', 'refresh'].map(id => document.getElementById(id));
 let paused = false;
 let failing = false;

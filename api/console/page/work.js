@@ -46,7 +46,7 @@ export function drawSlow() {
 }
 
 export function drawHot() {
-  panel('hot', 'Hot spots (last 10 s)', 'shard hot', feed('hot'), ({ shards, keys }) => {
+  panel('hot', 'Hot spots (last 10 s)', 'shard hot', feed('hot'), ({ shards, keys, hot_shards: hotShards }) => {
     if (!shards.length) return empty('No requests.');
     const total = it => it.reads_per_second + it.writes_per_second;
     const top = largest([...shards, ...keys], total);
@@ -56,7 +56,8 @@ export function drawHot() {
     return [table(['Shard', 'Keyspace', 'Key', '>Reads/s', '>Writes/s', ''], [
       shards.slice(0, ROWS.hot).map(it => row(it, h('td.dim', 'all keys'))),
       keys.slice(0, ROWS.hot).map(it => row(it, h('td.key', { title: key(it, 'key') }, key(it, 'key'), it.key_is_cut && '…')))]),
-    h('p.caveat.key-to-bars', h('span', h('i.swatch.main'), 'writes'), h('span', h('i.swatch.rest'), 'reads'), !keys.length && 'No hot keys.')];
+    h('p.caveat.key-to-bars', h('span', h('i.swatch.main'), 'writes'), h('span', h('i.swatch.rest'), 'reads'), !keys.length && 'No hot keys.'),
+    hotShards.map(it => h('p.caveat.advice', 'Shard ', shardLink(it.shard), ` uses ${it.load_percent} % of node ${it.node}'s shard loop. ${it.advice}`))];
   });
 }
 

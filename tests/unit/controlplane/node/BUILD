@@ -4,6 +4,18 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 package(default_visibility = ["//tests/mutants:__pkg__"])
 
 lightcone_cc_test(
+    name = "node_load_test",
+    srcs = ["node_load_test.c"],
+    deps = [
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//tests/sim:fleet",
+        "//txn/heat",
+    ],
+)
+
+lightcone_cc_test(
     name = "node_watchdog_test",
     srcs = ["node_watchdog_test.c"],
     deps = [

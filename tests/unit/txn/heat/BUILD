@@ -10,3 +10,14 @@ lightcone_cc_test(
         "//txn/heat",
     ],
 )
+
+lightcone_cc_test(
+    name = "heat_load_test",
+    srcs = ["heat_load_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        "//dataplane/base",
+        "//txn/command",
+        "//txn/heat",
+    ],
+)

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+// Feeds each finished second of txn/heat to the operations, and searches each hot shard for a split
+// key. node_split.c carries out the split; this file then transfers the right half.
+#include "controlplane/node/node_load.h"
+
+#include "controlplane/catalog/catalog_range.h"
+#include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/operations/operations_load.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_split.h"
+#include "txn/heat/heat_load.h"
+
+#define MS                  UINT64_C(1000000)
+#define SECOND              (1000 * MS)
+#define ROUND_NS_MAX        (10 * SECOND)
+#define TRANSFER_RETRY_NS   (20 * MS)
+#define TRANSFER_TIMEOUT_NS (5 * SECOND)  // after that, the leader balancer takes over
+
+struct hot {
+    struct shard_id shard;
+    uint64_t epoch;
+    uint64_t since_ns;
+    uint64_t round_ns;  // when the search's current round began
+    struct heat_search *search;
+    enum heat_verdict verdict;
+    struct bytes *key;  // of the verdict
+};
+
+struct node_load {
+    struct node_core *core;
+    struct operations *operations;
+    struct operations_history *history;
+    uint64_t second;  // the next to be measured
+    uint32_t hot_count;
+    struct hot hot[NODE_HOT_SHARDS_MAX];
+    struct {
+        struct timer timer;
+        struct shard_id shard;
+        struct node_id to;
+        uint64_t deadline_ns;
+    } transfer;
+};
+
+bool node_core__measures_load(const struct node_core *core) {
+    return core->heat != NULL && env_has_version(core->config.env, CLUSTER_VERSION_SHARD_LOAD);
+}
+
+static uint64_t busy_ns(const struct node_load *self) {
+    return catalog_setting(self->core->catalog, CATALOG_KEY_RANGES_BUSY_MS) * MS;
+}
+
+// --- Hot shards
+
+static bool is_hot(const struct node_load *self, const struct shard_descriptor *shard) {
+    if (!operations_is_prominent(self->operations, shard->id)) { return false; }
+    const struct operations_usage usage = operations_usage_of(self->operations, shard);
+    return usage.known && usage.load >= operations_hot_load(self->operations);
+}
+
+// Returns NULL if the shard has cooled down, changed its range or lost its leadership.
+static const struct shard_descriptor *still_hot(const struct node_load *self,
+                                                const struct hot *hot) {
+    const struct shard_descriptor *shard = catalog_shard(self->core->catalog, hot->shard);
+    return shard != NULL && shard->epoch == hot->epoch && is_hot(self, shard) ? shard : NULL;
+}
+
+static void forget(struct node_load *self, struct hot *hot) {
+    heat_search_stop(self->core->heat, hot->search);
+    bytes_unref(hot->key);
+    *hot = self->hot[--self->hot_count];
+}
+
+static void track(struct node_load *self, const struct shard_descriptor *shard, uint64_t now_ns) {
+    for (uint32_t i = 0; i < self->hot_count; i++) {
+        if (shard_id_equal(self->hot[i].shard, shard->id)) { return; }
+    }
+    if (self->hot_count == NODE_HOT_SHARDS_MAX) { return; }
+    self->hot[self->hot_count++] =
+        (struct hot){shard->id, shard->epoch, now_ns, now_ns,
+                     .search = heat_search_start(self->core->heat, shard->id)};
+}
+
+static void update_hot_shards(struct node_load *self, uint64_t now_ns) {
+    for (uint32_t i = self->hot_count; i > 0; i--) {
+        struct hot *hot = &self->hot[i - 1];
+        if (still_hot(self, hot) == NULL) {
+            forget(self, hot);
+        } else if (now_ns - hot->round_ns >= min_u64(ROUND_NS_MAX, busy_ns(self) / 2)) {
+            hot->round_ns = now_ns;
+            bytes_unref(hot->key);
+            hot->verdict = heat_search_round(hot->search, &hot->key);
+        }
+    }
+    struct shard_id prominent[OPERATIONS_PROMINENT_MAX];
+    const uint32_t count = operations_prominent(self->operations, prominent);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct shard_descriptor *shard = catalog_shard(self->core->catalog, prominent[i]);
+        if (shard != NULL && is_hot(self, shard)) { track(self, shard, now_ns); }
+    }
+}
+
+// Returns why the shard cannot split now, or NULL if it can.
+static const char *obstacle(const struct node_load *self, const struct hot *hot,
+                            const struct shard_descriptor *shard) {
+    const struct catalog *catalog = self->core->catalog;
+    if (hot->verdict == HEAT_HOT_KEY) { return "hot_key"; }
+    if (hot->verdict == HEAT_SEQUENTIAL) { return "sequential"; }
+    if (hot->verdict == HEAT_SPANNING) { return "spanning"; }
+    if (!catalog_setting(catalog, CATALOG_KEY_SPLITS) ||
+        !catalog_setting(catalog, CATALOG_KEY_LEADERS)) {
+        return "disabled";
+    }
+    if (catalog_shard_count(catalog) >= CATALOG_SPLIT_SHARDS_MAX) { return "shard_limit"; }
+    const struct replica *replica = replica_table_find(self->core->table, shard->id);
+    struct err err;
+    if (replica == NULL || !node_core__can_split(self->core, replica) ||
+        replica_may_split(replica, &err) != STATUS_OK) {
+        return "changing";
+    }
+    // The start of a scan may lie outside the shard, or not be a valid key.
+    const struct shard_range range = shard_range_of(shard);
+    if (hot->verdict != HEAT_SPLITS || !shard_range_splits_at(&range, bytes_slice(hot->key)) ||
+        command_key_check(bytes_slice(hot->key), &err) != STATUS_OK) {
+        return "observing";
+    }
+    if (operations_spare_voter(self->operations, shard).v == 0) { return "no_spare_node"; }
+    return hot->round_ns - hot->since_ns >= busy_ns(self) || MUTANT(SPLIT_ON_BURST) ? NULL
+                                                                                    : "observing";
+}
+
+uint32_t node_core_hot_shards(const struct node_core *core,
+                              struct node_hot_shard out[NODE_HOT_SHARDS_MAX]) {
+    const struct node_load *self = core->load;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < self->hot_count; i++) {
+        const struct shard_descriptor *shard = still_hot(self, &self->hot[i]);
+        if (shard == NULL) { continue; }
+        const char *reason = obstacle(self, &self->hot[i], shard);
+        const uint32_t load = operations_usage_of(self->operations, shard).load;
+        out[count++] = (struct node_hot_shard){
+            shard, (uint32_t)min_u64(load / OPERATIONS_LOAD_PER_PERCENT, 100),
+            reason != NULL ? reason : "observing", bytes_slice(self->hot[i].key)};
+    }
+    return count;
+}
+
+// --- Splits
+
+struct bytes *node_core__load_split_key(struct node_core *core, struct shard_id *out_shard,
+                                        struct node_id *out_to) {
+    struct node_load *self = core->load;
+    // Until then, heartbeats may not show the load that the previous split has moved.
+    if (env_now(core->config.env) < self->transfer.deadline_ns) { return NULL; }
+    for (uint32_t i = 0; i < self->hot_count; i++) {
+        struct hot *hot = &self->hot[i];
+        const struct shard_descriptor *shard = still_hot(self, hot);
+        if (shard == NULL || obstacle(self, hot, shard) != NULL) { continue; }
+        hot->verdict = HEAT_UNDECIDED;  // one attempt per round
+        *out_shard = shard->id;
+        *out_to = operations_spare_voter(self->operations, shard);
+        return bytes_ref(hot->key);
+    }
+    return NULL;
+}
+
+// The right half first has to elect this node.
+static void on_transfer_due(void *ctx) {
+    struct node_load *self = ctx;
+    const uint64_t now_ns = env_now(self->core->config.env);
+    struct replica *replica = replica_table_find(self->core->table, self->transfer.shard);
+    if (replica == NULL || now_ns >= self->transfer.deadline_ns || MUTANT(SPLIT_KEEPS_RIGHT)) {
+        return;
+    }
+    if (!replica_is_ready(replica) || replica_transfer(replica, self->transfer.to) != STATUS_OK) {
+        timer_by(&self->core->timers, &self->transfer.timer, now_ns + TRANSFER_RETRY_NS);
+    }
+}
+
+void node_core__load_split_done(struct node_core *core, struct shard_id left, struct shard_id right,
+                                struct node_id to) {
+    struct node_load *self = core->load;
+    const uint64_t now_ns = env_now(core->config.env);
+    MARK("node.split_by_load");
+    LOG_INFO("node.split.by_load", LOG_U64("shard", left.v), LOG_U64("right", right.v),
+             LOG_U64("to", to.v));
+    self->transfer.shard = right;
+    self->transfer.to = to;
+    self->transfer.deadline_ns = now_ns + TRANSFER_TIMEOUT_NS;
+    timer_by(&core->timers, &self->transfer.timer, now_ns);
+}
+
+// --- Measuring
+
+static void count_requests(void *ctx, struct shard_id shard, double requests) {
+    operations_count(ctx, shard, requests);
+}
+
+void node_core__load_measure(struct node_core *core, uint64_t now_ns) {
+    struct node_load *self = core->load;
+    const uint64_t current = now_ns / SECOND;
+    if (!node_core__measures_load(core) || self->second == current) { return; }
+    if (current - self->second >= HEAT_SECONDS) { self->second = current - HEAT_SECONDS + 1; }
+    for (; self->second < current; self->second++) {
+        const struct heat_totals totals =
+            heat_of_second(core->heat, self->second, count_requests, self->operations);
+        operations_measure(
+            self->operations,
+            &(struct operations_second){self->second * SECOND, totals.busy_ns, totals.requests});
+    }
+    update_hot_shards(self, now_ns);
+    // While the catalog catches up after a restart, old splits would look new.
+    if (node_core_is_current(core)) { operations_history_record(self->history); }
+}
+
+const struct operations_history *node_core_load_history(const struct node_core *core) {
+    return node_core__measures_load(core) ? core->load->history : NULL;
+}
+
+void node_core__load_create(struct node_core *core, struct operations *operations) {
+    struct node_load *self = mem_alloc(sizeof(*self));
+    *self = (struct node_load){core, operations, operations_history_create(operations),
+                               .second = core->started_ns / SECOND,
+                               .transfer.timer = {.fire = on_transfer_due, .ctx = self}};
+    core->load = self;
+}
+
+void node_core__load_destroy(struct node_core *core) {
+    struct node_load *self = core->load;
+    timer_stop(&core->timers, &self->transfer.timer);
+    while (self->hot_count > 0) {
+        forget(self, &self->hot[0]);
+    }
+    operations_history_destroy(self->history);
+    mem_free(self);
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+// Splits by load on three nodes in virtual time. Each request costs a millisecond of loop time.
+#include "controlplane/node/node_load.h"
+
+#include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_split.h"
+#include "dataplane/base/mark.h"
+#include "tests/sim/fleet.h"
+#include "txn/heat/heat_load.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
+#define SECOND_NS UINT64_C(1000000000)
+enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, SECOND = 1000 };
+
+static struct fleet *fleet;
+static uint32_t requests;
+
+static void set(enum catalog_key key, uint64_t value) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_encode(&w, &(struct catalog_set){1, {{key, value}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
+static int setup(void **state) {
+    (void)state;
+    fleet = fleet_create(3);
+    fleet_run(fleet, 5 * SECOND);
+    assert_int_equal(fleet_keyspace(fleet, "some", 1), STATUS_OK);
+    set(CATALOG_KEY_RANGES_BUSY_PERCENT, 2);
+    fleet_run(fleet, 3 * SECOND);
+    for (uint32_t node = 1; node <= 3; node++) {
+        heat_set_request_cost(node_core_heat(fleet->nodes[node].core), SECOND_NS / 1000);
+    }
+    mark_reset_all();
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fleet_destroy(fleet);
+    return 0;
+}
+
+static uint32_t leader_of(uint64_t shard) {
+    uint64_t term = 0;
+    return replica_leader(fleet_replica(fleet, 1, shard), &term).v;
+}
+
+// Cycles through `keys` keys until a shard has split by load. Returns false if none did in time.
+static bool splits_within(uint32_t seconds, uint32_t keys) {
+    const uint64_t end_ns = fleet->now_ns + seconds * SECOND_NS;
+    while (fleet->now_ns < end_ns && mark_count("node.split_by_load") == 0) {
+        char key[16] = {[3] = 1};
+        (void)snprintf(key + 4, sizeof(key) - 4, "%05u", requests++ % keys);
+        assert_int_equal(fleet_get(fleet, 1, slice_make(key, 9)), 0);
+        fleet_run(fleet, 10);
+    }
+    return mark_count("node.split_by_load") > 0;
+}
+
+static struct slice expect_reason(const char *reason) {
+    struct node_hot_shard hot[NODE_HOT_SHARDS_MAX];
+    assert_int_equal(node_core_hot_shards(fleet->nodes[leader_of(LEFT)].core, hot), 1);
+    assert_string_equal(hot[0].reason, reason);
+    return hot[0].key;
+}
+
+static void test_node_load_splits_after_a_minute_and_transfers_the_right_half(void **state) {
+    (void)state;
+    assert_false(splits_within(58, 4));
+    (void)expect_reason("observing");
+    assert_true(splits_within(20, 4));
+    fleet_run(fleet, SECOND / 2);
+    assert_true(slice_equal(bytes_slice(replica_descriptor(fleet_replica(fleet, 1, RIGHT))->start),
+                            KEY("00002")));
+    assert_int_not_equal(leader_of(RIGHT), 0);
+    assert_int_not_equal(leader_of(RIGHT), leader_of(LEFT));
+}
+
+static void test_node_load_explains_why_a_shard_stays_whole(void **state) {
+    (void)state;
+    set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
+    assert_false(splits_within(20, 1));
+    assert_true(slice_equal(expect_reason("hot_key"), KEY("00000")));
+    assert_false(splits_within(20, UINT32_MAX));
+    (void)expect_reason("sequential");
+    set(CATALOG_KEY_SPLITS, 0);
+    assert_false(splits_within(20, 4));
+    (void)expect_reason("disabled");
+    set(CATALOG_KEY_SPLITS, 1);
+    assert_true(splits_within(10, 4));
+}
+
+static enum status split_status;
+
+static void on_split(struct node_split_call *call, enum status status,
+                     const struct command_split *answer, struct slice text) {
+    (void)call, (void)answer, (void)text;
+    split_status = status;
+}
+
+static enum status split(struct slice key) {
+    struct node_split_call call = {key, .deadline_ns = fleet->now_ns + SECOND_NS, .done = on_split};
+    split_status = STATUS_COUNT;
+    node_core_split(fleet->nodes[1].core, &call);
+    fleet->nodes[1].touched = true;
+    fleet_run(fleet, 2 * SECOND);
+    return split_status;
+}
+
+// The right shard has not really ceded, so the merge never finishes.
+static void test_node_load_splits_no_shard_of_a_merging_pair(void **state) {
+    (void)state;
+    set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
+    assert_int_equal(split(KEY("m")), STATUS_OK);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_report_cede_encode(&w, (struct shard_id){RIGHT}, 2);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    assert_false(splits_within(20, 4));
+    (void)expect_reason("changing");
+    assert_int_equal(split(KEY("c")), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(split(KEY("t")), STATUS_FAILED_PRECONDITION);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            test_node_load_splits_after_a_minute_and_transfers_the_right_half, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_node_load_explains_why_a_shard_stays_whole, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_node_load_splits_no_shard_of_a_merging_pair, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which workloads have a split key, and which requests count as load.
+#include "txn/heat/heat_load.h"
+
+#include "dataplane/base/prng.h"
+#include "txn/command/command.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define SHARD ((struct shard_id){16})
+// Keys differ only beyond what the node's sample keeps of them.
+enum { KEY_SIZE = 2 * HEAT_KEY_SIZE_MAX, REQUESTS = 2000, KEYS = 1000 };
+
+static struct heat *heat;
+static struct heat_search *search;
+static struct buf payload;
+static struct prng prng;
+static uint64_t found;  // the key of the latest verdict
+
+static int setup(void **state) {
+    (void)state;
+    heat = heat_create(0);
+    search = heat_search_start(heat, SHARD);
+    buf_init(&payload, 1 << 12);
+    prng_init(&prng, 1);
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    heat_search_stop(heat, search);
+    heat_destroy(heat);
+    buf_deinit(&payload);
+    return 0;
+}
+
+static struct slice key_of(uint64_t number, uint8_t key[KEY_SIZE]) {
+    key[3] = 1;
+    key[KEY_SIZE - 2] = (uint8_t)(number >> 8);
+    key[KEY_SIZE - 1] = (uint8_t)number;
+    return slice_make(key, KEY_SIZE);
+}
+
+static void get(uint64_t number, enum command_consistency consistency) {
+    const struct slice key = key_of(number, (uint8_t[KEY_SIZE]){0});
+    struct codec_writer w = codec_rewrite(&payload);
+    command_read_encode(&w, &(struct command_read){{.consistency = consistency}, 1, &key});
+    heat_note(heat, 0, SHARD, COMMAND_READ, buf_slice(&payload));
+}
+
+static void put_pair(uint64_t first, uint64_t second) {
+    const struct command_mutation puts[] = {
+        {COMMAND_PUT, .key = key_of(first, (uint8_t[KEY_SIZE]){0})},
+        {COMMAND_PUT, .key = key_of(second, (uint8_t[KEY_SIZE]){0})}};
+    struct codec_writer w = codec_rewrite(&payload);
+    command_commit_encode(&w,
+                          &(struct command_commit){{{1}}, .mutation_count = 2, .mutations = puts});
+    heat_note(heat, 0, SHARD, COMMAND_COMMIT, buf_slice(&payload));
+}
+
+// Every round after the first must have the verdict.
+static void expect(void (*request)(uint64_t number), enum heat_verdict expected) {
+    for (uint64_t round = 0; round < 10; round++) {
+        for (uint64_t i = 0; i < REQUESTS; i++) {
+            request(round * REQUESTS + i);
+        }
+        struct bytes *key = NULL;
+        const enum heat_verdict verdict = heat_search_round(search, &key);
+        if (key != NULL) { found = key->data[KEY_SIZE - 2] * 256U + key->data[KEY_SIZE - 1]; }
+        bytes_unref(key);
+        assert_true(round == 0 ? verdict != HEAT_SPLITS : verdict == expected);
+    }
+}
+
+static void skewed(uint64_t number) {
+    const uint64_t key = prng_below(&prng, number % 10 == 0 ? KEYS : KEYS / 10);
+    put_pair(key + 1, key);
+}
+
+static void test_heat_splits_where_the_requests_halve(void **state) {
+    (void)state;
+    expect(skewed, HEAT_SPLITS);
+    assert_in_range(found, 45, 65);
+}
+
+static void two_keys(uint64_t number) {
+    get(number % 5 < 3 ? 7 : 9, COMMAND_STRONG);
+}
+
+static void test_heat_separates_two_hot_keys(void **state) {
+    (void)state;
+    expect(two_keys, HEAT_SPLITS);
+    assert_int_equal(found, 9);
+}
+
+static void one_key(uint64_t number) {
+    get(number % 5 == 0 ? prng_below(&prng, KEYS) : 500, COMMAND_STRONG);
+}
+
+static void test_heat_names_a_hot_key(void **state) {
+    (void)state;
+    expect(one_key, HEAT_HOT_KEY);
+    assert_int_equal(found, 500);
+}
+
+static void ascending(uint64_t number) {
+    get(number, COMMAND_STRONG);
+}
+
+static void test_heat_does_not_split_ascending_keys(void **state) {
+    (void)state;
+    expect(ascending, HEAT_SEQUENTIAL);
+}
+
+static void row_and_index(uint64_t number) {
+    put_pair(number % KEYS, KEYS + prng_below(&prng, KEYS));
+}
+
+static void test_heat_does_not_split_transactions_apart(void **state) {
+    (void)state;
+    expect(row_and_index, HEAT_SPANNING);
+}
+
+static void leaderless(uint64_t number) {
+    get(number % KEYS, COMMAND_ANY);
+    heat_note(heat, 0, SHARD, COMMAND_RENEW, SLICE_EMPTY);
+}
+
+static void add_up(void *ctx, struct shard_id shard, double requests) {
+    (void)shard;
+    *(double *)ctx += requests;
+}
+
+static void test_heat_renewals_and_follower_reads_are_no_load(void **state) {
+    (void)state;
+    expect(leaderless, HEAT_UNDECIDED);
+    expect(ascending, HEAT_SEQUENTIAL);
+    heat_note_busy(heat, 0, 5);
+    double requests = 0;
+    const struct heat_totals totals = heat_of_second(heat, 0, add_up, &requests);
+    assert_int_equal(totals.requests, 20 * REQUESTS);
+    assert_int_equal(totals.busy_ns, 5);
+    assert_in_range((uint64_t)requests, 8 * REQUESTS, 12 * REQUESTS);
+    assert_int_equal(heat_of_second(heat, HEAT_SECONDS, add_up, &requests).requests, 0);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_heat_splits_where_the_requests_halve, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_heat_separates_two_hot_keys, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_heat_names_a_hot_key, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_heat_does_not_split_ascending_keys, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_heat_does_not_split_transactions_apart, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_heat_renewals_and_follower_reads_are_no_load, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

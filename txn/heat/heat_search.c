@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+// A search has its own reservoir, because the node's sample holds one truncated key per request.
+// This one holds the smallest and largest key in full, and exists only while its shard is hot.
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/base/prng.h"
+#include "txn/command/command_txn.h"
+#include "txn/heat/heat_internal.h"
+
+enum { SAMPLES_MAX = 256, SAMPLES_MIN = 32, SIDE_PERCENT_MAX = 75, SPANNING_PERCENT_MAX = 25 };
+
+struct heat_search {
+    struct heat_search *next;
+    struct shard_id shard;
+    struct prng prng;
+    struct bytes *median;  // of the previous round; NULL = it had none
+    uint64_t requests;
+    uint32_t count;
+    struct span {
+        struct bytes *low;
+        struct bytes *high;
+    } samples[SAMPLES_MAX];
+};
+
+static void release(const struct span *sample) {
+    bytes_unref(sample->low);
+    bytes_unref(sample->high);
+}
+
+static void clear(struct heat_search *self) {
+    while (self->count > 0) {
+        release(&self->samples[--self->count]);
+    }
+    self->requests = 0;
+    bytes_unref(self->median);
+    self->median = NULL;
+}
+
+struct heat_search *heat_search_start(struct heat *heat, struct shard_id shard) {
+    struct heat_search *self = mem_alloc(sizeof(*self));
+    self->shard = shard;
+    prng_init(&self->prng, shard.v);
+    self->next = *heat__searches(heat);
+    *heat__searches(heat) = self;
+    return self;
+}
+
+void heat_search_stop(struct heat *heat, struct heat_search *search) {
+    struct heat_search **link = heat__searches(heat);
+    while (*link != search) {
+        link = &(*link)->next;
+    }
+    *link = search->next;
+    clear(search);
+    mem_free(search);
+}
+
+// --- Sampling
+
+static bool span_of_read(struct slice payload, struct slice *low, struct slice *high) {
+    struct command_read_reader reader;
+    if (command_read_open(&reader, payload) != STATUS_OK) { return false; }
+    for (uint32_t i = 0; i < reader.key_count; i++) {
+        struct slice key;
+        if (command_read_next(&reader, &key) != STATUS_OK) { return false; }
+        if (i == 0 || slice_compare(key, *low) < 0) { *low = key; }
+        if (i == 0 || slice_compare(key, *high) > 0) { *high = key; }
+    }
+    return reader.key_count > 0;
+}
+
+// A scan counts at its start: its row limit usually stops it long before its end key.
+static bool span_of(enum command_kind kind, struct slice payload, struct slice *low,
+                    struct slice *high) {
+    struct command_prepare_view prepare;
+    struct command_scan scan;
+    if (kind == COMMAND_READ) { return span_of_read(payload, low, high); }
+    if (kind == COMMAND_COMMIT) { return command_commit_span(payload, low, high) == STATUS_OK; }
+    if (kind == COMMAND_PREPARE) {
+        return command_prepare_decode(payload, &prepare) == STATUS_OK &&
+               command_commit_span(prepare.part, low, high) == STATUS_OK;
+    }
+    if (command_scan_decode(payload, &scan) != STATUS_OK) { return false; }
+    *low = *high = scan.start;
+    return true;
+}
+
+void heat__search_note(struct heat_search *list, struct shard_id shard, enum command_kind kind,
+                       struct slice payload) {
+    struct heat_search *self = list;
+    while (self != NULL && !shard_id_equal(self->shard, shard)) {
+        self = self->next;
+    }
+    if (self == NULL || !heat__needs_leader(kind, payload)) { return; }
+    self->requests++;
+    const bool full = self->count == SAMPLES_MAX;
+    const uint64_t place = full ? prng_next(&self->prng) % self->requests : self->count;
+    struct slice low = SLICE_EMPTY;
+    struct slice high = SLICE_EMPTY;
+    if (place >= SAMPLES_MAX || !span_of(kind, payload, &low, &high)) { return; }
+    if (full) { release(&self->samples[place]); }
+    self->count += !full;
+    self->samples[place] = (struct span){bytes_copy(low), bytes_copy(high)};
+}
+
+// --- Verdicts
+
+// Returns the samples on the busier side of a split at `key`, or UINT32_MAX if that split is not
+// worthwhile. A request with keys on both sides counts on both.
+static uint32_t busier_side(const struct heat_search *self, const struct bytes *key) {
+    uint32_t left = 0;
+    uint32_t right = 0;
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct span *sample = &self->samples[i];
+        const struct bytes *high = MUTANT(SPLIT_SPANNED) ? sample->low : sample->high;
+        left += slice_compare(bytes_slice(sample->low), bytes_slice(key)) < 0;
+        right += slice_compare(bytes_slice(high), bytes_slice(key)) >= 0;
+    }
+    const uint32_t busier = left > right ? left : right;
+    const uint32_t spanning = left + right - self->count;
+    if (spanning * 100 > self->count * SPANNING_PERCENT_MAX) { return UINT32_MAX; }
+    return busier * 100 <= self->count * SIDE_PERCENT_MAX || MUTANT(SPLIT_HOT_KEY) ? busier
+                                                                                   : UINT32_MAX;
+}
+
+// Both return NULL if there is no such key.
+static struct bytes *median_of(const struct heat_search *self) {
+    struct bytes *best = NULL;
+    uint32_t least = UINT32_MAX;
+    for (uint32_t i = 0; i < self->count; i++) {
+        const uint32_t busier = busier_side(self, self->samples[i].low);
+        if (busier < least) {
+            least = busier;
+            best = self->samples[i].low;
+        }
+    }
+    return best;
+}
+
+static struct bytes *hot_key_of(const struct heat_search *self) {
+    for (uint32_t i = 0; i < 2 * self->count; i++) {
+        struct bytes *key = i % 2 == 0 ? self->samples[i / 2].low : self->samples[i / 2].high;
+        uint32_t uses = 0;
+        for (uint32_t k = 0; k < self->count; k++) {
+            uses += slice_equal(bytes_slice(self->samples[k].low), bytes_slice(key)) ||
+                    slice_equal(bytes_slice(self->samples[k].high), bytes_slice(key));
+        }
+        if (2 * uses > self->count) { return key; }
+    }
+    return NULL;
+}
+
+static enum heat_verdict verdict_of(const struct heat_search *self, struct bytes *median,
+                                    struct bytes **out_key) {
+    if (self->median != NULL &&
+        (busier_side(self, self->median) != UINT32_MAX || MUTANT(SPLIT_UNVERIFIED))) {
+        *out_key = self->median;
+        return HEAT_SPLITS;
+    }
+    *out_key = hot_key_of(self);
+    if (*out_key != NULL) { return HEAT_HOT_KEY; }
+    if (median == NULL) { return HEAT_SPANNING; }
+    *out_key = median;
+    return self->median != NULL ? HEAT_SEQUENTIAL : HEAT_UNDECIDED;
+}
+
+enum heat_verdict heat_search_round(struct heat_search *self, struct bytes **out_key) {
+    *out_key = NULL;
+    if (self->count < SAMPLES_MIN) { return HEAT_UNDECIDED; }
+    struct bytes *median = median_of(self);
+    const enum heat_verdict verdict = verdict_of(self, median, out_key);
+    if (*out_key != NULL) { (void)bytes_ref(*out_key); }
+    if (median != NULL) { (void)bytes_ref(median); }
+    clear(self);
+    self->median = median;
+    return verdict;
+}
