@@ -32,6 +32,7 @@ lightcone_cc_library(
         "//txn/command",
     ],
 ) for name in [
+    "apply_absorb_test",
     "apply_expiry_test",
     "apply_journal_test",
     "apply_merge_test",
