@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ANY "any"
+#define ANY  "any"
+#define NONE "none"
 
 enum { RETENTION_MS_MIN = 10000 };
 
@@ -20,7 +21,28 @@ Lightcone__V1__Policy *admin__policy(struct admin_call *call,
     out->survive = admin__text(call, catalog_survive_name(policy->survive));
     out->regions = admin__text(call, policy->allowed[0] != '\0' ? policy->allowed : ANY);
     out->leaders = admin__text(call, policy->leaders[0] != '\0' ? policy->leaders : ANY);
+    out->read_regions = admin__text(call, policy->readers);
+    out->max_read_age_ms = policy->max_read_age_ms;
     return out;
+}
+
+static enum status take_read_fields(const Lightcone__V1__Policy *given,
+                                    struct catalog_alter_keyspace *out, struct err *err) {
+    if (given->max_read_age_ms != 0 && given->no_max_read_age) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "max_read_age: set either max_read_age_ms or no_max_read_age, not both");
+    }
+    if (strcmp(given->read_regions, ANY) == 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "read_regions: expected region names or none");
+    }
+    (void)snprintf(out->policy.readers, sizeof(out->policy.readers), "%s",
+                   strcmp(given->read_regions, NONE) != 0 ? given->read_regions : "");
+    out->policy.max_read_age_ms = given->max_read_age_ms;
+    if (given->read_regions[0] != '\0') { out->sets |= CATALOG_POLICY_READERS; }
+    if (given->max_read_age_ms != 0 || given->no_max_read_age) {
+        out->sets |= CATALOG_POLICY_READ_AGE;
+    }
+    return STATUS_OK;
 }
 
 enum status admin__take_policy(const Lightcone__V1__Policy *given,
@@ -28,7 +50,8 @@ enum status admin__take_policy(const Lightcone__V1__Policy *given,
     struct catalog_policy *policy = &out->policy;
     if (given == NULL) { return err_set(err, STATUS_INVALID_ARGUMENT, "policy: required"); }
     if (strlen(given->regions) >= CATALOG_REGIONS_SIZE ||
-        strlen(given->leaders) >= CATALOG_REGIONS_SIZE) {
+        strlen(given->leaders) >= CATALOG_REGIONS_SIZE ||
+        strlen(given->read_regions) >= CATALOG_REGIONS_SIZE) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "a list of regions must be at most %d bytes",
                        CATALOG_REGIONS_SIZE - 1);
     }
@@ -46,7 +69,7 @@ enum status admin__take_policy(const Lightcone__V1__Policy *given,
     if (given->survive[0] != '\0') { out->sets |= CATALOG_POLICY_SURVIVE; }
     if (given->regions[0] != '\0') { out->sets |= CATALOG_POLICY_ALLOWED; }
     if (given->leaders[0] != '\0') { out->sets |= CATALOG_POLICY_LEADERS; }
-    return STATUS_OK;
+    return take_read_fields(given, out, err);
 }
 
 static enum status take_rest(struct admin_call *call, struct catalog_alter_keyspace *out,

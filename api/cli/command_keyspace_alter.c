@@ -34,7 +34,11 @@ static const struct args_option options[] = {
 // A node of a former release passes over the fields that it does not know.
 static bool is_as_asked(const Lightcone__V1__KeyspaceAlterRequest *request,
                         const Lightcone__V1__Keyspace *now) {
+    const Lightcone__V1__Policy *policy = request->policy;
+    const bool is_new =
+        policy != NULL && (policy->read_regions[0] != '\0' || policy->max_read_age_ms != 0);
     return now != NULL && now->policy != NULL &&
+           (!is_new || policy_includes(now->policy, policy)) &&
            (request->retention_ms == 0 || now->retention_ms != 0) &&
            (request->ttl_ms == 0 || now->ttl_ms != 0) &&
            (request->name[0] == '\0' || strcmp(request->name, now->name) == 0);
@@ -90,7 +94,7 @@ static enum cli_exit run(struct cli *cli) {
         !args_has(&cli->args, "ttl")) {
         return cli_usage(
             cli, "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
-                 "--ttl or --name");
+                 "--read-regions, --max-read-age, --ttl or --name");
     }
     const struct lifetime ttl = lifetime_ttl(cli);
     request.ttl_ms = ttl.amount;
@@ -113,6 +117,7 @@ const struct cli_command commands_keyspace_alter = {
         "Changing the TTL does not affect existing keys.",
     .examples = "  lightcone keyspace alter users --voters 5 --survive region --wait\n"
                 "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n"
+                "  lightcone keyspace alter users --read-regions ap-south --max-read-age 10s\n"
                 "  lightcone keyspace alter users --retention 7d\n"
                 "  lightcone keyspace alter sessions --ttl 1h\n"
                 "  lightcone keyspace alter users-restored --name users --replace\n",

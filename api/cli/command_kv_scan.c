@@ -5,8 +5,11 @@
 #include "api/cli/formats/rows.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/range.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
+
+enum { SHARD_TIMEOUT_MS = 3000 };
 
 enum scan_form { SCAN_LINES, SCAN_RAW, SCAN_JSON };
 
@@ -17,6 +20,7 @@ struct printing {
     bool escaped;  // some row is shown with escapes
     uint64_t rows;
     uint64_t ending;  // those of them that have an end
+    json_t *missing;  // the ranges that --partial has skipped; NULL without it
 };
 
 static void print_line(struct printing *self, const struct lc_row *row) {
@@ -71,6 +75,46 @@ static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
     return cli_written(self->cli);
 }
 
+static void add_bound(struct buf *text, struct slice key, const char *unbounded) {
+    if (key.size == 0) {
+        text_add_string(text, unbounded);
+        return;
+    }
+    text_add_string(text, "\"");
+    text_escape(text, key, TEXT_LINE);
+    text_add_string(text, "\"");
+}
+
+// Even --quiet does not hide a missing range.
+static void note_missing(void *ctx, const struct lc_missing *missing) {
+    struct printing *self = ctx;
+    json_t *object = json_object();
+    cli_json_bytes(object, "start", missing->start);
+    cli_json_bytes(object, "end", missing->end);
+    cli_json_u64(object, "shard", missing->shard);
+    cli_json_string(object, "status", status_name(missing->status));
+    cli_json_bytes(object, "message", missing->message);
+    (void)json_array_append_new(self->missing, object);
+    if (self->form == SCAN_JSON) { return; }
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    add_bound(&text, missing->start, "the start");
+    text_add_string(&text, " to ");
+    add_bound(&text, missing->end, "the end");
+    text_add_string(&text, ": ");
+    text_escape(&text, missing->message, TEXT_LINE);
+    (void)fflush(self->cli->out);
+    (void)fprintf(self->cli->err, "missing: shard %" PRIu64 ", from %.*s\n", missing->shard,
+                  (int)text.size, (const char *)text.data);
+    buf_deinit(&text);
+}
+
+// --timeout limits the wait for a page, which may include several rounds of requests to shards.
+static uint32_t shard_timeout_ms(const struct cli *cli) {
+    const uint64_t given_ms = args_number(&cli->args, "shard-timeout") / 1000;
+    return (uint32_t)min_u64(given_ms != 0 ? given_ms : SHARD_TIMEOUT_MS, cli->timeout_ms / 3 + 1);
+}
+
 // The rows are members of one object, which is valid only when the scan came to its end.
 static void begin(struct printing *self) {
     if (self->form == SCAN_JSON) { (void)fputs("{\"rows\":[", self->cli->out); }
@@ -98,6 +142,10 @@ static void end(struct printing *self, const struct session *session,
         self->rows == 0 ? json_null() : session_certificate_json(&walk->certificate);
     (void)json_dumpf(certificate, self->cli->out, JSON_COMPACT | JSON_ENCODE_ANY);
     json_decref(certificate);
+    if (self->missing != NULL) {
+        (void)fputs(",\"missing\":", self->cli->out);
+        (void)json_dumpf(self->missing, self->cli->out, JSON_COMPACT);
+    }
     (void)fprintf(self->cli->out, ",\"session_token\":\"%" PRIu64 "\"}\n",
                   lc_session_token(session->client));
 }
@@ -125,9 +173,16 @@ static enum cli_exit scan(struct cli *cli, const struct range *range,
         .row = print_row,
         .ctx = &printing,
     };
+    if (args_flag(&cli->args, "partial")) {
+        printing.missing = json_array();
+        walk.missing = note_missing;
+        walk.shard_timeout_ms = shard_timeout_ms(cli);
+    }
     begin(&printing);
     exit = range_walk(cli, &session, range, &walk);
     if (exit == CLI_OK) { end(&printing, &session, &walk); }
+    if (exit == CLI_OK && json_array_size(printing.missing) > 0) { exit = CLI_PARTIAL; }
+    json_decref(printing.missing);
     session_close(&session);
     return exit;
 }
@@ -139,6 +194,10 @@ static enum cli_exit run(struct cli *cli) {
     if (exit == CLI_OK && read.consistency == LC_STRICT) {
         exit = cli_usage(
             cli, "--consistency strict does not support scans; use --at to read at one timestamp");
+    }
+    if (exit == CLI_OK && args_has(&cli->args, "shard-timeout") &&
+        !args_flag(&cli->args, "partial")) {
+        exit = cli_usage(cli, "--shard-timeout requires --partial");
     }
     if (exit == CLI_OK) { exit = range_init(cli, &range); }
     if (exit != CLI_OK) { return exit; }
@@ -161,6 +220,17 @@ static const struct args_option options[] = {
     {.name = "one-snapshot",
      .kind = ARGS_FLAG,
      .help = "read all pages and shards from one consistent snapshot"},
+    {.name = "partial",
+     .kind = ARGS_FLAG,
+     .help = "skip unreachable key ranges and report them; implies --one-snapshot"},
+    {.name = "shard-timeout",
+     .kind = ARGS_NUMBER,
+     .placeholder = "DURATION",
+     .unit = UNITS_US,
+     .number_min = 1000,
+     .number_max = 5 * ARGS_SECOND_US,
+     .help = "with --partial: how long to wait for a shard; 3s by default, and at most a "
+             "third of --timeout"},
     READ_OPTIONS,
 };
 
@@ -174,11 +244,14 @@ const struct cli_command commands_kv_scan = {
         "terminal. In a pipe, only fields that contain a newline and keys that contain a tab are "
         "escaped. --raw disables all escaping. On a terminal or with --verbose, a final field "
         "shows the expiry time, if any. Each page of a long scan uses a separate snapshot unless "
-        "you specify --one-snapshot or --at.",
+        "you specify --one-snapshot or --at. With --partial, missing ranges are printed to "
+        "standard error, or listed under `missing` in JSON, and the exit code is 4 if "
+        "there are any.",
     .examples = "  lightcone kv scan packages --prefix lib --limit 5\n"
                 "  lightcone kv scan users --start 40 --end 50 --keys-only\n"
                 "  lightcone kv scan users --reverse --limit 1 --format json\n"
                 "  lightcone kv scan users --at 2026-11-20T13:00:00+01:00   # historical read\n"
+                "  lightcone kv scan users --partial   # whatever is reachable\n"
                 "  lightcone kv scan users --max-staleness 5s   # from a nearby replica\n",
     .operand_min = 1,
     .operand_max = 1,

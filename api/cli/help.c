@@ -91,10 +91,11 @@ void help_overview(struct cli *cli, FILE *out) {
         wrapped(out, commands_nouns[i].summary, 2 + strlen(commands_nouns[i].name));
     }
     global_lines(cli, out);
-    (void)fputs("\nDurations and sizes accept units: 500ms, 1.5s, 1h30m, 7d, 64MiB, 10MB.\n"
-                "Exit codes: 0 success, 1 failure, 2 usage error, 3 unknown outcome.\n"
-                "To get started, run lightcone dev up. For details: lightcone help NOUN [VERB]\n",
-                out);
+    (void)fputs(
+        "\nDurations and sizes accept units: 500ms, 1.5s, 1h30m, 7d, 64MiB, 10MB.\n"
+        "Exit codes: 0 success, 1 failure, 2 usage error, 3 unknown outcome, 4 partial result.\n"
+        "To get started, run lightcone dev up. For details: lightcone help NOUN [VERB]\n",
+        out);
 }
 
 void help_noun(struct cli *cli, const char *noun, FILE *out) {

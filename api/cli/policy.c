@@ -2,6 +2,7 @@
 // The node validates a policy, so that the CLI and other clients get the same errors and warnings.
 #include "api/cli/policy.h"
 
+#include "api/cli/base/text.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -20,7 +21,11 @@ Lightcone__V1__Policy *policy_from_options(const struct cli *cli, Lightcone__V1_
     const bool survive = take_text(cli, "survive", &out->survive);
     const bool regions = take_text(cli, "regions", &out->regions);
     const bool leaders = take_text(cli, "leaders", &out->leaders);
-    return out->voters != 0 || survive || regions || leaders ? out : NULL;
+    const bool readers = take_text(cli, "read-regions", &out->read_regions);
+    const bool age = args_has(&cli->args, "max-read-age");
+    out->max_read_age_ms = args_number(&cli->args, "max-read-age") / 1000;
+    out->no_max_read_age = age && out->max_read_age_ms == 0;
+    return out->voters != 0 || survive || regions || leaders || readers || age ? out : NULL;
 }
 
 static bool matches(const char *actual, const char *wanted) {
@@ -31,7 +36,10 @@ bool policy_includes(const Lightcone__V1__Policy *actual, const Lightcone__V1__P
     if (wanted == NULL) { return true; }
     return actual != NULL && (wanted->voters == 0 || actual->voters == wanted->voters) &&
            matches(actual->survive, wanted->survive) && matches(actual->regions, wanted->regions) &&
-           matches(actual->leaders, wanted->leaders);
+           matches(actual->leaders, wanted->leaders) &&
+           matches(actual->read_regions[0] != '\0' ? actual->read_regions : "none",
+                   wanted->read_regions) &&
+           (wanted->max_read_age_ms == 0 || actual->max_read_age_ms == wanted->max_read_age_ms);
 }
 
 enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
@@ -54,7 +62,16 @@ enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keys
 }
 
 void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy) {
-    (void)fprintf(cli->out, "%" PRIu32 " voter%s, survive %s, regions %s, leaders %s\n",
+    (void)fprintf(cli->out, "%" PRIu32 " voter%s, survive %s, regions %s, leaders %s",
                   policy->voters, plural(policy->voters), policy->survive, policy->regions,
                   policy->leaders);
+    if (policy->read_regions[0] != '\0') {
+        (void)fprintf(cli->out, ", read regions %s", policy->read_regions);
+    }
+    if (policy->max_read_age_ms != 0) {
+        char age[TEXT_SIZE];
+        (void)fprintf(cli->out, ", max read age %s",
+                      text_format_retention(policy->max_read_age_ms, age));
+    }
+    (void)fputc('\n', cli->out);
 }

@@ -29,6 +29,18 @@
          .kind = ARGS_TEXT,                                                                        \
          .placeholder = "A,B",                                                                     \
          .help = "preferred regions for leaders, in priority order, or `any`"},                    \
+        {.name = "read-regions",                                                                   \
+         .kind = ARGS_TEXT,                                                                        \
+         .placeholder = "A,B",                                                                     \
+         .help = "regions that get a non-voting read replica if they have no voter, or `none`"},   \
+        {.name = "max-read-age",                                                                   \
+         .kind = ARGS_NUMBER,                                                                      \
+         .placeholder = "DURATION|none",                                                           \
+         .unit = UNITS_US,                                                                         \
+         .word = "none",                                                                           \
+         .number_min = ARGS_SECOND_US,                                                             \
+         .number_max = ARGS_DAY_US,                                                                \
+         .help = "maximum staleness of follower reads, also on idle shards"},                      \
         OPERATION_WAIT_OPTION, SHARD_ORDER_LIMIT_OPTION
 
 // Fills and returns `out`, or returns NULL if no option sets a field.

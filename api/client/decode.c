@@ -210,7 +210,7 @@ enum status lc__decode_response(struct lc_rows *rows, enum lc_kind kind, struct 
 
 // --- Errors ---
 
-static enum status lc_status_of_name(struct slice name) {
+enum status lc__status_of_name(struct slice name) {
     for (uint32_t i = 0; i < STATUS_COUNT; i++) {
         if (slice_equal(name, slice_from_string(status_name((enum status)i)))) {
             return (enum status)i;
@@ -256,7 +256,7 @@ enum status lc__decode_error(struct slice detail, struct lc_error *out) {
             break;
         }
     }
-    enum status st = lc_status_of_name(name);
+    enum status st = lc__status_of_name(name);
     if (r.status != STATUS_OK || st == STATUS_OK || st == STATUS_COUNT) { return STATUS_CORRUPT; }
     out->status = st;
     out->settled = st == STATUS_CANCELLED && txn.size > 0;

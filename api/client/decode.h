@@ -39,6 +39,8 @@ NODISCARD enum status lc__decode_response(struct lc_rows *rows, enum lc_kind kin
 NODISCARD enum status lc__add_row(struct lc_rows *rows, struct slice message, bool scan,
                                   struct lc_result *out);
 NODISCARD enum status lc__decode_error(struct slice detail, struct lc_error *out);
+// Returns STATUS_COUNT for an unknown name.
+enum status lc__status_of_name(struct slice name);
 // From a gRPC status without a detail.
 enum status lc__status_of_code(grpc_status_code code);
 // The detail in trailing metadata, or the code and its text.

@@ -4,6 +4,7 @@
 // and in order, though from snapshots of different pages.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/partial.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"
@@ -12,7 +13,11 @@
 
 #include <string.h>
 
-enum { LC_SCAN_REQUEST_MAX = 4 * SHARD_KEY_SIZE_MAX, LC_SCAN_RETRIES_MAX = 8 };
+enum {
+    LC_SCAN_REQUEST_MAX = 4 * SHARD_KEY_SIZE_MAX,
+    LC_SCAN_RETRIES_MAX = 8,
+    LC_SCAN_TOKEN_MAX = 4 << 20
+};
 static const uint64_t LC_SCAN_RETRY_NS = UINT64_C(20000000);
 
 // The tags of the three kinds of batches.
@@ -32,6 +37,8 @@ struct lc_scan {
     bool seen;           // a row was handed out
     struct lc_row row;
     struct lc_certificate certificate;
+    struct lc_partial_scan partial;  // on_missing is NULL for an ordinary scan
+    struct buf token;
 
     // The stream; call == NULL: none.
     grpc_completion_queue *cq;
@@ -67,6 +74,9 @@ static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, bool ignore
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, hlc);
     proto_put_uint(&w, 14, self->options.one_snapshot ? 1 : 0);
     proto_put_uint(&w, PROTO_IGNORE_FENCE, ignores_fence);
+    if (self->partial.on_missing != NULL) {
+        lc__put_partial(&w, self->partial.shard_timeout_ms, buf_slice(&self->token));
+    }
     ASSERT(w.status == STATUS_OK);  // the bounds were checked at open
 }
 
@@ -113,7 +123,7 @@ static void lc_scan_connect(struct lc_scan *self) {
     const uint64_t hlc = client->hlc;
     const bool ignores_fence = client->run != 0;
     (void)pthread_mutex_unlock(&client->mu);
-    buf_init(&request, LC_SCAN_REQUEST_MAX);
+    buf_init(&request, LC_SCAN_REQUEST_MAX + self->token.size);
     lc_scan_encode(self, hlc, ignores_fence, &request);
     self->out = lc__byte_buffer(buf_slice(&request));
     buf_deinit(&request);
@@ -169,6 +179,8 @@ static enum status lc_scan_open_page(struct lc_scan *self) {
 // it.
 static enum status lc_scan_keep_snapshot(struct lc_scan *self, struct err *err) {
     if (!self->options.one_snapshot) { return STATUS_OK; }
+    // A page that only reports a missing range may have no read proof.
+    if (self->partial.on_missing != NULL && self->certificate.method == 0) { return STATUS_OK; }
     if (self->options.at == 0) { self->options.at = self->certificate.timestamp; }
     if (self->options.at == self->certificate.timestamp) { return STATUS_OK; }
     lc_scan_drop_page(self);
@@ -207,11 +219,40 @@ static enum status lc_scan_note(struct lc_scan *self) {
     return st;
 }
 
+// Reports a missing range, and moves past it so that a resumed scan does not report it again.
+static enum status lc_scan_skip(struct lc_scan *self, struct slice message) {
+    Lightcone__V1__MissingRange *range =
+        lightcone__v1__missing_range__unpack(NULL, message.size, message.data);
+    if (range == NULL) { return STATUS_CORRUPT; }
+    const struct lc_missing missing = lc__missing_of(range);
+    self->partial.on_missing(self->partial.ctx, &missing);
+    const bool reverse = self->options.reverse;
+    const struct slice next = reverse ? missing.start : missing.end;
+    struct buf *bound = reverse ? &self->end : &self->start;
+    self->finished = slice_equal(next, buf_slice(reverse ? &self->start : &self->end));
+    self->seen = false;
+    buf_reset(bound);
+    const enum status st = buf_append(bound, next);
+    lightcone__v1__missing_range__free_unpacked(range, NULL);
+    return st;
+}
+
+static enum status lc_scan_partial_field(struct lc_scan *self, const struct proto_field *field) {
+    if (field->number == 5) { return lc_scan_skip(self, proto_get_bytes(&self->reader, field)); }
+    if (field->number != 6) { return STATUS_OK; }
+    buf_reset(&self->token);
+    return buf_append(&self->token, proto_get_bytes(&self->reader, field));
+}
+
 // The next row of the page: true, or false at its end or when it is garbage (*out_st).
 static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
     struct proto_field field;
     while (proto_next(&self->reader, &field)) {
-        if (field.number != 2) { continue; }
+        if (field.number != 2) {
+            if (self->partial.on_missing != NULL) { *out_st = lc_scan_partial_field(self, &field); }
+            if (*out_st != STATUS_OK) { return false; }
+            continue;
+        }
         *out_st = lc__decode_row(proto_get_bytes(&self->reader, &field), true, &self->row);
         const bool resumes = self->seen && !self->options.reverse;
         if (resumes && slice_equal(self->row.key, buf_slice(&self->start))) { continue; }
@@ -265,14 +306,18 @@ static enum status lc_check_bounds(const struct lc_scan_options *options, struct
     return STATUS_OK;
 }
 
-enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *options,
-                         struct lc_scan **out_scan, struct err *err) {
+static enum status lc_scan_create(struct lc_client *self, const struct lc_partial_scan *partial,
+                                  struct lc_scan **out_scan, struct err *err) {
+    const struct lc_scan_options *options = &partial->scan;
     ASSERT(!lc__is_own_thread(self));
     enum status st = lc_check_bounds(options, err);
     if (st != STATUS_OK) { return st; }
     struct lc_scan *scan = mem_alloc(sizeof(*scan));
     scan->client = self;
     scan->options = *options;
+    scan->options.one_snapshot |= partial->on_missing != NULL;
+    scan->partial = *partial;
+    buf_init(&scan->token, LC_SCAN_TOKEN_MAX);
     if (options->consistency == LC_SESSION && options->at_least == 0) {
         scan->options.at_least = lc_session_token(self);
     }
@@ -292,6 +337,19 @@ enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *o
     lc_scan_connect(scan);
     *out_scan = scan;
     return STATUS_OK;
+}
+
+enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *options,
+                         struct lc_scan **out_scan, struct err *err) {
+    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, out_scan, err);
+}
+
+enum status lc_scan_open_partial(struct lc_client *self, const struct lc_partial_scan *options,
+                                 struct lc_scan **out_scan, struct err *err) {
+    if (options->on_missing == NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a partial scan requires on_missing");
+    }
+    return lc_scan_create(self, options, out_scan, err);
 }
 
 enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row, struct err *err) {
@@ -339,6 +397,7 @@ void lc_scan_close(struct lc_scan *self) {
     grpc_completion_queue_destroy(self->cq);
     buf_deinit(&self->start);
     buf_deinit(&self->end);
+    buf_deinit(&self->token);
     mem_free(self);
 }
 
@@ -347,17 +406,11 @@ void lc_scan_close(struct lc_scan *self) {
 static enum status lc_take_count(struct lc_client *self,
                                  const Lightcone__V1__CountResponse *response, uint64_t *out_count,
                                  struct lc_certificate *out_certificate) {
-    const Lightcone__V1__Certificate *c =
-        response->header == NULL ? NULL : response->header->certificate;
-    if (c == NULL) { return STATUS_CORRUPT; }
+    if (response->header == NULL || response->header->certificate == NULL) {
+        return STATUS_CORRUPT;
+    }
     *out_count = response->count;
-    *out_certificate =
-        (struct lc_certificate){(uint32_t)c->method, c->shard,  c->config_epoch, c->term, c->index,
-                                c->timestamp,        c->closed, c->age_us};
-    const struct lc_result header = {.certificate = *out_certificate, .hlc = response->header->hlc};
-    (void)pthread_mutex_lock(&self->mu);
-    lc__note_result(self, &header);
-    (void)pthread_mutex_unlock(&self->mu);
+    *out_certificate = lc__take_header(self, response->header);
     return STATUS_OK;
 }
 

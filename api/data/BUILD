@@ -19,6 +19,8 @@ lightcone_cc_library(
         "directory.c",
         "encode.c",
         "encode_commit.c",
+        "partial.c",
+        "partial.h",
         "permit.c",
         "scan.c",
         "slow.c",

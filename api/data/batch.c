@@ -508,6 +508,7 @@ static void data_item_prepare(struct data_item *item, const struct data_prepared
         .key_high = {(const uint8_t *)prepared->key_high.at, prepared->key_high.size},
         .payload = {(const uint8_t *)prepared->payload.at, prepared->payload.size},
         .done = data_item_done,
+        .partial_ms = prepared->partial_ms,
     };
 }
 

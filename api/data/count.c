@@ -7,6 +7,10 @@ enum status data__decode_count(struct data_scratch *scratch, struct slice reques
     struct data_scan_request range;
     const enum status st = data__decode_scan(scratch, request, &range, refusal);
     if (st != STATUS_OK) { return st; }
+    if (range.partial_ms != 0) {
+        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "partial", 0,
+                            "a count cannot be partial");
+    }
     *out = (struct data_prepared){.kind = COMMAND_COUNT_ROWS, .hlc = range.hlc};
     const size_t at = scratch->encoded.size;
     struct codec_writer w;

@@ -83,7 +83,8 @@ struct data_prepared {
     struct data_span positions;
     struct txn_id txn;
     struct hlc_ts hlc;
-    bool settle;  // TXN_STATUS
+    bool settle;          // TXN_STATUS
+    uint32_t partial_ms;  // as in router_call
 };
 
 // What most requests begin with.
@@ -92,6 +93,7 @@ struct data_common {
     uint32_t keyspace_id;
     struct command_snapshot snapshot;
     struct hlc_ts hlc;
+    bool has_partial_fields;
 };
 
 // A scan, which is many commands: bounds are full keys in scratch->full_keys.
@@ -100,6 +102,8 @@ struct data_scan_request {
     uint64_t limit;            // rows in all; UINT64_MAX = unlimited
     bool pins;                 // one snapshot has to be chosen before the first page
     struct hlc_ts hlc;
+    uint32_t partial_ms;         // as in router_call
+    struct slice partial_token;  // view into the request
 };
 
 // decode.c, decode_scan.c: INVALID_ARGUMENT, NOT_FOUND (keyspace), UNAVAILABLE (no directory yet),

@@ -4,6 +4,7 @@
 // empty mutations end at the ten-thousand-and-first. Unknown fields are passed over; a repeated
 // singular field counts by its last occurrence, as protobuf has it.
 #include "api/data/data_internal.h"
+#include "api/data/partial.h"
 #include "dataplane/base/assert.h"
 
 #include <stdio.h>
@@ -94,6 +95,9 @@ enum status data__decode_read(struct data_scratch *scratch, struct slice request
     uint32_t count = 0;
     *out = (struct data_prepared){.kind = COMMAND_READ};
     enum status st = data_read_fields(scratch, request, &common, &count, refusal);
+    if (st == STATUS_OK && common.has_partial_fields) {
+        st = data__decode_partial(request, &out->partial_ms, NULL, refusal);
+    }
     if (st != STATUS_OK) { return st; }
     st = data__keyspace(scratch, common.keyspace, common.keyspace_id, &keyspace, refusal);
     if (st != STATUS_OK) { return st; }

@@ -2,6 +2,7 @@
 // The parts that all requests have: a keyspace, keys behind its prefix, transaction ids. Texts name
 // the bound; keys themselves are never repeated in them.
 #include "api/data/data_internal.h"
+#include "api/data/partial.h"
 #include "dataplane/base/assert.h"
 
 #include <stdarg.h>
@@ -53,6 +54,7 @@ enum status data__get_common(struct proto_reader *r, const struct proto_field *f
     struct command_snapshot *snapshot = &common->snapshot;
     const uint32_t number = field->number;
     if (number == numbers.consistency) { return data_get_consistency(r, field, common, refusal); }
+    if (number >= DATA_PARTIAL) { common->has_partial_fields = true; }
     if (number == 1) { common->keyspace = proto_get_bytes(r, field); }
     if (number == 2) { common->keyspace_id = proto_get_uint32(r, field); }
     if (number == PROTO_IGNORE_FENCE) { snapshot->ignores_fence = proto_get_bool(r, field); }

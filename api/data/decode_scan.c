@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scans, from the wire into the command that reads one page.
 #include "api/data/data_internal.h"
+#include "api/data/partial.h"
 
 struct data_scan_fields {
     struct data_common common;
@@ -94,6 +95,10 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
         .pins = fields.one_snapshot && fields.common.snapshot.at.v == 0,
         .hlc = fields.common.hlc,
     };
+    if (fields.common.has_partial_fields) {
+        st = data__decode_partial(request, &out->partial_ms, &out->partial_token, refusal);
+        if (st != STATUS_OK) { return st; }
+    }
     if (fields.end.size > 0) { out->scan.end = data__full_key(scratch, keyspace, fields.end); }
     st = command_scan_check(&out->scan, &refusal->err);
     if (st == STATUS_OK) { return data__permit_scan(scratch, &out->scan, refusal); }

@@ -2,6 +2,7 @@
 // Answers of Data, from the gateway's result straight to the wire. On the loop, so nothing here
 // allocates beyond the buffer that is kept.
 #include "api/data/data_internal.h"
+#include "api/data/partial.h"
 #include "dataplane/base/assert.h"
 
 #include <string.h>
@@ -61,6 +62,7 @@ enum status data__encode_read(struct data *self, struct proto_writer *w,
     struct command_row row;
     codec_reader_init(&r, result->payload);
     data__put_header(self, w, &result->certificate);
+    if (result->gaps.size > 0) { return data__encode_partial_read(w, result); }
     while (codec_remaining(&r) > 0) {
         enum status st = command_read_row_decode(&r, &row);
         if (st != STATUS_OK) { return st; }

@@ -15,8 +15,10 @@
 // Encoding and sending a MiB takes a millisecond, so a job does that for large pages. Meanwhile
 // the loop only notes what it hears: that the next page is wanted, or that the client went away.
 #include "api/data/data_internal.h"
+#include "api/data/partial.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "txn/gateway/gateway_partial.h"
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -41,6 +43,7 @@ struct data_scan {
     uint64_t left;
     uint8_t bound[SHARD_KEY_SIZE_MAX];  // where the scan goes on
     struct buf payload;
+    struct data_partial partial;
     // The loop's.
     uint64_t asked_ns;
     struct data_timer timer;  // of the page: the whole scan lasts as long as its reader likes
@@ -116,6 +119,10 @@ static void data_scan_write(struct data_scan *state, struct buf *out) {
     struct proto_writer w;
     proto_writer_init(&w, out);
     state->status = data__encode_page(&w, &state->rows, &state->request.scan, page);
+    if (state->status == STATUS_OK && state->request.partial_ms != 0) {
+        data__partial_continue(&state->partial, page, &w);
+        state->status = w.status;
+    }
     if (page->rows > state->left) { state->status = STATUS_CORRUPT; }  // no more were asked for
     state->left -= page->rows;
     page->more = page->more && state->left > 0;
@@ -209,6 +216,57 @@ static void data_scan_send(struct data_scan *state) {
     }
 }
 
+// Sends a partial scan's token or missing range.
+static void data_scan_send_notice(struct data_scan *state) {
+    struct data *data = state->data;
+    struct proto_writer w;
+    buf_reset(&data->out);
+    proto_writer_init(&w, &data->out);
+    data__put_header(data, &w, &state->certificate);
+    state->page = data__partial_put_page(&state->partial, &state->request.scan, &w);
+    state->status =
+        w.status == STATUS_OK ? rpc_gather(rpc_call_of(state), buf_slice(&data->out)) : w.status;
+    if (state->page.resume.size > 0) { data_scan_resume(state, state->page.resume); }
+    if (data_scan_written(state)) { rpc_flush(rpc_call_of(state)); }
+}
+
+// Turns the failed page of a partial scan into a gap. After a timeout, the remaining shards are
+// probed together: when a region fails, a wait for each in turn would use up the deadline.
+static bool data_scan_skip(struct data_scan *state, const struct router_result *result) {
+    struct data_scan_request *request = &state->request;
+    if (request->partial_ms == 0 || request->pins || !gateway_partial_tolerates(result)) {
+        return false;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &state->partial.token);
+    const bool skipped =
+        gateway_partial_skip_page(state->data->config.gateway, &state->call, result, &w);
+    request->pins = result->status == STATUS_DEADLINE_EXCEEDED;
+    return w.status == STATUS_OK && (skipped || request->pins);
+}
+
+static void data_scan_pinned(struct data_scan *state, const struct router_result *result) {
+    struct data_scan_request *request = &state->request;
+    request->pins = false;
+    if (request->partial_ms != 0 &&
+        data__partial_pinned(&state->partial, result->gaps) != STATUS_OK) {
+        const struct rpc_error error = {
+            .status = STATUS_RESOURCE_EXHAUSTED,
+            .message = SLICE_LITERAL("too many ranges are missing; scan a smaller range")};
+        data_scan_fail(state, &error);
+        return;
+    }
+    // There is no certificate if the whole range is missing.
+    if (result->certificate.method != COMMAND_METHOD_NONE) {
+        state->certificate = result->certificate;
+        request->scan.snapshot =
+            (struct command_snapshot){.consistency = COMMAND_AT,
+                                      .at = result->certificate.timestamp,
+                                      .ignores_fence = request->scan.snapshot.ignores_fence};
+    }
+    data_scan_post(state);
+}
+
 static void data_scan_done(struct router_call *router_call, const struct router_result *result) {
     struct data_scan *state = data_scan_of(router_call, offsetof(struct data_scan, call));
     struct data_answer answer = {COMMAND_SCAN, .result = result};
@@ -220,16 +278,13 @@ static void data_scan_done(struct router_call *router_call, const struct router_
     }
     if (state->cancelled) {
         data_scan_fail_status(state, STATUS_CANCELLED);
+    } else if (result->status != STATUS_OK && data_scan_skip(state, result)) {
+        data_scan_post(state);
     } else if (result->status != STATUS_OK) {
         struct rpc_error error = data__result_error(&answer);
         data_scan_fail(state, &error);
     } else if (state->request.pins) {
-        state->request.pins = false;
-        state->request.scan.snapshot =
-            (struct command_snapshot){.consistency = COMMAND_AT,
-                                      .at = result->certificate.timestamp,
-                                      .ignores_fence = state->request.scan.snapshot.ignores_fence};
-        data_scan_post(state);
+        data_scan_pinned(state, result);
     } else {
         state->far = data__now(state->data) - state->asked_ns >= DATA_SCAN_FAR_NS;
         state->certificate = result->certificate;
@@ -249,6 +304,11 @@ static void data_scan_page(struct data_scan *state) {
         return;
     }
     struct command_scan scan = state->request.scan;
+    const uint32_t partial_ms = state->request.partial_ms;
+    if (partial_ms != 0 && !state->request.pins && data__partial_is_due(&state->partial, &scan)) {
+        data_scan_send_notice(state);
+        return;
+    }
     scan.types = env_has_version(data->config.env, CLUSTER_VERSION_5);
     if (state->far) { scan.row_limit *= COMMAND_SCAN_ROWS_MAX / scan.row_limit; }
     state->asked_ns = data__now(data);
@@ -265,6 +325,12 @@ static void data_scan_page(struct data_scan *state) {
         .done = data_scan_done,
         .story = &state->timer.story,
     };
+    if (state->request.pins) {
+        state->call.partial_ms = partial_ms;
+    } else if (partial_ms != 0) {
+        state->call.deadline_ns =
+            gateway_partial_deadline_ns(state->asked_ns, state->call.deadline_ns, partial_ms);
+    }
     state->running = true;
     data__count(data, COMMAND_SCAN);
     gateway_start(data->config.gateway, &state->call);
@@ -325,6 +391,9 @@ static enum status data_scan_decode(struct data_scan *state, struct slice reques
                             !data_scan_keep(state, &state->request.scan.end))) {
         st = data__refuse(refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
     }
+    if (st == STATUS_OK && state->request.partial_ms != 0) {
+        st = data__partial_open(&state->partial, &state->request, refusal);
+    }
     data__scratch_give(state->data, scratch);
     return st;
 }
@@ -343,6 +412,9 @@ static void data_scan_start(void *ctx, struct rpc_call *call, struct slice reque
         return;
     }
     state->deadline_ns = rpc_call_deadline_ns(call);
+    if (state->request.partial_ms != 0 && state->deadline_ns != UINT64_MAX) {
+        state->deadline_ns = data__answer_deadline(loop_monotonic_ns(), state->deadline_ns);
+    }
     state->left = state->request.limit;
     rpc_call_ref(call);
     if (loop_post(state->data->config.loop, &state->task) != STATUS_OK) {
@@ -370,6 +442,7 @@ static void data_scan_released(void *ctx, struct rpc_call *call) {
     struct data_scan *state = rpc_call_state(call);
     (void)ctx;
     if (state->data != NULL) { buf_deinit(&state->payload); }
+    buf_deinit(&state->partial.token);
     buf_deinit(&state->kept);
 }
 

@@ -161,6 +161,7 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
         .deadline_ns = data__answer_deadline(state->timer.began_ns, wish_ns),
         .story = &state->timer.story,
         .done = data_unary_done,
+        .partial_ms = prepared->partial_ms,
     };
     return true;
 }

@@ -203,6 +203,7 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
                   &survey->under_replicated, "under-replicated");
     check_policy(self, catalog, &survey->placement.survival, "--survive");
     check_policy(self, catalog, &survey->placement.regions, "--regions");
+    check_policy(self, catalog, &survey->placement.readers, "--read-regions");
     if (survey->placement.catalog != CATALOG_SURVIVE_AUTO) {
         report(self, NODE_CHECK_PLACEMENT, NODE_WARNING,
                "the catalog would not survive the loss of a %s",

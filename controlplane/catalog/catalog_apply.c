@@ -196,6 +196,7 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
         case CATALOG_PLACE_SHARD:
             id = decoded.place_shard.shard.v;
             st = catalog__apply_place(self, &decoded.place_shard, &err);
+            if (st == STATUS_OK) { catalog__note_manual_learners(self, &decoded.place_shard); }
             break;
         case CATALOG_CANCEL_SHARD:
             id = decoded.cancel_shard.shard.v;

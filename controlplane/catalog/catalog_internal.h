@@ -205,6 +205,8 @@ void catalog__steer_shard(struct catalog *self, const struct shard_descriptor *s
                           const struct catalog_place_shard *place);
 void catalog__policy_encode(struct codec_writer *w, const struct catalog_policy *policy);
 void catalog__policy_decode(struct codec_reader *r, struct catalog_policy *out);
+// After a PLACE_SHARD: a former read region that gets a learner by hand keeps its learners.
+void catalog__note_manual_learners(struct catalog *self, const struct catalog_place_shard *place);
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out);
 NODISCARD enum status catalog__apply_alter_keyspace(struct catalog *self,
                                                     const struct catalog_alter_keyspace *command,

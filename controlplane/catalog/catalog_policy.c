@@ -8,6 +8,12 @@
 
 #include <string.h>
 
+enum {
+    HAS_READ_FIELDS = 0x80,  // in the byte of the survival goal
+    READ_FIELDS = CATALOG_POLICY_READERS | CATALOG_POLICY_READ_AGE,
+    POLICY_FIELDS = (CATALOG_ALTER_RETENTION - 1) | READ_FIELDS,
+};
+
 uint32_t catalog_keyspace_voters(const struct catalog_keyspace *keyspace) {
     return keyspace->policy.voters != 0 ? keyspace->policy.voters : keyspace->replicas;
 }
@@ -32,21 +38,36 @@ uint32_t catalog_region_place(const char *list, struct slice region) {
     return CATALOG_REGIONS_MAX;
 }
 
+static bool has_read_fields(const struct catalog_policy *policy) {
+    return policy->readers[0] != '\0' || policy->former_readers[0] != '\0' ||
+           policy->max_read_age_ms != 0;
+}
+
 void catalog__policy_encode(struct codec_writer *w, const struct catalog_policy *policy) {
     codec_put_u8(w, (uint8_t)policy->voters);
-    codec_put_u8(w, (uint8_t)policy->survive);
+    codec_put_u8(w, (uint8_t)(policy->survive | (has_read_fields(policy) ? HAS_READ_FIELDS : 0)));
     catalog__put_text(w, policy->allowed, sizeof(policy->allowed));
     catalog__put_text(w, policy->leaders, sizeof(policy->leaders));
+    if (!has_read_fields(policy)) { return; }
+    catalog__put_text(w, policy->readers, sizeof(policy->readers));
+    catalog__put_text(w, policy->former_readers, sizeof(policy->former_readers));
+    codec_put_varint(w, policy->max_read_age_ms);
 }
 
 void catalog__policy_decode(struct codec_reader *r, struct catalog_policy *out) {
     out->voters = codec_get_u8(r);
-    out->survive = (enum catalog_survive)codec_get_u8(r);
+    const uint8_t survive = codec_get_u8(r);
+    out->survive = (enum catalog_survive)(survive & ~HAS_READ_FIELDS);
     catalog__get_text(r, out->allowed, sizeof(out->allowed));
     catalog__get_text(r, out->leaders, sizeof(out->leaders));
     if (out->voters > SHARD_REPLICAS_MAX || out->survive >= CATALOG_SURVIVE_COUNT) {
         codec_fail(r);
     }
+    if ((survive & HAS_READ_FIELDS) == 0) { return; }
+    catalog__get_text(r, out->readers, sizeof(out->readers));
+    catalog__get_text(r, out->former_readers, sizeof(out->former_readers));
+    out->max_read_age_ms = codec_get_varint(r);
+    if (!has_read_fields(out)) { codec_fail(r); }
 }
 
 void catalog_alter_keyspace_encode(struct codec_writer *w,
@@ -67,7 +88,9 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
 
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out) {
     *out = (struct catalog_alter_keyspace){.keyspace = codec_get_u32(r)};
-    out->sets = codec_get_u8(r);
+    const uint64_t sets = codec_get_varint(r);
+    if (sets >= 2 * CATALOG_POLICY_READ_AGE) { codec_fail(r); }
+    out->sets = (uint16_t)sets;
     catalog__policy_decode(r, &out->policy);
     if ((out->sets & CATALOG_ALTER_RETENTION) != 0) { out->retention_ms = codec_get_varint(r); }
     if ((out->sets & CATALOG_ALTER_TTL) != 0) { out->ttl_ms = codec_get_varint(r); }
@@ -81,6 +104,55 @@ void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter
     if (out->replaced_version == 0) { codec_fail(r); }
 }
 
+// Appends the regions of `list` that are in neither `except` nor `out`, as far as they fit.
+static void append_regions(const char *list, const char *except, char out[CATALOG_REGIONS_SIZE]) {
+    while (list != NULL && *list != '\0') {
+        const struct slice name = next_region(&list);
+        size_t size = strlen(out);
+        if (catalog_region_place(except, name) < CATALOG_REGIONS_MAX ||
+            catalog_region_place(out, name) < CATALOG_REGIONS_MAX ||
+            size + (size > 0) + name.size >= CATALOG_REGIONS_SIZE) {
+            continue;
+        }
+        if (size > 0) { out[size++] = ','; }
+        memcpy(out + size, name.data, name.size);
+        out[size + name.size] = '\0';
+    }
+}
+
+// A descriptor does not say who placed a learner, so the policy remembers the regions it has left.
+static void set_readers(struct catalog_policy *policy, const char readers[CATALOG_REGIONS_SIZE]) {
+    char former[CATALOG_REGIONS_SIZE] = "";
+    if (!MUTANT(FORMER_READERS_KEPT)) { append_regions(policy->readers, readers, former); }
+    append_regions(policy->former_readers, readers, former);
+    memcpy(policy->former_readers, former, sizeof(former));
+    memcpy(policy->readers, readers, sizeof(policy->readers));
+}
+
+void catalog__note_manual_learners(struct catalog *self, const struct catalog_place_shard *place) {
+    const struct shard_descriptor *shard = catalog_shard(self, place->shard);
+    const struct slice start = bytes_slice(shard->start);
+    for (uint32_t i = 0; i < place->target_count && start.size >= SHARD_KEYSPACE_PREFIX_SIZE; i++) {
+        const struct shard_target *target = &place->targets[i];
+        const struct shard_replica *member = shard_descriptor_replica(shard, target->node);
+        const struct catalog_node *node = catalog_node(self, target->node);
+        const struct catalog_keyspace *held =
+            catalog_keyspace_by_id(self, shard_keyspace_of(start));
+        if (target->role != SHARD_LEARNER || (member != NULL && member->role == SHARD_LEARNER) ||
+            node == NULL || held == NULL || MUTANT(MANUAL_LEARNER_DROPPED) ||
+            catalog_region_place(held->policy.former_readers, slice_from_string(node->region)) ==
+                CATALOG_REGIONS_MAX) {
+            continue;
+        }
+        struct catalog_keyspace keyspace = *held;
+        memset(keyspace.policy.former_readers, 0, CATALOG_REGIONS_SIZE);
+        append_regions(held->policy.former_readers, node->region, keyspace.policy.former_readers);
+        keyspace.version = ++self->version;
+        const enum status st = catalog__put_keyspace(self, &keyspace);
+        ASSERT(st == STATUS_OK);
+    }
+}
+
 static struct catalog_policy merged(struct catalog_policy policy,
                                     const struct catalog_alter_keyspace *command) {
     const struct catalog_policy *given = &command->policy;
@@ -91,6 +163,10 @@ static struct catalog_policy merged(struct catalog_policy policy,
     }
     if ((command->sets & CATALOG_POLICY_LEADERS) != 0) {
         memcpy(policy.leaders, given->leaders, sizeof(policy.leaders));
+    }
+    if ((command->sets & CATALOG_POLICY_READERS) != 0) { set_readers(&policy, given->readers); }
+    if ((command->sets & CATALOG_POLICY_READ_AGE) != 0) {
+        policy.max_read_age_ms = given->max_read_age_ms;
     }
     return policy;
 }
@@ -120,6 +196,22 @@ static enum status check_regions(const char *field, const char *list, const char
     return STATUS_OK;
 }
 
+static enum status check_read_version(const struct catalog *catalog, struct err *err) {
+    return catalog__check_version(catalog, CLUSTER_VERSION_READ_REPLICAS,
+                                  "setting read regions or a maximum read age", err);
+}
+
+static enum status check_read_fields(const struct catalog *catalog,
+                                     const struct catalog_policy *policy, struct err *err) {
+    const enum status st = has_read_fields(policy) ? check_read_version(catalog, err) : STATUS_OK;
+    if (st != STATUS_OK) { return st; }
+    const uint64_t age_ms = policy->max_read_age_ms;
+    if (age_ms != 0 && (age_ms < CATALOG_READ_AGE_MS_MIN || age_ms > CATALOG_READ_AGE_MS_MAX)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "max_read_age: must be from 1 s to 24 h");
+    }
+    return check_regions("read_regions", policy->readers, "", err);
+}
+
 enum status catalog_policy_check(const struct catalog *catalog, const struct catalog_policy *policy,
                                  struct err *err) {
     enum status st =
@@ -130,6 +222,7 @@ enum status catalog_policy_check(const struct catalog *catalog, const struct cat
                        policy->voters, SHARD_REPLICAS_MAX);
     }
     st = check_regions("regions", policy->allowed, "", err);
+    if (st == STATUS_OK) { st = check_read_fields(catalog, policy, err); }
     return st != STATUS_OK ? st : check_regions("leaders", policy->leaders, policy->allowed, err);
 }
 
@@ -167,6 +260,9 @@ enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms, st
 
 static enum status check_sets(const struct catalog *catalog,
                               const struct catalog_alter_keyspace *self, struct err *err) {
+    const enum status st =
+        (self->sets & READ_FIELDS) != 0 ? check_read_version(catalog, err) : STATUS_OK;
+    if (st != STATUS_OK) { return st; }
     if ((self->sets & CATALOG_ALTER_TTL) != 0) {
         return catalog_ttl_check(catalog, self->ttl_ms, err);
     }
@@ -216,7 +312,7 @@ enum status catalog__apply_alter_keyspace(struct catalog *self,
     struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
     keyspace.policy = merged(keyspace.policy, command);
     keyspace.version = ++self->version;
-    if (command->sets == 0 || command->sets % CATALOG_ALTER_RETENTION != 0) {
+    if (command->sets == 0 || (command->sets & POLICY_FIELDS) != 0) {
         keyspace.policy.version = keyspace.version;
     }
     if ((command->sets & CATALOG_ALTER_RETENTION) != 0) {

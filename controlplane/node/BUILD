@@ -20,6 +20,7 @@ lightcone_cc_library(
         "node_members.c",
         "node_operations.c",
         "node_purge.c",
+        "node_readers.c",
         "node_ready.c",
         "node_rebuild.c",
         "node_rebuild_plan.c",

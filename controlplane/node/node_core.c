@@ -158,6 +158,7 @@ static void create_gateway(struct node_core *self) {
         .recover = on_recover,
         .may_split = node_core__may_split,
         .may_cede = node_core__may_cede,
+        .read_age = node_core__read_age,
         .ctx = self,
         .tells_waits = self->config.tells_waits,
         .read_offload_min = self->config.read_offload_min,
@@ -178,6 +179,7 @@ static void create_gateway(struct node_core *self) {
         .ctx = self,
         .distance = distance,
         .wall_of = node_core__wall_of,
+        .is_local_reader = node_core__is_local_reader,
         .trace = self->trace,
     };
     self->router = router_create(&router);
@@ -192,6 +194,7 @@ static void create_gateway(struct node_core *self) {
         .queue_max = self->config.queue_max,
         .may_coordinate = may_coordinate,
         .retention_us = node_core__retention_us,
+        .read_age = node_core__read_age,
         .ctx = self,
         .trace = self->trace,
     };
@@ -222,6 +225,7 @@ static void upkeep(void *ctx) {
     node_core__skew_turn(self, true);
     (void)apply_collect(self->apply, NODE_COLLECT_MAX);
     node_core__splits_begin(self);
+    node_core__read_age_check(self);
 }
 
 static void start_tasks(struct node_core *self) {
@@ -234,6 +238,7 @@ static void start_tasks(struct node_core *self) {
         [NODE_TASK_MEMBERS] = node_core__members_on_time,
         [NODE_TASK_VERSION] = node_core__version_on_time,
         [NODE_TASK_OPERATIONS] = node_core__operations_on_time,
+        [NODE_TASK_READ_AGE] = node_core__read_age_on_time,
     };
     heap_init(&self->task_timers);
     for (enum node_task task = 0; task < NODE_TASK_COUNT; task++) {

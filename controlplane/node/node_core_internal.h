@@ -80,6 +80,7 @@ enum node_task {
     NODE_TASK_MEMBERS,
     NODE_TASK_VERSION,
     NODE_TASK_OPERATIONS,
+    NODE_TASK_READ_AGE,
     NODE_TASK_COUNT,
 };
 
@@ -301,6 +302,14 @@ void node_core__seal_turn(struct node_core *self);
 void node_core__retain_on_time(void *ctx);
 // Returns 0 for a keyspace that keeps all, or is unknown here.
 uint64_t node_core__retention_us(void *ctx, struct slice key);
+
+// node_readers.c
+bool node_core__is_local_reader(void *ctx, const struct shard_descriptor *shard,
+                                struct node_id node);
+struct participant_read_age node_core__read_age(void *ctx, struct slice key);
+void node_core__read_age_on_time(void *ctx);
+// Starts the task if a keyspace has a maximum read age.
+void node_core__read_age_check(struct node_core *self);
 
 // node_recover.c
 enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body);

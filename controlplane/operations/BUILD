@@ -19,6 +19,8 @@ lightcone_cc_library(
         "operations_merge.c",
         "operations_plan.c",
         "operations_preview.c",
+        "operations_readers.c",
+        "operations_readers.h",
         "operations_regions.c",
         "operations_survey.c",
         "operations_why.c",

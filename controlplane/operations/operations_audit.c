@@ -3,15 +3,17 @@
 #include "controlplane/operations/operations_audit.h"
 
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/mem.h"
 
-// Tells whether a voter or a learner is outside the regions that the keyspace allows.
+// Tells whether a member other than a read replica is outside the allowed regions.
 static bool violates_regions(const struct operations_survey *survey,
                              const struct shard_descriptor *shard) {
     const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
     if (keyspace == NULL || keyspace->policy.allowed[0] == '\0') { return false; }
     const uint64_t members = operations__members(survey, shard, SHARD_VOTER) |
-                             operations__members(survey, shard, SHARD_LEARNER);
+                             (operations__members(survey, shard, SHARD_LEARNER) &
+                              ~operations__readers(survey, shard).nodes);
     return (members & ~operations__nodes_in(survey, keyspace->policy.allowed)) != 0;
 }
 
@@ -38,6 +40,11 @@ void operations_audit(const struct operations *self, uint32_t begin, uint32_t en
         if (violates_regions(survey, shard)) {
             audit->regions.count++;
             audit->regions.keyspace = keyspace->id;
+        }
+        struct operations_plan unused;
+        if (operations__lacks_reader(survey, shard, &unused)) {
+            audit->readers.count++;
+            audit->readers.keyspace = keyspace->id;
         }
     }
     mem_free(survey);

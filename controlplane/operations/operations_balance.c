@@ -5,6 +5,7 @@
 // hides no other.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 
@@ -23,6 +24,7 @@ struct search {
     double gain;  // the best so far
     const struct shard_descriptor *shard;
     uint64_t voters;
+    uint64_t learners;
 };
 
 static double gain_of(const struct search *self, const double *weights, uint32_t from,
@@ -50,6 +52,37 @@ static uint32_t emptiest(const struct operations_survey *survey) {
     return best;
 }
 
+// A read replica moves within its region.
+static void weigh_reader_moves(struct search *self, const struct shard_descriptor *shard,
+                               const struct operations_readers *readers, const double *weights) {
+    const struct operations_survey *survey = self->survey;
+    const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+    const uint64_t learners = operations__members(survey, shard, SHARD_LEARNER);
+    for (uint64_t rest = learners & readers->nodes; rest != 0; rest &= rest - 1) {
+        const uint32_t from = operations__first(rest);
+        uint64_t takers = readers->takers & ~(voters | learners) &
+                          operations__regions_of(survey, operations__bit(from));
+        for (; takers != 0; takers &= takers - 1) {
+            const uint32_t to = operations__first(takers);
+            const double gain = gain_of(self, weights, from, to);
+            if (survey->places[to].incoming > 0 || survey->places[to].sick || gain <= self->gain) {
+                continue;
+            }
+            self->gain = gain;
+            self->shard = shard;
+            self->voters = voters;
+            self->learners = learners ^ operations__bit(from) ^ operations__bit(to);
+        }
+    }
+}
+
+// Such a move would add or remove a learner too, which its gain does not include.
+static bool changes_readers(const struct operations_survey *survey, uint64_t readers,
+                            uint64_t voters, uint64_t next) {
+    return !MUTANT(BALANCE_IGNORES_READERS) && operations__regions_of(survey, voters & readers) !=
+                                                   operations__regions_of(survey, next & readers);
+}
+
 static void weigh_moves(struct search *self, const struct shard_descriptor *shard) {
     struct operations_survey *survey = self->survey;
     const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
@@ -62,7 +95,10 @@ static void weigh_moves(struct search *self, const struct shard_descriptor *shar
     const double weights[OPERATIONS_RESOURCES] = {
         operations__weight(survey, shard, OPERATIONS_BY_SIZE),
         operations__weight(survey, shard, OPERATIONS_BY_NUMBER)};
-    uint64_t takers = wish.takers & ~voters & ~operations__members(survey, shard, SHARD_LEARNER);
+    const struct operations_readers readers = operations__readers(survey, shard);
+    const uint64_t learners = operations__members(survey, shard, SHARD_LEARNER);
+    weigh_reader_moves(self, shard, &readers, weights);
+    uint64_t takers = wish.takers & ~voters & ~learners;
     if (MUTANT(STARVED)) { takers &= operations__bit(emptiest(survey)); }
     for (; takers != 0; takers &= takers - 1) {
         const uint32_t to = operations__first(takers);
@@ -72,13 +108,14 @@ static void weigh_moves(struct search *self, const struct shard_descriptor *shar
             const uint32_t from = operations__first(rest);
             const uint64_t next = voters ^ operations__bit(from) ^ operations__bit(to);
             const double gain = gain_of(self, weights, from, to);
-            if (gain <= self->gain ||
+            if (gain <= self->gain || changes_readers(survey, readers.nodes, voters, next) ||
                 operations__compare(operations__score(survey, &wish, next), score) > 0) {
                 continue;
             }
             self->gain = gain;
             self->shard = shard;
             self->voters = next;
+            self->learners = learners;
         }
     }
 }
@@ -104,14 +141,15 @@ const struct shard_descriptor *operations__balance(struct operations_survey *sur
         weigh_moves(&search, shard);
     }
     if (search.shard == NULL) { return NULL; }
-    // A move replaces exactly one voter.
-    const uint64_t before = operations__members(survey, search.shard, SHARD_VOTER);
-    ASSERT(operations__count(search.voters & ~before) == 1);
-    ASSERT(operations__count(before & ~search.voters) == 1);
+    // A move replaces exactly one replica.
+    const uint64_t before = operations__members(survey, search.shard, SHARD_VOTER) |
+                            operations__members(survey, search.shard, SHARD_LEARNER);
+    const uint64_t after = search.voters | search.learners;
+    ASSERT(operations__count(after & ~before) == 1);
+    ASSERT(operations__count(before & ~after) == 1);
     *out = (struct operations_plan){.cause = OPERATIONS_CAUSE_BALANCE,
                                     .ready = true,
                                     .voters = search.voters,
-                                    .learners =
-                                        operations__members(survey, search.shard, SHARD_LEARNER)};
+                                    .learners = search.learners};
     return search.shard;
 }

@@ -175,6 +175,9 @@ void operations_check_policy(const struct operations *self, const struct catalog
     if (operations_check_regions(self->catalog, regions, &err) != STATUS_OK) {
         listener->fact(listener->ctx, err.message);
     }
+    if (operations_check_regions(self->catalog, policy->readers, &err) != STATUS_OK) {
+        operations__say(listener->fact, listener->ctx, "read regions: %s", err.message);
+    }
     if (nodes != 0 && operations__count(nodes) < voters) {
         operations__say(listener->fact, listener->ctx,
                         "the policy requires %" PRIu32

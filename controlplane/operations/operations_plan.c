@@ -3,6 +3,7 @@
 // best node, and all changes go into one set of targets. Where no node can be had, the unfit voter
 // stays.
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
@@ -18,6 +19,7 @@ struct planner {
     struct shard_tally now;
     uint64_t voters;  // as they are
     uint64_t learners;
+    uint64_t fit_readers;         // may hold a learner, even outside the allowed regions
     enum operations_cause cause;  // the most urgent of all members
     uint32_t culprit;             // position of the member that has it
 };
@@ -147,18 +149,16 @@ static uint64_t choose_voters(const struct planner *self) {
     return self->wish.pinned ? voters : improved(self, voters);
 }
 
-// Learners are an operator's: they stay while they are fit, and are not replaced.
 static uint64_t choose_learners(const struct planner *self, uint64_t voters) {
-    uint64_t learners = with_cause(self, self->learners, OPERATIONS_CAUSE_NONE) & ~voters;
-    while (learners != 0 && operations__count(voters | learners) > SHARD_REPLICAS_MAX) {
-        learners &= learners - 1;
-    }
+    const uint64_t learners =
+        operations__choose_learners(self->survey, self->shard, &self->wish, voters);
     if (!self->wish.wants_learner || learners != 0) { return learners; }
     return best_addition(self, voters, self->wish.takers).voters & ~voters;
 }
 
 static void find_cause(struct planner *self) {
-    for (uint64_t set = self->voters | self->learners; set != 0; set &= set - 1) {
+    for (uint64_t set = self->voters | (self->learners & ~self->fit_readers); set != 0;
+         set &= set - 1) {
         const uint32_t at = operations__first(set);
         if (self->wish.unfit[at] <= self->cause) { continue; }
         self->cause = self->wish.unfit[at];
@@ -243,7 +243,8 @@ static void tell_blocked(const struct planner *self, struct operations_plan *out
     } else if (!self->wish.rests && score.away > 0) {
         (void)snprintf(lack, sizeof(lack), "no voter is in the preferred leader region");
     } else {
-        out->cause = OPERATIONS_CAUSE_NONE;
+        out->blocked = operations__lacks_reader(self->survey, self->shard, out);
+        if (!out->blocked) { out->cause = OPERATIONS_CAUSE_NONE; }
         return;
     }
     out->blocked = true;
@@ -307,13 +308,14 @@ void operations__plan(struct operations_survey *survey, const struct shard_descr
         return;
     }
     operations__wish(survey, shard, &self.wish);
+    self.fit_readers = operations__readers(survey, shard).fit;
     find_cause(&self);
     out->cause = self.cause != OPERATIONS_CAUSE_NONE ? self.cause : OPERATIONS_CAUSE_POLICY;
     out->voters = choose_voters(&self);
     out->learners = choose_learners(&self, out->voters);
     // Only fit nodes gain a vote or a replica, and a lack of them never costs the shard a voter.
     ASSERT((out->voters & ~self.voters & ~self.wish.takers) == 0);
-    ASSERT((out->learners & ~self.learners & ~self.wish.takers) == 0);
+    ASSERT((out->learners & ~self.learners & ~self.wish.takers & ~self.fit_readers) == 0);
     ASSERT_IF(operations__count(out->voters) < operations__count(self.voters),
               operations__count(out->voters) >= self.wish.voters);
     if (out->voters == self.voters && (unknown || out->learners == self.learners)) {

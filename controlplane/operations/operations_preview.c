@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a drain or a decommission would do, and what stands in its way.
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/base/units.h"
@@ -121,6 +122,8 @@ void operations_preview(const struct operations *self, const struct catalog_set_
                         item->node.v, operations__node(self, item->node)->health.movable,
                         plural(operations__node(self, item->node)->health.movable));
     }
+    operations__preview_readers(survey, drained, false, listener);
+    operations__preview_readers(survey, leaving, true, listener);
     if (drained != 0) { preview_drain(survey, drained, listener); }
     if (leaving != 0) { preview_decommission(survey, leaving, listener); }
     mem_free(survey);

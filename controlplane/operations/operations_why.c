@@ -3,6 +3,7 @@
 // asks, or the sentence that the shard's leader has told in its beat.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/base/units.h"
@@ -97,6 +98,7 @@ static void tell_shard_facts(struct operations_survey *survey, const struct shar
                     UINT64_C(10) * score.far);
     operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s sharing a zone with another voter",
                     score.crowded, plural(score.crowded));
+    operations__tell_readers(survey, shard, to);
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
         const struct operations_place *place = &survey->places[operations__first(rest)];
         operations__say(

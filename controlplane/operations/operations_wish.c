@@ -2,6 +2,7 @@
 // What a shard is to be like, and how good a set of voters is. The catalogue's own group differs
 // from the shards of keyspaces only in its wish, so one plan serves both.
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc_skew.h"
 
@@ -124,19 +125,12 @@ static bool rests(const struct operations_survey *survey, const struct shard_des
            (MUTANT(REST_OVER_SURVIVAL) || !operations__violates_goal(survey, shard));
 }
 
-// Returns all nodes of the regions in which the shard has a replica.
+// Returns all nodes of the regions in which the shard has a replica other than a read replica.
 static uint64_t present_regions(const struct operations_survey *survey,
                                 const struct shard_descriptor *shard) {
-    uint64_t members = operations__members(survey, shard, SHARD_VOTER) |
-                       operations__members(survey, shard, SHARD_LEARNER);
-    uint64_t nodes = 0;
-    for (; members != 0; members &= members - 1) {
-        const uint32_t region = survey->places[operations__first(members)].region;
-        for (uint32_t i = 0; i < survey->count; i++) {
-            nodes |= survey->places[i].region == region ? operations__bit(i) : 0;
-        }
-    }
-    return nodes;
+    const uint64_t manual = operations__members(survey, shard, SHARD_LEARNER) &
+                            ~operations__readers(survey, shard).nodes;
+    return operations__regions_of(survey, operations__members(survey, shard, SHARD_VOTER) | manual);
 }
 
 void operations__wish(const struct operations_survey *survey, const struct shard_descriptor *shard,

@@ -5,6 +5,7 @@ lightcone_cc_library(
     srcs = [
         "replica.c",
         "replica_absorb.c",
+        "replica_age.c",
         "replica_apply.c",
         "replica_brake.c",
         "replica_debt.c",
@@ -42,6 +43,7 @@ lightcone_cc_library(
     ],
     hdrs = [
         "replica.h",
+        "replica_age.h",
         "replica_brake.h",
         "replica_debt.h",
         "replica_members.h",

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "dataplane/base/heap.h"
+#include "dataplane/replica/replica_age.h"
 #include "dataplane/replica/replica_debt_internal.h"
 #include "dataplane/replica/replica_events.h"
 #include "dataplane/replica/replica_merge_internal.h"
@@ -131,6 +132,7 @@ struct replica {
     uint64_t campaign_window_ns;      // end of the window in which its election counts; 0 = none
     struct hlc_ts frontier_closed;    // side channel: closed once applied >= frontier_commit
     uint64_t frontier_commit;
+    struct replica_age age;
 };
 
 // The outcome of one applied proposal, told after end().

@@ -14,6 +14,12 @@ lightcone_cc_binary(
     ],
 )
 
+lightcone_cc_binary(
+    name = "partial_get",
+    srcs = ["partial_get.c"],
+    deps = ["//api/client"],
+)
+
 # What a test reads besides the harness.
 DATA = {
     "backup_s3_test": ["backup_store_test.py"],
@@ -33,6 +39,7 @@ DATA = {
     "lock_test": ["//:docs/how-to/locks.md"],
     "machines_test": ["//deploy:units"],
     "outbox_test": ["//tests/bench:load"],
+    "partial_test": [":partial_get"],
     "queue_test": [":visit"],
     "survivor_test": ["//tests/upgrade:clock_shim.so"],
     "tls_client_test": [":visit"],
@@ -51,6 +58,7 @@ TAGS = {
     "hot_shards_test": ["full"],
     "disk_test": ["full"],
     "distance_test": ["full"],
+    "read_replicas_test": ["full"],
     "drill_test": ["full"],
     "examples_test": ["full"],
     "hostile_test": ["full"],
@@ -79,6 +87,7 @@ SLOW = {
         "OutboxTest.test_a_replica_that_returns_by_a_snapshot_has_the_effects",
         "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
     ],
+    "partial_test": ["FaultTest"],
     "probes_test": ["ReadyTest.test_a_rolling_restart_by_readyz_alone_fails_no_call"],
     "rebuild_test": [
         "RebuildTest.test_a_cluster_of_the_first_version_is_upgraded",
@@ -144,7 +153,9 @@ exports_files(
         "backup_store_test.py",
         "backup_test.py",
         "fence_test.py",
+        "partial_test.py",
         "queue_test.py",
+        "read_replicas_test.py",
         "rebuild_test.py",
         "regions_test.py",
         "replace_test.py",

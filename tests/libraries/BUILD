@@ -126,6 +126,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "partial_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "ruby_test",
     data = [":fixtures"],
     tags = ["full"],

@@ -358,6 +358,20 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "outage_reads_test",
+    srcs = ["outage_reads_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//txn/gateway",
+    ],
+)
+
+lightcone_cc_test(
     name = "snapshot_slots_test",
     srcs = ["snapshot_slots_test.c"],
     visibility = ["//tests/mutants:__pkg__"],

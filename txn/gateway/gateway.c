@@ -94,6 +94,7 @@ void gateway__end_call(struct router_call *call, enum status st, const char *tex
 static bool may_be_many(const struct gateway *self, const struct router_call *call) {
     const enum command_reach reach = command_traits(call->kind).reach;
     if (reach != COMMAND_KEY_SHARDS) { return reach == COMMAND_RANGE_SHARDS; }
+    if (call->partial_ms != 0) { return true; }
     if (call->key_high.size == 0) { return false; }
     const struct shard_descriptor *descriptor = shard_map_find(self->config.map, call->key);
     return descriptor == NULL || !shard_descriptor_contains(descriptor, call->key_high);

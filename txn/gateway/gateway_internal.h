@@ -206,6 +206,8 @@ struct gateway_read_part {
     struct codec_reader rows_left;  // while rows are put together
     struct hlc_ts contact;
     struct command_certificate certificate;
+    uint32_t failure;  // its place in the read's failures, plus 1; 0 = none
+    uint32_t lock_us;  // of its story, when the request began
 };
 
 // What differs between reads of keys and reads of a range.
@@ -221,6 +223,8 @@ struct gateway_read_shape {
     enum status (*take)(struct gateway_read_part *part, struct slice payload);
     // Writes the answer to the whole read.
     enum status (*join)(struct gateway_read *read, struct codec_writer *w);
+    // Writes the gap of a part that has failed.
+    void (*put_gap)(const struct gateway_read_part *part, struct codec_writer *w);
 };
 extern const struct gateway_read_shape gateway__read_keys;
 extern const struct gateway_read_shape gateway__read_range;
@@ -252,6 +256,12 @@ struct gateway_read {
     uint32_t calling;  // parts that have not answered
     struct gateway_read_part *parts;
     uint32_t part_capacity;
+    // Partial reads only.
+    struct gateway_failure *failures;
+    uint32_t failure_count;
+    uint32_t failure_capacity;
+    uint64_t map_until_ns;  // then holes in the map become gaps
+    bool has_gaps;          // set for `join`
 };
 
 struct gateway_read_part *gateway__read_add_part(struct gateway_read *read,

@@ -19,6 +19,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_internal.h"
+#include "txn/gateway/gateway_read_partial.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -48,6 +49,7 @@ static struct gateway_read *take_read(struct gateway *self) {
     read->calling = 0;
     read->rounds = 0;
     read->waits = 0;
+    read->failure_count = 0;
     read->made_strong = false;
     read->due_ns = UINT64_MAX;
     read->starting = false;
@@ -103,6 +105,7 @@ void gateway__read_free(struct gateway_read *read) {
     }
     mem_free(read->parts);
     mem_free(read->keys);
+    mem_free(read->failures);
     mem_free(read);
 }
 
@@ -164,15 +167,41 @@ struct gateway_read_part *gateway__read_add_part(struct gateway_read *read,
                                        .contact = read->snapshot.contact,
                                        .request = request,
                                        .rows = rows};
+    if (read->failure_count > 0) { gateway__part_recall_failure(part); }
     return part;
 }
 
 // --- The end, with rows ---
 
+// Returns NULL if all have failed.
+static const struct gateway_read_part *first_present(const struct gateway_read *read) {
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        if (read->parts[i].failure == 0) { return &read->parts[i]; }
+    }
+    return NULL;
+}
+
+static struct command_certificate joint_certificate(const struct gateway_read *read) {
+    const struct gateway_read_part *first = first_present(read);
+    if (first == NULL) { return (struct command_certificate){0}; }
+    struct command_certificate certificate = first->certificate;
+    certificate.timestamp = read->r;
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        if (read->parts[i].failure != 0) { continue; }
+        certificate.closed = hlc_smaller(certificate.closed, read->parts[i].certificate.closed);
+    }
+    return certificate;
+}
+
 static void finish(struct gateway_read *read) {
     struct codec_writer w;
     gateway__buf_trim(&read->gateway->told);
     codec_writer_init(&w, &read->gateway->told);
+    for (uint32_t i = 0; read->failure_count > 0 && i < read->part_count; i++) {
+        if (read->parts[i].failure != 0) { read->shape->put_gap(&read->parts[i], &w); }
+    }
+    const size_t gaps_size = read->gateway->told.size;
+    read->has_gaps = gaps_size > 0;
     const enum status st = read->shape->join(read, &w);
     if (st == STATUS_RESOURCE_EXHAUSTED) {
         end_text(read, st, "the values read exceed 16 MiB in total; read fewer keys");
@@ -182,14 +211,12 @@ static void finish(struct gateway_read *read) {
         end_text(read, STATUS_UNAVAILABLE, "cannot decode a shard's rows");
         return;
     }
-    struct router_result result = {.status = STATUS_OK,
-                                   .certificate = read->parts[0].certificate,
-                                   .payload = buf_slice(&read->gateway->told)};
-    result.certificate.timestamp = read->r;
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        result.certificate.closed =
-            hlc_smaller(result.certificate.closed, read->parts[i].certificate.closed);
-    }
+    const struct slice told = buf_slice(&read->gateway->told);
+    const struct router_result result = {
+        .status = STATUS_OK,
+        .certificate = joint_certificate(read),
+        .payload = slice_make(told.data + gaps_size, told.size - gaps_size),
+        .gaps = slice_make(told.data, gaps_size)};
     end(read, &result);
 }
 
@@ -215,7 +242,7 @@ static bool another_round(struct gateway_read *read) {
 
 static void forget_rows(struct gateway_read *read) {
     for (uint32_t i = 0; i < read->part_count; i++) {
-        read->parts[i].has_rows = false;
+        read->parts[i].has_rows = read->parts[i].failure != 0;
     }
 }
 
@@ -273,6 +300,7 @@ static void choose_clock(struct gateway_read *read) {
 static void choose_closed(struct gateway_read *read) {
     struct hlc_ts r = HLC_MAX;
     for (uint32_t i = 0; i < read->part_count; i++) {
+        if (read->parts[i].failure != 0 && !MUTANT(GAP_CHOOSES_SNAPSHOT)) { continue; }
         r = hlc_smaller(r, read->parts[i].certificate.timestamp);
     }
     read->r = r;
@@ -283,7 +311,7 @@ static void choose_closed(struct gateway_read *read) {
     bool all = true;
     for (uint32_t i = 0; i < read->part_count; i++) {
         struct gateway_read_part *part = &read->parts[i];
-        part->has_rows = hlc_equal(part->certificate.timestamp, r);
+        part->has_rows = part->failure != 0 || hlc_equal(part->certificate.timestamp, r);
         all = all && part->has_rows;
     }
     if (all) {
@@ -303,6 +331,10 @@ static void end_round(struct gateway_read *read) {
         if (read->parts[i].has_rows) { continue; }
         read->due_ns = gateway__now(read->gateway) + PAGE_PAUSE_NS;
         set_timer(read);
+        return;
+    }
+    if (read->failure_count > 0 && (first_present(read) == NULL || MUTANT(PARTIAL_SKIPS_ROUNDS))) {
+        finish(read);
         return;
     }
     switch (read->round) {
@@ -369,11 +401,13 @@ static void part_done(struct router_call *call, const struct router_result *resu
     const bool stale = missed || result->status == STATUS_STALE_SHARD_MAP;
     read->made_strong = read->made_strong || missed;
     read->stale = read->stale || stale;
-    if (!stale && result->status != STATUS_OK && result->uncertain.v == 0) {
+    const bool failed = !stale && result->status != STATUS_OK && result->uncertain.v == 0;
+    if (failed && (read->call->partial_ms == 0 || !gateway_partial_tolerates(result))) {
         end(read, result);
         return;
     }
-    const enum status st = stale ? STATUS_OK : take_rows(part, result);
+    if (failed) { gateway__part_fail(part, result); }
+    const enum status st = stale || failed ? STATUS_OK : take_rows(part, result);
     if (st != STATUS_OK) {
         end_text(read, st,
                  st == STATUS_CORRUPT ? "cannot decode a shard's rows"
@@ -417,14 +451,28 @@ static struct command_snapshot part_snapshot(const struct gateway_read *read,
     return out;
 }
 
+static uint64_t partial_deadline_ns(const struct gateway_read *read) {
+    return gateway_partial_deadline_ns(gateway__now(read->gateway), read->call->deadline_ns,
+                                       read->call->partial_ms);
+}
+
+// A partial PIN probes all shards at once, to wait for the unreachable ones only once.
+static bool reads_pages(const struct gateway_read *read) {
+    return read->shape->pins && read->round == GATEWAY_READ_ROWS && read->call->partial_ms == 0;
+}
+
 static void ask_part(struct gateway_read_part *part) {
     struct gateway_read *read = part->read;
     const struct command_snapshot snapshot = part_snapshot(read, part);
     struct codec_writer w = codec_rewrite(&part->request);
     part->call = (struct router_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
     part->call.story = story_fork(read->call->story, &part->story);
+    if (read->call->partial_ms != 0) {
+        part->call.deadline_ns = partial_deadline_ns(read);
+        part->lock_us = part->story.waits.us[COMMAND_WAIT_LOCK];
+    }
     // Pages at a final snapshot go on at their key, in whichever shard.
-    if (!read->shape->pins || read->round != GATEWAY_READ_ROWS) { part->call.epoch = part->epoch; }
+    if (!reads_pages(read)) { part->call.epoch = part->epoch; }
     read->shape->encode(part, &snapshot, &w);
     if (w.status != STATUS_OK) {
         end_text(read, STATUS_RESOURCE_EXHAUSTED, "out of memory for the read");
@@ -439,8 +487,7 @@ static void ask_part(struct gateway_read_part *part) {
 // Asks the shards that have no rows for this round: all of a read of keys, some of a range. The
 // call may end on the way.
 static void ask_all(struct gateway_read *read) {
-    const bool pages = read->shape->pins && read->round == GATEWAY_READ_ROWS;
-    uint32_t left = pages ? PAGES_AT_ONCE : COMMAND_READ_KEYS_MAX;
+    uint32_t left = reads_pages(read) ? PAGES_AT_ONCE : COMMAND_READ_KEYS_MAX;
     const uint64_t generation = read->generation;
     read->raise = HLC_ZERO;
     read->changed = false;
@@ -475,6 +522,22 @@ static void keep_within_retention(struct gateway_read *read) {
     read->snapshot.at_least = hlc_larger(read->snapshot.at_least, hlc_from_wall(wall_us - half_us));
 }
 
+// A count has no key in its call.
+static struct slice some_key(const struct gateway_read *read) {
+    struct command_scan scan;
+    const bool is_range =
+        read->shape->pins && command_scan_decode(read->call->payload, &scan) == STATUS_OK;
+    return is_range ? scan.start : read->call->key;
+}
+
+// A session's token may be older than the keyspace allows. The replicas then choose the snapshot.
+static bool reads_at_token(const struct gateway_read *read) {
+    const struct gateway_config *config = &read->gateway->config;
+    if (read->snapshot.at_least.v == 0) { return false; }
+    return config->read_age == NULL || MUTANT(TOKEN_IGNORES_AGE) ||
+           config->read_age(config->ctx, some_key(read)).max_us == 0;
+}
+
 static void begin(struct gateway_read *read) {
     struct gateway *self = read->gateway;
     self->stats.reads_many++;
@@ -501,7 +564,7 @@ static void begin(struct gateway_read *read) {
         read->round = GATEWAY_READ_ROWS;
         break;
     case COMMAND_SESSION:
-        read->round = read->snapshot.at_least.v != 0 ? GATEWAY_READ_ROWS : GATEWAY_READ_CLOSED;
+        read->round = reads_at_token(read) ? GATEWAY_READ_ROWS : GATEWAY_READ_CLOSED;
         keep_within_retention(read);
         read->r = read->snapshot.at_least;
         break;
@@ -542,6 +605,7 @@ void gateway__read_start(struct gateway *self, struct router_call *call) {
     const bool ranged = command_traits(call->kind).reach == COMMAND_RANGE_SHARDS;
     read->shape = ranged ? &gateway__read_range : &gateway__read_keys;
     call->id = GATEWAY_ID_READ | read->place;
+    if (call->partial_ms != 0) { read->map_until_ns = partial_deadline_ns(read); }
     set_timer(read);
     split_and_begin(read);
 }

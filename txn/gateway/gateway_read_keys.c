@@ -3,7 +3,11 @@
 // in the order of the request.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_internal.h"
+#include "txn/gateway/gateway_read_partial.h"
+
+#include <string.h>
 
 static uint32_t part_of(struct gateway_read *read, const struct shard_descriptor *shard) {
     for (uint32_t i = 0; i < read->part_count; i++) {
@@ -40,8 +44,10 @@ static enum status split(struct gateway_read *read) {
         st = command_read_next(&reader, &key);
         if (st != STATUS_OK) { return st; }
         const struct shard_descriptor *descriptor = shard_map_find(read->gateway->config.map, key);
-        if (descriptor == NULL) { return STATUS_UNAVAILABLE; }
-        const uint32_t part = part_of(read, descriptor);
+        if (descriptor == NULL && gateway__read_add_hole(read) == NULL) {
+            return STATUS_UNAVAILABLE;
+        }
+        const uint32_t part = descriptor != NULL ? part_of(read, descriptor) : read->part_count - 1;
         read->parts[part].key_count++;
         read->key_parts[i] = (uint16_t)part;
     }
@@ -69,7 +75,15 @@ static enum status join_rows(struct gateway_read *read, struct codec_writer *w) 
     open_rows(read);
     for (uint32_t i = 0; i < read->key_count; i++) {
         struct command_row row;
-        if (!next_row(&read->parts[read->key_parts[i]], &row)) { return STATUS_CORRUPT; }
+        struct gateway_read_part *part = &read->parts[read->key_parts[i]];
+        if (read->has_gaps) {
+            codec_put_u8(w, part->failure != 0 && !MUTANT(MISSING_AS_NOT_FOUND));
+        }
+        if (part->failure != 0) {
+            row = (struct command_row){.found = false};
+        } else if (!next_row(part, &row)) {
+            return STATUS_CORRUPT;
+        }
         command_read_row_encode(w, &row);
         if (w->status != STATUS_OK || w->buf->size > COMMAND_READ_SIZE_MAX) {
             return STATUS_RESOURCE_EXHAUSTED;
@@ -112,5 +126,20 @@ static void encode(struct gateway_read_part *part, const struct command_snapshot
     part->call.key = request.keys[0];
 }
 
+// Spans only the requested keys: the caller may have no grant for the shard's boundaries.
+static void put_gap(const struct gateway_read_part *part, struct codec_writer *w) {
+    const struct slice *keys = &part->read->keys[part->key_at];
+    struct slice low = keys[0];
+    struct slice high = keys[0];
+    for (uint32_t i = 1; i < part->key_count; i++) {
+        if (slice_compare(keys[i], low) < 0) { low = keys[i]; }
+        if (slice_compare(keys[i], high) > 0) { high = keys[i]; }
+    }
+    uint8_t end[SHARD_KEY_SIZE_MAX + 1];
+    memcpy(end, high.data, high.size);
+    end[high.size] = 0;
+    gateway__part_put_gap(part, low, slice_make(end, high.size + 1), w);
+}
+
 const struct gateway_read_shape gateway__read_keys = {
-    .split = split, .encode = encode, .take = take, .join = join_rows};
+    .split = split, .encode = encode, .take = take, .join = join_rows, .put_gap = put_gap};

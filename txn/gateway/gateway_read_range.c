@@ -3,6 +3,7 @@
 // snapshot is being chosen, a part is asked for one key: that waits for the locks of all of it.
 #include "dataplane/base/assert.h"
 #include "txn/gateway/gateway_internal.h"
+#include "txn/gateway/gateway_read_partial.h"
 
 static enum status set_piece(struct gateway_read_part *part, const struct command_scan *piece) {
     struct codec_writer w = codec_rewrite(&part->rows);
@@ -15,6 +16,11 @@ static struct command_scan piece_of(const struct buf *encoded) {
     const enum status st = command_scan_decode(buf_slice(encoded), &piece);
     ASSERT(st == STATUS_OK);
     return piece;
+}
+
+static struct slice hole_end(const struct gateway_read *read, struct slice key) {
+    const struct shard_descriptor *next = shard_map_at_or_after(read->gateway->config.map, key);
+    return next != NULL ? bytes_slice(next->start) : SLICE_EMPTY;
 }
 
 static enum status split(struct gateway_read *read) {
@@ -31,12 +37,15 @@ static enum status split(struct gateway_read *read) {
     for (bool more = true; more && st == STATUS_OK; piece.start = piece.end) {
         const struct shard_descriptor *shard =
             shard_map_find(read->gateway->config.map, piece.start);
-        if (shard == NULL) { return STATUS_UNAVAILABLE; }
-        const struct slice border = bytes_slice(shard->end);
+        struct gateway_read_part *part =
+            shard != NULL ? gateway__read_add_part(read, shard) : gateway__read_add_hole(read);
+        if (part == NULL) { return STATUS_UNAVAILABLE; }
+        const struct slice border =
+            shard != NULL ? bytes_slice(shard->end) : hole_end(read, piece.start);
         more = border.size > 0 && (end.size == 0 || slice_compare(border, end) < 0);
         piece.end = more ? border : end;
         st = command_scan_check(&piece, NULL);
-        if (st == STATUS_OK) { st = set_piece(gateway__read_add_part(read, shard), &piece); }
+        if (st == STATUS_OK) { st = set_piece(part, &piece); }
     }
     return st;
 }
@@ -78,5 +87,10 @@ static enum status join(struct gateway_read *read, struct codec_writer *w) {
     return w->status;
 }
 
+static void put_gap(const struct gateway_read_part *part, struct codec_writer *w) {
+    const struct command_scan piece = piece_of(&part->rows);
+    gateway__part_put_gap(part, piece.start, piece.end, w);
+}
+
 const struct gateway_read_shape gateway__read_range = {
-    .pins = true, .split = split, .encode = encode, .take = take, .join = join};
+    .pins = true, .split = split, .encode = encode, .take = take, .join = join, .put_gap = put_gap};

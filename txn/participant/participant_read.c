@@ -18,6 +18,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_age.h"
 #include "txn/participant/participant_internal.h"
 
 #include <stddef.h>
@@ -439,6 +440,30 @@ static bool exec_closed(struct participant_exec *self, struct replica *replica,
     return true;
 }
 
+// A follower uses three quarters of the keyspace's maximum read age. The rest is a margin for clock
+// skew and message delay (docs/internals/protocols/follower-reads.md).
+static bool exec_within_age(struct participant_exec *self, struct replica *replica,
+                            struct participant_read_age age, struct command_response *out) {
+    const uint64_t usable_us = age.max_us / 4 * 3;
+    const uint64_t wall_us = participant__wall(self->participant);
+    const struct hlc_ts floor = hlc_from_wall(wall_us > usable_us ? wall_us - usable_us : 0);
+    if (replica_is_leader(replica)) {
+        // The present is never too old, but other shards may be read at its timestamp.
+        self->read.at_least = hlc_larger(self->snapshot.at_least, floor);
+        return exec_strong(self, replica, out);
+    }
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    // Reading the clock above may have revealed a step, such as after a suspension.
+    const bool is_measurable = age.is_measurable && self->participant->config.hlc->lag_us == 0;
+    const bool heard = replica_age_sample(replica) <= usable_us * 1000 || MUTANT(AGE_BY_WALL_ONLY);
+    const bool recent = !hlc_before(frontiers.closed, floor) || MUTANT(AGE_BY_SILENCE_ONLY);
+    if (is_measurable && heard && recent) { return exec_closed(self, replica, out); }
+    participant__answer_route(self, STATUS_NOT_LEADER, out);
+    out->detail = SLICE_LITERAL(PARTICIPANT_TOO_STALE_TEXT);
+    return true;
+}
+
 bool participant__exec_read(struct participant_exec *self, struct replica *replica,
                             struct command_response *out) {
     self->read = (struct replica_read){.confirmed = on_confirmed};
@@ -448,6 +473,12 @@ bool participant__exec_read(struct participant_exec *self, struct replica *repli
         if (replica_is_leader(replica)) { return exec_strong(self, replica, out); }
         participant__answer_route(self, STATUS_NOT_LEADER, out);
         return true;
+    }
+    const struct participant_config *config = &self->participant->config;
+    if (self->read.at.v == 0 && config->read_age != NULL) {
+        const struct participant_read_age age =
+            config->read_age(config->ctx, bytes_slice(replica_descriptor(replica)->start));
+        if (age.max_us != 0) { return exec_within_age(self, replica, age, out); }
     }
     return exec_closed(self, replica, out);
 }

@@ -43,6 +43,9 @@ struct router_config {
     // (router_clock.c).
     enum router_wall (*wall_of)(void *ctx, struct node_id node);
     struct trace *trace;  // may be NULL
+    // Tells whether the peer is in this node's region, and that is a read region of the shard (may
+    // be NULL: never).
+    bool (*is_local_reader)(void *ctx, const struct shard_descriptor *shard, struct node_id node);
 };
 
 struct router_result {

@@ -185,6 +185,8 @@ void router__give_up(struct router_slot *slot, enum status otherwise) {
         (void)snprintf(detail, sizeof(detail), "no known shard holds the key");
     } else if (slot->leader_in_doubt) {
         (void)snprintf(detail, sizeof(detail), PARTICIPANT_IN_DOUBT_TEXT);
+    } else if (slot->too_stale) {
+        (void)snprintf(detail, sizeof(detail), PARTICIPANT_TOO_STALE_TEXT);
     } else {
         (void)snprintf(detail, sizeof(detail),
                        "%u attempts on shard %llu; last tried node %u; last status: %s",
@@ -369,6 +371,7 @@ static bool on_answer(struct router_slot *slot, struct node_id from,
     slot->maybe_applied = verdict.maybe_applied;
     slot->last_status = response->status;
     if (response->status != STATUS_NOT_LEADER) { slot->leader_in_doubt = in_doubt; }
+    slot->too_stale = slice_equal(response->detail, SLICE_LITERAL(PARTICIPANT_TOO_STALE_TEXT));
     slot->anywhere = false;
     if (waits_for_lock(from, response)) {
         // It is the right one to ask, and has waited already.

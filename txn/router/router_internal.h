@@ -44,9 +44,10 @@ struct router_slot {
     uint32_t hops;
     uint32_t waits;
     bool maybe_applied;
-    bool anywhere;              // any replica may serve it, and none has refused yet
-    enum status last_status;    // of the last answer, for the text at the deadline
-    bool leader_in_doubt;       // the latest answer of a leader was about its clock
+    bool anywhere;            // any replica may serve it, and none has refused yet
+    enum status last_status;  // of the last answer, for the text at the deadline
+    bool leader_in_doubt;     // the latest answer of a leader was about its clock
+    bool too_stale;  // a follower refused because of the maximum read age, and no leader answered
     struct router_slot *next;   // free list, or list of waiters
     struct router_slot **link;  // what points to this waiter
 };

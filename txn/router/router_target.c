@@ -6,6 +6,7 @@
 // until it ends, and so does the next.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 #include "txn/command/command_reach.h"
 #include "txn/router/router_internal.h"
 
@@ -128,6 +129,13 @@ static void route_catalog(struct router_slot *slot) {
     slot->target = choose_target(slot, nodes, count);
 }
 
+// Nodes measure round trips only if they share a shard, which those of a read region rarely do.
+static bool is_local_reader(const struct router *self, const struct shard_descriptor *shard,
+                            struct node_id node) {
+    return self->config.is_local_reader != NULL && !MUTANT(LOCAL_READER_UNUSED) &&
+           self->config.is_local_reader(self->config.ctx, shard, node);
+}
+
 // A read that any replica may serve. One that is silent is not better than the leader.
 static void route_anywhere(struct router_slot *slot, const struct shard_descriptor *descriptor) {
     struct router *self = slot->router;
@@ -142,7 +150,8 @@ static void route_anywhere(struct router_slot *slot, const struct shard_descript
     const uint64_t farthest_ns = farthest_of(self, nodes, count);
     for (uint32_t i = 0; i < count; i++) {
         const uint64_t ns = router_distance_ns(self, nodes[i]);
-        distances[i] = (ns == 0 ? farthest_ns : ns) / NEAR_NS;  // not measured: rather not
+        distances[i] = 1 + (ns == 0 ? farthest_ns : ns) / NEAR_NS;  // not measured: rather not
+        if (replica == NULL && is_local_reader(self, descriptor, nodes[i])) { distances[i] = 0; }
     }
     const struct router_nearest nearest = {
         .self = self->config.self,

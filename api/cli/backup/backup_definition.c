@@ -73,6 +73,10 @@ static char *unless_default(const json_t *policy, const char *name, const char *
     return (char *)(strcmp(text, fallback) != 0 ? text : "");
 }
 
+static bool has_read_fields(const Lightcone__V1__Policy *policy) {
+    return policy->read_regions[0] != '\0' || policy->max_read_age_ms != 0;
+}
+
 // Returns false if the request says all that there is to say.
 static bool take_policy(const json_t *saved, Lightcone__V1__KeyspaceCreateRequest *request,
                         Lightcone__V1__Policy *out) {
@@ -82,9 +86,11 @@ static bool take_policy(const json_t *saved, Lightcone__V1__KeyspaceCreateReques
     out->survive = unless_default(saved, "survive", "auto");
     out->regions = unless_default(saved, "regions", "any");
     out->leaders = unless_default(saved, "leaders", "any");
+    out->read_regions = (char *)backup_json_text(saved, "read_regions");
+    out->max_read_age_ms = backup_json_number(saved, "max_read_age_ms");
     if (out->voters == 1) { request->replicas = 1; }
     return out->survive[0] != '\0' || out->regions[0] != '\0' || out->leaders[0] != '\0' ||
-           (request->replicas == 0 && out->voters != VOTERS_DEFAULT);
+           has_read_fields(out) || (request->replicas == 0 && out->voters != VOTERS_DEFAULT);
 }
 
 enum status backup_definition_create(struct cli *cli, const struct session *session,
@@ -98,6 +104,11 @@ enum status backup_definition_create(struct cli *cli, const struct session *sess
     if (has_policy && at_creation) { request.policy = &policy; }
     enum status st =
         at_creation ? STATUS_OK : backup_placement_fit(session, &policy, &request.replicas, err);
+    if (has_read_fields(&policy) && !backup_has_version(session, CLUSTER_VERSION_READ_REPLICAS)) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "read regions and a maximum read age require cluster version %d",
+                     CLUSTER_VERSION_READ_REPLICAS);
+    }
     if (st == STATUS_OK) {
         st = lc_admin_keyspace_create(session->client, 0, &request, &response, err);
     }

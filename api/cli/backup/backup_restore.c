@@ -108,6 +108,31 @@ static const char *regions_of(const struct backup_manifest *keyspace) {
     return regions[0] != '\0' ? regions : "any";
 }
 
+static const char *read_regions_of(const struct backup_manifest *keyspace) {
+    const char *regions =
+        backup_json_text(json_object_get(keyspace->definition, "policy"), "read_regions");
+    return regions[0] != '\0' ? regions : "none";
+}
+
+// Data that is confined to regions must not leave them, not even for a read replica.
+static enum status check_residency(const struct backup_manifest *source,
+                                   const struct backup_manifest *target, struct err *err) {
+    const char *option = "regions";
+    const char *saved = regions_of(source);
+    const char *present = regions_of(target);
+    if (strcmp(saved, "any") == 0) { return STATUS_OK; }
+    if (strcmp(saved, present) == 0 && strcmp(read_regions_of(target), "none") != 0) {
+        option = "read-regions";
+        saved = read_regions_of(source);
+        present = read_regions_of(target);
+    }
+    if (strcmp(saved, present) == 0) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "the source has --%s %.60s, and the target %.60s: alter the target, or use "
+                   "--ignore-policy",
+                   option, saved, present);
+}
+
 static enum status find_target(struct restoring *self) {
     const struct backup_restore *order = self->order;
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
@@ -125,14 +150,9 @@ static enum status find_target(struct restoring *self) {
     self->in_place = !order->swap && self->session.cluster_version >= CLUSTER_VERSION_FENCE;
     self->foreign =
         order->of->keyspace_id != self->target.keyspace || backup_is_foreign(order->of, cluster_id);
-    const char *saved = regions_of(order->of);
-    if (self->foreign && !order->ignore_policy && strcmp(saved, "any") != 0 &&
-        strcmp(saved, regions_of(&self->replaced)) != 0) {
-        return err_set(
-            &self->err, STATUS_FAILED_PRECONDITION,
-            "the source has --regions %.60s, and the target %.60s: alter the target, or use "
-            "--ignore-policy",
-            saved, regions_of(&self->replaced));
+    if (self->foreign && !order->ignore_policy) {
+        st = check_residency(order->of, &self->replaced, &self->err);
+        if (st != STATUS_OK) { return st; }
     }
     if (!self->in_place && !order->swap) {
         cli_warn(

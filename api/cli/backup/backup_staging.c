@@ -150,6 +150,11 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     return err->status;
 }
 
+static bool has_same_read_fields(const json_t *a, const json_t *b) {
+    return strcmp(backup_json_text(a, "read_regions"), backup_json_text(b, "read_regions")) == 0 &&
+           backup_json_number(a, "max_read_age_ms") == backup_json_number(b, "max_read_age_ms");
+}
+
 enum status backup_staging_check_policy(const struct session *staging, const json_t *definition,
                                         struct err *err) {
     static const char *const fields[] = {"regions", "leaders", "survive"};
@@ -165,6 +170,11 @@ enum status backup_staging_check_policy(const struct session *staging, const jso
             "the staging keyspace has the policy --%s %.50s instead of %.50s: alter it, or use "
             "--ignore-policy",
             fields[i], has, backup_json_text(wanted, fields[i]));
+    }
+    if (st == STATUS_OK && !has_same_read_fields(json_object_get(present, "policy"), wanted)) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "the staging keyspace has a different --read-regions or --max-read-age: "
+                     "alter it, or use --ignore-policy");
     }
     json_decref(present);
     return st;

@@ -73,6 +73,13 @@ json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
                               json_pack("{s:i,s:s,s:s,s:s}", "voters", (int)policy->voters,
                                         "survive", policy->survive, "regions", policy->regions,
                                         "leaders", policy->leaders));
+    json_t *fields = json_object_get(object, "policy");
+    if (policy->read_regions[0] != '\0') {
+        cli_json_string(fields, "read_regions", policy->read_regions);
+    }
+    if (policy->max_read_age_ms != 0) {
+        cli_json_u64(fields, "max_read_age_ms", policy->max_read_age_ms);
+    }
     return object;
 }
 

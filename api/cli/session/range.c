@@ -78,7 +78,11 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
     struct lc_scan *scan = NULL;
     struct err err = {0};
     enum cli_exit exit = CLI_OK;
-    enum status st = lc_scan_open(session->client, &options, &scan, &err);
+    const struct lc_partial_scan partial = {options, walk->shard_timeout_ms, walk->missing,
+                                            walk->ctx};
+    enum status st = walk->missing != NULL
+                         ? lc_scan_open_partial(session->client, &partial, &scan, &err)
+                         : lc_scan_open(session->client, &options, &scan, &err);
     // Without --timeout, a scan that has begun outlasts an outage instead of starting over.
     const uint32_t later_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms : 0;
     for (uint32_t ms = cli->timeout_ms; st == STATUS_OK && exit == CLI_OK; ms = later_ms) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "api/cli/session/read_options.h"
+#include "api/client/lightcone_partial.h"
 
 struct range {
     struct buf start;  // inclusive
@@ -34,6 +35,9 @@ struct range_walk {
     range_row_fn row;
     void *ctx;
     struct lc_certificate certificate;  // read-only: of the last page with rows
+    // Makes the scan partial (may be NULL).
+    void (*missing)(void *ctx, const struct lc_missing *missing);
+    uint32_t shard_timeout_ms;
 };
 
 // In the keyspace of the session.

@@ -122,6 +122,22 @@ export interface Row {
 /** A row that is also a [key, value] tuple. */
 export type ScannedRow = [key: Buffer, value: Buffer] & Row;
 
+/** The key range [start, end) could not be read. It may or may not contain rows. An empty bound is unbounded. */
+export class Missing {
+  private constructor();
+  readonly start: Buffer;
+  readonly end: Buffer;
+  /** 0 = unknown. */
+  readonly shard: number;
+  readonly status: string;
+  readonly message: string;
+}
+
+export interface PartialOptions extends ReadOptions {
+  /** How long to wait for a shard, up to 5000. Default: 3000. */
+  shardTimeoutMs?: number;
+}
+
 /** Converts a timestamp to a Date. Returns undefined for 0n (no expiry). */
 export function timeOf(timestamp: bigint): Date | undefined;
 
@@ -202,6 +218,10 @@ export interface Database {
   getRows(keys: readonly Key[], options?: ReadOptions): Promise<(Row | undefined)[]>;
   /** Yields rows in key order from a single snapshot. */
   scan(prefix?: Key, options?: ScanOptions & ReadOptions): AsyncGenerator<ScannedRow, void, undefined>;
+  /** Like `getRows`, but returns a `Missing` for each key whose shard cannot serve it. */
+  getPartial(keys: readonly Key[], options?: PartialOptions): Promise<(Row | Missing | undefined)[]>;
+  /** Like `scan`, but yields a `Missing` in place of each range that cannot be read. `limit` counts only rows. */
+  scanPartial(prefix?: Key, options?: ScanOptions & PartialOptions): AsyncGenerator<ScannedRow | Missing, void, undefined>;
   /** Counts keys without transferring them. */
   count(prefix?: Key, options?: RangeOptions & ReadOptions): Promise<number>;
   put(key: Key, value: Data, options?: Expiry & CommitOptions): Promise<bigint>;

@@ -68,6 +68,11 @@ class Call {
     return new Call({ ...this, ...this.#headers, ...changes });
   }
 
+  // Gives one attempt the whole timeout. Health checks still detect a frozen node.
+  expectSlowResponse() {
+    this.#patienceMs = Math.min(this.timeoutMs, DAY_MS);
+  }
+
   left() {
     return this.#deadline - performance.now();
   }

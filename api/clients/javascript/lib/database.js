@@ -16,6 +16,7 @@ const { toTime } = require('./expiry.js');
 const { Mirror } = require('./mirror.js');
 const { Nodes } = require('./nodes.js');
 const { CALL, checkCallback, checkType, isRecord, optionsOf, pick, toFlag } = require('./options.js');
+const { PARTIAL, partialOf, partialRows } = require('./partial.js');
 const { RANGE, SCAN, Cursor, isEmpty, rangeOf } = require('./range.js');
 const { rowsOf } = require('./row.js');
 const { rows } = require('./scan.js');
@@ -91,6 +92,20 @@ class Database {
   scan(prefix, ...rest) {
     const [call, options] = this.#call('scan', rest, [...SCAN, ...SNAPSHOT]);
     return rows(call, new Cursor(prefix, options), this.#readRequest(options));
+  }
+
+  async getPartial(keys, ...rest) {
+    const [call, options] = this.#call('getPartial', rest, [...PARTIAL, ...SNAPSHOT]);
+    const request = this.#readRequest(options, { keys: toKeys(keys), ...partialOf(call, options) });
+    if (keys.length === 0) return [];
+    const answer = await call.ask('Read', request);
+    this.#nodes.observe(answer.header.certificate?.timestamp ?? '0');
+    return partialRows(request.keys, answer);
+  }
+
+  scanPartial(prefix, ...rest) {
+    const [call, options] = this.#call('scanPartial', rest, [...SCAN, ...PARTIAL, ...SNAPSHOT]);
+    return rows(call, new Cursor(prefix, options), this.#readRequest(options, partialOf(call, options)));
   }
 
   async count(prefix, ...rest) {

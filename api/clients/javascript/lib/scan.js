@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rows of a range at one snapshot, whichever nodes fail.
 'use strict';
+const { Missing } = require('./partial.js');
 const { pairOf } = require('./row.js');
 
 // Sets `request.at` to the snapshot's timestamp.
@@ -13,8 +14,10 @@ async function* rows(call, cursor, request) {
       while (!cursor.isDone) {
         const page = await stream.receive(call.patience());
         cursor.advance(page.rows.length, page);
-        if (request.at === '0') request.at = page.header.certificate.timestamp;
+        if (request.at === '0') request.at = page.header.certificate?.timestamp ?? '0';
         call.nodes.observe(request.at);
+        if (page.partialToken?.length > 0) request.partialToken = page.partialToken;
+        if (page.missing) yield new Missing(page.missing);
         for (const row of page.rows) {
           call.signal?.throwIfAborted();
           yield pairOf(row);

@@ -11,6 +11,7 @@ from .holder import Leader
 from .lightcone_pb2 import Condition, Mutation
 from .lock import Lock
 from .mutations import absent, add, consume, delete, delete_prefix, delete_range, emit, equals, exists, put, set_counter, version_equals
+from .partial import Missing
 from .row import Row
 from .transaction import Transaction
 from .tuples import pack, unpack
@@ -19,7 +20,7 @@ from .watch import Change, Watch
 __all__ = [
     "connect", "Database", "Transaction", "Consumer", "Effect", "Change", "Watch", "Mirror", "Row", "time_of", "Lock", "Leader", "LockBusy",
     "Mutation", "put", "delete", "delete_range", "delete_prefix", "add", "set_counter", "emit", "consume",
-    "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack",
+    "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack", "Missing",
     "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
     "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "SnapshotTooOld", "Unauthenticated", "Unavailable",
     "UnknownOutcome",

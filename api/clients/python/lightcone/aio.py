@@ -214,6 +214,8 @@ class Database(_Closing, BaseDatabase):
     get_row = awaitable(Client.get_row)
     get_rows = awaitable(Client.get_rows)
     scan = _iterating(Client.scan)
+    get_partial = awaitable(Client.get_partial)
+    scan_partial = _iterating(Client.scan_partial)
     count = awaitable(Client.count)
     put = awaitable(Client.put)
     delete = awaitable(Client.delete)

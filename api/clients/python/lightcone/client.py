@@ -18,6 +18,7 @@ from .holder import Leader
 from .lock import Ownership, acquire
 from .mirror import Replica
 from .nodes import Nodes
+from .partial import Missing, PartialScan, partial_fields, partial_rows
 from .row import Row, rows_of
 from .runtime import Event, Runtime
 from .scan import Remainder, Scan
@@ -113,6 +114,25 @@ class Client:
         """
         return Scan(self._call(timeout, traceparent), Remainder(prefix, start, end, after, limit, reverse),
                     snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
+
+    async def get_partial(self, keys: Iterable[Key], *, shard_timeout: Duration = 3, at: Instant = 0, consistency: Level | None = None,
+                          max_staleness: Duration | None = None, at_least: Instant = 0, timeout: Duration | None = None,
+                          traceparent: str | None = None) -> list[Row | Missing | None]:
+        """Like `get_rows`, but returns a `Missing` for each key whose shard does not serve it within `shard_timeout`."""
+        call, wanted = self._call(timeout, traceparent), to_keys(keys)
+        request = pb.ReadRequest(keyspace=self.keyspace, keys=wanted, **partial_fields(call, shard_timeout),
+                                 **snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
+        response: pb.ReadResponse = await call.ask("Read", request) if wanted else pb.ReadResponse()
+        self.nodes.observe(response.header.certificate.timestamp)
+        return partial_rows(wanted, response)
+
+    def scan_partial(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None,
+                     limit: int | None = None, reverse: bool = False, shard_timeout: Duration = 3, at: Instant = 0,
+                     consistency: Level | None = None, max_staleness: Duration | None = None, at_least: Instant = 0,
+                     timeout: Duration | None = None, traceparent: str | None = None) -> Cursor[Row | Missing]:
+        """Like `scan`, but yields a `Missing` in place of each range that cannot be read. `limit` counts only rows."""
+        return PartialScan(self._call(timeout, traceparent), Remainder(prefix, start, end, after, limit, reverse),
+                           snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least), shard_timeout)
 
     async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None,
                     at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,

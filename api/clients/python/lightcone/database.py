@@ -112,6 +112,8 @@ class Database(BaseDatabase):
     get_row = blocking(Client.get_row)
     get_rows = blocking(Client.get_rows)
     scan = iterating(Client.scan)
+    get_partial = blocking(Client.get_partial)
+    scan_partial = iterating(Client.scan_partial)
     count = blocking(Client.count)
     put = blocking(Client.put)
     delete = blocking(Client.delete)

@@ -29,7 +29,7 @@ class Remainder:
             self.start = page.resume
 
 
-class Scan(Resumable):
+class Pages(Resumable):
     def __init__(self, call: Call, remainder: Remainder, snapshot: dict[str, Any]) -> None:
         super().__init__(call, "Scan")
         self.timestamp: int = snapshot.get("at", 0)  # of the snapshot, once it is known
@@ -40,11 +40,17 @@ class Scan(Resumable):
         return pb.ScanRequest(keyspace=self._call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
                               one_snapshot=True, **self._snapshot)
 
-    async def next(self) -> list[Row] | None:
+    async def _next_page(self) -> Any:
         if self._remainder.is_empty or (page := await self._receive()) is None:
             return None
         self.timestamp = self.timestamp or page.header.certificate.timestamp
         self._snapshot = {"at": self.timestamp, "hlc": self._snapshot["hlc"]}
         self._call.nodes.observe(self.timestamp)
         self._remainder.advance(len(page.rows), page)
-        return [row_of(row.key, row) for row in page.rows]
+        return page
+
+
+class Scan(Pages):
+    async def next(self) -> list[Row] | None:
+        page = await self._next_page()
+        return None if page is None else [row_of(row.key, row) for row in page.rows]

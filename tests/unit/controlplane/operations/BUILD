@@ -25,4 +25,5 @@ lightcone_cc_library(
     "operations_nodes_test",
     "operations_merge_test",
     "operations_placement_test",
+    "operations_readers_test",
 ]]

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// A partial read is a blocking call to any reachable node. Routing by key would favor the leader of
+// a shard that may be down.
+#include "api/client/partial.h"
+
+#include "dataplane/base/mem.h"
+
+enum { REQUEST_SIZE_MAX = 8 << 20 };
+
+struct reply {
+    struct lc_partial_reply shown;  // first
+    Lightcone__V1__ReadResponse *response;
+    struct lc_row *rows;
+    const struct lc_row **pointers;
+    struct lc_missing *missing;
+};
+
+void lc__put_partial(struct proto_writer *w, uint32_t shard_timeout_ms, struct slice token) {
+    proto_put_uint(w, 16, 1);
+    proto_put_uint(w, 17, shard_timeout_ms);
+    proto_put_bytes(w, 18, token);
+}
+
+struct lc_missing lc__missing_of(const Lightcone__V1__MissingRange *range) {
+    const enum status st = lc__status_of_name(slice_from_string(range->status));
+    return (struct lc_missing){.start = slice_make(range->start.data, range->start.len),
+                               .end = slice_make(range->end.data, range->end.len),
+                               .shard = range->shard,
+                               .status =
+                                   st == STATUS_OK || st == STATUS_COUNT ? STATUS_UNAVAILABLE : st,
+                               .message = slice_from_string(range->message)};
+}
+
+struct lc_certificate lc__take_header(struct lc_client *self,
+                                      const Lightcone__V1__ResponseHeader *header) {
+    const Lightcone__V1__Certificate *c = header != NULL ? header->certificate : NULL;
+    if (c == NULL) { return (struct lc_certificate){0}; }
+    const struct lc_result result = {.certificate = {(uint32_t)c->method, c->shard, c->config_epoch,
+                                                     c->term, c->index, c->timestamp, c->closed,
+                                                     c->age_us},
+                                     .hlc = header->hlc};
+    (void)pthread_mutex_lock(&self->mu);
+    lc__note_result(self, &result);
+    (void)pthread_mutex_unlock(&self->mu);
+    return result.certificate;
+}
+
+static enum status encode(struct lc_client *self, const struct lc_partial_read *options,
+                          struct buf *out) {
+    const struct lc_read *read = &options->read;
+    struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(*read)};
+    if (snapshot.consistency == LC_SESSION && snapshot.at_least == 0) {
+        snapshot.at_least = lc_session_token(self);
+    }
+    struct proto_writer w;
+    proto_writer_init(&w, out);
+    proto_put_uint(&w, 2, read->keyspace);
+    for (uint32_t i = 0; read->keys != NULL && i < read->key_count; i++) {
+        proto_put_bytes_always(&w, 3, read->keys[i]);
+    }
+    (void)pthread_mutex_lock(&self->mu);
+    lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_KEYS, &snapshot, self->hlc);
+    (void)pthread_mutex_unlock(&self->mu);
+    lc__put_partial(&w, options->shard_timeout_ms, SLICE_EMPTY);
+    return w.status;
+}
+
+static struct reply *take_response(struct lc_client *client,
+                                   Lightcone__V1__ReadResponse *response) {
+    struct reply *self = mem_alloc(sizeof(*self));
+    self->response = response;
+    self->rows = mem_alloc_array(response->n_rows, sizeof(struct lc_row));
+    self->pointers = mem_alloc_array(response->n_rows, sizeof(struct lc_row *));
+    self->missing = mem_alloc_array(response->n_missing + 1, sizeof(struct lc_missing));
+    for (size_t i = 0; i < response->n_rows; i++) {
+        const Lightcone__V1__ReadRow *row = response->rows[i];
+        self->rows[i] = (struct lc_row){.found = row->found,
+                                        .value = slice_make(row->value.data, row->value.len),
+                                        .version = row->version};
+        lc__row_set_end(&self->rows[i], row->expires_at);
+        self->pointers[i] = row->missing ? NULL : &self->rows[i];
+    }
+    for (size_t i = 0; i < response->n_missing; i++) {
+        self->missing[i] = lc__missing_of(response->missing[i]);
+    }
+    self->shown =
+        (struct lc_partial_reply){self->pointers, self->missing, (uint32_t)response->n_missing,
+                                  lc__take_header(client, response->header)};
+    return self;
+}
+
+enum status lc_read_partial(struct lc_client *self, const struct lc_partial_read *read,
+                            struct lc_partial_reply **out_reply, struct err *err) {
+    const struct lc_admin_call call = {.method = "Data/Read",
+                                       .response = &lightcone__v1__read_response__descriptor,
+                                       .timeout_ms = read->timeout_ms,
+                                       .only_reads = true};
+    ProtobufCMessage *message = NULL;
+    struct buf request;
+    buf_init(&request, REQUEST_SIZE_MAX);
+    const enum status st = encode(self, read, &request) == STATUS_OK
+                               ? lc__call_packed(self, &call, buf_slice(&request), &message, err)
+                               : err_set(err, STATUS_INVALID_ARGUMENT, "the keys are too large");
+    buf_deinit(&request);
+    if (st != STATUS_OK || message == NULL) { return st; }
+    Lightcone__V1__ReadResponse *response = (void *)message;
+    if (response->n_rows != read->read.key_count) {
+        protobuf_c_message_free_unpacked(message, NULL);
+        return err_set(err, STATUS_CORRUPT, "the response does not have one row per key");
+    }
+    *out_reply = &take_response(self, response)->shown;
+    return STATUS_OK;
+}
+
+void lc_partial_reply_free(struct lc_partial_reply *reply) {
+    struct reply *self = (struct reply *)reply;
+    if (self == NULL) { return; }
+    protobuf_c_message_free_unpacked(&self->response->base, NULL);
+    mem_free(self->rows);
+    mem_free(self->pointers);
+    mem_free(self->missing);
+    mem_free(self);
+}

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// partial.h - the `partial` option of reads and scans: its fields, and the way of a scan around the
+// ranges that it cannot read.
+// Invariants: each part of a scan's range is either read or reported as missing, once and in order.
+// Ownership:  the caller owns the struct, which begins zeroed, and frees `token`.
+// Thread:     decoding and opening on a poller, the rest on the loop.
+// See:        docs/how-to/partial-reads.md; txn/gateway/gateway_partial.h
+#pragma once
+
+#include "api/data/data_internal.h"
+
+enum { DATA_PARTIAL = 16, DATA_SHARD_TIMEOUT = 17, DATA_PARTIAL_TOKEN = 18 };  // field numbers
+
+// Decodes these fields in a pass of its own, which other requests do not pay for. `out_token` may
+// be NULL.
+NODISCARD enum status data__decode_partial(struct slice request, uint32_t *out_partial_ms,
+                                           struct slice *out_token, struct data_refusal *refusal);
+// Writes the rows and missing ranges of a ReadResponse that has gaps.
+NODISCARD enum status data__encode_partial_read(struct proto_writer *w,
+                                                const struct router_result *result);
+
+struct data_partial {
+    struct buf token;   // a format byte, then the gaps
+    bool owes_token;    // the client does not have the latest one
+    struct slice stop;  // where the latest page was cut short by a gap; empty = it was not
+};
+
+// Starts or resumes a scan. INVALID_ARGUMENT for a bad token.
+NODISCARD enum status data__partial_open(struct data_partial *self,
+                                         struct data_scan_request *request,
+                                         struct data_refusal *refusal);
+// Adds the gaps that a PIN has found. RESOURCE_EXHAUSTED.
+NODISCARD enum status data__partial_pinned(struct data_partial *self, struct slice gaps);
+// Returns true if the next page has no rows, but the token or a missing range. Otherwise it limits
+// the scan to the rows before the next gap.
+bool data__partial_is_due(struct data_partial *self, struct command_scan *scan);
+// Writes that page.
+struct data_page data__partial_put_page(struct data_partial *self, const struct command_scan *scan,
+                                        struct proto_writer *w);
+// Makes a page of rows that ended at a gap say that more follows.
+void data__partial_continue(const struct data_partial *self, struct data_page *page,
+                            struct proto_writer *w);

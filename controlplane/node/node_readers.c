@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the policies of keyspaces mean for follower reads on this node.
+//
+// A task keeps the followers of keyspaces with a maximum read age fresh enough to serve reads. It
+// runs only while there is such a keyspace. The limit itself does not depend on it: a follower that
+// is not known to be fresh sends reads to the leader.
+#include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_age.h"
+
+#include <string.h>
+
+enum {
+    SAMPLES_PER_AGE = 16,
+    INTERVAL_NS_MAX = 500000000,
+    RENEWALS_MAX = 256,  // per turn
+    BACKLOG_PAUSE_NS = 5000000,
+};
+
+static const struct catalog_policy *policy_of(const struct node_core *self, struct slice key) {
+    static const struct catalog_policy none;
+    if (key.size < SHARD_KEYSPACE_PREFIX_SIZE) { return &none; }
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_shown(self->catalog, shard_keyspace_of(key));
+    return keyspace != NULL ? &keyspace->policy : &none;
+}
+
+static uint64_t max_age_us(const struct node_core *self, struct slice key) {
+    return policy_of(self, key)->max_read_age_ms * 1000;
+}
+
+bool node_core__is_local_reader(void *ctx, const struct shard_descriptor *shard,
+                                struct node_id node) {
+    const struct node_core *self = ctx;
+    const char *region = self->config.self.region;
+    const char *readers = policy_of(self, bytes_slice(shard->start))->readers;
+    if (catalog_region_place(readers, slice_from_string(region)) == CATALOG_REGIONS_MAX) {
+        return false;
+    }
+    const struct catalog_node *peer = catalog_node(self->catalog, node);
+    return peer != NULL && strcmp(peer->region, region) == 0;
+}
+
+struct participant_read_age node_core__read_age(void *ctx, struct slice key) {
+    const struct node_core *self = ctx;
+    return (struct participant_read_age){
+        .max_us = max_age_us(self, key),
+        .is_measurable = (self->time.confirmed && self->skew_state != HLC_SKEW_QUARANTINED) ||
+                         MUTANT(AGE_BY_WRONG_CLOCK)};
+}
+
+void node_core__read_age_check(struct node_core *self) {
+    for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog); i++) {
+        if (catalog_keyspace_at(self->catalog, i)->policy.max_read_age_ms != 0) {
+            node_core__resume(self, NODE_TASK_READ_AGE);
+            return;
+        }
+    }
+}
+
+void node_core__read_age_on_time(void *ctx) {
+    struct node_core *self = ctx;
+    uint64_t interval_ns = UINT64_MAX;
+    uint32_t renewals = 0;
+    for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
+        struct replica *replica = replica_table_at(self->table, i);
+        const uint64_t age_ns =
+            1000 * max_age_us(self, bytes_slice(replica_descriptor(replica)->start));
+        if (age_ns == 0) { continue; }
+        interval_ns = min_u64(interval_ns, age_ns / SAMPLES_PER_AGE);
+        (void)replica_age_sample(replica);
+        if (renewals < RENEWALS_MAX && !MUTANT(IDLE_SHARD_AGES)) {
+            renewals += replica_age_renew(replica, age_ns / 2);
+        }
+    }
+    if (interval_ns == UINT64_MAX) { return; }
+    if (renewals == RENEWALS_MAX) { interval_ns = BACKLOG_PAUSE_NS; }
+    node_core__schedule(self, NODE_TASK_READ_AGE,
+                        env_now(self->config.env) + min_u64(interval_ns, INTERVAL_NS_MAX));
+}
