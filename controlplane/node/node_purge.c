@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Removes the messages of deleted topics from the shards led here. Passes repeat until one finds
-// nothing, and resume after a deletion, an election or a split. They need no durable state.
+// nothing, and resume after a deletion, an election, a split or a merge. They need no durable
+// state.
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
@@ -23,7 +24,7 @@ struct node_purge {
     bool scanning;  // a pass is under way
     bool clean;     // that pass, or else the last one, has found nothing left to do
     uint64_t catalog_version;
-    uint64_t scope;            // a hash of the shards to scan, their terms and their deleted topics
+    uint64_t scope;            // a hash of the shards to scan: terms, epochs and deleted topics
     struct hlc_ts since;       // when the scope last changed
     uint32_t position;         // of the shard in the catalog
     struct command_effect at;  // the scan resumes after it; an empty key = at the shard's start
@@ -57,7 +58,8 @@ static uint64_t hash_scope(const struct node_core *core) {
         uint64_t term;
         (void)replica_leader(replica_table_find(core->table, shard->id), &term);
         hash += hash64(slice_make(keyspace->generations, sizeof(keyspace->generations)),
-                       hash64_u64(shard->id.v) + term);
+                       hash64_u64(shard->id.v) + term +
+                           (MUTANT(PURGE_MISSES_MERGE) ? 0 : shard->epoch));
     }
     return hash;
 }

@@ -435,6 +435,7 @@ lightcone_cc_test(
         "//controlplane/catalog",
         "//controlplane/node:node_core",
         "//dataplane/obs",
+        "//txn/fence",
     ],
 )
 

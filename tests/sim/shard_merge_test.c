@@ -8,6 +8,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
 #include "tests/sim/fleet.h"
+#include "txn/fence/fence.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -416,6 +417,42 @@ static void test_a_ceded_shard_follows_its_neighbor_first(void **state) {
     expect_both(4, 1);
 }
 
+static void ignore_wake(void *ctx) {
+    (void)ctx;
+}
+
+static bool is_fenced(uint64_t shard) {
+    struct command_space space;
+    apply_space(node_core_apply(fleet->nodes[1].core), (struct shard_id){shard}, &space);
+    return space.held.fence.raised;
+}
+
+// The job starts with the two shards of before the merge.
+static void test_a_restore_reopens_the_first_shard_last(void **state) {
+    (void)state;
+    struct fence_job *job = fence_create(&(struct fence_config){
+        .router = node_core_router(fleet->nodes[1].core),
+        .map = catalog_shard_map(fleet_catalog(fleet, 1)),
+        .keyspace = 1,
+        .goal = FENCE_LIFT,
+        .order = {.restore = {.id = 7}, .decision = COMMAND_FENCE_ABORT},
+        .deadline_ns = fleet->now_ns + 60000 * MS,
+        .wake = ignore_wake,
+    });
+    merge();
+    struct node_split_call split = {HIGH, .deadline_ns = fleet->now_ns + 3000 * MS,
+                                    .done = on_split};
+    node_core_split(fleet->nodes[1].core, &split);
+    fleet_run(fleet, 4 * SECOND);
+    for (bool was_fenced = false; fence_step(job) == NULL; was_fenced = is_fenced(THIRD)) {
+        fleet->nodes[1].touched = true;
+        fleet_run(fleet, SECOND);
+        assert_true(is_fenced(LEFT) || !was_fenced);
+    }
+    fence_destroy(job);
+    put_both(1, 2);
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -440,6 +477,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_two_survivors_complete_a_merge_together, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_ceded_shard_follows_its_neighbor_first, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_restore_reopens_the_first_shard_last, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topic deletion on simulated nodes, with something happening between its steps.
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_split.h"
 #include "controlplane/node/node_topic_deletion.h"
 #include "dataplane/base/mark.h"
@@ -338,6 +339,19 @@ static void test_the_purge_ends_after_prepared_emits(void **state) {
     assert_int_equal(mark_count("node.purge_pass"), passes);
 }
 
+// The left shard's leader has finished its purge, and the right one's is between two passes.
+static void test_the_purge_covers_absorbed_keys(void **state) {
+    (void)state;
+    assert_int_equal(prepare_emit(1), STATUS_OK);
+    change_topic(CATALOG_TOPIC_FORCE);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_plan_merge_encode(&w, shard_of(HIGH), 1);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 20000);
+    assert_int_equal(shard_of(HIGH).v, shard_of(LOW).v);
+    assert_false(has_messages(HIGH));
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -351,6 +365,7 @@ int main(void) {
         CASE(test_a_stalled_deletion_is_undone),
         CASE(test_a_slow_deletion_succeeds),
         CASE(test_the_purge_ends_after_prepared_emits),
+        CASE(test_the_purge_covers_absorbed_keys),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -19,6 +19,10 @@
 enum status apply_may_merge(struct apply *self, struct shard_id id, struct hlc_ts now,
                             struct err *err) {
     const struct command_held *held = &apply__shard(self, id)->held;
+    if (held->fence.raised && !MUTANT(CEDE_FENCED)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the keyspace is fenced by restore %" PRIu32, held->fence.restore.id);
+    }
     for (uint32_t i = 0; i < held->pin_count && !MUTANT(CEDE_PINNED); i++) {
         const struct command_pin *pin = &held->pins[i];
         // A continuous backup never releases its pin, so the union takes that one over.
@@ -26,10 +30,6 @@ enum status apply_may_merge(struct apply *self, struct shard_id id, struct hlc_t
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "shard %" PRIu64 " has pin %016" PRIx64 " (%s); see `pin list`", id.v,
                        pin->id, pin->owner);
-    }
-    if (held->fence.raised && !MUTANT(CEDE_FENCED)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "the keyspace is fenced by restore %" PRIu32, held->fence.restore.id);
     }
     return held->fence.sealed ? err_set(err, STATUS_FAILED_PRECONDITION,
                                         "the keyspace is being replaced or deleted")

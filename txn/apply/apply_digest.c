@@ -58,7 +58,7 @@ static uint64_t fence_digest(const struct command_fence *fence) {
 
 static uint64_t held_digest(const struct command_held *held) {
     uint64_t digest = held->gc.v + held->journal.after.v + held->journal.imported.v +
-                      held->merged.v + held->ceded;
+                      held->journal.moved.v + held->merged.v + held->ceded;
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         digest = hash64_u64(hash64_u64(hash64_u64(digest + pin->id) + pin->at.v) + pin->until.v);

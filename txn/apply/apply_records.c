@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One page of an export. An effect that was pending at T is either still there in the first pass,
 // or in some shard's journal by the second. One that goes in between is exported twice.
+// A merge can bring records in before the cursor, which then steps back and repeats others.
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_journal.h"
 #include "txn/outbox/outbox.h"
@@ -83,7 +84,9 @@ static enum status take(struct paging *self, struct slice key, struct slice valu
 // Returns what the pass has yet to read of this shard.
 static struct snapshot_span rest_of(struct paging *self, uint8_t space[APPLY_OUTCOME_KEY_SIZE]) {
     const struct command_export *request = self->request;
-    const struct slice from = request->place.from;
+    const bool resumes =
+        hlc_equal(request->place.merged, self->shard->held.merged) || MUTANT(EXPORT_SKIPS_ABSORBED);
+    const struct slice from = resumes ? request->place.from : SLICE_EMPTY;
     struct snapshot_span span = self->spans.items[APPLY_SPAN_EFFECTS];
     if (self->pass == COMMAND_PASS_OUTCOMES) {
         // A split renames the space, so only the id is taken.
@@ -109,7 +112,8 @@ static struct snapshot_span rest_of(struct paging *self, uint8_t space[APPLY_OUT
 
 static void leave_shard(struct paging *self) {
     struct command_export_place next = {self->pass,
-                                        .shard = apply__user_bound(self->shard->range_end)};
+                                        .shard = apply__user_bound(self->shard->range_end),
+                                        .restarted = self->request->place.restarted};
     if (next.shard.size == 0) {
         next.pass = self->request->after.v != 0 ? COMMAND_PASS_COUNT : self->pass + 1;
     }
@@ -139,7 +143,9 @@ static enum status fill(struct paging *self) {
         const struct slice key = engine_cursor_key(cursor);
         if (count == COMMAND_RECORDS_MAX || size >= COMMAND_RECORDS_SIZE ||
             self->records.buf->size >= COMMAND_RECORDS_SIZE) {
-            const struct command_export_place next = {self->pass, self->request->place.shard, key};
+            const struct command_export_place next = {
+                self->pass, apply__user_bound(self->shard->range_start), key,
+                self->shard->held.merged, self->request->place.restarted};
             command_export_place_encode(&self->next, &next);
             break;
         }
@@ -149,6 +155,19 @@ static enum status fill(struct paging *self) {
     engine_cursor_destroy(cursor);
     if (st == STATUS_OK) { st = self->records.status; }
     return st == STATUS_OK ? self->next.status : st;
+}
+
+// A merge and a split leave the journal of these keys with some earlier shard.
+static bool must_restart(const struct paging *self) {
+    return self->pass == COMMAND_PASS_JOURNAL && !MUTANT(EXPORT_SKIPS_MOVED) &&
+           hlc_before(command_export_floor(self->request), self->shard->held.journal.moved);
+}
+
+static enum status restart(struct paging *self) {
+    const struct command_export_place first = {self->pass,
+                                               .restarted = self->shard->held.journal.moved};
+    command_export_place_encode(&self->next, &first);
+    return self->next.status;
 }
 
 enum status apply_records_page(struct apply *self, struct shard_id id,
@@ -171,7 +190,7 @@ enum status apply_records_page(struct apply *self, struct shard_id id,
     buf_init(&next, COMMAND_RECORDS_SIZE);
     codec_writer_init(&paging.records, &records);
     codec_writer_init(&paging.next, &next);
-    const enum status st = fill(&paging);
+    const enum status st = must_restart(&paging) ? restart(&paging) : fill(&paging);
     const struct command_export_page page = {
         buf_slice(&records), buf_slice(&next),
         .inexact = !kept || (state && hlc_before(request->at, journal->imported))};

@@ -81,6 +81,7 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
     right->held.gc = left->held.gc;
     right->held.merged = left->held.merged;
     right->held.journal = left->held.journal;
+    right->held.journal.moved = left->held.merged;
     if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
         right->held.pin_count = left->held.pin_count;
         right->held.pins = mem_alloc_array(left->held.pin_count, sizeof(*left->held.pins));

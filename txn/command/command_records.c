@@ -121,6 +121,8 @@ void command_export_place_encode(struct codec_writer *w, const struct command_ex
     codec_put_u8(w, (uint8_t)self->pass);
     codec_put_slice(w, self->shard);
     codec_put_slice(w, self->from);
+    codec_put_varint(w, self->merged.v);
+    codec_put_varint(w, self->restarted.v);
 }
 
 enum status command_export_place_decode(struct slice encoded, struct command_export_place *out) {
@@ -131,12 +133,15 @@ enum status command_export_place_decode(struct slice encoded, struct command_exp
     out->pass = command__get_enum(&r, COMMAND_PASS_EFFECTS, COMMAND_PASS_COUNT);
     out->shard = codec_get_slice(&r, SHARD_USER_KEY_SIZE_MAX);
     out->from = codec_get_slice(&r, FROM_SIZE_MAX);
+    out->merged.v = codec_get_varint(&r);
+    out->restarted.v = codec_get_varint(&r);
     return codec_finish(&r);
 }
 
 void command_export_encode(struct codec_writer *w, const struct command_export *self) {
-    command__snapshot_encode(
-        w, &(struct command_snapshot){.consistency = COMMAND_STRONG, .at_least = self->at});
+    command__snapshot_encode(w, &(struct command_snapshot){.consistency = COMMAND_STRONG,
+                                                           .at_least = command_export_floor(self)});
+    codec_put_varint(w, self->at.v);
     codec_put_varint(w, self->after.v);
     codec_put_varint(w, self->outcomes_after.v);
     command_export_place_encode(w, &self->place);
@@ -147,12 +152,13 @@ enum status command_export_decode(struct slice encoded, struct command_export *o
     struct command_snapshot snapshot = {0};
     codec_reader_init(&r, encoded);
     command__snapshot_decode(&r, &snapshot);
-    out->at = snapshot.at_least;
+    out->at.v = codec_get_varint(&r);
     out->after.v = codec_get_varint(&r);
     out->outcomes_after.v = codec_get_varint(&r);
     if (command_export_place_decode(get_rest(&r), &out->place) != STATUS_OK ||
         snapshot.consistency != COMMAND_STRONG || snapshot.at.v != 0 || out->at.v == 0 ||
-        hlc_before(out->at, out->after)) {
+        hlc_before(out->at, out->after) ||
+        !hlc_equal(snapshot.at_least, command_export_floor(out))) {
         codec_fail(&r);
     }
     return codec_finish(&r);

@@ -60,8 +60,10 @@ enum command_pass {
 
 struct command_export_place {
     enum command_pass pass;
-    struct slice shard;  // its first user key
-    struct slice from;   // a key of the store; empty = the first
+    struct slice shard;       // its first user key
+    struct slice from;        // a key of the store; empty = the first
+    struct hlc_ts merged;     // the shard's latest ABSORB when `from` was reached
+    struct hlc_ts restarted;  // the ABSORB for which the pass was last restarted
 };
 void command_export_place_encode(struct codec_writer *w, const struct command_export_place *self);
 // An empty input is the first place. CORRUPT.
@@ -75,6 +77,10 @@ struct command_export {
     struct hlc_ts outcomes_after;  // a state may omit the outcomes that the shard had then
     struct command_export_place place;
 };
+// Returns the timestamp up to which every page of the pass has seen all merges.
+static inline struct hlc_ts command_export_floor(const struct command_export *self) {
+    return hlc_larger(self->at, self->place.restarted);
+}
 void command_export_encode(struct codec_writer *w, const struct command_export *self);
 NODISCARD enum status command_export_decode(struct slice encoded, struct command_export *out);
 

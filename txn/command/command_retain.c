@@ -94,7 +94,10 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
         codec_put_slice(w, slice_from_string(self->pins[i].owner));
     }
     if (has_journal(self)) { put_journal(w, self); }
-    if (self->merged.v != 0) { codec_put_u64(w, self->merged.v); }
+    if (self->merged.v != 0) {
+        codec_put_u64(w, self->merged.v);
+        codec_put_varint(w, self->journal.moved.v);
+    }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
@@ -114,7 +117,10 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
         get_owner(r, pin->owner);
     }
     if ((head & HAS_JOURNAL) != 0) { get_journal(r, out); }
-    if ((head & MERGED) != 0) { out->merged.v = codec_get_u64(r); }
+    if ((head & MERGED) != 0) {
+        out->merged.v = codec_get_u64(r);
+        out->journal.moved.v = codec_get_varint(r);
+    }
 }
 
 void command_held_deinit(struct command_held *self) {

@@ -49,6 +49,8 @@ bool command_pin_follows(const struct command_pin *self);
 struct command_journal {
     struct hlc_ts after;     // it has all later changes; zero = the shard keeps none
     struct hlc_ts imported;  // when records were last imported
+    // The latest ABSORB before the shard was split off. It may have moved entries to the left.
+    struct hlc_ts moved;
 };
 
 // The frontier and the pins of a shard: the same on all replicas at one index.

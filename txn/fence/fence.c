@@ -8,6 +8,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/fence/fence_survey.h"
 
 #include <inttypes.h>
@@ -82,6 +83,29 @@ static void cut_parts(struct fence_job *self) {
             (struct part){.job = self, .start = bytes_copy(start), .end = bytes_copy(end)};
         start = end;
     }
+}
+
+// The first shard may have absorbed other parts, which must not reopen it early. No call may be
+// running for those.
+static void extend_first_part(struct fence_job *self, struct slice end) {
+    struct part *first = &self->parts[0];
+    if (reaches(bytes_slice(first->end), end) || MUTANT(MERGED_REOPENS_EARLY)) { return; }
+    bytes_unref(first->end);
+    first->end = bytes_copy(end);
+    uint32_t kept = 1;
+    for (uint32_t i = 1; i < self->part_count; i++) {
+        struct part part = self->parts[i];
+        if (reaches(end, bytes_slice(part.end))) {
+            bytes_unref(part.start);
+            bytes_unref(part.end);
+        } else {
+            self->parts[kept++] = part;
+        }
+    }
+    self->part_count = kept;
+    if (kept == 1) { return; }
+    bytes_unref(self->parts[1].start);
+    self->parts[1].start = bytes_ref(first->end);
 }
 
 static void encode_order(const struct fence_job *self, struct codec_writer *w) {
@@ -179,6 +203,7 @@ static void take_space(struct part *part, const struct command_space *space) {
     self->result.raised = self->result.raised || space->held.fence.raised;
     self->result.open = self->result.open || !space->held.fence.raised;
     if (self->round == ROUND_LOOK) { fence_survey_add(&self->survey, &space->held.fence); }
+    if (self->round == ROUND_DECIDE) { extend_first_part(self, space->end); }
     check_obstacles(self, &space->held);
     if (hlc_before(space->held.gc, self->result.floor)) { return; }  // not closed yet: ask again
     const bool done =

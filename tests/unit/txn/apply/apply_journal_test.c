@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The effects and outcomes that a backup gets from a shard, and what a restore makes of them.
 #include "dataplane/base/checksum.h"
+#include "dataplane/shard/shard_merge.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_act.h"
 
@@ -17,11 +18,14 @@
 enum { BUF_MAX = 16 << 20, TTL_US = 1 << 30, STEPS = 600 };
 
 static const struct shard_id ONE = {1};
+static const struct shard_id TWO = {2};
 static const struct shard_id RIGHT = {17};
 static struct fixture f;
 static struct fixture other;
 static struct buf message;
 static struct buf records;  // of the last export
+static void (*reshard)(void);
+static struct shard_id upper;  // holds the keys from "m" on
 
 static void open_one(struct fixture *self, struct engine *engine) {
     fixture_open(self, engine);
@@ -109,12 +113,27 @@ static uint64_t resolve(uint64_t commit) {
 
 static void split_at_m(void) {
     const struct log_entry entry = {
-        ++f.index[0], 1, FIXTURE_EPOCH, {++f.clock.v}, .kind = LOG_ENTRY_COMMAND};
+        ++f.index[0], 1, apply_range(f.apply, ONE).epoch, {++f.clock.v}, .kind = LOG_ENTRY_COMMAND};
     const struct shard_split split = {RIGHT, .key = KEY("m")};
     struct apply_result result;
     f.machine->split(f.machine->ctx, ONE,
                      &(struct state_split){&entry, &split, 10, SLICE_LITERAL("base")}, &result);
     assert_int_equal(result.status, STATUS_OK);
+    upper = RIGHT;
+}
+
+static void merge_at_m(void) {
+    uint8_t cede[SHARD_MERGE_ENTRY_SIZE_MAX];
+    assert_int_equal(fixture_apply(&f, TWO.v, shard_cede_encode(HLC_ZERO, cede)).status, STATUS_OK);
+    const struct log_entry entry = {
+        ++f.index[0], 1, FIXTURE_EPOCH, {++f.clock.v}, .kind = LOG_ENTRY_COMMAND};
+    f.machine->absorb(f.machine->ctx, ONE, &entry, TWO);
+    upper = ONE;
+}
+
+static void merge_and_split(void) {
+    merge_at_m();
+    split_at_m();
 }
 
 static enum status import(uint64_t at) {
@@ -147,8 +166,8 @@ static void summarize(struct summary *out) {
     }
 }
 
-// Splits the shard after that many pages; 0 = never.
-static struct summary export(struct fixture *of, struct command_export request, uint32_t split) {
+// Calls `reshard` after that many pages; 0 = never.
+static struct summary export(struct fixture *of, struct command_export request, uint32_t pause) {
     struct summary summary = {0};
     uint8_t place[256];
     buf_reset(&records);
@@ -156,7 +175,7 @@ static struct summary export(struct fixture *of, struct command_export request, 
         struct codec_writer w = writer();
         struct command_export_page page;
         summary.status =
-            apply_records_page(of->apply, request.place.shard.size > 0 ? RIGHT : ONE, &request, &w);
+            apply_records_page(of->apply, request.place.shard.size > 0 ? upper : ONE, &request, &w);
         if (summary.status != STATUS_OK) { break; }
         assert_int_equal(command_export_page_decode(buf_slice(&message), &page), STATUS_OK);
         assert_int_equal(buf_append(&records, page.records), STATUS_OK);
@@ -164,7 +183,7 @@ static struct summary export(struct fixture *of, struct command_export request, 
         if (page.next.size == 0) { break; }
         page.next.data = memcpy(place, page.next.data, page.next.size);
         assert_int_equal(command_export_place_decode(page.next, &request.place), STATUS_OK);
-        if (pages == split) { split_at_m(); }
+        if (pages == pause) { reshard(); }
     }
     summarize(&summary);
     return summary;
@@ -286,6 +305,7 @@ static void test_the_journal_survives_snapshots_and_restarts(void **state) {
 
 static void test_a_split_between_two_pages_loses_nothing(void **state) {
     const uint32_t count = COMMAND_RECORDS_MAX + 1;
+    reshard = split_at_m;
     for (uint32_t split = 1; split < 6; split++) {
         const uint64_t first = f.clock.v + 1;
         for (uint32_t i = 0; i < count; i++) {
@@ -299,6 +319,52 @@ static void test_a_split_between_two_pages_loses_nothing(void **state) {
         assert_false(found.inexact);
         assert_int_equal(found.effects, 2 * count);
         assert_int_equal(found.outcomes, 2 * count);  // each half has them all
+        (void)teardown(state);
+        (void)setup(state);
+    }
+}
+
+enum { COMMITS = 2 * COMMAND_RECORDS_MAX + 2 };  // two pages per shard
+
+// Returns the timestamp before the first commit.
+static uint64_t fill_two_followed_shards(void) {
+    apply_set_range(f.apply, ONE, KEY(""), KEY("m"));
+    apply_set_range(f.apply, TWO, KEY("m"), SLICE_LITERAL("\0\0\0\2"));
+    upper = TWO;
+    struct codec_writer w = writer();
+    command_retain_encode(
+        &w, &(struct command_retain){COMMAND_RETAIN_PIN, .id = 7, .ttl_us = TTL_US,
+                                     .owner = SHARD_FOLLOW_PIN_OWNER, .effects = true});
+    assert_int_equal(fixture_apply(&f, TWO.v, buf_slice(&message)).status, STATUS_OK);
+    const uint64_t pinned = submit(&f);
+    for (uint32_t i = 0; i < COMMITS / 2; i++) {
+        (void)fixture_run(&f, ONE.v, OPS(PUT("a", "1")));
+        (void)fixture_run(&f, TWO.v, OPS(PUT("x", "1")));
+    }
+    return pinned;
+}
+
+static void expect_every_outcome(uint64_t after) {
+    bool found[COMMITS] = {false};
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&records));
+    for (struct command_record it; command_record_next(&r, &it);) {
+        assert_in_range(it.version.v, after + 1, after + COMMITS);
+        found[it.version.v - after - 1] = true;
+    }
+    assert_null(memchr(found, false, sizeof(found)));
+}
+
+// An interval has four pages. A state has four empty ones, and then four of outcomes.
+static void test_a_merge_between_two_pages_loses_nothing(void **state) {
+    for (uint32_t i = 0; i < 14; i++) {
+        const uint32_t pause = 1 + i / 2;
+        const uint64_t pinned = fill_two_followed_shards();
+        const struct command_export request = {.after = {pause < 4 ? pinned : 0}, .at = f.clock};
+        reshard = i % 2 == 0 ? merge_at_m : merge_and_split;
+        assert_int_equal(export(&f, request, pause).status, STATUS_OK);
+        assert_int_not_equal(upper.v, TWO.v);
+        expect_every_outcome(pinned);
         (void)teardown(state);
         (void)setup(state);
     }
@@ -333,6 +399,7 @@ int main(void) {
         TEST(test_the_journal_reaches_back_to_the_oldest_pin),
         TEST(test_the_journal_survives_snapshots_and_restarts),
         TEST(test_a_split_between_two_pages_loses_nothing),
+        TEST(test_a_merge_between_two_pages_loses_nothing),
         TEST(test_an_import_keeps_ids_positions_and_outcomes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
