@@ -150,16 +150,25 @@ static const struct shard_descriptor *shard_here(struct admin_call *call) {
 
 static bool is_newer(struct admin_call *call) {
     const struct shard_descriptor *shard = shard_here(call);
-    return shard != NULL && shard->map_version > call->version;
+    return shard == NULL || shard->map_version > call->version;
+}
+
+// Fails the call if its shard has left the catalog meanwhile.
+static bool fail_if_gone(struct admin_call *call) {
+    if (shard_here(call) != NULL) { return false; }
+    admin__fail(call, STATUS_NOT_FOUND, "shard", "the shard has been merged or erased");
+    return true;
 }
 
 static void reply_placed(struct admin_call *call) {
+    if (fail_if_gone(call)) { return; }
     Lightcone__V1__ShardPlaceResponse response = LIGHTCONE__V1__SHARD_PLACE_RESPONSE__INIT;
     response.shard = admin__shard(call, shard_here(call));
     admin__reply(call, &response.base);
 }
 
 static void reply_cancelled(struct admin_call *call) {
+    if (fail_if_gone(call)) { return; }
     Lightcone__V1__ShardCancelResponse response = LIGHTCONE__V1__SHARD_CANCEL_RESPONSE__INIT;
     response.merge = call->cancels_merge;
     response.shard = admin__shard(call, shard_here(call));

@@ -58,9 +58,10 @@ static bool poll_shard(struct waiter *self, uint64_t shard) {
     Lightcone__V1__NodeListResponse *nodes = NULL;
     Lightcone__V1__ShardShowResponse *show = NULL;
     struct err err;
-    const bool done = lc_admin_node_list(self->client, 0, &request, &nodes, &err) == STATUS_OK &&
-                      shard_order_show(self->client, shard, &show, &err) == STATUS_OK &&
-                      is_led_best(self, nodes, show);
+    enum status st = lc_admin_node_list(self->client, 0, &request, &nodes, &err);
+    if (st == STATUS_OK) { st = shard_order_show(self->client, shard, &show, &err); }
+    // A shard that is gone has merged into one that was checked before it.
+    const bool done = st == STATUS_NOT_FOUND || (st == STATUS_OK && is_led_best(self, nodes, show));
     lightcone__v1__node_list_response__free_unpacked(nodes, NULL);
     lightcone__v1__shard_show_response__free_unpacked(show, NULL);
     return done;

@@ -173,7 +173,12 @@ enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
     for (uint64_t waited = 0; waited <= limit_ms; waited += ORDER_POLL_MS) {
         Lightcone__V1__ShardShowResponse *show = NULL;
         struct err err = {0};
-        if (shard_order_show(client, since->id, &show, &err) == STATUS_OK) {
+        const enum status st = shard_order_show(client, since->id, &show, &err);
+        if (st == STATUS_NOT_FOUND) {
+            return cli_fail_text(cli, st, "the shard has been merged or erased",
+                                 "lightcone shard list");
+        }
+        if (st == STATUS_OK) {
             tell_step(cli, show->members, told, sizeof(told));
             bool ended = show->shard->n_targets == 0 && show->shard->version >= since->version;
             bool reached = is_reached(show->shard, order);
