@@ -65,6 +65,8 @@ TAGS = {
     "lock_faults_test": ["full"],
     "machines_test": ["full"],
     "log_segments_test": ["full"],
+    "merge_faults_test": ["full"],
+    "merge_operations_test": ["full"],
 }
 
 # The cases of the other files that only --full runs.
@@ -81,6 +83,12 @@ SLOW = {
         "FullDiskTest",
     ],
     "members_test": ["MembersTest.test_a_dead_node_is_replaced_and_lets_go_when_it_returns"],
+    "merge_test": [
+        "AutomaticTest",
+        "RetentionTest",
+        "StreamTest",
+        "TransactionTest",
+    ],
     "metrics_test": ["ScaleTest"],
     "operations_test": ["OperationsTest.test_every_founder_is_lost_for_good_in_turn"],
     "outbox_test": [

@@ -504,6 +504,11 @@ class AuditTest(Case):
         self.assertRegex(found[0]["remote"], r"^127\.0\.0\.1:\d+$")
         self.assertEqual(lines(self.node, "audit.admin"), [])
 
+    def test_a_merge_is_recorded(self):
+        self.user("merger", "admin").status(ADMIN + "ShardMerge", pb.ShardMergeRequest(shard=NONE, right=NONE + 1))
+        self.assertEqual([(item["method"], item["target"]) for item in self.audited("audit.admin", user="merger")],
+                         [("Admin.ShardMerge", f"shard:{NONE} right:{NONE + 1}")])
+
     def test_refusals_are_summed_and_counted_without_their_keys(self):
         app = self.user("prober", "reader", "shop", b"eu/")
         before = series(self.node)['rpc_refused_total{reason="denied"}']

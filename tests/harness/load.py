@@ -35,6 +35,7 @@ class Load:
     def __init__(self, cluster, keyspace, writers=2):
         self.keyspace = keyspace
         self.stop = threading.Event()
+        self.pause = 0.0  # seconds between two calls of a thread
         self.faults = []
         self.acknowledged = 0
         self.reads = 0
@@ -75,7 +76,7 @@ class Load:
 
     def _write(self, number):
         turn = number
-        while not self.stop.is_set():
+        while not self.stop.wait(self.pause):
             key = self.keys[number][turn % len(FIRST_BYTES)]
             turn += 1
             value = key.tried + 1
@@ -117,7 +118,7 @@ class Load:
 
     def _read(self, node):
         turn = node
-        while not self.stop.is_set():
+        while not self.stop.wait(self.pause):
             keys = self.keys[turn % len(self.keys)]
             key = keys[(turn // len(self.keys)) % len(keys)]
             turn += 1

@@ -57,6 +57,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "merge_test",
+    data = VERSIONS,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "years_test",
     src = "years",
     args = ["--writes=30000"],

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Merges shards that release 0.2 has written, while its CLI keeps running."""
+import json
+import subprocess
+
+from cluster import LIGHTCONED, Cluster, wait
+from merge_case import KEYS, MergeCase
+from resharding import DEADLINE
+from topic_case import put
+from versions import FORMER
+
+RELEASE = FORMER[10]
+
+
+class MergeTest(MergeCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = Cluster()
+        for node in cls.cluster.nodes:
+            node.program = RELEASE.daemon()
+        cls.enterClassContext(cls.cluster).found()
+
+    def test_merges_begin_with_the_upgrade(self) -> None:
+        self.split(b"t")
+        first = self.commit(put(b"z"), put(b"q"), txn_id=b"x" * 16).timestamp
+        for node in self.cluster.nodes:
+            node.stop()
+            node.program = LIGHTCONED
+            node.start()
+            self.cluster.wait_until_whole(DEADLINE)
+        self.refused("cluster upgrade", "shard", "merge", self.shard(b"a").id)
+        wait(lambda: self.cli("cluster", "upgrade", check=False).returncode == 0, DEADLINE, "the upgrade")
+
+        old = [RELEASE.built("lightcone"), "--address", self.cluster.addresses]
+        importer = self.spawn(*old, "kv", "import", self.name, "-", stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
+        for boundary in (b"t", b"h", b"p", b""):
+            rows = {key + boundary: b"old" for key in KEYS}
+            importer.stdin.writelines(json.dumps({"key": key.decode(), "value": "old"}) + "\n" for key in rows)
+            importer.stdin.flush()
+            wait(lambda: rows.items() <= self.rows().items(), DEADLINE, "the imported rows")
+            if boundary:
+                self.merge(boundary)
+        importer.communicate(timeout=DEADLINE)
+        self.assertEqual(importer.returncode, 0)
+        self.assertEqual(self.commit(put(b"z"), put(b"q"), txn_id=b"x" * 16).timestamp, first)
+        self.assertEqual(len(subprocess.check_output([*old, "kv", "export", self.name]).splitlines()), 13)
+        self.assertEqual(len(json.loads(subprocess.check_output([*old, "--format", "json", "shard", "list", self.name]))["shards"]), 1)
+        self.check_replicas_agree()
