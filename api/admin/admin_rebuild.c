@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // ClusterUnsafeRecover. A confirmation plans again, and proceeds only if the token is the same.
 #include "api/admin/admin_internal.h"
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_rebuild.h"
 
-// Returns whether the rebuild left the shard to former peers.
-static bool was_lost(const struct catalog_rebuild *order, const struct shard_descriptor *shard) {
+// Returns whether the rebuild left the shard, or the one that must absorb it, to former peers.
+static bool was_lost(const struct catalog *catalog, const struct catalog_rebuild *order,
+                     const struct shard_descriptor *shard) {
+    while (shard->merge == SHARD_MERGE_CEDED) {
+        shard = catalog_shard_before(catalog, bytes_slice(shard->start));
+    }
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         if (catalog_rebuild_is_former(order, shard->replicas[i].node)) { return true; }
     }
@@ -81,7 +86,8 @@ static void reply_progress(struct admin_call *call) {
         const uint32_t count = catalog_shard_count(result.catalog);
         result.shards = admin__alloc(call, count * sizeof(*result.shards));
         for (uint32_t i = 0; i < count; i++) {
-            result.shards[i].lost = was_lost(order, catalog_shard_at(result.catalog, i));
+            result.shards[i].lost =
+                was_lost(result.catalog, order, catalog_shard_at(result.catalog, i));
         }
         add_keyspaces(call, &result, &response);
     }

@@ -192,6 +192,7 @@ static void check_policy(struct node_verdict *self, const struct catalog *catalo
 static void check_shards(struct node_verdict *self, const struct catalog *catalog,
                          const struct node_survey *survey) {
     report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless, "without a leader");
+    report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->unabsorbed, "stuck in a merge");
     report_shards(self, NODE_CHECK_LEADERS, NODE_NOTICE, &survey->electing, "electing a leader");
     report_shards(self, NODE_CHECK_LEADERS, NODE_WARNING, &survey->deleted,
                   "of deleted keyspaces without a leader");

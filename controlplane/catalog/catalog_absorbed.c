@@ -30,6 +30,16 @@ const struct shard_descriptor *catalog_absorbed_at(const struct catalog *self, u
     return &self->absorbed.shards[position];
 }
 
+struct shard_descriptor catalog__tombstone(const struct catalog *self,
+                                           const struct shard_descriptor *shard) {
+    struct shard_descriptor absorbed = *shard;
+    absorbed.merge = SHARD_MERGE_ABSORBED;
+    absorbed.map_version = self->version;
+    absorbed.target_count = 0;
+    absorbed.targets_epoch = 0;
+    return absorbed;
+}
+
 void catalog__put_absorbed(struct catalog *self, const struct shard_descriptor *shard) {
     ASSERT(shard->merge == SHARD_MERGE_ABSORBED);
     if (catalog_absorbed(self, shard->id) != NULL) { return; }

@@ -175,6 +175,9 @@ NODISCARD enum status catalog__apply_report_split(struct catalog *self,
 void catalog__merge_decode(struct codec_reader *r, struct catalog__merge *out);
 NODISCARD enum status catalog__apply_merge(struct catalog *self,
                                            const struct catalog__merge *command, struct err *err);
+// Returns the shard as absorbed in the current version. Its keys are borrowed.
+struct shard_descriptor catalog__tombstone(const struct catalog *self,
+                                           const struct shard_descriptor *shard);
 void catalog__put_absorbed(struct catalog *self, const struct shard_descriptor *shard);
 // Drops absorbed shards that are forgotten, erased, or live again after a rebuild.
 void catalog__prune_absorbed(struct catalog *self);

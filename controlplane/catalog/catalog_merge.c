@@ -166,11 +166,8 @@ static enum status absorb(struct catalog *self, const struct catalog__merge *com
     merged.epoch = command->epoch;
     merged.recovery = shard_recovery_merge(left, MUTANT(MERGE_HIDES_RECOVERY) ? left : right);
     if (merged.merge == SHARD_MERGE_PLANNED) { merged.merge = SHARD_MERGE_NONE; }
-    struct shard_descriptor absorbed = *right;
-    absorbed.merge = SHARD_MERGE_ABSORBED;
-    absorbed.target_count = 0;
-    absorbed.targets_epoch = 0;
     self->version++;
+    struct shard_descriptor absorbed = catalog__tombstone(self, right);
     store(self, &merged);
     store(self, &absorbed);
     bytes_unref(merged.recovery);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The survivor's logs end at different times, so its catalogue may lack splits that its replicas
-// have, or show splits that they have missed. The replicas hold the data, so their ranges win. A
-// range that no replica covers stays a shard of the lost nodes: it is unavailable, never empty.
+// The survivor's logs end at different times, so its catalog may lack splits and merges that its
+// replicas have, or show some that they have missed. The replicas hold the data, so their ranges
+// win. A range that no replica covers stays a shard of the lost nodes: unavailable, never empty.
 //
 //   REBUILD  u8 kind | the kept shards, as a delta of a shard map | the order
 #include "controlplane/catalog/catalog_rebuild.h"
@@ -50,6 +50,7 @@ void catalog_rebuild_keep(struct shard_map *kept, const struct shard_descriptor 
         .replicas = {{recovery->survivor, SHARD_VOTER, .incarnation = recovery->epoch}},
         .split_off = shard->split_off,
         .recovery = shard_recovery_record(recovery),
+        .merge = shard->merge,
     };
     (void)shard_map_put(kept, &alone);
     bytes_unref(alone.recovery);
@@ -80,10 +81,11 @@ static const struct shard_descriptor *next_in(const struct shard_map *map,
 static bool is_valid(const struct catalog *self, const struct shard_descriptor *shard) {
     if (shard->id.v < CATALOG_FIRST_DATA_SHARD || shard->id.v >= SHARD_SPLIT_ID_MAX ||
         shard->replica_count != 1 || shard->start->size < SHARD_KEYSPACE_PREFIX_SIZE ||
-        shard->end->size == 0) {
+        shard->end->size == 0 || shard->merge == SHARD_MERGE_ABSORBED ||
+        (shard->merge != SHARD_MERGE_NONE && shard->start->size == SHARD_KEYSPACE_PREFIX_SIZE)) {
         return false;
     }
-    const struct shard_descriptor *known = catalog_shard(self, shard->id);
+    const struct shard_descriptor *known = catalog__descriptor(self, shard->id);
     const uint32_t keyspace = shard_keyspace_of(bytes_slice(shard->start));
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
     shard_keyspace_prefix(keyspace + 1, end);
@@ -104,6 +106,7 @@ static void add_lost_parts(struct shard_map *map, const struct shard_descriptor 
         }
         struct shard_descriptor lost = *shard;  // keys are borrowed
         lost.start = at;
+        lost.merge = SHARD_MERGE_NONE;
         lost.target_count = 0;
         lost.targets_epoch = 0;
         if (kept != NULL && shard_descriptor_overlaps(kept, shard)) { lost.end = kept->start; }
@@ -160,8 +163,19 @@ static bool always(const void *ctx, const struct shard_descriptor *shard) {
     return true;
 }
 
+// Lists a shard that a surviving replica has absorbed without the catalog's knowledge.
+static void note_if_absorbed(struct catalog *self, const struct shard_map *shards,
+                             const struct shard_descriptor *shard) {
+    const struct shard_descriptor *holder = shard_map_find(shards, bytes_slice(shard->start));
+    if (holder != NULL && !shard_id_equal(holder->id, shard->id) && holder->epoch > shard->epoch) {
+        const struct shard_descriptor absorbed = catalog__tombstone(self, shard);
+        catalog__put_absorbed(self, &absorbed);
+    }
+}
+
 static void replace_shards(struct catalog *self, const struct shard_map *shards) {
     while (self->shard_count > 0) {
+        note_if_absorbed(self, shards, &self->shards[self->shard_count - 1]);
         shard_descriptor_deinit(&self->shards[--self->shard_count]);
     }
     // The routing map would refuse a shard that returns to an earlier epoch.

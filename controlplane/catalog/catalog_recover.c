@@ -3,6 +3,7 @@
 // silent, the node that proposes has asked (controlplane/node/node_recover.c).
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 
 #include <assert.h>
 #include <string.h>
@@ -122,6 +123,8 @@ enum status catalog__apply_recover(struct catalog *self, const struct catalog_re
     if (st == STATUS_OK && !repeated && shard != NULL) {
         struct shard_descriptor changed = *shard;  // keys are borrowed
         changed.recovery = record;
+        // The survivor may lack the CEDE. If it has the entry, it reports it again.
+        if (!MUTANT(RECOVERY_STAYS_CEDED)) { changed.merge = SHARD_MERGE_NONE; }
         changed.target_count = 0;
         changed.targets_epoch = 0;
         changed.map_version = ++self->version;

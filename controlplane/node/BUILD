@@ -13,6 +13,8 @@ lightcone_cc_library(
         "node_core_internal.h",
         "node_disk.c",
         "node_erase.c",
+        "node_forecast.c",
+        "node_forecast.h",
         "node_gossip.c",
         "node_group.c",
         "node_health.c",

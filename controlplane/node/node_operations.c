@@ -19,7 +19,7 @@
 #define SECOND      (1000 * MS)
 #define SOON_NS     (100 * MS)
 #define PROPOSAL_NS (3 * SECOND)
-#define CEDE_NS     (10 * SECOND)  // twice the longest drain
+#define CEDE_NS     (10 * SECOND)  // beyond the configured pause
 // The gossip wakes the loop every 100 ms, so a longer gap is a turn of over 200 ms.
 #define SLOW_GAP_NS (300 * MS)
 enum { SLOW_SECONDS = 10, PAYLOAD_SIZE_MAX = 1 << 16, MIB_SHIFT = 20, PERCENT_MAX = 100 };
@@ -333,12 +333,13 @@ static void request_cede(struct node_operations *self, struct operations_cede or
     const struct shard_descriptor *right = catalog_shard(self->core->catalog, order.shard);
     struct cede_call *made = mem_alloc(sizeof(*made));
     *made = (struct cede_call){.owner = self, .order = order, .key = bytes_ref(right->start)};
-    made->call = (struct router_call){.kind = COMMAND_CEDE,
-                                      .key = bytes_slice(made->key),
-                                      .payload = slice_make(&made->order.timeouts, 1),
-                                      .deadline_ns = now_ns + CEDE_NS,
-                                      .done = on_cede_answer,
-                                      .epoch = right->epoch};
+    made->call =
+        (struct router_call){.kind = COMMAND_CEDE,
+                             .key = bytes_slice(made->key),
+                             .payload = slice_make(&made->order.timeouts, 1),
+                             .deadline_ns = now_ns + CEDE_NS + node_core__pause_ns(self->core),
+                             .done = on_cede_answer,
+                             .epoch = right->epoch};
     router_start(self->core->router, &made->call);
 }
 

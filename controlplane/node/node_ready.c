@@ -4,6 +4,7 @@
 
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_health.h"
+#include "dataplane/base/array.h"
 
 // A shard without a majority cannot catch up, and no restart of another node makes it worse.
 static bool is_back(const struct node_core *core, const struct shard_descriptor *shard) {
@@ -12,8 +13,11 @@ static bool is_back(const struct node_core *core, const struct shard_descriptor 
 }
 
 static bool replicas_are_back(struct node_ready *self, const struct node_core *core) {
-    for (; self->position < catalog_shard_count(core->catalog); self->position++) {
-        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position);
+    const uint32_t count = catalog_shard_count(core->catalog);
+    uint32_t at = 0;  // resumes by id, because a merge shifts the positions
+    ARRAY_LOWER_BOUND(at, count, catalog_shard_at(core->catalog, at)->id.v < self->shard.v);
+    for (; at < count; at++) {
+        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, at);
         self->shard = shard->id;
         if (!is_back(core, shard)) { return false; }
     }

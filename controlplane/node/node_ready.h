@@ -20,7 +20,6 @@ enum node_ready_step {
 struct node_ready {
     enum node_ready_step step;  // read-only
     struct shard_id shard;      // read-only, in NODE_READY_REPLICAS: the one that is waited for
-    uint32_t position;          // private: shards of the catalogue before it were seen caught up
 };
 
 // Goes as far as it can now. core is NULL while the node has no identity.

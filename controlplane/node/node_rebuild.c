@@ -4,6 +4,7 @@
 //
 //   1. The catalogue's replica becomes the only voter and commits its log, which may open shards.
 //   2. So does every other replica with a copy, and each right half that its log splits off.
+//      A log that stops at an ABSORB, for lack of the ceded right shard, is truncated there.
 //   3. One REBUILD command records them all.
 //
 // Until then the old catalogue must have no effect: proposals are held, members do not change, and
@@ -14,12 +15,15 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_merge.h"
 #include "dataplane/replica/replica_recover.h"
 
 enum { STEP_NS = 20000000 };
 
 bool node_core__has_copy(const struct replica *replica) {
-    return replica_health(replica) == RAFT_WHOLE && replica_last_term(replica) > 0;
+    // A replica that waits at an ABSORB may claim to be hollow, but keeps its state.
+    return (replica_health(replica) == RAFT_WHOLE && replica_last_term(replica) > 0) ||
+           replica_awaited_shard(replica).v != 0;
 }
 
 bool node_core__read_entry(const struct node_core *self, struct shard_id shard, uint64_t index,
@@ -45,18 +49,24 @@ static bool is_pending(const struct node_core *self) {
 
 // --- Replicas ---
 
-// Returns whether the replica leads alone and has applied its log. Otherwise it may be freed.
+static void log_failure(struct shard_id shard, enum status st) {
+    if (st == STATUS_OK || st == STATUS_UNAVAILABLE) { return; }
+    LOG_ERROR("cluster.recovery_failed", LOG_U64("shard", shard.v), LOG_STATUS("status", st));
+}
+
+static bool has_applied_all_it_can(const struct replica *replica) {
+    return replica_is_ready(replica) || replica_awaited_shard(replica).v != 0 ||
+           (replica_is_ceded(replica) && replica_is_leader(replica));
+}
+
+// Returns whether the replica is alone and has applied all it can. Otherwise it may be freed.
 static bool take_over(struct node_core *self, const struct replica *replica) {
     struct shard_recovery order = self->config.rebuild.recovery;
     order.incarnation = replica_incarnation(replica);
-    if (order.incarnation == order.epoch) { return replica_is_ready(replica); }
+    if (order.incarnation == order.epoch) { return has_applied_all_it_can(replica); }
     struct shard_descriptor shard = {.id = {0}};
     shard_descriptor_copy(&shard, replica_descriptor(replica));
-    const enum status st = replica_table_go_alone(self->table, &shard, &order);
-    if (st != STATUS_OK && st != STATUS_UNAVAILABLE) {
-        LOG_ERROR("cluster.recovery_failed", LOG_U64("shard", shard.id.v),
-                  LOG_STATUS("status", st));
-    }
+    log_failure(shard.id, replica_table_go_alone(self->table, &shard, &order));
     shard_descriptor_deinit(&shard);
     return false;
 }
@@ -80,6 +90,27 @@ static bool take_over_shards(struct node_core *self) {
         if (f.snapshot_in || (is_kept(self, replica) && !take_over(self, replica))) {
             done = false;
         }
+    }
+    return done;
+}
+
+// Returns whether no replica waits at an ABSORB. All logs are committed by now, so a right shard
+// that has not ceded never will, unless it is waiting too.
+static bool settle_merges(struct node_core *self) {
+    bool done = true;
+    for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
+        const struct replica *left = replica_table_at(self->table, i);
+        if (!is_kept(self, left) || replica_awaited_shard(left).v == 0) { continue; }
+        done = false;
+        const struct replica *right = replica_table_find(self->table, replica_awaited_shard(left));
+        if (right != NULL && (replica_is_ceded(right) || replica_awaited_shard(right).v != 0)) {
+            continue;
+        }
+        struct shard_descriptor shard = {.id = {0}};
+        shard_descriptor_copy(&shard, replica_descriptor(left));
+        log_failure(shard.id, replica_table_abandon_absorb(self->table, &shard));
+        shard_descriptor_deinit(&shard);
+        break;
     }
     return done;
 }
@@ -138,7 +169,9 @@ static void propose(struct node_core *self, struct replica *group) {
         if (!is_kept(self, replica)) { continue; }
         const struct shard_recovery recovery = recovery_of(self, replica_shard(replica));
         ASSERT(replica_incarnation(replica) == recovery.epoch);
-        catalog_rebuild_keep(kept, replica_descriptor(replica), &recovery);
+        struct shard_descriptor shard = *replica_descriptor(replica);  // keys are borrowed
+        shard.merge = replica_is_ceded(replica) ? SHARD_MERGE_CEDED : SHARD_MERGE_NONE;
+        catalog_rebuild_keep(kept, &shard, &recovery);
     }
     struct buf payload;
     struct codec_writer w;
@@ -183,7 +216,7 @@ static void on_step(void *ctx) {
     timer_by(&self->timers, &self->rebuild.timer, env_now(self->config.env) + STEP_NS);
     struct replica *group = replica_table_find(self->table, SHARD_CATALOG);
     if (!self->rebuild.proposed && !self->catalog_dirty && take_over(self, group) &&
-        take_over_shards(self)) {
+        take_over_shards(self) && (MUTANT(REBUILD_KEEPS_ABSORB) || settle_merges(self))) {
         remove_empty_replicas(self);
         propose(self, group);
     }
@@ -211,6 +244,12 @@ void node_core_rebuild_stored(struct node_core *self, const struct catalog_rebui
 
 bool node_core_is_rebuilding(const struct node_core *self) {
     return self->rebuild.phase != NODE_REBUILD_NONE;
+}
+
+bool node_core_precedes_rebuild(const struct node_core *self) {
+    const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);
+    return node_core_is_rebuilding(self) ||
+           (group != NULL && group->config_epoch < self->config.rebuild.recovery.epoch);
 }
 
 bool node_core__rebuild_ignores(const struct node_core *self, struct node_id peer) {

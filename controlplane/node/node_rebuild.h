@@ -33,3 +33,5 @@ void node_core_rebuild_begin(struct node_core *self);
 // The order is durable, and later boots get it in their config. NULL: it could not be stored.
 void node_core_rebuild_stored(struct node_core *self, const struct catalog_rebuild *order);
 bool node_core_is_rebuilding(const struct node_core *self);
+// Returns whether REBUILD has yet to replace this node's catalog, or to be replayed after a crash.
+bool node_core_precedes_rebuild(const struct node_core *self);

@@ -3,6 +3,7 @@
 // the plan applies the catalogue's log to a copy, and reads the end of each shard's log.
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_forecast.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/assert.h"
@@ -11,7 +12,6 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_recover.h"
-#include "dataplane/replica/replica_split.h"
 
 #include <stdio.h>
 
@@ -127,11 +127,6 @@ static uint64_t next_epoch(const struct node_core *self, const struct catalog *c
     return epoch + SHARD_RECOVERY_LEAP;
 }
 
-static void note_split(void *ctx, struct shard_id right) {
-    (void)right;
-    *(bool *)ctx = true;
-}
-
 static struct node_rebuild_shard inspect_log(const struct node_core *self, struct shard_id id) {
     const struct log_store *log = raftlog_store(self->config.log);
     const struct replica *replica = replica_table_find(self->table, id);
@@ -142,12 +137,12 @@ static struct node_rebuild_shard inspect_log(const struct node_core *self, struc
         bounds.damaged_from != 0) {
         return (struct node_rebuild_shard){.lost = true};
     }
-    bool splits = false;  // later entries say nothing about a right half
-    if (replica != NULL) {
-        replica_frontiers(replica, &f);
-        replica_each_split_ahead(replica, note_split, &splits);
-    }
-    if (!splits && node_core__read_entry(self, id, bounds.last_index, &last)) {
+    if (replica != NULL) { replica_frontiers(replica, &f); }
+    // Later entries say nothing about a right half, and those after a blocked ABSORB are discarded.
+    const struct node_forecast forecast = node_core__forecast(self, id);
+    const bool splits = replica != NULL && forecast.splits;
+    if (!splits && forecast.blocked.right.v == 0 &&
+        node_core__read_entry(self, id, bounds.last_index, &last)) {
         f.closed = hlc_larger(f.closed, last.closed);
         log_entry_unref(&last);
     }
@@ -162,6 +157,17 @@ static bool was_removed(const struct node_core *self, struct shard_id id) {
            bounds.last_index == 0;
 }
 
+// A ceded shard never serves again, so it is lost with the neighbor that was to absorb it.
+static bool is_stranded(const struct node_core *self, const struct shard_map *copies,
+                        const struct shard_descriptor *copy) {
+    while (node_core__forecast(self, copy->id).cedes) {
+        const struct slice start = bytes_slice(copy->start);
+        copy = shard_map_before(copies, start);
+        if (copy == NULL || !slice_equal(bytes_slice(copy->end), start)) { return true; }
+    }
+    return false;
+}
+
 // `copies` has the ranges of the open replicas, which may be wider or narrower than the shard.
 static struct node_rebuild_shard inspect(const struct node_core *self,
                                          const struct shard_map *copies,
@@ -172,10 +178,14 @@ static struct node_rebuild_shard inspect(const struct node_core *self,
         catalog_keyspace_by_id(self->catalog, shard_keyspace_of(at)) == NULL) {
         return inspect_log(self, shard->id);  // a new keyspace has no open replicas yet
     }
-    struct node_rebuild_shard found = {was_removed(self, shard->id), HLC_MAX};
+    const struct shard_descriptor *first = shard_map_find(copies, at);
+    const bool absorbed = first != NULL && first->epoch > shard->epoch;
+    struct node_rebuild_shard found = {!absorbed && was_removed(self, shard->id), HLC_MAX};
     while (slice_compare(at, bytes_slice(shard->end)) < 0) {
         const struct shard_descriptor *copy = shard_map_find(copies, at);
-        if (copy == NULL) { return (struct node_rebuild_shard){.lost = true}; }
+        if (copy == NULL || is_stranded(self, copies, copy)) {
+            return (struct node_rebuild_shard){.lost = true};
+        }
         found.closed = hlc_smaller(found.closed, inspect_log(self, copy->id).closed);
         at = bytes_slice(copy->end);
     }

@@ -6,28 +6,38 @@
 //                 u8 1 | varint call | what the node holds
 #include "controlplane/node/node_recover.h"
 
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_forecast.h"
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_recover.h"
-#include "dataplane/replica/replica_split.h"
+
+#include <inttypes.h>
 
 enum { ROUND_NS = 250000000, ROUNDS_MAX = 8 };
+// All flags but the first arise only from CLUSTER_VERSION_SHARD_MERGES on.
+enum { LEADS = 1, CEDES = 2, ABSORBED = 4, ABSORB_LOGGED = 8, BLOCKED = 16 };
 
 // --- What a node holds ---
 
-struct counting {
-    const struct catalog *catalog;
-    uint64_t count;
-};
-
-static void count_split(void *ctx, struct shard_id right) {
-    struct counting *self = ctx;
-    self->count += catalog_shard(self->catalog, right) != NULL;
+static void describe_left(const struct node_core *self, struct shard_id id,
+                          struct node_remains *out) {
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_SHARD_MERGES)) { return; }
+    out->absorbed = catalog_absorbed(self->catalog, id) != NULL;
+    const struct shard_descriptor *shard = catalog_shard(self->catalog, id);
+    if (shard == NULL) { return; }
+    const struct slice start = bytes_slice(shard->start);
+    const struct shard_descriptor *left = catalog_shard_before(self->catalog, start);
+    const struct replica *replica = left != NULL ? replica_table_find(self->table, left->id) : NULL;
+    if (replica == NULL) { return; }
+    const struct shard_descriptor *here = replica_descriptor(replica);
+    out->absorbed = here->epoch > shard->epoch && shard_descriptor_contains(here, start);
+    out->absorb_logged = shard_id_equal(node_core__forecast(self, left->id).absorbs, id);
 }
 
 static void describe(const struct node_core *self, struct shard_id shard,
@@ -36,19 +46,24 @@ static void describe(const struct node_core *self, struct shard_id shard,
     for (uint32_t i = 0; i < gone->count; i++) {
         if (node_health_hears(self, gone->nodes[i])) { out->hears = gone->nodes[i]; }
     }
+    describe_left(self, shard, out);
     const struct replica *replica = replica_table_find(self->table, shard);
     if (replica == NULL) { return; }
     struct replica_frontiers f;
-    struct counting splits = {self->catalog, 0};
     replica_frontiers(replica, &f);
-    if (f.health == RAFT_WHOLE) { replica_each_split_ahead(replica, count_split, &splits); }
+    const struct node_forecast forecast =
+        node_core__has_copy(replica)
+            ? node_core__forecast(self, shard)
+            : (struct node_forecast){.epoch = replica_descriptor(replica)->epoch};
     out->incarnation = f.incarnation;
     out->health = f.health;
     out->leads = f.role == RAFT_LEADER;
     out->last_term = replica_last_term(replica);
     out->last_index = f.last;
     out->commit = f.commit;
-    out->epoch = replica_descriptor(replica)->epoch + splits.count;
+    out->epoch = forecast.epoch;
+    out->cedes = forecast.cedes;
+    if (!MUTANT(RECOVER_WITHOUT_RIGHT)) { out->blocked = forecast.blocked; }
     out->members = *replica_members(replica);
 }
 
@@ -56,7 +71,15 @@ static void put_remains(struct codec_writer *w, const struct node_remains *self)
     codec_put_u32(w, self->hears.v);
     codec_put_varint(w, self->incarnation);
     codec_put_u8(w, (uint8_t)self->health);
-    codec_put_u8(w, self->leads);
+    const bool blocked = self->blocked.right.v != 0;
+    codec_put_u8(w, (self->leads ? LEADS : 0) | (self->cedes ? CEDES : 0) |
+                        (self->absorbed ? ABSORBED : 0) |
+                        (self->absorb_logged ? ABSORB_LOGGED : 0) | (blocked ? BLOCKED : 0));
+    if (blocked) {
+        codec_put_varint(w, self->blocked.right.v);
+        codec_put_varint(w, self->blocked.term);
+        codec_put_varint(w, self->blocked.index);
+    }
     codec_put_varint(w, self->last_term);
     codec_put_varint(w, self->last_index);
     codec_put_varint(w, self->commit);
@@ -68,7 +91,16 @@ static void get_remains(struct codec_reader *r, struct node_remains *out) {
     out->hears.v = codec_get_u32(r);
     out->incarnation = codec_get_varint(r);
     out->health = (enum raft_health)codec_get_u8(r);
-    out->leads = codec_get_u8(r) != 0;
+    const uint8_t flags = codec_get_u8(r);
+    out->leads = (flags & LEADS) != 0;
+    out->cedes = (flags & CEDES) != 0;
+    out->absorbed = (flags & ABSORBED) != 0;
+    out->absorb_logged = (flags & ABSORB_LOGGED) != 0;
+    if ((flags & BLOCKED) != 0) {
+        out->blocked.right.v = codec_get_varint(r);
+        out->blocked.term = codec_get_varint(r);
+        out->blocked.index = codec_get_varint(r);
+    }
     out->last_term = codec_get_varint(r);
     out->last_index = codec_get_varint(r);
     out->commit = codec_get_varint(r);
@@ -95,8 +127,8 @@ static bool is_missing(const struct node_recover_call *self, struct node_id node
 }
 
 // A silent node may hold a longer log. The logs may name members that the catalogue lacks.
-static enum status check_answers(const struct node_recover_call *self,
-                                 const struct shard_descriptor *shard, struct err *err) {
+static struct node_id missing_member(const struct node_recover_call *self,
+                                     const struct shard_descriptor *shard) {
     struct node_id missing = {0};
     for (uint32_t i = 0; i < shard->replica_count + shard->target_count; i++) {
         const struct node_id node = i < shard->replica_count
@@ -107,6 +139,17 @@ static enum status check_answers(const struct node_recover_call *self,
     struct shard_recovery former;
     if (shard_recovery_is_pending(shard, &former) && is_missing(self, former.survivor)) {
         missing = former.survivor;
+    }
+    return missing;
+}
+
+static enum status check_answers(const struct node_recover_call *self,
+                                 const struct shard_descriptor *shard, struct err *err) {
+    struct node_id missing = missing_member(self, shard);
+    // Any member of the left neighbor may have absorbed the shard.
+    if (missing.v == 0 && shard->merge != SHARD_MERGE_NONE) {
+        missing = missing_member(
+            self, catalog_shard_before(self->core->catalog, bytes_slice(shard->start)));
     }
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_remains *remains = &self->remains[i];
@@ -139,7 +182,10 @@ static const struct node_remains *find_survivor(const struct node_recover_call *
         // A replica that was added, and has got nothing yet, is whole and holds nothing.
         const bool blank =
             remains->last_index == 0 && (shard->config_epoch > 1 || remains->incarnation > 1);
-        if (remains->incarnation == 0 || remains->health != RAFT_WHOLE || blank) { continue; }
+        if (remains->incarnation == 0 || remains->health != RAFT_WHOLE || blank ||
+            remains->blocked.right.v != 0) {
+            continue;
+        }
         if (best == NULL || is_longer(remains, best)) { best = remains; }
     }
     return best;
@@ -173,6 +219,36 @@ static bool has_stale_answer(const struct node_recover_call *self,
     return false;
 }
 
+static bool reaches(const struct node_remains *best, const struct node_blocked_absorb *entry) {
+    return best != NULL && (best->last_term != entry->term ? best->last_term > entry->term
+                                                           : best->last_index >= entry->index);
+}
+
+// A survivor without an entry of a merge that another log has would give keys two owners, or none.
+static enum status check_merge(const struct node_recover_call *self,
+                               const struct node_remains *best, struct err *err) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct node_remains *it = &self->remains[i];
+        if (it->absorbed && !MUTANT(RECOVER_ABSORBED)) {
+            return err_set(err, STATUS_FAILED_PRECONDITION,
+                           "node %u has merged the shard into its left neighbor; recover that one",
+                           it->node.v);
+        }
+        if (it->absorb_logged && best != NULL && !best->cedes && !MUTANT(RECOVER_WITHOUT_CEDE)) {
+            return err_set(err, STATUS_FAILED_PRECONDITION,
+                           "the most recent replica, on node %u, missed a merge and cannot be used",
+                           best->node.v);
+        }
+        if (it->blocked.right.v != 0 && !reaches(best, &it->blocked)) {
+            return err_set(
+                err, STATUS_FAILED_PRECONDITION,
+                "node %u cannot finish a merge: it has no up-to-date replica of shard %" PRIu64,
+                it->node.v, it->blocked.right.v);
+        }
+    }
+    return STATUS_OK;
+}
+
 static enum status check_survivor(const struct node_recover_call *self,
                                   const struct shard_descriptor *shard,
                                   const struct node_remains *best, struct err *err) {
@@ -191,8 +267,9 @@ static enum status check_survivor(const struct node_recover_call *self,
     if (best->epoch == shard->epoch) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    best->epoch > shard->epoch
-                       ? "a split on node %u has not reached the catalog yet; try again"
-                       : "the most recent replica, on node %u, missed a split and cannot be used",
+                       ? "a merge or a split on node %u has not reached the catalog yet; try again"
+                       : "the most recent replica, on node %u, missed a split or a merge "
+                         "and cannot be used",
                    best->node.v);
 }
 
@@ -227,6 +304,7 @@ static enum status decide(struct node_recover_call *self, struct err *err) {
     if (shard == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such shard"); }
     const struct node_remains *best = find_survivor(self, shard);
     enum status st = check_answers(self, shard, err);
+    if (st == STATUS_OK) { st = check_merge(self, best, err); }
     if (st == STATUS_OK) { st = check_survivor(self, shard, best, err); }
     if (st != STATUS_OK || best == NULL) { return st; }
     // A recovery can lose writes, so it needs a complete replica of a shard that is stuck.

@@ -11,17 +11,28 @@
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/node/node_core.h"
 
+// The first ABSORB in a log that the node cannot apply, because it lacks the ceded right shard.
+struct node_blocked_absorb {
+    struct shard_id right;  // 0 = there is none
+    uint64_t term;
+    uint64_t index;
+};
+
 // What one node holds of the shard.
 struct node_remains {
     struct node_id node;
     struct node_id hears;  // one of the gone nodes; 0 = none
+    bool absorbed;         // its left replica has absorbed the shard
+    bool absorb_logged;    // or has yet to apply that entry
     uint64_t incarnation;  // 0 = it has no replica, and the rest is zero
     enum raft_health health;
     bool leads;
     uint64_t last_term;
     uint64_t last_index;
     uint64_t commit;
-    uint64_t epoch;  // of its range, after the splits in its log that the catalogue shows
+    uint64_t epoch;  // of its range, after the changes in its log that the catalogue shows
+    bool cedes;      // it has a CEDE, applied or not
+    struct node_blocked_absorb blocked;
     struct raft_membership members;
 };
 

@@ -4,6 +4,7 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -47,6 +48,8 @@ static bool retire(struct node_core *self, struct shard_id id, struct slice star
 }
 
 bool node_core__retire_absorbed(struct node_core *self) {
+    // A rebuild undoes a merge that this node has missed.
+    if (node_core_precedes_rebuild(self) && !MUTANT(REBUILD_RETIRES)) { return false; }
     bool waits = false;
     for (uint32_t i = replica_table_count(self->table); i > 0; i--) {
         const struct shard_descriptor *here =

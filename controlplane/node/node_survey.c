@@ -9,11 +9,14 @@
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
+#include "dataplane/replica/replica_merge.h"
 
 #define PASS_NS UINT64_C(1000000000)
 // A look at a shard misses the processor's caches, and takes about 2 us: this keeps passes at half
 // a percent of a core, however many shards there are.
 #define PASS_NS_A_SHARD UINT64_C(400000)
+
+#define CEDED_US_MAX UINT64_C(10000000)
 
 static uint64_t excess(uint64_t a, uint64_t b) {
     return a > b ? a - b : 0;
@@ -151,6 +154,12 @@ static uint64_t backup_lag_us(struct node_core *core, struct shard_id shard) {
     return saved.v != 0 ? excess(node_core_wall_us(core), hlc_wall_us(saved)) : 0;
 }
 
+static bool is_unabsorbed(struct node_core *core, const struct replica *replica) {
+    if (replica == NULL || !replica_is_ceded(replica)) { return false; }
+    const struct hlc_ts ceded = apply_latest(core->apply, replica_shard(replica));
+    return excess(node_core_wall_us(core), hlc_wall_us(ceded)) > CEDED_US_MAX;
+}
+
 static void publish(const struct node_survey *self) {
     metrics_set(METRIC_backup_lag_seconds, NULL, (int64_t)self->backup_lag_us * 1000);
     metrics_set(METRIC_replicas, "leader", self->leaders);
@@ -190,6 +199,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
             add_fence(self, core, shard);
             self->backup_lag_us = max_u64(self->backup_lag_us, backup_lag_us(core, shard->id));
         }
+        if (wanted > 0 && is_unabsorbed(core, replica)) { note(&self->unabsorbed, shard->id); }
         add(self, replica, &trouble);
         add_voters(self, shard, wanted, &hearing, &disks);
     }

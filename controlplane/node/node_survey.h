@@ -38,6 +38,7 @@ struct node_survey {
     struct node_shards leaderless;        // for longer, or without a majority
     struct node_shards in_doubt;          // led here, while this node's clock is in doubt
     struct node_shards deleted;           // without a leader, but their keyspace is deleted
+    struct node_shards unabsorbed;        // ceded here a while ago, so their keys are unavailable
     struct node_shards unwritable;        // no quorum is left once full disks are discounted
     struct node_shards under_replicated;  // fewer voters are heard and able than are wanted
     struct node_shards incomplete;        // led here, with a replica that awaits a snapshot

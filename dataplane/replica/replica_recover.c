@@ -5,6 +5,7 @@
 #include "dataplane/replica/replica_recover.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
@@ -17,7 +18,7 @@ uint64_t replica_last_term(const struct replica *self) {
 }
 
 // Makes the entry CONFIG that names this node alone. The caller unrefs it.
-static struct log_entry lone_entry(const struct replica *self, uint64_t epoch) {
+static struct log_entry lone_entry(const struct replica *self, uint64_t epoch, uint64_t last) {
     const struct raft_membership members = {
         epoch, 1, {{.node = self->table->config.self, .incarnation = epoch, .role = RAFT_VOTER}}};
     struct buf encoded;
@@ -26,7 +27,6 @@ static struct log_entry lone_entry(const struct replica *self, uint64_t epoch) {
     codec_writer_init(&w, &encoded);
     raft_membership_encode(&w, &members);
     ASSERT(w.status == STATUS_OK);
-    const uint64_t last = MUTANT(APPLIED_ONLY) ? self->applied : raft_last_index(self->raft);
     struct log_entry entry = {.index = last + 1,
                               .term = raft_term(self->raft) +
                                       (MUTANT(RECOVER_OLD_EPOCH) ? 1 : SHARD_RECOVERY_LEAP),
@@ -40,6 +40,31 @@ static struct log_entry lone_entry(const struct replica *self, uint64_t epoch) {
     return entry;
 }
 
+// With `truncates`, the unapplied entries are discarded.
+static enum status reopen_alone(struct replica *replica, const struct shard_descriptor *descriptor,
+                                uint64_t epoch, bool truncates) {
+    struct replica_table *self = replica->table;
+    struct replica_frontiers f;
+    replica_frontiers(replica, &f);
+    if (f.snapshot_in || !replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
+    const uint64_t last = truncates ? replica->applied : f.last;
+    struct log_entry entry = lone_entry(replica, epoch, last);
+    const struct log_hard_state hard = {entry.term, .commit = min_u64(f.commit, last),
+                                        .incarnation = epoch};
+    replica__close(replica);
+    const struct log_write write = {descriptor->id,
+                                    ++self->sequence_high,
+                                    .truncate_from = entry.index <= f.last ? entry.index : 0,
+                                    .hard_state = &hard,
+                                    .entries = &entry,
+                                    .entry_count = 1};
+    self->config.log->submit(self->config.log->ctx, &write, 1);
+    LOG_WARN("replica.goes_alone", LOG_U64("shard", descriptor->id.v),
+             LOG_U64("last", entry.index - 1), LOG_U64("config_epoch", epoch));
+    log_entry_unref(&entry);
+    return replica_table_open_as(self, descriptor, epoch, false);
+}
+
 enum status replica_table_go_alone(struct replica_table *self,
                                    const struct shard_descriptor *descriptor,
                                    const struct shard_recovery *order) {
@@ -50,28 +75,20 @@ enum status replica_table_go_alone(struct replica_table *self,
         replica->incarnation > order->epoch || replica->hollow) {
         return STATUS_FAILED_PRECONDITION;
     }
-    struct replica_frontiers f;
-    replica_frontiers(replica, &f);
-    if (f.snapshot_in || !replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
-    struct log_entry entry = lone_entry(replica, order->epoch);
-    const struct log_hard_state hard = {entry.term, .commit = f.commit,
-                                        .incarnation = order->epoch};
-    // The survivor keeps all that it knows to be committed, under a new incarnation.
-    ASSERT(entry.index > f.commit);
-    ASSERT(hard.incarnation > replica->incarnation);
-    replica__close(replica);
-    const struct log_write write = {
-        descriptor->id,
-        ++self->sequence_high,
-        .truncate_from = MUTANT(APPLIED_ONLY) && entry.index <= f.last ? entry.index : 0,
-        .hard_state = &hard,
-        .entries = &entry,
-        .entry_count = 1};
-    self->config.log->submit(self->config.log->ctx, &write, 1);
-    LOG_WARN("replica.goes_alone", LOG_U64("shard", descriptor->id.v),
-             LOG_U64("last", entry.index - 1), LOG_U64("config_epoch", order->epoch));
-    log_entry_unref(&entry);
-    return replica_table_open_as(self, descriptor, order->epoch, false);
+    ASSERT(order->epoch > replica->incarnation);
+    return reopen_alone(replica, descriptor, order->epoch, MUTANT(APPLIED_ONLY));
+}
+
+struct shard_id replica_awaited_shard(const struct replica *self) {
+    return self->absorbing.entry.right;
+}
+
+enum status replica_table_abandon_absorb(struct replica_table *self,
+                                         const struct shard_descriptor *descriptor) {
+    struct replica *replica = replica_table_find(self, descriptor->id);
+    ASSERT(replica->absorbing.index == replica->applied + 1);
+    ASSERT(replica_members(replica)->count == 1);
+    return reopen_alone(replica, descriptor, replica->incarnation, true);
 }
 
 void replica_table_hold_proposals(struct replica_table *self, bool hold) {

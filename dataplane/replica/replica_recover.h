@@ -20,5 +20,12 @@ NODISCARD enum status replica_table_go_alone(struct replica_table *self,
                                              const struct shard_descriptor *descriptor,
                                              const struct shard_recovery *order);
 
+// Returns the right shard of the committed ABSORB at which the replica has stopped; 0 = none.
+struct shard_id replica_awaited_shard(const struct replica *self);
+// Discards the log from that ABSORB on, and reopens the replica, which must have gone alone. This
+// loses committed entries. UNAVAILABLE as above.
+NODISCARD enum status replica_table_abandon_absorb(struct replica_table *self,
+                                                   const struct shard_descriptor *descriptor);
+
 // While they are held, every leader on this node answers proposals with UNAVAILABLE.
 void replica_table_hold_proposals(struct replica_table *self, bool hold);

@@ -210,28 +210,20 @@ void replica__open_halves(struct replica_table *table) {
     }
 }
 
-void replica_each_split_ahead(const struct replica *self,
-                              void (*visit)(void *ctx, struct shard_id right), void *ctx) {
+static bool has_split_ahead(const struct replica *self) {
     const struct log_store *log = self->table->config.log;
+    bool found = false;
     for (uint64_t index = self->applied + 1; index <= raft_last_index(self->raft); index++) {
         struct log_entry entry = {0};
-        struct shard_split split;
         uint32_t count = 0;
         if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
                       &count) != STATUS_OK) {
-            return;
+            break;
         }
-        if (entry.kind == LOG_ENTRY_COMMAND && shard_is_split(entry.payload) &&
-            shard_split_decode(entry.payload, &split) == STATUS_OK) {
-            visit(ctx, split.right);
-        }
+        found = found || (entry.kind == LOG_ENTRY_COMMAND && shard_is_split(entry.payload));
         log_entry_unref(&entry);
     }
-}
-
-static void note_split(void *ctx, struct shard_id right) {
-    (void)right;
-    *(bool *)ctx = true;
+    return found;
 }
 
 // Raft announces the commit index of its hard state with its first step, which a replica that was
@@ -239,14 +231,12 @@ static void note_split(void *ctx, struct shard_id right) {
 static void announce_splits(struct replica *self) {
     const struct log_store *log = self->table->config.log;
     struct log_bounds bounds = {0};
-    bool ahead = false;
     if (self->hollow || log->bounds(log->ctx, self->descriptor.id, &bounds) != STATUS_OK ||
         bounds.hard_state.commit <= raft_commit_index(self->raft)) {
         return;
     }
-    replica_each_split_ahead(self, note_split, &ahead);
     struct raft_event event = {.type = RAFT_EVENT_KEEP_COMMIT};
-    if (ahead) { (void)!replica__step(self, &event); }
+    if (has_split_ahead(self)) { (void)!replica__step(self, &event); }
 }
 
 bool replica__may_go(struct replica *self) {

@@ -18,7 +18,3 @@ NODISCARD enum status replica_may_split(const struct replica *self, struct err *
 // replica_propose.
 NODISCARD enum status replica_propose_split(struct replica *self, struct shard_id right,
                                             struct slice key, struct replica_proposal *proposal);
-
-// Calls `visit` with the right half of each SPLIT that stands in the log and is not applied yet.
-void replica_each_split_ahead(const struct replica *self,
-                              void (*visit)(void *ctx, struct shard_id right), void *ctx);

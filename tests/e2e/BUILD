@@ -126,6 +126,7 @@ SLOW = {
         "SendTest.test_kafka_has_every_effect_after_kills",
         "SendTest.test_senders_share_a_file_while_they_die",
     ],
+    "shard_merge_command_test": ["ShardMergeCommandTest.test_a_blocked_merge_is_shown_and_canceled"],
     "split_test": ["SplitTest.test_kills_and_moves_lose_nothing"],
     "subscribe_test": [
         "SubscribeTest.test_a_backlog_comes_in_order_and_is_gone_when_the_consumer_has_left",

@@ -42,6 +42,7 @@ TABLE = [
     "//tests/sim:fence_test",
     "//tests/sim:fleet_test",
     "//tests/sim:outage_reads_test",
+    "//tests/sim:merge_recovery_test",
     "//tests/sim:rebuild_test",
     "//tests/sim:shard_merge_test",
     "//tests/sim:topic_deletion_test",

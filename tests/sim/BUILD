@@ -439,6 +439,20 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "merge_recovery_test",
+    size = "medium",
+    srcs = ["merge_recovery_test.c"],
+    tags = ["full"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
+    ],
+)
+
 # Figures of 64 nodes, in some minutes.
 lightcone_cc_binary(
     name = "scale",
