@@ -125,8 +125,8 @@ struct state_machine {
     void (*rerange)(void *ctx, struct shard_id shard, const struct shard_range *range);
     // Returns whether the shard has applied a CEDE, and so serves nothing.
     bool (*ceded)(void *ctx, struct shard_id shard);
-    // Applies an ABSORB of the shard's epoch in the place of apply. `right` is the ceded neighbor in
-    // this store. It is hollow afterward, and holds no keys.
+    // Applies an ABSORB of the shard's epoch in the place of apply. `right` is the ceded neighbor
+    // in this store. It is hollow afterward, and holds no keys.
     void (*absorb)(void *ctx, struct shard_id shard, const struct log_entry *entry,
                    struct shard_id right);
 

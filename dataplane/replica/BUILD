@@ -11,6 +11,7 @@ lightcone_cc_library(
         "replica_debt.c",
         "replica_debt_internal.h",
         "replica_digest.c",
+        "replica_digest_internal.h",
         "replica_digest_walk.c",
         "replica_drive.c",
         "replica_events.c",

@@ -13,6 +13,7 @@
 #include "dataplane/base/heap.h"
 #include "dataplane/replica/replica_age.h"
 #include "dataplane/replica/replica_debt_internal.h"
+#include "dataplane/replica/replica_digest_internal.h"
 #include "dataplane/replica/replica_events.h"
 #include "dataplane/replica/replica_merge_internal.h"
 #include "dataplane/replica/replica_room.h"
@@ -42,7 +43,6 @@ struct replica_gather {
 struct replica_incoming;
 struct replica_outgoing;
 struct replica_digest_round;
-struct replica_digest_walk;
 
 struct replica {
     struct replica_table *table;
@@ -324,37 +324,6 @@ enum replica_hold replica__closed_hold(const struct replica *self);
 void replica__adopt_frontier(struct replica *self);
 bool replica__in_office(const struct replica *self);  // ready, or the leader of a ceded shard
 bool replica__ready(const struct replica *self);
-
-// replica_digest.c
-void replica__digest_on_time(struct replica_table *table, uint64_t now_ns);
-// The entry at self->applied asks for a digest.
-void replica__digest_applied(struct replica *self, const struct log_entry *entry);
-// The state as of the walk's index was digested.
-void replica__digest_done(struct replica *self, const struct replica_digest_walk *walk,
-                          uint64_t digest);
-// The state is about to go: so do its digests.
-void replica__digest_forget(struct replica *self);
-enum status replica__on_digest(struct replica_table *table, struct node_id from, struct slice body);
-// Gives up a state that a majority contradicts, and the leadership with it.
-void replica__fence(struct replica *self);
-void replica__digest_free(struct replica *self);
-
-// replica_digest_walk.c: views of states that are being digested, a slice at a time.
-struct replica_digest_walk {
-    struct replica_digest_walk *next;
-    struct replica *replica;
-    struct state_digest *state;
-    uint64_t index;
-    uint64_t opened_ns;
-    uint64_t opened_at_size;  // total_size of the table's debt
-    uint64_t size;            // walked so far
-};
-// Takes the view, as of self->applied. False when there is none to take, or no place for it.
-bool replica__walk_open(struct replica *self);
-void replica__walk_drop(struct replica *self);
-bool replica__walks_full(const struct replica_table *table);
-void replica__walks_on_time(struct replica_table *table, uint64_t now_ns);
-uint64_t replica__walks_deadline(const struct replica_table *table);
 
 // replica_peers.c: support, leads, frontier messages of the table.
 void replica__add_peer(struct replica_table *table, struct node_id node);

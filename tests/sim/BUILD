@@ -137,6 +137,7 @@ lightcone_cc_library(
         "archive.c",
         "call.c",
         "checks.c",
+        "checks_print.c",
         "clients.c",
         "clients_counts.c",
         "clients_deletions.c",

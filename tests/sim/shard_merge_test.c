@@ -383,6 +383,7 @@ static void test_a_shard_is_absorbed_only_once(void **state) {
     fleet_run(fleet, SECOND);
     fleet->nodes[3].deaf_to_shard = 0;
     expect_merged(3, 2);
+    assert_int_equal(mark_count("node.retires_absorbed"), 1);
 }
 
 // Node 3 has the ABSORB but not the CEDE, node 2 has the reverse, and node 1 dies.

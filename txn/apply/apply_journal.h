@@ -46,7 +46,7 @@ struct command_fact apply__outcome_fact(const struct apply_shard *shard, struct 
 void apply__journal_follow_pins(struct apply *self, struct apply_shard *shard, struct hlc_ts now);
 // After an entry: drops the journal if its last pin has expired.
 void apply__journal_expire(struct apply *self, struct apply_shard *shard);
-// Returns whether the journal is small enough for an ABSORB to copy it. Before the entry has effects.
+// Returns whether an ABSORB may copy the journal. Call it before the entry has any effect.
 bool apply__journal_is_small(struct apply *self, const struct apply_shard *shard);
 // Leaves the union with a journal from the time on at which both shards had one.
 void apply__journal_absorb(struct apply *self, struct apply_shard *left,
