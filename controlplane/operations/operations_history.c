@@ -100,6 +100,7 @@ static void note_rate(const struct operations_history *self, struct track *track
     const struct operations_usage usage = operations_usage_of(self->operations, shard);
     const uint32_t rate = usage.known ? usage.rate : 0;
     track->last = self->interval;
+    track->gone = false;
     if (rate > 0) {
         track->active = self->interval;
         if (track->rates == NULL) { track->rates = mem_alloc(sizeof(float[OPERATIONS_INTERVALS])); }
