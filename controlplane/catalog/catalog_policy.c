@@ -89,7 +89,7 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out) {
     *out = (struct catalog_alter_keyspace){.keyspace = codec_get_u32(r)};
     const uint64_t sets = codec_get_varint(r);
-    if (sets >= 2 * CATALOG_POLICY_READ_AGE) { codec_fail(r); }
+    if (sets >= UINT64_C(2) * CATALOG_POLICY_READ_AGE) { codec_fail(r); }
     out->sets = (uint16_t)sets;
     catalog__policy_decode(r, &out->policy);
     if ((out->sets & CATALOG_ALTER_RETENTION) != 0) { out->retention_ms = codec_get_varint(r); }

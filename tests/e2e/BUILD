@@ -164,7 +164,6 @@ exports_files(
         "fence_test.py",
         "partial_test.py",
         "queue_test.py",
-        "read_replicas_test.py",
         "rebuild_test.py",
         "regions_test.py",
         "replace_test.py",

@@ -30,7 +30,6 @@ TABLE = [
     "//tests/e2e:fence_test.py",
     "//tests/e2e:partial_test.py",
     "//tests/e2e:queue_test.py",
-    "//tests/e2e:read_replicas_test.py",
     "//tests/e2e:rebuild_test.py",
     "//tests/e2e:regions_test.py",
     "//tests/e2e:replace_test.py",

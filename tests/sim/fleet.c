@@ -69,10 +69,11 @@ static void log_durable(void *ctx, const struct log_completion *items, uint32_t 
 
 // --- Nodes ---
 
-static struct catalog_node describe(uint32_t id) {
+static struct catalog_node describe(const struct fleet *self, uint32_t id) {
     struct catalog_node node = {.id = {id}, .incarnation = id, .state = CATALOG_NODE_LIVE};
     (void)snprintf(node.peer_address, sizeof(node.peer_address), "n%u:1", id);
     (void)snprintf(node.rpc_address, sizeof(node.rpc_address), "n%u:2", id);
+    if (self->far_from != 0 && id >= self->far_from) { memcpy(node.region, "far", sizeof("far")); }
     return node;
 }
 
@@ -86,7 +87,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
     ASSERT(st == STATUS_OK);
     struct node_core_config config;
     node_core_config_defaults(&config);
-    config.self = describe(node);
+    config.self = describe(self, node);
     config.boot = ++at->boot;
     config.member_count = self->founders;
     for (uint32_t i = 0; i < self->founders; i++) {
@@ -288,7 +289,7 @@ enum status fleet_order(struct fleet *self, uint32_t through) {
 uint32_t fleet_join(struct fleet *self, uint32_t through) {
     const uint32_t first_new = self->nodes[through].rebuild.first_new_node;
     if (first_new > self->count) { self->count = first_new - 1; }
-    struct catalog_register_node command = {describe(self->count + 1)};
+    struct catalog_register_node command = {describe(self, self->count + 1)};
     struct codec_writer w = fleet_writer(self);
     command.node.id.v = 0;
     catalog_register_node_encode(&w, &command);

@@ -47,6 +47,7 @@ struct fleet {
     uint64_t trim_lag_max;  // for nodes that start later; 0 = the default
     size_t table_size;      // of the write buffer, for nodes that start later; 0 = none
     bool digests_off;       // for nodes that start later
+    uint32_t far_from;      // nodes from this id on join in the region "far"; 0 = none
     struct buf payload;     // of the next call
     struct buf answer;      // of the latest
 };

@@ -228,6 +228,26 @@ static void test_an_old_session_token_reads_recent_data(void **state) {
     assert_int_equal(reader.value, writer.value);
 }
 
+static void test_a_gateway_uses_the_read_replica_of_its_region(void **state) {
+    (void)state;
+    create(3, 0);
+    fleet->far_from = 4;
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_alter_keyspace_encode(
+        &w, &(struct catalog_alter_keyspace){1, CATALOG_POLICY_READERS, .policy.readers = "far"});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 10000);
+    assert_int_equal(fleet_join(fleet, 1), 5);
+    fleet_run(fleet, 2000);
+    assert_null(fleet_replica(fleet, 5, CATALOG_FIRST_DATA_SHARD));
+    fleet->nodes[4].side = fleet->nodes[5].side = 1;
+    for (uint32_t i = 0; i < 8; i++) {
+        assert_int_equal(read_keys(5, SHARDS, ANY, 0), STATUS_OK);
+        assert_int_equal(reader.value, writer.value);
+    }
+}
+
 // on_done checks that all rows are from the same transaction.
 static void test_partial_reads_are_consistent_under_random_partitions(void **state) {
     (void)state;
@@ -262,6 +282,7 @@ static void test_partial_reads_are_consistent_under_random_partitions(void **sta
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_a_gateway_uses_the_read_replica_of_its_region, teardown),
         cmocka_unit_test_teardown(test_followers_of_idle_shards_serve_fresh_reads, teardown),
         cmocka_unit_test_teardown(test_a_partitioned_replica_refuses_once_it_is_too_old, teardown),
         cmocka_unit_test_teardown(test_a_wall_clock_that_stops_does_not_hide_a_partition, teardown),
