@@ -342,7 +342,7 @@ uint64_t node_core__pause_ns(const struct node_core *self);
 // Returns whether the replica leads, and the catalog allows a split of its shard.
 bool node_core__can_split(const struct node_core *self, const struct replica *replica);
 enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
-                                 uint64_t *out_pause_ns, struct err *err);
+                                 struct shard_id right, uint64_t *out_pause_ns, struct err *err);
 
 // node_members.c
 // A shard led here may have something to change or to report.

@@ -126,12 +126,26 @@ uint64_t node_core__pause_ns(const struct node_core *self) {
            (MUTANT(SPLIT_PAUSE_FIXED) ? 0 : PAUSE_ROUND_TRIPS * round_trip_ns(self));
 }
 
+// The catalog lists only the latest merges, and a node keeps a tombstone only if it was a member.
+static bool was_absorbed(const struct node_core *self, struct shard_id shard) {
+    const struct log_store *log = raftlog_store(self->config.log);
+    struct log_bounds bounds = {0};
+    return catalog_absorbed(self->catalog, shard) != NULL ||
+           (catalog_absorbed_count(self->catalog) >= CATALOG_ABSORBED_SPLITS_MAX &&
+            log->bounds(log->ctx, shard, &bounds) == STATUS_OK && bounds.removed_incarnation != 0);
+}
+
 enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
-                                 uint64_t *out_pause_ns, struct err *err) {
+                                 struct shard_id right, uint64_t *out_pause_ns, struct err *err) {
     const struct node_core *self = ctx;
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
     *out_pause_ns = node_core__pause_ns(self);
     if (at == NULL || at->epoch != shard->epoch) { return STATUS_UNAVAILABLE; }
+    // A late retry. The nodes would take the new right half for the old one, and erase its keys.
+    if (was_absorbed(self, right) && !MUTANT(SPLIT_ID_REUSED)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the shard was split there, and has merged again");
+    }
     if (catalog_merge_of(self->catalog, at) != NULL && !MUTANT(SPLIT_IN_MERGE)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "a merge is in progress: wait for it or cancel it");

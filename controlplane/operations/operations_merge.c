@@ -194,11 +194,13 @@ void operations_cede_answered(struct operations *self, struct shard_id shard, en
         merge->refusal[0] = '\0';
         return;
     }
-    // A quicker refusal was caused by a lagging member, and paused nothing.
-    if (status == STATUS_ABORTED_RETRY &&
-        took_ns >= operations__setting_ns(self, CATALOG_KEY_RANGES_PAUSE_MAX_MS)) {
+    if (status == STATUS_ABORTED_RETRY) {
         if (merge->timeouts < UINT8_MAX) { merge->timeouts++; }
-        merge->retry_ns += MUTANT(CEDE_NO_BACKOFF) ? 0 : BACKOFF_PAUSES * took_ns;
+        // The call may also have waited for a leader, which paused nothing.
+        const int64_t most_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_PAUSE_MAX_MS) +
+                                merge->timeouts * OPERATIONS_SECOND;
+        merge->retry_ns +=
+            MUTANT(CEDE_NO_BACKOFF) ? 0 : BACKOFF_PAUSES * (took_ns < most_ns ? took_ns : most_ns);
     }
     if (status == STATUS_DEADLINE_EXCEEDED) {
         detail = SLICE_LITERAL("timed out; both shards need a leader with a quorum");

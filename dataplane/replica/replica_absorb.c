@@ -11,7 +11,8 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_split_internal.h"
 
-#define WAIT_NS UINT64_C(1000000000)
+#define WAIT_NS     UINT64_C(1000000000)
+#define ELECTION_NS UINT64_C(5000000000)  // for a replica that has the union to win instead
 
 bool replica__stops_at_absorb(struct replica *self, const struct log_entry *entry) {
     struct shard_absorb absorb;
@@ -90,7 +91,7 @@ static void await_snapshot(struct replica *self) {
     const bool has_leader = raft_leader(self->raft).v != 0;
     const uint64_t now_ns = replica__now(self);
     if (self->absorbing.stuck && asks == has_leader) { self->absorbing.since_ns = now_ns; }
-    if (now_ns - self->absorbing.since_ns < WAIT_NS) { return; }
+    if (now_ns - self->absorbing.since_ns < (asks ? ELECTION_NS : WAIT_NS)) { return; }
     if (!self->absorbing.stuck) {
         MARK("replica.absorb.stuck");
         LOG_WARN("replica.absorb.needs_snapshot", LOG_U64("shard", self->descriptor.id.v),

@@ -113,6 +113,17 @@ static bool may_succeed(const struct replica_members_view *view, uint32_t positi
     return node.ready && (!node.unfit || MUTANT(TRANSFER_TO_UNFIT));
 }
 
+// An incomplete replica acknowledges entries too, so the commit of the joint configuration does not
+// prove that the remaining voters have the data.
+static bool has_too_few_copies(const struct replica_members_view *view) {
+    int32_t margin = 0;
+    for (uint32_t i = 0; i < view->members->count; i++) {
+        const struct raft_member *member = &view->members->members[i];
+        if (member->role == RAFT_VOTER) { margin += look(view, member->node).gone ? -1 : 1; }
+    }
+    return margin <= 0 && !MUTANT(LEAVES_TO_INCOMPLETE);
+}
+
 // In a joint configuration: the final one, led by somebody who stays.
 static void plan_leave(const struct replica_members_view *view,
                        struct replica_members_decision *out) {
@@ -129,6 +140,11 @@ static void plan_leave(const struct replica_members_view *view,
             decide(out, REPLICA_MEMBERS_TRANSFER,
                    "waiting for a remaining voter to be ready to lead");
         }
+        return;
+    }
+    if (has_too_few_copies(view)) {
+        decide(out, REPLICA_MEMBERS_LEAVE,
+               "waiting for the remaining voters to receive a snapshot");
         return;
     }
     raft_membership_leave(view->members, &out->next);

@@ -25,20 +25,41 @@ void replica__follow_ceded(struct replica *self) {
     if (config->ceded != NULL) { config->ceded(config->ctx, self->descriptor.id); }
 }
 
+static bool is_merge(const struct log_entry *entry) {
+    return entry->kind == LOG_ENTRY_COMMAND && shard_is_merge(entry->payload);
+}
+
 bool replica_has_merge_ahead(const struct replica *self) {
     const struct log_store *log = self->table->config.log;
     bool found = false;
     for (uint64_t index = raft_last_index(self->raft); index > self->applied && !found; index--) {
+        const struct log_entry *cached = raft_entry(self->raft, index);
+        if (cached != NULL) {
+            found = is_merge(cached);
+            continue;
+        }
         struct log_entry entry = {0};
         uint32_t count = 0;
         if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
                       &count) != STATUS_OK) {
             break;
         }
-        found = entry.kind == LOG_ENTRY_COMMAND && shard_is_merge(entry.payload);
+        found = is_merge(&entry);
         log_entry_unref(&entry);
     }
     return found;
+}
+
+bool replica__may_lack_union(const struct replica *self) {
+    if (self->hollow || !raft_membership_is_joint(raft_members(self->raft)) ||
+        MUTANT(UNION_ASSUMED)) {
+        return false;
+    }
+    // The log is searched only if the range has changed in it.
+    const struct log_entry *last = raft_entry(self->raft, raft_last_index(self->raft));
+    return self->absorbing.index != 0 ||
+           ((last == NULL || last->shard_epoch > self->descriptor.epoch) &&
+            replica_has_merge_ahead(self));
 }
 
 static bool has_no_other_voters(const struct replica *self, const struct replica *other) {

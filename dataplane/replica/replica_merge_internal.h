@@ -33,6 +33,9 @@ void replica__absorb_forget(struct replica *self);
 // replica_merge.c
 // Reads from the state machine whether the shard has ceded.
 void replica__follow_ceded(struct replica *self);
+// Whether voters are changing while a merge in the log is not applied. The replica then reports
+// itself incomplete, so that the leader does not remove the replicas that have the union.
+bool replica__may_lack_union(const struct replica *self);
 
 // replica_retire.c
 void replica__retire(struct replica *self);

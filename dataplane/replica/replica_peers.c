@@ -44,6 +44,9 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
         out.entries = table->collect;
         out.entry_count = got;
     }
+    if (out.type == RAFT_APPEND_REPLY && replica__may_lack_union(self)) {
+        out.wants_snapshot = true;
+    }
     out.sequence = support_next_sequence(table->config.support);
     struct codec_writer w;
     writer_start(table, &w);

@@ -454,6 +454,39 @@ static void test_a_restore_reopens_the_first_shard_last(void **state) {
     put_both(1, 2);
 }
 
+// Regression: the reply to a split was lost, and its retry came after the halves had merged.
+static void test_a_late_split_cannot_reuse_an_id(void **state) {
+    (void)state;
+    merge();
+    expect_merged(2, 1);
+    struct codec_writer w = fleet_writer(fleet);
+    command_split_encode(&w, &(struct command_split){{RIGHT}, .key = BOUNDARY});
+    assert_int_equal(fleet_call(fleet, 1, COMMAND_SPLIT, BOUNDARY), STATUS_FAILED_PRECONDITION);
+    expect_both(1, 1);
+}
+
+// Regression: the union moved to a node that had its whole log, but not the right shard.
+static void test_the_last_copies_of_a_union_are_not_removed(void **state) {
+    (void)state;
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    fleet->nodes[3].flushes = false;  // so no snapshot completes
+    propose_cede();
+    AWAIT(is_reported(1))
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w,
+                               &(struct catalog_place_shard){{LEFT}, 1, 1, {{{3}, SHARD_VOTER}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    for (int i = 0; i < 100; i++) {
+        fleet_run(fleet, 100);
+        assert_int_equal(frontiers(1, LEFT).role, RAFT_LEADER);
+    }
+    fleet_stop(fleet, 3);
+    fleet->nodes[3].flushes = true;
+    fleet_start(fleet, 3);
+    AWAIT(fleet_replica(fleet, 1, LEFT) == NULL)
+    expect_both(3, 1);
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -480,6 +513,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_ceded_shard_follows_its_neighbor_first, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_restore_reopens_the_first_shard_last, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_late_split_cannot_reuse_an_id, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_last_copies_of_a_union_are_not_removed, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,7 +59,7 @@ struct participant_config {
     void (*recover)(void *ctx, struct shard_id shard, const struct lock_holder *holder);
     // Judges a split by what the catalogue says (may be NULL), and may set for how long prepares
     // are held back. UNAVAILABLE: ask again soon.
-    enum status (*may_split)(void *ctx, const struct shard_descriptor *shard,
+    enum status (*may_split)(void *ctx, const struct shard_descriptor *shard, struct shard_id right,
                              uint64_t *out_pause_ns, struct err *err);
     // The same for a merge into the left neighbor. NULL = shards do not merge.
     enum status (*may_cede)(void *ctx, const struct replica *replica, struct participant_cede *out,

@@ -106,7 +106,10 @@ bool participant__exec_cede(struct participant_exec *self, struct replica *repli
     if (st == STATUS_UNAVAILABLE) {
         return participant__wait_a_moment(self, "the left shard is not ready", out);
     }
-    if (st == STATUS_OK) { st = replica_may_split(replica, &err); }
+    // ABORTED_RETRY would tell the controller that a drain has timed out.
+    if (st == STATUS_OK && replica_may_split(replica, &err) != STATUS_OK) {
+        st = err.status = STATUS_FAILED_PRECONDITION;
+    }
     return st == STATUS_OK ? drain(self, replica, &terms, out) : refuse(self, &err, out);
 }
 

@@ -70,7 +70,7 @@ static enum status begin_pause(struct participant_exec *self, const struct repli
     uint64_t pause_ns = PARTICIPANT_PAUSE_NS;
     enum status st = config->may_split == NULL
                          ? STATUS_OK
-                         : config->may_split(config->ctx, shard, &pause_ns, err);
+                         : config->may_split(config->ctx, shard, request->right, &pause_ns, err);
     if (st == STATUS_OK) { st = replica_may_split(replica, err); }
     if (st != STATUS_OK) { return st; }
     struct bytes *key = request->key.size > 0 ? bytes_copy(request->key)
