@@ -104,6 +104,20 @@ cluster_test(
 )
 
 cluster_test(
+    name = "elastic_distance_test",
+    src = "elastic",
+    args = [
+        "--megabytes=32",
+        "--distance",
+    ],
+    data = [":fixtures"],
+    tags = [
+        "cpu:3",
+        "full",
+    ],
+)
+
+cluster_test(
     name = "sessions_test",
     src = "sessions",
     args = ["--short"],

@@ -124,7 +124,8 @@ class Retries(Feature):
 
 class Reads(Feature):
     """Asks single nodes, without the client's failover and timestamp, which would hide a stale node."""
-    goals, clients, pause = ("strong reads", "follower reads"), 4, 0.22
+    goals: tuple[str, ...] = ("strong reads", "follower reads")
+    clients, pause = 4, 0.22
     STRONG = (pb.CONSISTENCY_STRONG, pb.CONSISTENCY_STRONG_READ_INDEX, pb.CONSISTENCY_STRICT)
 
     def read(self, node: Node, span: list[bytes] | bytes, **options: int) -> None:
@@ -153,6 +154,49 @@ class Reads(Feature):
         for node in self.load.cluster.nodes:
             self.read(node, b"", consistency=pb.CONSISTENCY_STRONG)
             self.read(node, b"", consistency=pb.CONSISTENCY_ANY)
+        return True
+
+
+class PartialReads(Feature):
+    """Records the keys that were not reported missing. The shortest timeout loses shards even without a fault."""
+    goals, clients, pause = ("partial reads", "missing ranges"), 1, 0.3
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        node, keys, start = chance.choice(self.load.cluster.nodes), chance.sample(self.load.keys, 24), time.time()
+        options = {"keyspace": KEYSPACE, "partial": True, "shard_timeout_ms": chance.choice((1, 100, 1000))}
+        if chance.random() < 0.3:
+            pages = list(node.data_service.Scan(pb.ScanRequest(**options), timeout=5 * TIMEOUT))
+            rows, missing = rows_of(row for page in pages for row in page.rows), [page.missing for page in pages if page.HasField("missing")]
+        else:
+            pages = [node.data_service.Read(pb.ReadRequest(keys=keys, **options), timeout=TIMEOUT)]
+            rows, missing = {key: Row(row.value, row.expires_at) for key, row in zip(keys, pages[0].rows) if row.found}, pages[0].missing
+        if missing:
+            self.load.count("missing ranges")
+        if keys := [key for key in keys if not any(it.start <= key < (it.end or b"\xff") for it in missing)]:
+            view, timestamp = View(keys, {key: rows[key] for key in keys if key in rows}), max(page.header.certificate.timestamp for page in pages)
+            self.load.history.append(Read(view, timestamp, start, time.time(), True, 0, node.number))
+            self.load.count("partial reads")
+
+
+class ReadReplicas(Reads):
+    """Reads at learners, and now and then moves them to another region."""
+    goals, clients, pause = ("learner reads",), 1, 0.5
+    due = 0.0
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        node = chance.choice(self.load.cluster.nodes)
+        me, shards = node.admin.NodeShow(pb.NodeShowRequest(), timeout=TIMEOUT).node, self.load.cluster.shards(KEYSPACE, node)
+        for shard in shards:
+            roles = {it.node: it.role for it in shard.replicas}
+            keys = [key for key in self.load.keys if shard.start[4:] <= key < (shard.end[4:] or b"\xff")]
+            if roles.get(me.id) != pb.REPLICA_ROLE_VOTER and time.monotonic() > self.due:
+                command(self.load, "keyspace", "alter", KEYSPACE, "--read-regions", me.region)
+                self.due = time.monotonic() + 20
+            if keys and roles.get(me.id) == pb.REPLICA_ROLE_LEARNER and not shard.targets:
+                self.read(node, keys, consistency=pb.CONSISTENCY_ANY)
+                self.load.count("learner reads")
+
+    def is_finished(self) -> bool:
         return True
 
 
@@ -268,11 +312,23 @@ class Splits(Feature):
 
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
         key, self.pause = chance.choice(self.load.keys) + chance.choice((b"", unique(chance))), 1
-        for shard in self.load.cluster.shards(KEYSPACE, chance.choice(self.load.cluster.nodes)):
+        shards = self.load.cluster.shards(KEYSPACE, chance.choice(self.load.cluster.nodes))
+        for shard in shards:
             if shard.start[4:] < key < (shard.end[4:] or b"\xff"):
                 command(self.load, "shard", "split", shard.id, key.decode())
                 self.load.count("splits")
-                self.pause = min(30, 2 * self.load.counts["splits"])  # Shards never merge, so a long run slows down.
+                self.pause = min(30, len(shards) / 2)  # Merges must keep up, or a long run slows down.
+
+
+class Merges(Feature):
+    """Leaves at least three shards, so that most commits span several."""
+    goals, clients, pause = ("merges",), 1, 1.0
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        shards = self.load.cluster.shards(KEYSPACE, chance.choice(self.load.cluster.nodes))
+        if len(shards) > 3:
+            command(self.load, "shard", "merge", chance.choice(shards[:-1]).id)
+            self.load.count("merges")
 
 
 class Moves(Feature):
@@ -282,9 +338,13 @@ class Moves(Feature):
         node = chance.choice(self.load.cluster.nodes)
         if shards := [shard for shard in self.load.cluster.shards(KEYSPACE, node) if not shard.targets]:
             shard = chance.choice(shards)
-            members = [replica.node for replica in shard.replicas]
+            members = [replica.node for replica in shard.replicas if replica.role == pb.REPLICA_ROLE_VOTER]
             if others := sorted(self.load.cluster.node_ids(node).keys() - members):
-                command(self.load, "shard", "move", shard.id, "--from", chance.choice(members), "--to", others[0], "--wait", "--wait-seconds", 30)
+                leaving = members.pop(chance.randrange(len(members)))
+                words = ["move", shard.id, "--from", leaving, "--to", others[0]]
+                if any(replica.node == others[0] for replica in shard.replicas):  # only `place` promotes a read replica
+                    words = ["place", shard.id, "--voters", ",".join(map(str, [*members, others[0]]))]
+                command(self.load, "shard", *words, "--wait", "--wait-seconds", 30)
                 self.load.count("moves")
                 self.pause = 3
 
@@ -361,5 +421,5 @@ class PointsInTime(Feature):
 
 
 # Features finish in this order.
-ALL = (Registers, Counters, Sets, Ttls, Commits, Transactions, Retries, Locks, Settling, Outbox, Watches, Replays, Reads, Splits, Moves, Backups,
-       PointsInTime)
+ALL = (Registers, Counters, Sets, Ttls, Commits, Transactions, Retries, Locks, Settling, Outbox, Watches, Replays, Reads, PartialReads,
+       ReadReplicas, Splits, Merges, Moves, Backups, PointsInTime)

@@ -162,7 +162,7 @@ class KeyspaceTest(MergeCase):
         self.wait_until_merged(b"h")
         self.assertEqual((self.boundaries(), self.rows()), ([b"p"], dict.fromkeys(KEYS, b"1")))
 
-    def test_erasure_removes_shards_in_every_phase_of_a_merge(self) -> None:
+    def test_erasure_removes_shards_that_are_merging(self) -> None:
         self.name = "erased"
         self.cluster.create(self.name, shards=32)
         shards = {shard.id for shard in self.cluster.shards(self.name, self.gateway)}
