@@ -27,11 +27,17 @@ static bool is_absorbed(const struct node_core *self, struct shard_id id,
     return holder != NULL && holder->epoch > range.epoch;
 }
 
-// A left neighbor that lags behind the catalog may have the ABSORB ahead of it.
+// A left neighbor that lags behind the catalog may have the ABSORB ahead of it. So may one that
+// is incomplete, because its snapshot may be older than the ABSORB.
 static bool is_awaited(const struct node_core *self, struct slice start) {
     const struct shard_descriptor *left = catalog_shard_before(self->catalog, start);
+    if (left == NULL || MUTANT(UNABSORBED)) { return false; }
+    const struct replica *replica = replica_table_find(self->table, left->id);
+    if (replica != NULL && replica_health(replica) != RAFT_WHOLE) {
+        return !MUTANT(HOLLOW_AWAITS_NOTHING);
+    }
     const uint64_t epoch = apply_epoch_before(self->apply, start);
-    return left != NULL && epoch != 0 && epoch < left->epoch && !MUTANT(UNABSORBED);
+    return epoch != 0 && epoch < left->epoch;
 }
 
 static bool retire(struct node_core *self, struct shard_id id, struct slice start) {

@@ -233,6 +233,8 @@ static enum status raft_dispatch(struct raft_core *core, const struct raft_event
         return raft__on_resumed(core);
     case RAFT_EVENT_COMMITTED:
         return raft__on_committed(core, event->u.committed.index, event->u.committed.term);
+    case RAFT_EVENT_RELAY:
+        return raft__on_relay(core);
     case RAFT_EVENT_TYPE_COUNT:
         break;
     }

@@ -38,7 +38,7 @@ struct raft_config_entry {
 // How far this replica's own copy can be trusted.
 enum raft_health {
     RAFT_WHOLE,
-    RAFT_HOLLOW,   // the state machine lost its contents: votes and stores, but never campaigns
+    RAFT_HOLLOW,   // the state machine lost its contents: votes and stores, but serves nothing
     RAFT_DAMAGED,  // the log lost entries that it had acknowledged: neither votes nor acknowledges
     RAFT_HEALTH_COUNT
 };
@@ -143,6 +143,9 @@ enum raft_event_type {
     RAFT_EVENT_LINK_FREE,  // the turn that RAFT_ACTION_AWAIT_LINK asked for has come, for target
     RAFT_EVENT_RESUMED,    // undoes HOLLOWED: the state machine kept its contents, and can go on
     RAFT_EVENT_COMMITTED,  // another group's log proves that an entry of this one is committed
+    // A hollow voter campaigns, to pass on entries that the others lack. It steps down as soon as
+    // they are committed.
+    RAFT_EVENT_RELAY,
     RAFT_EVENT_TYPE_COUNT
 };
 

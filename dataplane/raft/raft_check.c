@@ -83,7 +83,7 @@ static void raft_check_configs(const struct raft_core *core) {
 static void raft_check_health(const struct raft_core *core) {
     ASSERT((unsigned)core->health < RAFT_HEALTH_COUNT);
     if (core->health == RAFT_WHOLE) { return; }
-    ASSERT(core->role == RAFT_FOLLOWER);
+    ASSERT((core->role != RAFT_FOLLOWER) == core->relays);
     if (core->health != RAFT_DAMAGED) { return; }
     // Nothing is stored, promised or announced.
     ASSERT(core->log.first == core->log.last + 1);

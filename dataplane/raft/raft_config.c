@@ -159,7 +159,7 @@ static bool raft_is_voter_of(const struct raft_core *core, const struct raft_mem
 }
 
 bool raft__may_lead(const struct raft_core *core) {
-    if (core->health != RAFT_WHOLE) { return false; }
+    if (core->health != RAFT_WHOLE && !core->relays) { return false; }
     // A successor on this node: so the removal of this one was committed long ago.
     const struct raft_member *here = raft_membership_find(raft__members(core), core->config.self);
     if (here != NULL && !raft__member_is_self(core, here)) { return false; }

@@ -82,6 +82,7 @@ struct raft_transfer {
 struct raft_core {
     struct raft_config config;  // its configs are copied below
     enum raft_health health;
+    bool relays;  // from RAFT_EVENT_RELAY until it is a follower again
 
     // The latest committed membership and those above it in the log; the last is in use.
     struct raft_config_entry *configs;
@@ -336,6 +337,7 @@ enum status raft__on_snapshot_offer(struct raft_core *core, const struct raft_me
 enum status raft__on_snapshot_sent(struct raft_core *core, const struct raft_event *event);
 enum status raft__on_snapshot_installed(struct raft_core *core, const struct raft_event *event);
 enum status raft__on_hollowed(struct raft_core *core);
+enum status raft__on_relay(struct raft_core *core);
 enum status raft__on_resumed(struct raft_core *core);
 enum status raft__on_append_reply(struct raft_core *core, const struct raft_message *message);
 enum status raft__on_vote(struct raft_core *core, const struct raft_message *message);

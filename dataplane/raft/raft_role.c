@@ -38,6 +38,7 @@ void raft__become_follower(struct raft_core *core, uint64_t term, struct node_id
         raft__persist_hard_state(core);
     }
     core->role = RAFT_FOLLOWER;
+    core->relays = false;
     core->leader = leader;
     if (leader.v != 0) {
         ASSERT(core->term_leader.v == 0 || node_id_equal(core->term_leader, leader));

@@ -16,7 +16,7 @@
 // arrive later would raise the match again; the order of the peer's own messages tells them apart.
 //
 // Follower. It is hollow from the offer on with which its driver drops what it has: it stores,
-// votes and acknowledges, but must not lead. When the snapshot is durable in the state machine, it
+// votes and acknowledges, but cannot serve. When the snapshot is durable in the state machine, it
 // stands for everything up to its index. If the log holds the very entry at that index, the log
 // goes on, since its end may have been acknowledged to this leader; else the log begins anew after
 // it. Until the log's own write of that is durable, only the state machine keeps what the snapshot
@@ -141,6 +141,7 @@ enum status raft__on_snapshot_installed(struct raft_core *core, const struct raf
     }
     if (core->health == RAFT_WHOLE) { return STATUS_ALREADY_EXISTS; }
     if (index < raft__wanted_index(core)) { return STATUS_FAILED_PRECONDITION; }
+    if (core->relays) { raft__step_aside(core, RAFT_REASON_STATE_LOST); }
     ASSERT(core->role == RAFT_FOLLOWER);
     if (raft_log_goes_on(core, index, term)) {
         MARK("raft.snapshot.log_goes_on");
@@ -186,5 +187,17 @@ enum status raft__on_resumed(struct raft_core *core) {
     ASSERT(core->health == RAFT_HOLLOW);
     core->health = RAFT_WHOLE;
     core->election_deadline_ns = raft__add(core->now_ns, raft__timeout(core));
+    return STATUS_OK;
+}
+
+enum status raft__on_relay(struct raft_core *core) {
+    if (core->health != RAFT_HOLLOW || core->role != RAFT_FOLLOWER) { return STATUS_OK; }
+    core->relays = true;
+    if (raft__may_campaign(core)) {
+        core->duel.yields = false;
+        raft__start_prevote(core);
+    } else {
+        core->relays = false;
+    }
     return STATUS_OK;
 }

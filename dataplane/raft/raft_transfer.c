@@ -58,6 +58,10 @@ static const struct raft_progress *raft_best_successor(const struct raft_core *c
 }
 
 void raft__leave_office(struct raft_core *core) {
+    if (core->role == RAFT_LEADER && core->health != RAFT_WHOLE &&
+        core->commit >= core->term_start) {
+        raft__step_aside(core, RAFT_REASON_STATE_LOST);
+    }
     if (core->role != RAFT_LEADER || core->voter || core->outgoing) { return; }
     // Those whose entries wait for this node's disk shall hear of them first.
     if (raft__config_index(core) > core->announced) { return; }

@@ -27,7 +27,7 @@ bool replica_is_caught_up(const struct replica *self) {
 }
 
 bool replica_is_leader(const struct replica *self) {
-    return raft_is_leader(self->raft);
+    return raft_is_leader(self->raft) && !self->hollow;
 }
 
 bool replica_is_in_use(const struct replica *self) {

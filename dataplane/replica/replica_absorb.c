@@ -3,7 +3,6 @@
 //
 // If it does not get there, the left replica asks for a snapshot of the union, by telling Raft that
 // it is hollow. It keeps its state until one arrives, because the right replica may still catch up.
-// Without a leader it campaigns again: it may be the only live replica that has the entry.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
@@ -11,8 +10,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_split_internal.h"
 
-#define WAIT_NS     UINT64_C(1000000000)
-#define ELECTION_NS UINT64_C(5000000000)  // for a replica that has the union to win instead
+#define WAIT_NS UINT64_C(1000000000)
 
 bool replica__stops_at_absorb(struct replica *self, const struct log_entry *entry) {
     struct shard_absorb absorb;
@@ -48,12 +46,20 @@ static bool apply_committed(struct replica *self) {
     return self->applied != applied || self->absorbing.index != absorbing;
 }
 
+// A snapshot erases its receiver's copy of the right shard. Voters without one go first
+// (must_keep_state), so they need time to ask.
+static void delay_snapshots(struct replica *self) {
+    self->snapshot_due_ns = replica__now(self) + 2 * WAIT_NS;
+    for (uint32_t i = 0; i < self->table->want_count; i++) {
+        struct replica_want *want = &self->table->wants[i];
+        if (want->replica == self) { want->due_ns = self->snapshot_due_ns; }
+    }
+}
+
 static void absorb(struct replica *self, struct replica *right) {
     struct replica_table *table = self->table;
     const struct shard_id id = right->descriptor.id;
-    if (raft_health_of(self->raft) != RAFT_WHOLE) {
-        step(self, (struct raft_event){.type = RAFT_EVENT_RESUMED});
-    }
+    if (self->absorbing.stuck) { step(self, (struct raft_event){.type = RAFT_EVENT_RESUMED}); }
     replica__absorb_forget(self);
     replica__retire(right);
     if (replica__collect(self, self->applied + 1, 1) != 1) {
@@ -69,6 +75,7 @@ static void absorb(struct replica *self, struct replica *right) {
     step(self, (struct raft_event){.type = RAFT_EVENT_APPLIED, .u.applied_index = self->applied});
     LOG_INFO("replica.absorbed", LOG_U64("shard", self->descriptor.id.v), LOG_U64("right", id.v),
              LOG_U64("epoch", self->descriptor.epoch));
+    if (!MUTANT(UNION_SENT_AT_ONCE)) { delay_snapshots(self); }
     self->renew_wanted = true;  // the empty entry carries the commit index to the followers
     replica__mark_dirty(self);
     if (table->config.absorbed != NULL) {
@@ -87,20 +94,14 @@ static bool catch_up(struct replica *right, const struct shard_absorb *entry) {
 }
 
 static void await_snapshot(struct replica *self) {
-    const bool asks = raft_health_of(self->raft) != RAFT_WHOLE;
-    const bool has_leader = raft_leader(self->raft).v != 0;
-    const uint64_t now_ns = replica__now(self);
-    if (self->absorbing.stuck && asks == has_leader) { self->absorbing.since_ns = now_ns; }
-    if (now_ns - self->absorbing.since_ns < (asks ? ELECTION_NS : WAIT_NS)) { return; }
-    if (!self->absorbing.stuck) {
-        MARK("replica.absorb.stuck");
-        LOG_WARN("replica.absorb.needs_snapshot", LOG_U64("shard", self->descriptor.id.v),
-                 LOG_U64("right", self->absorbing.entry.right.v));
+    if (self->absorbing.stuck || replica__now(self) - self->absorbing.since_ns < WAIT_NS) {
+        return;
     }
+    MARK("replica.absorb.stuck");
+    LOG_WARN("replica.absorb.needs_snapshot", LOG_U64("shard", self->descriptor.id.v),
+             LOG_U64("right", self->absorbing.entry.right.v));
     self->absorbing.stuck = true;
-    self->absorbing.since_ns = now_ns;
-    if (asks == has_leader || (asks && MUTANT(STUCK_NEVER_LEADS))) { return; }
-    step(self, (struct raft_event){.type = asks ? RAFT_EVENT_RESUMED : RAFT_EVENT_HOLLOWED});
+    step(self, (struct raft_event){.type = RAFT_EVENT_HOLLOWED});
 }
 
 // Returns whether anything was applied, which may have changed the list.

@@ -89,10 +89,11 @@ struct replica {
     // Not whole: nothing is applied, served or trimmed until a snapshot was installed; applied is
     // 0 then.
     bool hollow;
-    bool fence_wanted;     // a majority says that this state is wrong: give it up
-    uint64_t snapshot_id;  // of the snapshot installed last, to answer its sender again
+    uint8_t refused_prevotes;  // while hollow and without a leader, for having the longer log
+    bool fence_wanted;         // a majority says that this state is wrong: give it up
+    uint64_t snapshot_id;      // of the snapshot installed last, to answer its sender again
     uint64_t snapshot_index;
-    uint64_t snapshot_due_ns;  // leader: none is begun before, since one failed just now
+    uint64_t snapshot_due_ns;  // leader: none is begun before, after a failure or a merge
     const struct replica_incoming *installing;  // during the step that installs it
 
     uint64_t split_proposed;   // leader: its latest SPLIT, CEDE or ABSORB; not ready before that

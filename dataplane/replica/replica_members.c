@@ -119,7 +119,9 @@ static bool has_too_few_copies(const struct replica_members_view *view) {
     int32_t margin = 0;
     for (uint32_t i = 0; i < view->members->count; i++) {
         const struct raft_member *member = &view->members->members[i];
-        if (member->role == RAFT_VOTER) { margin += look(view, member->node).gone ? -1 : 1; }
+        if (member->role != RAFT_VOTER) { continue; }
+        const struct replica_members_node node = look(view, member->node);
+        margin += node.gone || node.unconfirmed ? -1 : 1;
     }
     return margin <= 0 && !MUTANT(LEAVES_TO_INCOMPLETE);
 }
@@ -335,6 +337,9 @@ static void look_at(void *ctx, struct node_id node, struct replica_members_node 
     out->lag = match == 0 ? UINT64_MAX : raft_lag(self->raft, node);
     out->ready = raft_is_ready(self->raft, node, MEMBERS_LAG_MAX);
     out->gone = raft_copy_of(self->raft, node) == RAFT_COPY_GONE;
+    uint64_t config_index = 0;
+    (void)raft_members_committed(self->raft, &config_index);
+    out->unconfirmed = match < config_index && !MUTANT(SILENT_IS_COMPLETE);
     const enum replica_fitness fitness = replica_table_fitness(self->table, node);
     out->unfit = fitness != REPLICA_FIT;
     out->impaired = fitness == REPLICA_IMPAIRED;

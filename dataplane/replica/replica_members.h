@@ -39,12 +39,13 @@ struct replica_members_progress {
 
 // What a leader knows of a node.
 struct replica_members_node {
-    bool alive;     // it supports this node, or is this node
-    uint64_t lag;   // entries that it lacks; UINT64_MAX = unknown
-    bool ready;     // to lead
-    bool gone;      // it has said that its state is lost
-    bool unfit;     // to lead, by its own report
-    bool impaired;  // its disk is full, slow or failing
+    bool alive;        // it supports this node, or is this node
+    uint64_t lag;      // entries that it lacks; UINT64_MAX = unknown
+    bool ready;        // to lead
+    bool gone;         // it has said that its state is lost
+    bool unfit;        // to lead, by its own report
+    bool impaired;     // its disk is full, slow or failing
+    bool unconfirmed;  // it has not acknowledged the committed membership
 };
 
 struct replica_members_view {

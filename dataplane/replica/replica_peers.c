@@ -6,6 +6,7 @@
 // something rare: a node was lost, came back, or gave its support anew.
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
@@ -57,6 +58,21 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
     replica__collect_release(self, got);
 }
 
+// A hollow voter with the longest log would refuse every candidate until the old leader returns.
+static void relay_if_blocking(struct replica *self, const struct raft_message *message) {
+    enum { REFUSALS_MAX = 4 };
+    if (raft_leader(self->raft).v != 0) { self->refused_prevotes = 0; }
+    const uint64_t term = raft_last_term(self->raft);
+    const bool behind = message->index_term != term ? message->index_term < term
+                                                    : message->index < raft_last_index(self->raft);
+    if (message->type != RAFT_PREVOTE_REQUEST || !behind ||
+        ++self->refused_prevotes < REFUSALS_MAX || MUTANT(HOLLOW_NEVER_LEADS)) {
+        return;
+    }
+    self->refused_prevotes = 0;
+    (void)!replica__step(self, &(struct raft_event){.type = RAFT_EVENT_RELAY});
+}
+
 static enum status on_raft(struct replica_table *table, struct node_id from, struct bytes *owner,
                            struct slice body) {
     struct codec_reader r;
@@ -83,6 +99,9 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
             LOG_WARN("replica.log_lost", LOG_U64("shard", shard.v), LOG_U64("node", from.v),
                      LOG_U64("acknowledged", match),
                      LOG_STR("why", "its disk lost synced data, or was restored from an old copy"));
+        }
+        if (st == STATUS_OK && raft_health_of(replica->raft) == RAFT_HOLLOW) {
+            relay_if_blocking(replica, &message);
         }
         if (st != STATUS_CORRUPT) { st = STATUS_OK; }
     }

@@ -380,7 +380,7 @@ static void replica_check(const struct replica *self) {
     ASSERT(f.applied <= f.commit);
     ASSERT(f.applied <= f.last);
     ASSERT(!hlc_before(self->ceiling_log, self->ceiling_committed));
-    ASSERT_IF(self->hollow, self->applied == 0 && !raft_is_leader(self->raft));
+    ASSERT_IF(self->hollow, self->applied == 0);
     ASSERT_IF(!self->hollow && !self->absorbing.stuck, raft_health_of(self->raft) == RAFT_WHOLE);
     raft_check(self->raft);
 }

@@ -127,6 +127,16 @@ static void crash_all(void) {
     }
 }
 
+// A node that falls behind in LEFT then needs a snapshot.
+static void trim_eagerly(void) {
+    fleet_stop(fleet, 1);
+    fleet->trim_lag_max = 1;
+    fleet_start(fleet, 1);
+    fleet_run(fleet, 3 * SECOND);
+    lead(LEFT, 1);
+    lead(SHARD_CATALOG.v, 1);
+}
+
 static bool has_right_log(uint32_t node) {
     const struct log_store *log = raftlog_store(fleet->nodes[node].log);
     struct log_bounds bounds = {0};
@@ -360,12 +370,7 @@ static void test_a_node_that_missed_the_cede_gets_the_union(void **state) {
 // Node 3 then leads a left shard that ends where its stale, ceded replica starts.
 static void test_a_shard_is_absorbed_only_once(void **state) {
     (void)state;
-    fleet_stop(fleet, 1);
-    fleet->trim_lag_max = 1;
-    fleet_start(fleet, 1);
-    fleet_run(fleet, 3 * SECOND);
-    lead(LEFT, 1);
-    lead(SHARD_CATALOG.v, 1);
+    trim_eagerly();
     fleet->nodes[3].deaf_to_shard = LEFT;
     propose_cede();
     AWAIT(has_ceded(3))
@@ -487,6 +492,79 @@ static void test_the_last_copies_of_a_union_are_not_removed(void **state) {
     expect_both(3, 1);
 }
 
+static void test_a_snapshot_receiver_with_the_longest_log_blocks_no_election(void **state) {
+    (void)state;
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    fleet->nodes[3].flushes = false;  // so no snapshot completes
+    propose_cede();
+    AWAIT(frontiers(3, LEFT).snapshot_in)
+    fleet->nodes[2].deaf_to = 1;
+    put_both(1, 2);
+    fleet_stop(fleet, 1);
+    AWAIT(replica_is_ready(fleet_replica(fleet, 2, LEFT)))
+    expect_both(3, 2);
+}
+
+// Only nodes 1 and 2 have the latest write on the right, and node 1 dies.
+static void test_the_right_replica_outlasts_an_older_snapshot(void **state) {
+    (void)state;
+    trim_eagerly();
+    fleet->nodes[2].deaf_to_shard = LEFT;
+    put_both(1, 2);
+    put_both(1, 3);
+    fleet_run(fleet, 2 * SECOND);
+    fleet->nodes[2].flushes = false;
+    fleet->nodes[2].deaf_to_shard = 0;
+    AWAIT(frontiers(2, LEFT).health == RAFT_HOLLOW)
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    put_both(1, 4);
+    propose_cede();
+    AWAIT(is_reported(2))
+    fleet_stop(fleet, 1);
+    fleet_run(fleet, 100);
+    fleet->nodes[2].flushes = true;
+    AWAIT(left_epoch(2) == 2 && left_epoch(3) == 2)
+    expect_both(3, 4);
+}
+
+static void test_the_node_without_a_copy_gets_the_union_first(void **state) {
+    (void)state;
+    trim_eagerly();
+    fleet->nodes[2].deaf_to_shard = LEFT;
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    put_both(1, 2);
+    put_both(1, 3);
+    fleet_run(fleet, 2 * SECOND);
+    propose_cede();
+    AWAIT(left_epoch(1) == 2)
+    fleet->nodes[2].deaf_to_shard = 0;
+    put_both(1, 4);
+    AWAIT(!has_ceded(2))
+    assert_int_equal(left_epoch(3), 2);
+    expect_merged(2, 4);
+}
+
+// Of the remaining voters, node 3 lacks the union, and node 4 stops answering.
+static void test_a_silent_voter_does_not_count_as_a_copy(void **state) {
+    (void)state;
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    fleet->nodes[3].flushes = false;
+    propose_cede();
+    AWAIT(is_reported(1))
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(
+        &w, &(struct catalog_place_shard){
+                {LEFT}, 1, 3, {{{1}, SHARD_VOTER}, {{3}, SHARD_VOTER}, {{4}, SHARD_VOTER}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    AWAIT(raft_membership_is_joint(replica_members(fleet_replica(fleet, 1, LEFT))))
+    fleet->nodes[4].deaf_to_shard = LEFT;
+    fleet_run(fleet, 5 * SECOND);
+    assert_non_null(fleet_replica(fleet, 2, LEFT));
+    fleet->nodes[4].deaf_to_shard = 0;
+    AWAIT(fleet_replica(fleet, 2, LEFT) == NULL)
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -516,6 +594,14 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_late_split_cannot_reuse_an_id, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_last_copies_of_a_union_are_not_removed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_snapshot_receiver_with_the_longest_log_blocks_no_election, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_right_replica_outlasts_an_older_snapshot, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_silent_voter_does_not_count_as_a_copy, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_the_node_without_a_copy_gets_the_union_first, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

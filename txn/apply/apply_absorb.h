@@ -15,7 +15,7 @@ NODISCARD enum status apply_may_merge(struct apply *self, struct shard_id id, st
 // Returns false while a transaction that the ABSORB would leave prepared could commit below the GC
 // threshold of the right shard.
 bool apply_may_absorb(struct apply *self, struct shard_id left, struct shard_id right);
-// Returns the epoch of the whole shard that holds the keys just below `key` here; 0 = none does.
+// Returns the epoch of the shard that holds the keys just below `key` here; 0 = none does.
 uint64_t apply_epoch_before(const struct apply *self, struct slice key);
 // Drops the state and the keys of a closed replica. It stays in the store, hollow and without keys.
 void apply_vacate(struct apply *self, struct shard_id id);

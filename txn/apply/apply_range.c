@@ -191,8 +191,7 @@ bool apply_awaits_split(const struct apply *self, struct slice key) {
 uint64_t apply_epoch_before(const struct apply *self, struct slice key) {
     for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         const struct shard_range held = range_of(it);
-        if (held.epoch != 0 && !it->hollow &&
-            (shard_range_splits_at(&held, key) || slice_equal(held.end, key))) {
+        if (held.epoch != 0 && (shard_range_splits_at(&held, key) || slice_equal(held.end, key))) {
             return held.epoch;
         }
     }
