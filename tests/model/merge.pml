@@ -225,6 +225,7 @@ init {
            skip
        }
     :: d_step { !truncated -> truncated = true; assert(HELD(+) == HELD(|)) }  // no overlap
+    :: d_step { changes < CHANGES -> changes = CHANGES }  // a later merge must not be needed to catch up
     :: timeout -> break
     od;
     assert(!ANY(DIFFERS))  // every step makes progress, so all runs end here
