@@ -22,7 +22,7 @@ struct peak {
     uint64_t load;
 };
 
-struct operations_history {
+struct operations_peaks {
     struct shard_id id;
     uint64_t epoch;
     bool merging;
@@ -37,13 +37,12 @@ static uint32_t position_of(const struct operations_cold *cold, struct shard_id 
     return at;
 }
 
-static struct operations_history *history_of(const struct operations_cold *cold,
-                                             struct shard_id id) {
+static struct operations_peaks *history_of(const struct operations_cold *cold, struct shard_id id) {
     const uint32_t at = position_of(cold, id);
     return at < cold->count && shard_id_equal(cold->shards[at].id, id) ? &cold->shards[at] : NULL;
 }
 
-static void combine(struct operations_history *left, const struct operations_history *right) {
+static void combine(struct operations_peaks *left, const struct operations_peaks *right) {
     left->epoch = (left->epoch > right->epoch ? left->epoch : right->epoch) + 1;
     if (right->since_ns > left->since_ns) { left->since_ns = right->since_ns; }
     if (right->seen_ns < left->seen_ns) { left->seen_ns = right->seen_ns; }
@@ -55,12 +54,12 @@ static void combine(struct operations_history *left, const struct operations_his
 
 // --- Recording ----------------------------------------------------------------------------------
 
-static void hand_down(struct operations *self, const struct operations_history *gone) {
+static void hand_down(struct operations *self, const struct operations_peaks *gone) {
     const struct shard_descriptor *absorbed = catalog_absorbed(self->catalog, gone->id);
     if (absorbed == NULL) { return; }
     const struct shard_descriptor *heir =
         catalog_shard_holding(self->catalog, bytes_slice(absorbed->start));
-    struct operations_history *history = history_of(&self->cold, heir->id);
+    struct operations_peaks *history = history_of(&self->cold, heir->id);
     if (history == NULL) { return; }
     combine(history, gone);
     if (MUTANT(MERGE_FORGETS_PEAKS)) { memset(history->peaks, 0, sizeof(history->peaks)); }
@@ -79,10 +78,10 @@ static void follow_catalog(struct operations *self) {
         same = false;
     }
     if (same) { return; }
-    struct operations_history *shards = mem_alloc_array(count, sizeof(*shards));
+    struct operations_peaks *shards = mem_alloc_array(count, sizeof(*shards));
     for (uint32_t i = 0; i < count; i++) {
         shards[i].id = catalog_shard_at(self->catalog, i)->id;
-        const struct operations_history *known = history_of(cold, shards[i].id);
+        const struct operations_peaks *known = history_of(cold, shards[i].id);
         if (known != NULL) { shards[i] = *known; }
     }
     mem_free(cold->shards);
@@ -92,11 +91,11 @@ static void follow_catalog(struct operations *self) {
 
 // A split, a canceled merge and a long gap in the reports each restart the observation.
 static void record(const struct operations *self, const struct shard_descriptor *shard,
-                   struct operations_history *history) {
+                   struct operations_peaks *history) {
     const bool merging = shard->merge != SHARD_MERGE_NONE;
     if (history->epoch != shard->epoch || (history->merging && !merging) || history->seen_ns == 0 ||
         self->now_ns - history->seen_ns > GAP_NS_MAX) {
-        *history = (struct operations_history){shard->id, shard->epoch, .since_ns = self->now_ns};
+        *history = (struct operations_peaks){shard->id, shard->epoch, .since_ns = self->now_ns};
     }
     history->merging = merging;
     const struct operations_usage usage = operations_usage_of(self, shard);
@@ -129,7 +128,7 @@ void operations__record_peaks(struct operations *self) {
 
 // --- Choosing -----------------------------------------------------------------------------------
 
-static bool is_cold(const struct operations *self, const struct operations_history *history) {
+static bool is_cold(const struct operations *self, const struct operations_peaks *history) {
     if (history == NULL || history->seen_ns != self->now_ns ||
         self->now_ns - history->since_ns < self->cold.window_ns) {
         return false;
@@ -156,13 +155,13 @@ static bool is_settled(const struct operations_survey *survey,
 static bool should_merge(const struct operations_survey *survey,
                          const struct shard_descriptor *right) {
     const struct operations *self = survey->operations;
-    const struct operations_history *history = history_of(&self->cold, right->id);
+    const struct operations_peaks *history = history_of(&self->cold, right->id);
     if (!right->split_off || !is_cold(self, history)) { return false; }
     const struct shard_descriptor *left =
         catalog_shard_before(self->catalog, bytes_slice(right->start));
-    const struct operations_history *other = history_of(&self->cold, left->id);
+    const struct operations_peaks *other = history_of(&self->cold, left->id);
     if (other == NULL) { return false; }
-    struct operations_history both = *other;
+    struct operations_peaks both = *other;
     combine(&both, history);
     return is_cold(self, &both) && is_settled(survey, left) && is_settled(survey, right) &&
            operations__check_merge(survey, right, NULL) == STATUS_OK;

@@ -88,7 +88,7 @@ struct operations_cold {
     uint64_t version;  // of the catalog that `shards` matches
     uint32_t cursor;
     uint32_t count;
-    struct operations_history *shards;
+    struct operations_peaks *shards;
 };
 
 struct operations {
