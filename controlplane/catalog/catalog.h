@@ -116,6 +116,7 @@ struct catalog_keyspace {
     char topics[CATALOG_TOPICS_MAX][CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // by slot; "" = free
     struct command_topic settings[CATALOG_TOPICS_MAX];
     uint32_t generations[CATALOG_TOPICS_MAX];  // topics deleted from each slot
+    bool restored;                             // its first shard boundaries came from a backup
 };
 // Returns the id of a topic of the outbox; 0 = there is none of this name.
 uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name);

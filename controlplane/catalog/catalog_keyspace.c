@@ -227,6 +227,9 @@ enum status catalog__apply_create(struct catalog *self,
     if (self->cluster_version >= CLUSTER_VERSION_RETENTION) {
         keyspace.retention_ms = CATALOG_RETENTION_MS;
     }
+    keyspace.restored =
+        self->cluster_version >= CLUSTER_VERSION_SHARD_MERGES &&
+        slice_has_prefix(slice_from_string(keyspace.name), SLICE_LITERAL("restoring-"));
     *out_id = keyspace.id;
     st = catalog__put_keyspace(self, &keyspace);
     ASSERT(st == STATUS_OK);

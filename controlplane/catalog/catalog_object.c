@@ -91,6 +91,7 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
 }
 
 enum {
+    IS_RESTORED = 1 << 9,
     HAS_GENERATIONS = 1 << 10,
     HAS_TTL = 1 << 11,
     HAS_RETENTION = 1 << 12,
@@ -117,8 +118,9 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     const uint32_t retention = keyspace->retention_ms != 0 ? HAS_RETENTION : 0;
     const uint32_t ttl = keyspace->ttl_ms != 0 ? HAS_TTL : 0;
     const uint32_t generations = catalog_has_deleted_topics(keyspace) ? HAS_GENERATIONS : 0;
-    codec_put_u32(w, keyspace->replicas | generations | ttl | retention | deletion | policy |
-                         settings | keyspace->topic_count << 16);
+    const uint32_t restored = keyspace->restored ? IS_RESTORED : 0;
+    codec_put_u32(w, keyspace->replicas | restored | generations | ttl | retention | deletion |
+                         policy | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
     if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
     if (ttl != 0) { codec_put_varint(w, keyspace->ttl_ms); }
@@ -144,7 +146,8 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % HAS_GENERATIONS;
+    keyspace.replicas = counts % IS_RESTORED;
+    keyspace.restored = (counts & IS_RESTORED) != 0;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
     if ((counts & HAS_RETENTION) != 0) {

@@ -152,11 +152,20 @@ static bool is_settled(const struct operations_survey *survey,
            tally.alive == tally.voters;
 }
 
+// Boundaries from `keyspace create` stay. A backup does not record which ones those were.
+static bool has_removable_start(const struct operations *self,
+                                const struct shard_descriptor *shard) {
+    if (shard->split_off) { return true; }
+    const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
+    return keyspace != NULL && keyspace->restored &&
+           shard->start->size > SHARD_KEYSPACE_PREFIX_SIZE;
+}
+
 static bool should_merge(const struct operations_survey *survey,
                          const struct shard_descriptor *right) {
     const struct operations *self = survey->operations;
     const struct operations_peaks *history = history_of(&self->cold, right->id);
-    if (!right->split_off || !is_cold(self, history)) { return false; }
+    if (!has_removable_start(self, right) || !is_cold(self, history)) { return false; }
     const struct shard_descriptor *left =
         catalog_shard_before(self->catalog, bytes_slice(right->start));
     const struct operations_peaks *other = history_of(&self->cold, left->id);

@@ -109,11 +109,28 @@ static void test_a_copy_knows_the_first_ranges(void **state) {
     catalog_destroy(copy);
 }
 
+static void test_a_copy_knows_which_keyspaces_were_restored(void **state) {
+    (void)state;
+    const struct catalog_create_keyspace early = kit_keyspace("restoring-a-01234567", 2);
+    const struct catalog_create_keyspace late = kit_keyspace("restoring-b-01234567", 2);
+    assert_int_equal(kit_create(catalog, &early).id, 2);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_SHARD_MERGES, 3).status, STATUS_OK);
+    assert_int_equal(kit_create(catalog, &late).id, 3);
+    struct catalog *copy = catalog_create();
+    struct codec_writer w = writer();
+    catalog_encode_delta(catalog, 0, &w);
+    assert_int_equal(catalog_apply_delta(copy, buf_slice(&bytes)), STATUS_OK);
+    assert_false(catalog_keyspace_by_id(copy, 2)->restored);  // older nodes reject the flag
+    assert_true(catalog_keyspace_by_id(copy, 3)->restored);
+    catalog_destroy(copy);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_reports_count_once_and_in_their_order),
         TEST(test_a_copy_knows_the_first_ranges),
+        TEST(test_a_copy_knows_which_keyspaces_were_restored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -244,6 +244,19 @@ static void test_empty_shards_collapse_to_the_founding_ones(void **state) {
     assert_int_equal(shard_count(), 2);
 }
 
+static void test_a_restored_keyspace_collapses_to_one_shard(void **state) {
+    (void)state;
+    const struct catalog_create_keyspace staging = kit_keyspace("restoring-r-01234567", 4);
+    assert_int_equal(kit_create(world->catalog, &staging).status, STATUS_OK);
+    run(2 * COLD_S);
+    assert_int_equal(shard_count(), 2 + 4);
+    catalog_alter_keyspace_encode(
+        writer(), &(struct catalog_alter_keyspace){2, CATALOG_ALTER_NAME, .name = "r"});
+    apply();
+    run(2 * COLD_S);
+    assert_int_equal(shard_count(), 2 + 1);
+}
+
 static void test_size_and_the_setting_prevent_merges(void **state) {
     (void)state;
     split(1);
@@ -313,6 +326,7 @@ int main(void) {
         TEST(test_a_ceded_shard_follows_a_repair),
         TEST(test_the_left_shard_moves_if_a_ceded_one_cannot),
         TEST(test_empty_shards_collapse_to_the_founding_ones),
+        TEST(test_a_restored_keyspace_collapses_to_one_shard),
         TEST(test_size_and_the_setting_prevent_merges),
         TEST(test_a_recurring_peak_limits_merges),
         TEST(test_unknown_usage_is_not_cold),
