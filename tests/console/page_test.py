@@ -218,6 +218,12 @@ class OtherClustersTest(PageCase):
         browser.shows("#verdict", "^Healthy$")
         self.assert_kept_to_itself()
 
+    def test_the_placement_names_read_regions_and_the_read_age(self) -> None:
+        cluster = self.enterContext(Cluster(1)).found()
+        cluster.create("far", 1, 1, policy=pb.Policy(read_regions="region1", max_read_age_ms=1500))
+        self.open(cluster.addresses)
+        browser.shows("[data-keyspace=far]", "read regions region1 · max read age 1.5 s")
+
     def test_the_charts_compute_quantiles_and_skip_a_restart(self):
         self.open(self.enterContext(Cluster(1)).addresses)
 

@@ -41,8 +41,10 @@ export function drawCapacity() {
 
 function placement(policy) {
   if (!policy) return '–';
-  const parts = ['survive', 'regions', 'leaders'].filter(name => policy[name] && policy[name] !== 'any');
-  return plain(parts.map(name => `${name} ${policy[name]}`).join(' · '));
+  const parts = ['survive', 'regions', 'leaders'].filter(name => policy[name] && policy[name] !== 'any').map(name => `${name} ${policy[name]}`);
+  if (policy.read_regions) parts.push(`read regions ${policy.read_regions}`);
+  if (policy.max_read_age_ms) parts.push(`max read age ${policy.max_read_age_ms / 1000} s`);
+  return plain(parts.join(' · '));
 }
 
 export function drawKeyspaces() {
