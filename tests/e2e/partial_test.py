@@ -8,7 +8,7 @@ from typing import Any
 
 import grpc
 
-from cluster import ROOT, cli, detail, put
+from cluster import ROOT, cli, detail, put, wait
 from outage_case import KEYS, OutageCase
 from stubs import pb
 
@@ -32,6 +32,16 @@ class PartialCase(OutageCase):
 
 
 class PartialTest(PartialCase):
+    def test_a_shard_with_only_silent_replicas_is_explained(self) -> None:
+        def is_explained() -> bool:
+            pages = self.scan(consistency=pb.CONSISTENCY_ANY, shard_timeout_ms=200, start=b"h", end=b"p")
+            reason, = (page.missing.message for page in pages if page.HasField("missing"))
+            self.assertNotIn("last tried node 0", reason)
+            return f"the nodes of shard {self.shards[1]} have stopped responding" in reason
+
+        self.victim.pause()
+        wait(is_explained, 30, "the gateway to stop asking the frozen node")
+
     def test_reads_and_scans_name_what_is_missing(self) -> None:
         self.assertEqual(outline(self.scan()), "abchijpqr")
         at = put(self.gateway, self.name, b"a", b"a").timestamp

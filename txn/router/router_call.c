@@ -183,6 +183,11 @@ void router__give_up(struct router_slot *slot, enum status otherwise) {
     char detail[DETAIL_SIZE];
     if (slot->attempts == 0 && slot->shard.v == 0) {
         (void)snprintf(detail, sizeof(detail), "no known shard holds the key");
+    } else if (slot->attempts == 0) {
+        (void)snprintf(detail, sizeof(detail),
+                       slot->anywhere ? "the nodes of shard %llu have stopped responding"
+                                      : "shard %llu has no known leader",
+                       (unsigned long long)slot->shard.v);
     } else if (slot->leader_in_doubt) {
         (void)snprintf(detail, sizeof(detail), PARTICIPANT_IN_DOUBT_TEXT);
     } else if (slot->too_stale) {
