@@ -54,7 +54,8 @@ static struct sums list_samples(const struct gather *gather, bool of_keys) {
         for (size_t k = 0; k < heat->n_samples; k++) {
             const Lightcone__V1__HeatSample *sample = heat->samples[k];
             const double rate = sample->per_second * (of_keys ? sample->key_count : 1);
-            if (rate == 0) { continue; }
+            // A scan from the start of the keyspace has no key.
+            if (rate == 0 || (of_keys && txn_show_user_key(sample->key).size == 0)) { continue; }
             all.items[all.count++] =
                 (struct sum){sample, 1, sample->writes ? 0 : rate, sample->writes ? rate : 0};
         }

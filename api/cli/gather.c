@@ -57,10 +57,11 @@ enum cli_exit gather_ask(struct cli *cli, struct session *session,
     }
     if (out->answered > 0) { return CLI_OK; }
     // The same wrong request fails at all of them: the last one's words will do.
-    const enum cli_exit failed =
-        cli_fail_text(cli, last != NULL ? last->status : STATUS_UNAVAILABLE,
-                      last != NULL ? last->error : "the cluster has no nodes",
-                      "lightcone node list; lightcone dev status");
+    const bool no_keyspace = last != NULL && strstr(last->error, "no such keyspace") != NULL;
+    const enum cli_exit failed = cli_fail_text(
+        cli, last != NULL ? last->status : STATUS_UNAVAILABLE,
+        last != NULL ? last->error : "the cluster has no nodes",
+        no_keyspace ? "lightcone keyspace list" : "lightcone node list; lightcone dev status");
     gather_deinit(out);
     return failed;
 }

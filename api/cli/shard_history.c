@@ -106,7 +106,7 @@ enum cli_exit shard_history_run(struct cli *cli, const Lightcone__V1__ShardHeatR
     const enum status st = lc_admin(session.client, &call, &message, &err);
     const Lightcone__V1__ShardHeatResponse *response = (const void *)message;
     if (st != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
+        exit = cli_fail_err(cli, &err, st == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
     } else if (response->history == NULL) {
         (void)err_set(&err, STATUS_FAILED_PRECONDITION,
                       "this node's release keeps no load history: upgrade the cluster");

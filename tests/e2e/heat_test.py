@@ -32,6 +32,12 @@ class HeatTest(unittest.TestCase):
         shown = cli("shard", "hot", "--limit", "1", address=self.cluster.addresses).stdout
         self.assertRegex(shown, r"\ASHARD.*\n +18 +shop .*\n\nSHARD.*\n +18 +shop .* stock/widgets\n\Z")
 
+    def test_full_scans_have_no_hot_key(self) -> None:
+        for _ in range(30):
+            list(self.cluster.nodes[0].data_service.Scan(pb.ScanRequest(keyspace="other"), timeout=30))
+        hot = self.ask("shard", "hot")
+        self.assertEqual(([shard["shard"] for shard in hot["shards"]], hot["keys"]), ([19], []))
+
     def test_a_shard_without_a_leader_is_worse_than_one_that_lacks_a_voter(self):
         nodes = self.cluster.node_ids()
         cli("shard", "place", "18", "--voters", "3", "--wait", address=self.cluster.addresses)
@@ -48,6 +54,8 @@ class HeatTest(unittest.TestCase):
 
     def test_mistakes_are_named(self):
         for arguments, code, text in ((("hot", "none"), 1, "no such keyspace"), (("list", "none", "--worst"), 1, "no such keyspace"),
+                                      (("hot", "none"), 1, "next: lightcone keyspace list"),
+                                      (("hot", "none", "--history"), 1, "next: lightcone keyspace list"),
                                       (("list", "--limit", "3"), 2, "--limit requires --worst")):
             done = cli("shard", *arguments, address=self.cluster.addresses, check=False)
             self.assertEqual(done.returncode, code)

@@ -84,6 +84,8 @@ class ReadReplicasTest(unittest.TestCase):
             node.kill()
         wait(lambda: self.read(learner, 2).code() == grpc.StatusCode.DEADLINE_EXCEEDED, 60, "a refusal")
         self.assertIn("maximum read age", self.read(learner, 5).details())
+        refusal = cli("kv", "get", "t", "a", "--consistency", "any", "--timeout", "5s", address=learner.rpc, check=False).stderr
+        self.assertRegex(refusal, "maximum read age.*\n  next: try another node")
         for node in self.far * 8:  # Only one of them has the learner.
             self.assertEqual(node.data_service.Read(lax, timeout=10).rows[0].value, b"1")
         for node in self.home:

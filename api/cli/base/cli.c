@@ -52,6 +52,12 @@ static void add_command_name(struct buf *out, const struct cli *cli) {
     }
 }
 
+// The node is probably partitioned from a healthy cluster. No status code identifies this error.
+static bool exceeds_read_age(const struct cli_error *error) {
+    return error->message != NULL &&
+           strstr(error->message, "older than the keyspace's maximum read age") != NULL;
+}
+
 static void report_text(struct cli *cli, const struct cli_error *error, const char *message) {
     bool colour = cli->err_terminal && cli->colour;
     struct buf text;
@@ -70,7 +76,7 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
     }
     text_add_string(&text, "\n");
     if (error->hint != NULL) { text_addf(&text, "  next: %s\n", error->hint); }
-    if (cli->quorum_lost &&
+    if (cli->quorum_lost && !exceeds_read_age(error) &&
         (error->status == STATUS_UNAVAILABLE || error->status == STATUS_DEADLINE_EXCEEDED ||
          error->status == STATUS_UNKNOWN_OUTCOME)) {
         text_add_string(
@@ -98,7 +104,7 @@ static void report_json(struct cli *cli, const struct cli_error *error, const ch
     json_decref(object);
 }
 
-// A refusal of the caller has the same remedy in every command.
+// These errors have the same remedy in every command.
 static const char *hint_of(const struct cli_error *error) {
     if (error->status == STATUS_UNAUTHENTICATED) {
         return "check --certs or LIGHTCONE_CERTS, and LIGHTCONE_TOKEN: lightcone cert show DIR; "
@@ -106,6 +112,9 @@ static const char *hint_of(const struct cli_error *error) {
     }
     if (error->status == STATUS_PERMISSION_DENIED) {
         return "lightcone whoami shows your grants; an admin can add one with lightcone grant add";
+    }
+    if (exceeds_read_age(error)) {
+        return "try another node with --address; this one may be partitioned from the leader";
     }
     return error->hint;
 }
