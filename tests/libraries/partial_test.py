@@ -45,6 +45,7 @@ class PartialTest(OutageCase):
             self.assertEqual(show(db.scan_partial("i", shard_timeout=1)), "[i,j)")
             self.assertEqual(show(db.scan_partial(reverse=True, after="q", limit=2, timeout=3)), "p[h,p)c")
             self.assertEqual(db.get_partial([]), [])
+            self.assertRaisesRegex(TypeError, "isinstance", bool, db.get_partial(["i"], shard_timeout=0.1)[0])
             self.assertRaises(lightcone.InvalidArgument, db.get_partial, ["a"], shard_timeout=0)
             self.assertFalse(db.transact(lambda txn: hasattr(txn, "get_partial") or hasattr(txn, "scan_partial")))
 

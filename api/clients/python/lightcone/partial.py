@@ -20,6 +20,10 @@ class Missing:
     status: str
     message: str
 
+    def __bool__(self) -> bool:
+        """Raises, because `if row:` would take it for either a found or an absent row."""
+        raise TypeError(f"the key could not be read; check `isinstance(row, lightcone.Missing)` first ({self.message})")
+
 
 def _missing(told: pb.MissingRange) -> Missing:
     return Missing(told.start, told.end, told.shard, told.status, told.message)
