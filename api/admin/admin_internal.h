@@ -219,6 +219,8 @@ void admin__map_get(struct admin_call *call);
 void admin__shard_retain(struct admin_call *call);
 // admin_merge.c
 void admin__shard_merge(struct admin_call *call);
+// Fails the call. For a shard that was merged, the message says where its keys are.
+void admin__shard_not_found(struct admin_call *call, uint64_t id);
 // admin_split.c
 void admin__shard_split(struct admin_call *call);
 // admin_skew.c

@@ -6,6 +6,21 @@
 #include "controlplane/operations/operations_merge.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+
+void admin__shard_not_found(struct admin_call *call, uint64_t id) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct shard_descriptor *absorbed = catalog_absorbed(catalog, (struct shard_id){id});
+    if (absorbed == NULL) {
+        admin__not_found(call, "shard", "shard", "");
+        return;
+    }
+    char text[128];
+    (void)snprintf(text, sizeof(text),
+                   "no such shard: it was merged, and its first key now belongs to shard %" PRIu64,
+                   catalog_shard_holding(catalog, bytes_slice(absorbed->start))->id.v);
+    admin__fail(call, STATUS_NOT_FOUND, "shard", text);
+}
 
 static bool is_done(const struct admin_call *call) {
     const Lightcone__V1__ShardMergeRequest *request = (const void *)call->request;
@@ -54,7 +69,7 @@ static void plan(struct admin_call *call) {
     const struct shard_descriptor *left = catalog_shard(catalog, (struct shard_id){request->shard});
     struct err err;
     if (left == NULL) {
-        admin__not_found(call, "shard", "shard", "");
+        admin__shard_not_found(call, request->shard);
     } else if (is_done(call)) {
         call->version = catalog_version(catalog);
         reply(call);

@@ -172,6 +172,17 @@ static void mark_outrun(const Lightcone__V1__ShardShowResponse *response,
     }
 }
 
+// A replica that says it leads overrides this node's hint, unless its term is older.
+static void correct_leader(Lightcone__V1__Shard *shard, const struct node_replica_status *items,
+                           uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        const struct replica_frontiers *f = &items[i].frontiers;
+        if (!items[i].present || f->role != RAFT_LEADER || f->term < shard->term) { continue; }
+        shard->leader = items[i].node.v;
+        shard->term = f->term;
+    }
+}
+
 // The members by the catalogue, answering or not, then whoever else answered and holds a replica or
 // is to hold one.
 static void shown(struct node_status_call *status, const struct node_replica_status *items,
@@ -181,11 +192,12 @@ static void shown(struct node_status_call *status, const struct node_replica_sta
     const struct shard_descriptor *shard =
         catalog_shard(node_core_catalog(admin__core(call)), status->shard);
     if (shard == NULL) {
-        admin__not_found(call, "shard", "shard", "");
+        admin__shard_not_found(call, status->shard.v);
         return;
     }
     Lightcone__V1__ShardShowResponse response = LIGHTCONE__V1__SHARD_SHOW_RESPONSE__INIT;
     response.shard = admin__shard(call, shard);
+    correct_leader(response.shard, items, count);
     response.recovery = admin__recovery(call, shard);
     response.members = members_of(call, &status->members);
     response.replicas =
@@ -207,7 +219,7 @@ void admin__shard_show(struct admin_call *call) {
     const Lightcone__V1__ShardShowRequest *request = (const void *)call->request;
     call->status = (struct node_status_call){.shard = {request->shard}, .done = shown};
     if (node_core_shard_status(admin__core(call), &call->status) != STATUS_OK) {
-        admin__not_found(call, "shard", "shard", "");
+        admin__shard_not_found(call, request->shard);
     }
 }
 
@@ -263,7 +275,7 @@ void admin__shard_transfer_leader(struct admin_call *call) {
     const Lightcone__V1__ShardTransferLeaderRequest *request = (const void *)call->request;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     if (catalog_shard(catalog, (struct shard_id){request->shard}) == NULL) {
-        admin__not_found(call, "shard", "shard", "");
+        admin__shard_not_found(call, request->shard);
         return;
     }
     if (transfer_is_settled(call)) {

@@ -271,11 +271,28 @@ bool node_core_has_beats(const struct node_core *self) {
     return true;
 }
 
+// No request refreshes the leader hint of an idle shard. Heartbeats have no terms, so a hint keeps
+// its term, and a local replica that knows a leader takes precedence.
+static void refresh_leader_hints(struct node_core *self, struct node_id from,
+                                 const struct operations_beat *beat) {
+    struct shard_map *map = catalog_shard_map(self->catalog);
+    for (uint32_t i = 0; i < beat->size_count; i++) {
+        const struct shard_descriptor *shard = shard_map_by_id(map, beat->sizes[i].shard);
+        if (shard == NULL || !shard_descriptor_has_node(shard, from)) { continue; }
+        uint64_t term = 0;
+        const struct node_id known = leader_of(self, shard->id, &term);
+        if (known.v == 0 || node_id_equal(known, from)) {
+            shard_map_note_leader(map, shard->id, from, shard->term);
+        }
+    }
+}
+
 enum status node_core__on_beat(struct node_core *self, struct node_id from, struct slice body) {
     struct operations_beat beat;
     const enum status st = operations_beat_decode(body, &beat);
     if (st == STATUS_OK) {
         operations_hear(self->operations->operations, from, &beat, env_now(self->config.env));
+        if (beat.has_load) { refresh_leader_hints(self, from, &beat); }
     }
     return st;
 }

@@ -195,6 +195,14 @@ static bool tell_deleted(const struct operations *self, const struct catalog_key
                                        OPERATIONS_KEYSPACE, keyspace->id, "deleted", why, true});
 }
 
+// Such a move is listed with its merge, and says nothing about the placement policy.
+static bool moves_only_to_merge(const struct operations_survey *survey,
+                                const struct shard_descriptor *shard) {
+    return shard->merge != SHARD_MERGE_NONE &&
+           (shard->target_count > 0 || shard_descriptor_is_joint(shard)) &&
+           shard_margin(operations__tally_now(survey, shard)) >= 0;
+}
+
 static bool tell_keyspace(struct operations_survey *survey, const struct catalog_keyspace *keyspace,
                           const struct operations_listener *to) {
     const struct operations *self = survey->operations;
@@ -202,7 +210,12 @@ static bool tell_keyspace(struct operations_survey *survey, const struct catalog
     struct summary summary = {0};
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
-        if (operations__keyspace(self, shard) == keyspace) { summarise(survey, shard, &summary); }
+        if (operations__keyspace(self, shard) != keyspace) { continue; }
+        if (moves_only_to_merge(survey, shard)) {
+            summary.count++;
+        } else {
+            summarise(survey, shard, &summary);
+        }
     }
     char why[LINE_SIZE];
     (void)snprintf(why, sizeof(why),

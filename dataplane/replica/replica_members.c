@@ -401,7 +401,8 @@ static void carry_out(struct replica *self, struct replica_members_decision *dec
         st = replica_propose_membership(self, &decision->next);
     }
     if (st != STATUS_OK) {
-        (void)snprintf(decision->text, sizeof(decision->text), "waiting: %s", status_text(st));
+        (void)snprintf(decision->text, sizeof(decision->text), "waiting: %s",
+                       st == STATUS_UNAVAILABLE ? "leader change under way" : status_text(st));
     }
 }
 

@@ -56,6 +56,7 @@ TAGS = {
     "debt_test": ["full"],
     "dev_distance_test": ["full"],
     "hot_shards_test": ["full"],
+    "leader_hints_test": ["full"],
     "disk_test": ["full"],
     "distance_test": ["full"],
     "read_replicas_test": ["full"],

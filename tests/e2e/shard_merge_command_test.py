@@ -36,6 +36,8 @@ class ShardMergeCommandTest(unittest.TestCase):
         self.assertTrue(self.cluster.nodes[0].admin.ShardMerge(pb.ShardMergeRequest(shard=left, right=right), timeout=30).done)
         self.assertEqual(self.shards("retried"), [left, last])
         self.assertIn(f"now belongs to shard {left}", self.command(f"shard why {right}").stdout)
+        for verb in ("merge", "show"):
+            self.assertRegex(self.command(f"shard {verb} {right}", check=False).stderr, f"no such shard.*now belongs to shard {left}")
         self.assertEqual(self.command(f"shard merge {left}").stdout, f"shard {last} merged into shard {left}\n")
 
     def test_refusals_name_their_cause(self) -> None:

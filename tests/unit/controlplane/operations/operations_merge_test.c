@@ -314,9 +314,19 @@ static void test_a_canceled_merge_waits_for_another_cold_period(void **state) {
     assert_null(shard(18));
 }
 
+static void test_a_move_for_a_merge_is_not_a_policy_violation(void **state) {
+    (void)state;
+    plan(17);
+    run(1);
+    assert_true(shard(17)->target_count > 0);
+    assert_true(world_says(world, OPERATIONS_SHARD, 17, "is merging into"));
+    assert_false(world_says(world, OPERATIONS_KEYSPACE, 1, "do not match"));
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
+        TEST(test_a_move_for_a_merge_is_not_a_policy_violation),
         TEST(test_the_right_shard_moves_and_cedes_across_a_failover),
         TEST(test_hopeless_merges_are_refused),
         TEST(test_a_blocked_merge_is_explained_and_canceled),
