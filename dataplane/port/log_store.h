@@ -91,8 +91,8 @@ struct log_store {
     void (*trim)(void *ctx, struct shard_id shard, uint64_t index, uint64_t term);
     // Memberships of the entries of kind CONFIG that are held, and before them the one in force at
     // trim_index (of an entry that was trimmed, or of a log_base), oldest first. They survive
-    // trimming and fall with truncation. STATUS_RESOURCE_EXHAUSTED when there are more than
-    // LOG_MEMBERSHIPS_MAX.
+    // trimming and fall with truncation. If there are more than LOG_MEMBERSHIPS_MAX, the oldest are
+    // left out.
     enum status (*memberships)(void *ctx, struct shard_id shard, struct log_membership *out,
                                uint32_t *out_count);
     // Forgets a shard altogether, but for a tombstone: bounds() then names the incarnation as

@@ -54,15 +54,10 @@ enum status raftlog__memberships(void *ctx, struct shard_id id, struct log_membe
                                  uint32_t *out_count) {
     const struct raftlog_shard *shard = raftlog__find(ctx, id);
     const uint32_t count = shard != NULL ? shard->mark_count : 0;
-    uint32_t first = 0;
-    // What is below a committed membership can never be in force again. It is told as long as there
-    // is room, because a snapshot may be taken at an older index.
-    while (count - first > LOG_MEMBERSHIPS_MAX &&
-           shard->marks[first + 1].index <= shard->bounds.hard_state.commit) {
-        MARK("raftlog.memberships_left_out");
-        first++;
-    }
-    if (count - first > LOG_MEMBERSHIPS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
+    // A change is proposed only after the previous one has committed, so the older ones can never be
+    // in force again. The stored commit index does not show that, because it is written lazily.
+    const uint32_t first = count > LOG_MEMBERSHIPS_MAX ? count - LOG_MEMBERSHIPS_MAX : 0;
+    if (first > 0) { MARK("raftlog.memberships_left_out"); }
     for (uint32_t i = first; i < count; i++) {
         struct bytes *owner = bytes_ref(shard->marks[i].encoded);
         out[i - first] = (struct log_membership){shard->marks[i].index, bytes_slice(owner), owner};

@@ -74,7 +74,7 @@ static void test_raftlog_memberships_fall_with_truncation(void **state) {
     assert_kept(f, "4=four ");
 }
 
-// More than can be told: those below a committed one are left out, and only they.
+// The oldest are left out, even if the stored commit index is still before them.
 static void test_raftlog_memberships_beyond_the_maximum(void **state) {
     struct fixture *f = *state;
     struct log_membership out[LOG_MEMBERSHIPS_MAX];
@@ -89,17 +89,7 @@ static void test_raftlog_memberships_beyond_the_maximum(void **state) {
     }
     submit_config(f, A, LOG_MEMBERSHIPS_MAX + 1, 1, "m");
     submit_config(f, A, LOG_MEMBERSHIPS_MAX + 2, 1, "m");
-    assert_int_equal(f->store->memberships(f->store->ctx, A, out, &count),
-                     STATUS_RESOURCE_EXHAUSTED);
-    // One too many even when the second is committed; with the third it fits.
-    for (uint64_t commit = 2; commit <= 3; commit++) {
-        const struct log_hard_state hard_state = {1, {3}, commit, 1};
-        const struct log_write write = {
-            .shard = A, .sequence = ++f->sequence, .hard_state = &hard_state};
-        f->store->submit(f->store->ctx, &write, 1);
-        assert_int_equal(f->store->memberships(f->store->ctx, A, out, &count),
-                         commit == 2 ? STATUS_RESOURCE_EXHAUSTED : STATUS_OK);
-    }
+    assert_int_equal(f->store->memberships(f->store->ctx, A, out, &count), STATUS_OK);
     assert_int_equal(count, LOG_MEMBERSHIPS_MAX);
     assert_int_equal(out[0].index, 3);
     assert_true(mark_count("raftlog.memberships_left_out") > 0);
