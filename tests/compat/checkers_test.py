@@ -66,7 +66,7 @@ class CheckersTest(unittest.TestCase):
                 "", "bool hit = 1;", "bool found = 99;", "uint32 found = 1;", "repeated bool found = 1;", "oneof one { bool found = 1; }",
                 'bool found = 1 [json_name = "hit"];')),
             ("ROLE_ADMIN = 4;", "ROLE_ADMIN = 99;", "ROLE_ADMIN"),
-            ("reserved 5 to 8, 14;", "reserved 5 to 8; bool reused = 14;", "14: reserved"),
+            ("reserved 5 to 8, 14,", "bool reused = 14; reserved 5 to 8,", "14: reserved"),
             ("map<string, string>", "map<string, bytes>", "HeadersEntry"),
             ("rpc Count(", "rpc Tally(", "Data.Count"),
             ("(stream ScanResponse)", "(ScanResponse)", "Data.Scan"),

@@ -231,7 +231,7 @@ static void test_a_crash_leaves_both_halves_or_the_undivided_shard(void **state)
         open_store(&f, f.engine);  // tells the first range, as a node does
         assert_int_equal(epoch_of(LEFT), kept == before ? 1 : 2);
         assert_int_equal(apply_is_ranged(f.apply, id(RIGHT)), kept > before);
-        assert_int_equal(apply_awaits_split(f.apply, KEY("m")), kept == before);
+        assert_int_equal(slice_equal(apply_range(f.apply, id(LEFT)).end, KEY("m")), kept > before);
     }
     assert_int_equal(f.machine->applied(f.machine->ctx, id(RIGHT)), RIGHT_INDEX);
     assert_int_equal(commit(RIGHT, 1, OPS(PUT("x", "1"))), first);
