@@ -413,6 +413,8 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return watches_on_page(&self->range_watches, from, body);
     case PEER_JOIN:
     case PEER_ADDRESSES:
+    case PEER_HOMES:
+    case PEER_HOME_STATUS:
     case PEER_MESSAGE_TYPE_COUNT:
         break;
     }

@@ -158,6 +158,7 @@ struct gateway *node_core_gateway(struct node_core *self);
 // From cluster version 4 on.
 struct subscriptions *node_core_subscriptions(struct node_core *self);
 struct watches *node_core_watches(struct node_core *self);
+struct homes *node_core_homes(struct node_core *self);
 // Returns the timers that each turn fires (timers.h).
 struct heap *node_core_timers(struct node_core *self);
 struct catalog *node_core_catalog(struct node_core *self);

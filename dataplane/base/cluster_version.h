@@ -73,4 +73,6 @@ enum cluster_version {
     CLUSTER_VERSION_SHARD_LOAD = CLUSTER_VERSION_11,       // load in heartbeats; its settings
     CLUSTER_VERSION_SHARD_MERGES = CLUSTER_VERSION_11,     // CEDE, ABSORB and their catalog state
     CLUSTER_VERSION_READ_REPLICAS = CLUSTER_VERSION_11,    // read regions and a maximum read age
+    CLUSTER_VERSION_HOMES = CLUSTER_VERSION_11,            // active-active keyspaces
+    CLUSTER_VERSION_STORED_CATALOG = CLUSTER_VERSION_11,   // every node stores its catalog copy
 };

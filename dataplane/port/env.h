@@ -35,6 +35,8 @@ enum peer_message_type {
     PEER_BEAT,            // a node's health, and which nodes it hears; from version 6 on
     PEER_RECOVER,         // what is left of a shard without a majority; from version 7 on
     PEER_DEBT,            // the sender is burdened, and its debt; from version 10 on
+    PEER_HOMES,           // replication between homes; from version 11 on, as is all below
+    PEER_HOME_STATUS,     // a home's replication lag, request and reply
     PEER_MESSAGE_TYPE_COUNT
 };
 

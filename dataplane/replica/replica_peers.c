@@ -217,6 +217,8 @@ enum status replica_table_on_message(struct replica_table *self, struct node_id 
     case PEER_EFFECTS:
     case PEER_WATCH:
     case PEER_CHANGES:
+    case PEER_HOMES:
+    case PEER_HOME_STATUS:
     case PEER_BEAT:
     case PEER_RECOVER:
     case PEER_MESSAGE_TYPE_COUNT:

@@ -12,6 +12,7 @@ lightcone_cc_library(
     ],
     hdrs = [
         "shard.h",
+        "shard_home.h",
         "shard_map.h",
         "shard_merge.h",
         "shard_margin.h",

@@ -39,6 +39,8 @@ bool transport_message_is_resendable(enum peer_message_type type) {
     case PEER_EFFECTS:
     case PEER_WATCH:
     case PEER_CHANGES:
+    case PEER_HOMES:
+    case PEER_HOME_STATUS:
     case PEER_BEAT:
     case PEER_RECOVER:
     case PEER_DEBT:

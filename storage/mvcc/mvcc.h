@@ -52,6 +52,8 @@ struct mvcc_version {
     struct hlc_ts prepared;
     enum mvcc_kind kind;
     struct hlc_ts expires;  // zero = never; else above ts, and the version is no delete
+    struct slice meta;      // in a home: its CRDT state (txn/crdt), which is opaque here
+    bool retained;          // a delete that GC keeps like a value, for its metadata
 };
 
 // Returns the earlier of two expiries, where zero is "never".
@@ -106,6 +108,7 @@ struct mvcc_scan {
     bool reverse;
     bool (*visit)(void *ctx, struct slice key, const struct mvcc_version *version);
     void *ctx;
+    bool tombstones;  // also visits retained deletes
 };
 // STATUS_OK also when visit stopped it; STATUS_CORRUPT, STATUS_IO after the visits made so far.
 NODISCARD enum status mvcc_scan(struct mvcc_reader *self, const struct mvcc_scan *scan);

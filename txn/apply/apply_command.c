@@ -252,7 +252,7 @@ static struct mvcc_version version_of(const struct command_mutation *mutation, s
                                       struct hlc_ts prepared) {
     const struct hlc_ts expires = command_expiry_time(mutation->expiry, ts);
     if (mutation->kind == COMMAND_PUT && (expires.v == 0 || hlc_before(ts, expires))) {
-        return (struct mvcc_version){mutation->value, ts, prepared, MVCC_PUT, expires};
+        return (struct mvcc_version){mutation->value, ts, prepared, MVCC_PUT, .expires = expires};
     }
     if (expires.v != 0) {
         MARK("apply.born_expired");

@@ -34,6 +34,29 @@ enum {
 #define COMMAND_TYPE_TEXT \
     "merge: the key holds a value of another type, or the value has reached its size limit"
 
+// Merges that only nodes issue, and only in homes. By value in logs: append only.
+enum command_home_op {
+    COMMAND_HOME_NONE,
+    COMMAND_HOME_JOIN,         // a register whose `element` is a crdt_join
+    COMMAND_HOME_STOCK,        // a client's change; `homes` has a bit for each home
+    COMMAND_HOME_STOCK_FINAL,  // the same, but a lack of rights fails the bound
+    // Gives at least `amount` to the home number `homes`, if that has received exactly `min` so far.
+    COMMAND_HOME_LOAN,
+    COMMAND_HOME_OP_COUNT
+};
+
+// Why a write was rejected: the `failed_condition` of an outcome with FAILED_PRECONDITION.
+enum command_rejection {
+    COMMAND_REJECTED_TYPE,
+    COMMAND_REJECTED_TTL,
+    COMMAND_REJECTED_IS_STOCK,
+    COMMAND_REJECTED_NO_STOCK,
+    COMMAND_REJECTED_STOCK_LEFT,
+    COMMAND_REJECTED_HOME_LIMIT,
+    COMMAND_REJECTION_COUNT
+};
+const char *command_rejection_text(uint32_t rejection);
+
 struct command_merge {
     enum command_merge_type type;
     bool removes;  // SET: takes the element out
@@ -48,6 +71,8 @@ struct command_merge {
     bool returns;                  // the outcome includes the new value
     bool resets;                   // starts from zero, whatever the key holds
     struct command_expiry expiry;  // of a counter that this creates; a time only with `assigns`
+    enum command_home_op home_op;
+    uint16_t homes;
 };
 // Names the field and its limit. INVALID_ARGUMENT.
 NODISCARD enum status command_merge_check(const struct command_merge *self, uint32_t position,

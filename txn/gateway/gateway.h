@@ -11,6 +11,7 @@
 //             tests/unit/txn/gateway
 #pragma once
 
+#include "dataplane/shard/shard_home.h"
 #include "txn/coordinator/coordinator.h"
 #include "txn/lock/lock_table.h"
 #include "txn/router/router.h"
@@ -26,6 +27,14 @@ enum gateway_verdict {
     GATEWAY_GO,
     GATEWAY_WAIT,       // not known yet
     GATEWAY_TURN_AWAY,  // its clock is wrong
+};
+
+// A request for another home's rights to a stock.
+struct gateway_loan {
+    struct slice key;  // in the borrower's home
+    uint32_t lender;   // a keyspace
+    int64_t needed;
+    int64_t received;  // from that lender so far
 };
 
 struct gateway_config {
@@ -46,6 +55,10 @@ struct gateway_config {
     void *ctx;
     struct trace *trace;  // may be NULL
     uint32_t queue_max;   // commits that the commit queue tracks; any more bypass it
+    // Returns the homes of a home's keyspace. Both callbacks may be NULL if there are no homes.
+    struct shard_homes (*homes_of)(void *ctx, uint32_t keyspace);
+    // Sends the request, and returns the round trip to the lender; 0 = it is unreachable.
+    uint64_t (*borrow)(void *ctx, const struct gateway_loan *loan);
 };
 
 struct gateway *gateway_create(const struct gateway_config *config);

@@ -61,6 +61,7 @@ struct router_result {
     struct buf *rows;
     enum command_barrier barrier;  // the fence that has refused the call
     struct slice gaps;             // what a partial call could not read (gateway_partial.h)
+    uint64_t stock_elsewhere;      // CONDITION_FAILED on a stock: the amount that other homes hold
 };
 
 // One request of a client. The fields before "private" are the caller's.

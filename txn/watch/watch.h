@@ -40,6 +40,7 @@ struct watch_config {
     void (*wake)(void *ctx);
     void *ctx;
     bool expirations;  // needs CLUSTER_VERSION_WATCH_EXPIRY
+    bool progress;     // includes the changes of a home's progress key
 };
 struct watch *watch_open(struct watches *table, const struct watch_config *config);
 void watch_close(struct watch *self);

@@ -222,7 +222,7 @@ static void test_mvcc_version_decoding_refuses_damage(void **state) {
 static void test_mvcc_an_expired_version_is_a_delete_at_its_expiry(void **state) {
     struct fixture *f = *state;
     const struct slice key = SLICE_LITERAL("k");
-    struct mvcc_version v = {SLICE_LITERAL("twenty"), at(20), at(15), MVCC_PUT, at(30)};
+    struct mvcc_version v = {SLICE_LITERAL("twenty"), at(20), at(15), MVCC_PUT, .expires = at(30)};
     mvcc_put_version(f->batch, key, &v);
     put(f, "k", 10, "ten");
     assert_read(f, "k", 29, 20, "twenty");

@@ -377,6 +377,8 @@ enum status world_receive(struct world_node *to, const struct world_letter *lett
     case PEER_BEAT:
     case PEER_RECOVER:
     case PEER_DEBT:
+    case PEER_HOMES:
+    case PEER_HOME_STATUS:
         return watches_on_page(&to->watches, letter->from, body);
     default:
         return replica_table_on_message(to->table, letter->from, letter->type, letter->body, body);
