@@ -56,6 +56,7 @@ lightcone_cc_library(
     hdrs = [
         "admin.h",
         "lightcone.h",
+        "lightcone_homes.h",
         "lightcone_lock.h",
         "lightcone_partial.h",
         "lightcone_stream.h",

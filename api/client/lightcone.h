@@ -63,7 +63,7 @@ void lc_close(struct lc_client *self);
 
 // Returns the number that requests name a keyspace by. Asks the cluster when the name is new,
 // and waits. A keyspace that was deleted and made again has another number: after NOT_FOUND, call
-// this again.
+// this again. For an active-active keyspace, it chooses a home: see lc_keyspace_home.
 NODISCARD enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
                                   struct err *err);
 // Makes a transaction id. It begins with the time, which spares the servers work; any 16 bytes that
@@ -104,6 +104,7 @@ enum lc_merge_type { LC_COUNTER = 1, LC_GROW_COUNTER, LC_GROW_SET, LC_SET, LC_RE
 
 struct lc_row {
     bool found;         // false: value is empty, version is that of the deletion, or 0
+    uint8_t tail[3];    // private: see lc_row_others
     uint32_t end_high;  // private, as end_low is: see lc_row_expires_at
     struct slice key;   // scans only
     struct slice value;

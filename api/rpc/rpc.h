@@ -47,6 +47,7 @@ struct rpc_error {
     const char *leader_address;
     uint32_t retry_after_ms;
     struct slice message;  // empty = the text of the status
+    struct slice homes;    // the encoded field ErrorDetail.homes
 };
 
 // The gRPC status code of a status.

@@ -66,6 +66,13 @@ message ReadRow {
   fixed64 expires_at = 4;
   MergeType type = 5;
   bool missing = 6;
+  repeated OtherValue others = 9;
+}
+message OtherValue {
+  bytes value = 1;
+  MergeType type = 2;
+  string home = 3;
+  fixed64 timestamp = 4;
 }
 message MissingRange {
   bytes start = 1;
@@ -100,6 +107,7 @@ message Change {
   fixed64 expires_at = 6;
   MergeType type = 7;
   bool expired = 8;
+  repeated OtherValue others = 9;
 }
 message WatchResponse {
   repeated Change changes = 1;
@@ -149,6 +157,7 @@ message ScanRow {
   fixed64 version = 3;
   MergeType type = 4;
   fixed64 expires_at = 5;
+  repeated OtherValue others = 9;
 }
 message ScanResponse {
   ResponseHeader header = 1;
@@ -293,6 +302,7 @@ message CommitResponse {
   uint32 failed_condition = 5;
   repeated CounterValue counters = 6;
   bytes failed_key = 7;
+  uint64 stock_elsewhere = 8;
 }
 message TxnStatusRequest {
   string keyspace = 1;
@@ -404,6 +414,11 @@ message ErrorDetail {
   bool retryable = 9;
   bytes key = 10;
   bytes holder = 11;
+  repeated HomeRef homes = 12;
+}
+message HomeRef {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
 }
 service Outbox {
   rpc Show(OutboxShowRequest) returns (OutboxShowResponse);
@@ -1085,6 +1100,7 @@ message KeyVersion {
   uint64 size = 4;
   bytes value = 5;
   fixed64 expires_at = 6;
+  repeated string homes = 7;
 }
 message KeyHistoryResponse {
   ResponseHeader header = 1;

@@ -246,12 +246,13 @@ class Certificate(_message.Message):
     def __init__(self, method: _Optional[_Union[CertificateMethod, str]] = ..., shard: _Optional[int] = ..., config_epoch: _Optional[int] = ..., term: _Optional[int] = ..., index: _Optional[int] = ..., timestamp: _Optional[int] = ..., closed: _Optional[int] = ..., age_us: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ["deleted", "expired", "expires_at", "key", "old", "timestamp", "type", "value"]
+    __slots__ = ["deleted", "expired", "expires_at", "key", "old", "others", "timestamp", "type", "value"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OLD_FIELD_NUMBER: _ClassVar[int]
+    OTHERS_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
@@ -260,10 +261,11 @@ class Change(_message.Message):
     expires_at: int
     key: bytes
     old: ReadRow
+    others: _containers.RepeatedCompositeFieldContainer[OtherValue]
     timestamp: int
     type: MergeType
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ...) -> None: ...
 
 class ClusterInitRequest(_message.Message):
     __slots__ = ["replicas"]
@@ -410,12 +412,13 @@ class CommitRequest(_message.Message):
     def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ...) -> None: ...
 
 class CommitResponse(_message.Message):
-    __slots__ = ["counters", "failed_condition", "failed_key", "header", "result", "timestamp", "txn_id"]
+    __slots__ = ["counters", "failed_condition", "failed_key", "header", "result", "stock_elsewhere", "timestamp", "txn_id"]
     COUNTERS_FIELD_NUMBER: _ClassVar[int]
     FAILED_CONDITION_FIELD_NUMBER: _ClassVar[int]
     FAILED_KEY_FIELD_NUMBER: _ClassVar[int]
     HEADER_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
+    STOCK_ELSEWHERE_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
     counters: _containers.RepeatedCompositeFieldContainer[CounterValue]
@@ -423,9 +426,10 @@ class CommitResponse(_message.Message):
     failed_key: bytes
     header: ResponseHeader
     result: CommitResult
+    stock_elsewhere: int
     timestamp: int
     txn_id: bytes
-    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., counters: _Optional[_Iterable[_Union[CounterValue, _Mapping]]] = ..., failed_key: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., txn_id: _Optional[bytes] = ..., result: _Optional[_Union[CommitResult, str]] = ..., timestamp: _Optional[int] = ..., failed_condition: _Optional[int] = ..., counters: _Optional[_Iterable[_Union[CounterValue, _Mapping]]] = ..., failed_key: _Optional[bytes] = ..., stock_elsewhere: _Optional[int] = ...) -> None: ...
 
 class Condition(_message.Message):
     __slots__ = ["absent", "commit_before", "exists", "key", "timestamp_at_most", "value_equals", "version_equals"]
@@ -563,9 +567,10 @@ class EffectRef(_message.Message):
     def __init__(self, topic: _Optional[str] = ..., key: _Optional[bytes] = ..., position: _Optional[str] = ...) -> None: ...
 
 class ErrorDetail(_message.Message):
-    __slots__ = ["field", "holder", "key", "leader_address", "leader_node", "limit", "message", "retry_after_ms", "retryable", "status", "txn_id"]
+    __slots__ = ["field", "holder", "homes", "key", "leader_address", "leader_node", "limit", "message", "retry_after_ms", "retryable", "status", "txn_id"]
     FIELD_FIELD_NUMBER: _ClassVar[int]
     HOLDER_FIELD_NUMBER: _ClassVar[int]
+    HOMES_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     LEADER_ADDRESS_FIELD_NUMBER: _ClassVar[int]
     LEADER_NODE_FIELD_NUMBER: _ClassVar[int]
@@ -577,6 +582,7 @@ class ErrorDetail(_message.Message):
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
     field: str
     holder: bytes
+    homes: _containers.RepeatedCompositeFieldContainer[HomeRef]
     key: bytes
     leader_address: str
     leader_node: int
@@ -586,7 +592,7 @@ class ErrorDetail(_message.Message):
     retryable: bool
     status: str
     txn_id: bytes
-    def __init__(self, status: _Optional[str] = ..., field: _Optional[str] = ..., limit: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., leader_node: _Optional[int] = ..., leader_address: _Optional[str] = ..., retry_after_ms: _Optional[int] = ..., message: _Optional[str] = ..., retryable: bool = ..., key: _Optional[bytes] = ..., holder: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, status: _Optional[str] = ..., field: _Optional[str] = ..., limit: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., leader_node: _Optional[int] = ..., leader_address: _Optional[str] = ..., retry_after_ms: _Optional[int] = ..., message: _Optional[str] = ..., retryable: bool = ..., key: _Optional[bytes] = ..., holder: _Optional[bytes] = ..., homes: _Optional[_Iterable[_Union[HomeRef, _Mapping]]] = ...) -> None: ...
 
 class FenceInterval(_message.Message):
     __slots__ = ["after", "before"]
@@ -736,6 +742,14 @@ class HeatSample(_message.Message):
     writes: bool
     def __init__(self, shard: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., writes: bool = ..., per_second: _Optional[float] = ..., key: _Optional[bytes] = ..., key_is_cut: bool = ..., key_count: _Optional[int] = ...) -> None: ...
 
+class HomeRef(_message.Message):
+    __slots__ = ["keyspace", "keyspace_id"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    keyspace_id: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ...) -> None: ...
+
 class HotShard(_message.Message):
     __slots__ = ["key", "keyspace_id", "load_percent", "reason", "shard"]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
@@ -799,20 +813,22 @@ class KeyHistoryResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., versions: _Optional[_Iterable[_Union[KeyVersion, _Mapping]]] = ..., more: bool = ...) -> None: ...
 
 class KeyVersion(_message.Message):
-    __slots__ = ["expires_at", "kind", "prepared", "size", "timestamp", "value"]
+    __slots__ = ["expires_at", "homes", "kind", "prepared", "size", "timestamp", "value"]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    HOMES_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     PREPARED_FIELD_NUMBER: _ClassVar[int]
     SIZE_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     expires_at: int
+    homes: _containers.RepeatedScalarFieldContainer[str]
     kind: VersionKind
     prepared: int
     size: int
     timestamp: int
     value: bytes
-    def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ..., homes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Keyspace(_message.Message):
     __slots__ = ["deletion", "id", "name", "policy", "replicas", "retention_ms", "ttl_ms", "version"]
@@ -1294,6 +1310,18 @@ class Operation(_message.Message):
     why: str
     def __init__(self, subject: _Optional[str] = ..., id: _Optional[int] = ..., name: _Optional[str] = ..., cause: _Optional[str] = ..., why: _Optional[str] = ..., since: _Optional[int] = ..., by: _Optional[str] = ..., done: bool = ...) -> None: ...
 
+class OtherValue(_message.Message):
+    __slots__ = ["home", "timestamp", "type", "value"]
+    HOME_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    home: str
+    timestamp: int
+    type: MergeType
+    value: bytes
+    def __init__(self, value: _Optional[bytes] = ..., type: _Optional[_Union[MergeType, str]] = ..., home: _Optional[str] = ..., timestamp: _Optional[int] = ...) -> None: ...
+
 class OutboxAmendRequest(_message.Message):
     __slots__ = ["amendment", "effects", "keyspace", "reason"]
     AMENDMENT_FIELD_NUMBER: _ClassVar[int]
@@ -1467,20 +1495,22 @@ class ReadResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ReadRow, _Mapping]]] = ..., missing: _Optional[_Iterable[_Union[MissingRange, _Mapping]]] = ...) -> None: ...
 
 class ReadRow(_message.Message):
-    __slots__ = ["expires_at", "found", "missing", "type", "value", "version"]
+    __slots__ = ["expires_at", "found", "missing", "others", "type", "value", "version"]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     FOUND_FIELD_NUMBER: _ClassVar[int]
     MISSING_FIELD_NUMBER: _ClassVar[int]
+    OTHERS_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     expires_at: int
     found: bool
     missing: bool
+    others: _containers.RepeatedCompositeFieldContainer[OtherValue]
     type: MergeType
     value: bytes
     version: int
-    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., missing: bool = ...) -> None: ...
+    def __init__(self, found: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., missing: bool = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ...) -> None: ...
 
 class ReadSpan(_message.Message):
     __slots__ = ["end", "start"]
@@ -1657,18 +1687,20 @@ class ScanResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ..., missing: _Optional[_Union[MissingRange, _Mapping]] = ..., partial_token: _Optional[bytes] = ...) -> None: ...
 
 class ScanRow(_message.Message):
-    __slots__ = ["expires_at", "key", "type", "value", "version"]
+    __slots__ = ["expires_at", "key", "others", "type", "value", "version"]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    OTHERS_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     expires_at: int
     key: bytes
+    others: _containers.RepeatedCompositeFieldContainer[OtherValue]
     type: MergeType
     value: bytes
     version: int
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expires_at: _Optional[int] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expires_at: _Optional[int] = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ...) -> None: ...
 
 class Setting(_message.Message):
     __slots__ = ["default_value", "help", "name", "value"]
