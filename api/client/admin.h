@@ -34,6 +34,7 @@ NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_cal
     X(NodeSkew, node_skew)                        \
     X(KeyspaceCreate, keyspace_create)            \
     X(KeyspaceList, keyspace_list)                \
+    X(KeyspaceHomes, keyspace_homes)              \
     X(TopicCreate, topic_create)                  \
     X(TopicAlter, topic_alter)                    \
     X(TopicList, topic_list)                      \

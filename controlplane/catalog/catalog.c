@@ -162,14 +162,13 @@ void catalog__drop_node(struct catalog *self, struct node_id id) {
 
 // --- Keyspaces ----------------------------------------------------------------------------------
 
-static uint32_t catalog_keyspace_position(const struct catalog *self, uint32_t id) {
+uint32_t catalog__keyspace_position(const struct catalog *self, uint32_t id) {
     uint32_t at = 0;
     ARRAY_LOWER_BOUND(at, self->keyspace_count, self->keyspaces[at].id < id);
     return at;
 }
 
-// Position in by_name of the first keyspace whose name is not below name.
-static uint32_t catalog_name_position(const struct catalog *self, struct slice name) {
+uint32_t catalog__name_position(const struct catalog *self, struct slice name) {
     uint32_t at = 0;
     ARRAY_LOWER_BOUND(
         at, self->name_count,
@@ -179,14 +178,14 @@ static uint32_t catalog_name_position(const struct catalog *self, struct slice n
 
 const struct catalog_keyspace *catalog_keyspace_by_name(const struct catalog *self,
                                                         struct slice name) {
-    uint32_t at = catalog_name_position(self, name);
+    uint32_t at = catalog__name_position(self, name);
     if (at == self->name_count) { return NULL; }
     const struct catalog_keyspace *found = &self->keyspaces[self->by_name[at]];
     return slice_equal(slice_from_string(found->name), name) ? found : NULL;
 }
 
 const struct catalog_keyspace *catalog_keyspace_by_id(const struct catalog *self, uint32_t id) {
-    uint32_t at = catalog_keyspace_position(self, id);
+    uint32_t at = catalog__keyspace_position(self, id);
     if (at == self->keyspace_count || self->keyspaces[at].id != id) { return NULL; }
     return &self->keyspaces[at];
 }
@@ -210,7 +209,8 @@ static void catalog_reserve_keyspace(struct catalog *self) {
 
 static void catalog_unname(struct catalog *self, uint32_t at) {
     if (catalog_keyspace_is_deleted(&self->keyspaces[at])) { return; }
-    const uint32_t place = catalog_name_position(self, slice_from_string(self->keyspaces[at].name));
+    const uint32_t place =
+        catalog__name_position(self, slice_from_string(self->keyspaces[at].name));
     self->name_count--;
     memmove(&self->by_name[place], &self->by_name[place + 1],
             (self->name_count - place) * sizeof(*self->by_name));
@@ -218,7 +218,8 @@ static void catalog_unname(struct catalog *self, uint32_t at) {
 
 static void catalog_name(struct catalog *self, uint32_t at) {
     if (catalog_keyspace_is_deleted(&self->keyspaces[at])) { return; }
-    const uint32_t place = catalog_name_position(self, slice_from_string(self->keyspaces[at].name));
+    const uint32_t place =
+        catalog__name_position(self, slice_from_string(self->keyspaces[at].name));
     memmove(&self->by_name[place + 1], &self->by_name[place],
             (self->name_count - place) * sizeof(*self->by_name));
     self->by_name[place] = at;
@@ -243,7 +244,7 @@ enum status catalog__put_keyspace(struct catalog *self, const struct catalog_key
     if (named != NULL && named->id != keyspace->id && !catalog_keyspace_is_deleted(keyspace)) {
         return STATUS_CORRUPT;
     }
-    uint32_t at = catalog_keyspace_position(self, keyspace->id);
+    uint32_t at = catalog__keyspace_position(self, keyspace->id);
     if (at < self->keyspace_count && self->keyspaces[at].id == keyspace->id) {
         catalog_unname(self, at);
     } else if (self->keyspace_count == CATALOG_KEYSPACES_MAX) {
@@ -257,7 +258,7 @@ enum status catalog__put_keyspace(struct catalog *self, const struct catalog_key
 }
 
 void catalog__drop_keyspace(struct catalog *self, uint32_t id) {
-    const uint32_t at = catalog_keyspace_position(self, id);
+    const uint32_t at = catalog__keyspace_position(self, id);
     catalog_unname(self, at);
     self->keyspace_count--;
     memmove(&self->keyspaces[at], &self->keyspaces[at + 1],

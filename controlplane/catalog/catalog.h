@@ -12,6 +12,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/err.h"
 #include "dataplane/port/state_machine.h"
+#include "dataplane/shard/shard_home.h"
 #include "dataplane/shard/shard_map.h"
 #include "storage/engine/engine.h"
 #include "txn/command/command_topic.h"
@@ -103,6 +104,13 @@ struct catalog_deletion {
     char by[CATALOG_BY_SIZE];
 };
 
+// The homes that an active-active keyspace has ever had (catalog_homes.h).
+struct catalog_home_history {
+    uint32_t count;  // home numbers used; 0 = an ordinary keyspace
+    bool detached;   // an unsafe recovery may have lost commits, so replication has ended for good
+    char regions[SHARD_HOME_NUMBERS][CATALOG_KEYSPACE_NAME_SIZE_MAX];  // by number
+};
+
 struct catalog_keyspace {
     uint32_t id;  // 1 and up; the big-endian prefix of its keys
     char name[CATALOG_NAME_SIZE_MAX];
@@ -117,6 +125,7 @@ struct catalog_keyspace {
     struct command_topic settings[CATALOG_TOPICS_MAX];
     uint32_t generations[CATALOG_TOPICS_MAX];  // topics deleted from each slot
     bool restored;                             // its first shard boundaries came from a backup
+    struct catalog_home_history homes;
 };
 // Returns the id of a topic of the outbox; 0 = there is none of this name.
 uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name);
@@ -201,8 +210,9 @@ enum catalog_command_kind {
     CATALOG_COMMAND_KIND_COUNT,
     CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
     CATALOG_REPORT_SPLIT,
-    CATALOG_REBUILD,  // catalog_rebuild.h
-    CATALOG_MERGE,    // catalog_merge.h
+    CATALOG_REBUILD,    // catalog_rebuild.h
+    CATALOG_MERGE,      // catalog_merge.h
+    CATALOG_SET_HOMES,  // catalog_homes.h
 };
 
 // state and version of the node are not part of the command. A certificate needs version 9.
@@ -221,6 +231,7 @@ struct catalog_create_keyspace {
     struct catalog_policy policy;  // voters 0 = there is none
     uint32_t unfit_count;
     struct node_id unfit[CATALOG_NODES_MAX];  // get replicas only if no other node can
+    char homes[CATALOG_REGIONS_SIZE];         // the regions of an active-active keyspace, or empty
 };
 // Intent: the members that a shard is to have. The shard's leader goes there step by step and
 // reports; until then no other intent is taken, but for the same one again.

@@ -234,6 +234,7 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
         case CATALOG_RECOVER_SHARD:
         case CATALOG_REBUILD:
         case CATALOG_MERGE:
+        case CATALOG_SET_HOMES:
             st = catalog_apply_order(self, &decoded, &err);
             id = self->version;
             break;

@@ -10,6 +10,7 @@
 
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_rebuild.h"
@@ -88,6 +89,9 @@ NODISCARD enum status catalog__put_shard(struct catalog *self,
                                          const struct shard_descriptor *descriptor);
 // Empties the shard list and the absorbed list, but not the routing map.
 void catalog__clear_shards(struct catalog *self);
+// Lower bounds, in keyspaces[] and in by_name[].
+uint32_t catalog__keyspace_position(const struct catalog *self, uint32_t id);
+uint32_t catalog__name_position(const struct catalog *self, struct slice name);
 // Both take an id that is held.
 void catalog__drop_node(struct catalog *self, struct node_id id);
 void catalog__drop_keyspace(struct catalog *self, uint32_t id);

@@ -57,6 +57,8 @@ enum catalog_policy_field {
     // From CLUSTER_VERSION_READ_REPLICAS on.
     CATALOG_POLICY_READERS = 128,
     CATALOG_POLICY_READ_AGE = 256,
+    // For a home: the policy fields apply to its siblings too.
+    CATALOG_ALTER_ALL_HOMES = 512,
 };
 enum { CATALOG_READ_AGE_MS_MIN = 1000, CATALOG_READ_AGE_MS_MAX = 24 * 3600 * 1000 };
 #define CATALOG_RETENTION_MS_MAX (UINT64_C(3660) * 24 * 3600 * 1000)

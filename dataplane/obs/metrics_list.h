@@ -79,6 +79,13 @@ X(GAUGE, certificate_expiry_timestamp_seconds, "Expiry, as Unix time.", "certifi
 X(GAUGE, certificate_lifetime_seconds, "Length of the validity period.", "certificate")            \
 X(GAUGE, process_start_time_seconds, "Process start, as Unix time.", NULL)                         \
 X(GAUGE, backup_lag_seconds, "Continuous backup lag on shards this node leads.", NULL)             \
+X(GAUGE, home_lag_seconds, "Replication lag of a home behind another.", "home", "source")          \
+X(GAUGE, home_catching_up, "1 while a home is copying another.", "home")                           \
+X(COUNTER, home_transactions_total, "Transactions that applied other homes' commits.", NULL)       \
+X(COUNTER, home_keys_total, "Keys received from other homes.", NULL)                               \
+X(COUNTER, home_scans_total, "Full copies requested from other homes.", NULL)                      \
+X(COUNTER, home_sent_bytes_total, "Bytes sent to other homes.", NULL)                              \
+X(COUNTER, home_stock_transfers_total, "Transfers of stock to other homes.", NULL)                 \
 X(GAUGE, outbox_pending_messages, "Pending messages on shards this node leads.", NULL)             \
 X(GAUGE, outbox_oldest_seconds, "Age of the oldest pending message.", NULL)                        \
 X(GAUGE, outbox_dead_letters, "Dead letters on shards this node leads.", NULL)                     \

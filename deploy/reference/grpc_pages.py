@@ -23,6 +23,7 @@ TOPICS = {
     "cluster": ("Cluster management", "Admin.ClusterInit Admin.ClusterStatus Admin.ClusterUpgrade Admin.ClusterSettings Admin.OpList"),
     "nodes": ("Nodes", "Admin.NodeList Admin.NodeShow Admin.NodeChange"),
     "clocks": ("Clocks and fault injection", "Admin.NodeSkew Admin.NodeTrustClock Admin.Dev* SkewState"),
+    "homes": ("Active-active keyspaces", "Admin.KeyspaceHomes"),
     "keyspaces": ("Keyspaces", "Admin.KeyspaceCreate Admin.KeyspaceList Admin.KeyspaceAlter Admin.KeyspaceDelete "
                                "Admin.KeyspaceRestore Admin.KeyspaceErase"),
     "shards": ("Shards and placement",

@@ -55,7 +55,6 @@ struct fence_job {
     struct fence_result result;
     enum round round;
     struct buf payload;
-    struct hlc_ts latest;  // of all entries so far
     struct fence_survey survey;
     struct part *parts;
     uint32_t part_count;
@@ -127,11 +126,11 @@ static void encode_order(const struct fence_job *self, struct codec_writer *w) {
     case ROUND_FREEZE_FIRST:
     case ROUND_FREEZE_ALL:
         order.action = COMMAND_FENCE_FREEZE;
-        order.at = self->round == ROUND_FREEZE_FIRST ? self->latest : first->frozen;
+        order.at = self->round == ROUND_FREEZE_FIRST ? self->result.latest : first->frozen;
         break;
     case ROUND_DECIDE:
         order.action = COMMAND_FENCE_DECIDE;
-        order.at = self->latest;
+        order.at = self->result.latest;
         break;
     case ROUND_LIFT_REST:
     case ROUND_LIFT_FIRST:
@@ -156,7 +155,7 @@ static void begin_round(struct fence_job *self, enum round round) {
         const uint64_t count = self->result.first.restore.run >> RUN_RANDOM_BITS;
         restore->run = (count + 1) << RUN_RANDOM_BITS | self->config.random;
     }
-    if (round == ROUND_FLOOR) { self->result.floor = self->latest; }
+    if (round == ROUND_FLOOR) { self->result.floor = self->result.latest; }
     self->round = round;
     self->result.raised = false;
     if (round != ROUND_DECIDE) { self->result.open = false; }
@@ -240,7 +239,7 @@ static void on_answer(struct router_call *call, const struct router_result *resu
                                ? command_space_decode(result->payload, &space)
                                : result->status;
     if (st == STATUS_OK) {
-        self->latest = hlc_larger(self->latest, result->certificate.timestamp);
+        self->result.latest = hlc_larger(self->result.latest, result->certificate.timestamp);
         take_space(part, &space);
     } else {
         take_failure(part, st, result->detail);

@@ -41,6 +41,7 @@ struct fence_result {
     bool open;                   // any shard is not fenced
     uint32_t skipped;            // shards
     struct hlc_ts floor;         // that FLOOR has set
+    struct hlc_ts latest;        // of the job's log entries
 };
 
 struct fence_job;

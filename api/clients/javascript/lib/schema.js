@@ -536,6 +536,7 @@ service Admin {
   rpc KeyspaceFence(KeyspaceFenceRequest) returns (KeyspaceFenceResponse);
   rpc KeyspaceCreate(KeyspaceCreateRequest) returns (KeyspaceCreateResponse);
   rpc KeyspaceList(KeyspaceListRequest) returns (KeyspaceListResponse);
+  rpc KeyspaceHomes(KeyspaceHomesRequest) returns (KeyspaceHomesResponse);
   rpc TopicCreate(TopicCreateRequest) returns (TopicCreateResponse);
   rpc TopicAlter(TopicAlterRequest) returns (TopicAlterResponse);
   rpc TopicDelete(TopicDeleteRequest) returns (TopicDeleteResponse);
@@ -602,6 +603,13 @@ message Keyspace {
   Deletion deletion = 6;
   uint64 retention_ms = 7;
   uint64 ttl_ms = 8;
+  Home home = 9;
+}
+message Home {
+  string keyspace = 1;
+  string region = 2;
+  uint32 number = 3;
+  bool detached = 4;
 }
 message Deletion {
   fixed64 since = 1;
@@ -763,17 +771,21 @@ message KeyspaceAlterRequest {
   string by = 7;
   uint64 ttl_ms = 8;
   bool no_ttl = 9;
+  string homes = 10;
+  bool force = 11;
 }
 message KeyspaceAlterResponse {
   Keyspace keyspace = 1;
   uint64 catalog_version = 2;
   repeated string warnings = 3;
+  repeated Keyspace homes = 4;
 }
 message KeyspaceRetireRequest {
   string keyspace = 1;
   uint32 keyspace_id = 2;
   string new_name = 3;
   string by = 4;
+  bool force = 5;
 }
 message KeyspaceRetireResponse {
   Keyspace keyspace = 1;
@@ -1114,16 +1126,38 @@ message KeyspaceCreateRequest {
   repeated bytes splits = 4;
   uint64 ttl_ms = 5;
   Policy policy = 6;
+  bool everywhere = 7;
+  string homes = 8;
 }
 message KeyspaceCreateResponse {
   Keyspace keyspace = 1;
   repeated string warnings = 2;
+  repeated Keyspace homes = 3;
 }
 message KeyspaceListRequest {
   bool deleted = 1;
 }
 message KeyspaceListResponse {
   repeated Keyspace keyspaces = 1;
+}
+message KeyspaceHomesRequest {
+  string keyspace = 1;
+}
+message KeyspaceHomesResponse {
+  repeated HomeStatus homes = 1;
+}
+message HomeStatus {
+  Keyspace keyspace = 1;
+  bool reachable = 2;
+  bool catching_up = 3;
+  repeated HomeSource sources = 4;
+}
+message HomeSource {
+  string region = 1;
+  fixed64 position = 2;
+  uint64 lag_ms = 3;
+  bool connected = 4;
+  bool scanning = 5;
 }
 message Topic {
   string keyspace = 1;

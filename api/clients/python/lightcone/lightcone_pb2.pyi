@@ -742,6 +742,18 @@ class HeatSample(_message.Message):
     writes: bool
     def __init__(self, shard: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., writes: bool = ..., per_second: _Optional[float] = ..., key: _Optional[bytes] = ..., key_is_cut: bool = ..., key_count: _Optional[int] = ...) -> None: ...
 
+class Home(_message.Message):
+    __slots__ = ["detached", "keyspace", "number", "region"]
+    DETACHED_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    REGION_FIELD_NUMBER: _ClassVar[int]
+    detached: bool
+    keyspace: str
+    number: int
+    region: str
+    def __init__(self, keyspace: _Optional[str] = ..., region: _Optional[str] = ..., number: _Optional[int] = ..., detached: bool = ...) -> None: ...
+
 class HomeRef(_message.Message):
     __slots__ = ["keyspace", "keyspace_id"]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
@@ -749,6 +761,32 @@ class HomeRef(_message.Message):
     keyspace: str
     keyspace_id: int
     def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ...) -> None: ...
+
+class HomeSource(_message.Message):
+    __slots__ = ["connected", "lag_ms", "position", "region", "scanning"]
+    CONNECTED_FIELD_NUMBER: _ClassVar[int]
+    LAG_MS_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    REGION_FIELD_NUMBER: _ClassVar[int]
+    SCANNING_FIELD_NUMBER: _ClassVar[int]
+    connected: bool
+    lag_ms: int
+    position: int
+    region: str
+    scanning: bool
+    def __init__(self, region: _Optional[str] = ..., position: _Optional[int] = ..., lag_ms: _Optional[int] = ..., connected: bool = ..., scanning: bool = ...) -> None: ...
+
+class HomeStatus(_message.Message):
+    __slots__ = ["catching_up", "keyspace", "reachable", "sources"]
+    CATCHING_UP_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    REACHABLE_FIELD_NUMBER: _ClassVar[int]
+    SOURCES_FIELD_NUMBER: _ClassVar[int]
+    catching_up: bool
+    keyspace: Keyspace
+    reachable: bool
+    sources: _containers.RepeatedCompositeFieldContainer[HomeSource]
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., reachable: bool = ..., catching_up: bool = ..., sources: _Optional[_Iterable[_Union[HomeSource, _Mapping]]] = ...) -> None: ...
 
 class HotShard(_message.Message):
     __slots__ = ["key", "keyspace_id", "load_percent", "reason", "shard"]
@@ -831,8 +869,9 @@ class KeyVersion(_message.Message):
     def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ..., homes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["deletion", "id", "name", "policy", "replicas", "retention_ms", "ttl_ms", "version"]
+    __slots__ = ["deletion", "home", "id", "name", "policy", "replicas", "retention_ms", "ttl_ms", "version"]
     DELETION_FIELD_NUMBER: _ClassVar[int]
+    HOME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
@@ -841,6 +880,7 @@ class Keyspace(_message.Message):
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     deletion: Deletion
+    home: Home
     id: int
     name: str
     policy: Policy
@@ -848,11 +888,13 @@ class Keyspace(_message.Message):
     retention_ms: int
     ttl_ms: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
-    __slots__ = ["by", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "retention_ms", "ttl_ms"]
+    __slots__ = ["by", "force", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "retention_ms", "ttl_ms"]
     BY_FIELD_NUMBER: _ClassVar[int]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
+    HOMES_FIELD_NUMBER: _ClassVar[int]
     KEEP_ALL_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -862,6 +904,8 @@ class KeyspaceAlterRequest(_message.Message):
     RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     by: str
+    force: bool
+    homes: str
     keep_all: bool
     keyspace: str
     name: str
@@ -870,41 +914,49 @@ class KeyspaceAlterRequest(_message.Message):
     replace: bool
     retention_ms: int
     ttl_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ..., homes: _Optional[str] = ..., force: bool = ...) -> None: ...
 
 class KeyspaceAlterResponse(_message.Message):
-    __slots__ = ["catalog_version", "keyspace", "warnings"]
+    __slots__ = ["catalog_version", "homes", "keyspace", "warnings"]
     CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    HOMES_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     catalog_version: int
+    homes: _containers.RepeatedCompositeFieldContainer[Keyspace]
     keyspace: Keyspace
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., homes: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceCreateRequest(_message.Message):
-    __slots__ = ["name", "policy", "replicas", "shard_count", "splits", "ttl_ms"]
+    __slots__ = ["everywhere", "homes", "name", "policy", "replicas", "shard_count", "splits", "ttl_ms"]
+    EVERYWHERE_FIELD_NUMBER: _ClassVar[int]
+    HOMES_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
     SPLITS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    everywhere: bool
+    homes: str
     name: str
     policy: Policy
     replicas: int
     shard_count: int
     splits: _containers.RepeatedScalarFieldContainer[bytes]
     ttl_ms: int
-    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ...) -> None: ...
 
 class KeyspaceCreateResponse(_message.Message):
-    __slots__ = ["keyspace", "warnings"]
+    __slots__ = ["homes", "keyspace", "warnings"]
+    HOMES_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    homes: _containers.RepeatedCompositeFieldContainer[Keyspace]
     keyspace: Keyspace
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ..., homes: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceFenceRequest(_message.Message):
     __slots__ = ["action", "keyspace_id", "note", "restore", "run"]
@@ -940,6 +992,18 @@ class KeyspaceFenceResponse(_message.Message):
     run: int
     def __init__(self, restore: _Optional[int] = ..., run: _Optional[int] = ..., fenced: bool = ..., frozen: _Optional[int] = ..., decision: _Optional[_Union[FenceDecision, str]] = ..., note: _Optional[bytes] = ..., reopened: _Optional[int] = ..., opened: bool = ...) -> None: ...
 
+class KeyspaceHomesRequest(_message.Message):
+    __slots__ = ["keyspace"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    keyspace: str
+    def __init__(self, keyspace: _Optional[str] = ...) -> None: ...
+
+class KeyspaceHomesResponse(_message.Message):
+    __slots__ = ["homes"]
+    HOMES_FIELD_NUMBER: _ClassVar[int]
+    homes: _containers.RepeatedCompositeFieldContainer[HomeStatus]
+    def __init__(self, homes: _Optional[_Iterable[_Union[HomeStatus, _Mapping]]] = ...) -> None: ...
+
 class KeyspaceListRequest(_message.Message):
     __slots__ = ["deleted"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
@@ -965,16 +1029,18 @@ class KeyspaceRemains(_message.Message):
     def __init__(self, name: _Optional[str] = ..., shard_count: _Optional[int] = ..., lost_shards: _Optional[_Iterable[int]] = ..., complete_until: _Optional[int] = ...) -> None: ...
 
 class KeyspaceRetireRequest(_message.Message):
-    __slots__ = ["by", "keyspace", "keyspace_id", "new_name"]
+    __slots__ = ["by", "force", "keyspace", "keyspace_id", "new_name"]
     BY_FIELD_NUMBER: _ClassVar[int]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     NEW_NAME_FIELD_NUMBER: _ClassVar[int]
     by: str
+    force: bool
     keyspace: str
     keyspace_id: int
     new_name: str
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., new_name: _Optional[str] = ..., by: _Optional[str] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., new_name: _Optional[str] = ..., by: _Optional[str] = ..., force: bool = ...) -> None: ...
 
 class KeyspaceRetireResponse(_message.Message):
     __slots__ = ["catalog_version", "keyspace"]
