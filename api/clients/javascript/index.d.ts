@@ -117,6 +117,18 @@ export interface Row {
   readonly expiresAt: bigint;
   /** The commit timestamp of the value, for `versionEquals`. Not enumerable. */
   readonly version: bigint;
+  /** Concurrent values in an active-active keyspace, newest first. Not enumerable. */
+  readonly others: readonly Other[];
+}
+
+/** A value that was written concurrently with a row's own. */
+export interface Other {
+  readonly value: Buffer;
+  /** Undefined for a plain value. */
+  readonly type: 'counter' | 'grow-counter' | 'grow-set' | 'set' | 'register' | undefined;
+  /** The region of the home that wrote it. */
+  readonly home: string;
+  readonly timestamp: bigint;
 }
 
 /** A row that is also a [key, value] tuple. */
@@ -209,7 +221,10 @@ export function connect(url?: string, options?: ConnectOptions): Promise<Databas
 
 /** A handle to a keyspace. Writes return their commit timestamp. */
 export interface Database {
-  readonly keyspace: string;
+  /** Assigning it affects later calls only. */
+  keyspace: string;
+  /** Returns the full name, such as "carts@eu", of the home that this database uses; undefined for an ordinary keyspace. */
+  home(options?: CallOptions): Promise<string | undefined>;
   get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;
   /** Reads up to 1000 keys from a single snapshot. */
   getMany(keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
@@ -296,6 +311,8 @@ export interface Transaction {
   deletePrefix(prefix: Key): Promise<void>;
   add(key: Key, amount: number | bigint, bounds?: CounterOptions): Promise<void>;
   setCounter(key: Key, value: number | bigint): Promise<void>;
+  addElement(key: Key, element: Data): Promise<void>;
+  removeElement(key: Key, element: Data): Promise<void>;
   emit(topic: string, key: Key, payload?: Data, options?: EmitOptions): Promise<void>;
   consume(effect: Effect): Promise<void>;
 }
@@ -345,6 +362,8 @@ export interface Change {
   readonly expired: boolean;
   /** With `oldValues`, the previous value, if there was one. */
   readonly oldValue: Buffer | undefined;
+  /** As in `Row`. */
+  readonly others: readonly Other[];
 }
 
 /** A read-only copy of a range. Reads throw once it is closed, and while it cannot follow the database. */
@@ -385,6 +404,11 @@ export function deletePrefix(prefix: Key): Mutation;
 /** Increments a counter. Concurrent increments do not conflict. */
 export function add(key: Key, amount: number | bigint, bounds?: CounterOptions): Mutation;
 export function setCounter(key: Key, value: number | bigint): Mutation;
+/** Adds an element to a set. A commit can change one element of each set. */
+export function addElement(key: Key, element: Data): Mutation;
+export function removeElement(key: Key, element: Data): Mutation;
+/** Decodes the value of a set into its sorted elements. A missing key has none. */
+export function elements(value: Uint8Array | undefined): Buffer[];
 /** Adds an outbox message to a topic. Delivery is ordered per key. */
 export function emit(topic: string, key: Key, payload?: Data, options?: EmitOptions): Mutation;
 /** Removes an outbox message. The commit fails if it is already gone, so its writes apply exactly once. */
@@ -420,7 +444,10 @@ export class Unauthenticated extends LightconeError {}
 /** No grant permits this call. */
 export class PermissionDenied extends LightconeError {}
 /** A condition is false, a counter would exceed its bounds, or an outbox message was already consumed. */
-export class ConditionFailed extends LightconeError {}
+export class ConditionFailed extends LightconeError {
+  /** If this home could not take enough of a stock, the amount that other homes hold. */
+  readonly stockElsewhere: bigint;
+}
 /** Timed out waiting for another owner's lock. */
 export class LockBusy extends ConditionFailed {}
 /** Transaction conflicts persisted until the timeout. */
@@ -446,4 +473,7 @@ export class NotSupported extends LightconeError {}
 /** The database was closed, or `settle` aborted the transaction. */
 export class Cancelled extends LightconeError {}
 /** The commit may have been applied. Call `settle(error.txnId, error.key)` to find out. */
-export class UnknownOutcome extends LightconeError {}
+export class UnknownOutcome extends LightconeError {
+  /** Where to settle it; for an active-active keyspace, the full name of the home. */
+  readonly keyspace: string;
+}

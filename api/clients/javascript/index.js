@@ -14,8 +14,11 @@ try {
 }
 const { connect } = require('./lib/database.js');
 const { timeOf } = require('./lib/expiry.js');
-const { put, remove, deleteRange, deletePrefix, add, setCounter, emit, consume, exists, absent, equals, versionEquals } = require('./lib/mutations.js');
+const {
+  put, remove, deleteRange, deletePrefix, add, setCounter, addElement, removeElement, emit, consume, exists, absent, equals, versionEquals,
+} = require('./lib/mutations.js');
 const { Missing } = require('./lib/partial.js');
+const { elements } = require('./lib/row.js');
 const { pack, unpack } = require('./lib/tuple.js');
 const {
   LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
@@ -25,7 +28,7 @@ const {
 // Node finds the names for `import` in this literal.
 module.exports = {
   connect, put, delete: remove, deleteRange, deletePrefix, add, setCounter, emit, consume, exists, absent, equals, versionEquals, timeOf, pack, unpack,
-  Missing,
+  addElement, removeElement, elements, Missing,
   LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
   NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated, Unavailable, UnknownOutcome,
 };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One call of the program, over all its tries: the deadline, the pauses, and which errors allow another try.
 'use strict';
+const homes = require('./homes.js');
 const wire = require('./wire.js');
 const { sleep } = require('./abort.js');
 const {
@@ -35,7 +36,10 @@ function wantsNextNode(error) {
   return isAny(error, Unavailable, DeadlineExceeded, UnknownOutcome, ClockAhead, NoSpace);
 }
 
-const mayRepeat = (error) => isAny(error, AbortedRetry, Overloaded) || wantsNextNode(error);
+// Tells whether the request has to name a home.
+const hasHomes = (error) => error instanceof InvalidArgument && error.homes !== undefined;
+
+const mayRepeat = (error) => isAny(error, AbortedRetry, Overloaded) || wantsNextNode(error) || hasHomes(error);
 
 class Call {
   isInDoubt = false; // a commit was sent, and may have been applied
@@ -46,11 +50,12 @@ class Call {
   #patienceMs;
   #deadline;
 
-  constructor({ nodes, keyspace, timeoutMs, traceparent, signal }) {
+  constructor({ nodes, keyspace, timeoutMs, traceparent, signal, noBareName }) {
     this.nodes = nodes;
     this.keyspace = keyspace;
     this.timeoutMs = timeoutMs;
     this.signal = signal;
+    this.noBareName = noBareName; // if set, why the client must not choose a home for this call
     // W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
     this.#headers = typeof traceparent === 'string' && TRACEPARENT.test(traceparent) ? { traceparent } : {};
     this.#patienceMs = Math.min(PATIENCE_MS, timeoutMs / 3);
@@ -66,6 +71,16 @@ class Call {
   // Returns a call with a new deadline, and the same settings except for `changes`.
   sequel(changes) {
     return new Call({ ...this, ...this.#headers, ...changes });
+  }
+
+  get fullName() {
+    return this.nodes.homes.get(this.keyspace)?.keyspace ?? this.keyspace;
+  }
+
+  // Points a data request at the chosen home. It uses the ID, because a home that replaces this one has the same name.
+  addressed(request) {
+    const home = !this.noBareName && this.nodes.homes.get(this.keyspace);
+    return home ? { ...request, keyspace: '', keyspaceId: home.keyspaceId } : request;
   }
 
   // Gives one attempt the whole timeout. Health checks still detect a frozen node.
@@ -98,8 +113,8 @@ class Call {
 
   // Sends the same request until it has an answer.
   async ask(method, request) {
-    const encoded = wire.encode(method, request);
     for (;;) {
+      const encoded = wire.encode(method, wire.isAdmin(method) ? request : this.addressed(request));
       try {
         return await this.once(method, encoded);
       } catch (error) {
@@ -110,7 +125,7 @@ class Call {
 
   open(method, request) {
     const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
-    return new wire.Stream(this.nodes, this.#takeLink(), method, request, { timeoutMs, headers: this.#headers, signal: this.signal });
+    return new wire.Stream(this.nodes, this.#takeLink(), method, request && this.addressed(request), { timeoutMs, headers: this.#headers, signal: this.signal });
   }
 
   #takeLink() {
@@ -123,6 +138,13 @@ class Call {
     this.nodes.leave(this.#link);
   }
 
+  // The first of concurrent calls decides. Returns the error to report if no time is left.
+  #chooseHome({ homes: offered, address }) {
+    if (this.noBareName) throw homes.refusal(this.keyspace, this.noBareName, offered);
+    if (!this.nodes.homes.has(this.keyspace)) this.nodes.homes.set(this.keyspace, offered[0]);
+    return new DeadlineExceeded('the call timed out while choosing a home', { address });
+  }
+
   // Prepares the next try, or throws when there shall be none.
   async recover(failure) {
     this.signal?.throwIfAborted();
@@ -130,10 +152,11 @@ class Call {
     const cause = failure instanceof Unavailable && !failure.fromNode && this.#link && await this.nodes.examine(this.#link, this.patience());
     this.signal?.throwIfAborted();
     if (wantsNextNode(failure)) this.leaveNode();
-    const error = cause ? new Unauthenticated(cause, { address: failure.address }) : failure;
+    let error = cause ? new Unauthenticated(cause, { address: failure.address }) : failure;
     // The fault may be this node's alone, so it is final only when all have it.
     if (cause && this.nodes.addresses.every((it) => it === error.address || this.#reasons.get(it) instanceof Unauthenticated)) throw error;
     if (isAny(error, DeadlineExceeded, UnknownOutcome)) this.#patienceMs = Math.min(2 * this.#patienceMs, PATIENCE_MAX_MS);
+    if (hasHomes(error)) error = this.#chooseHome(error);
     this.#failures += 1;
     const pauseMs = error.retryAfterMs + Math.random() * Math.min(PAUSE_MAX_MS, 2 * 2 ** this.#failures);
     const isLast = pauseMs >= this.left();

@@ -5,6 +5,7 @@ const admin = require('./admin.js');
 const credentials = require('./credentials.js');
 const effects = require('./effects.js');
 const holder = require('./holder.js');
+const homes = require('./homes.js');
 const lock = require('./lock.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
@@ -27,6 +28,14 @@ const { Watch } = require('./watch.js');
 const COMMIT = ['when', 'txnId'];
 const CONSUME = ['room', 'keepaliveMs'];
 const LOCK = ['ttlMs', 'waitMs'];
+const LOCK_METHODS = ['lock', 'campaign', 'leader', 'observe'];
+
+function whyNoBareName(method, { txnId, atLeast, after }) {
+  if (LOCK_METHODS.includes(method)) return homes.NO_LOCKS;
+  if (method === 'settle' || txnId !== undefined) return homes.needsFullName('a transaction ID');
+  if (method === 'watch' && after > 1n) return homes.needsFullName('a watch position (after)');
+  return atLeast ? homes.needsFullName('a session token (atLeast)') : undefined;
+}
 
 function watchedRange(prefix, options) {
   const range = rangeOf(prefix, options);
@@ -53,7 +62,19 @@ class Database {
   #call(name, rest, known = []) {
     const options = checkCallOptions(optionsOf(name, rest, [...known, ...CALL]));
     const { timeoutMs = this.#timeoutMs, traceparent, signal } = options;
-    return [new Call({ nodes: this.#nodes, keyspace: this.keyspace, timeoutMs, traceparent, signal }), options];
+    const noBareName = whyNoBareName(name, options);
+    if (noBareName === homes.NO_LOCKS && this.keyspace.includes('@')) throw homes.refusal(this.keyspace, noBareName);
+    return [new Call({ nodes: this.#nodes, keyspace: this.keyspace, timeoutMs, traceparent, signal, noBareName }), options];
+  }
+
+  async home(...rest) {
+    const [call] = this.#call('home', rest);
+    try { // A node checks the name before it rejects a read without keys.
+      if (!call.fullName.includes('@')) await call.ask('Read', { keyspace: call.keyspace });
+    } catch (error) {
+      if (!(error instanceof InvalidArgument)) throw error;
+    }
+    return call.fullName.includes('@') ? call.fullName : undefined;
   }
 
   #request(fields) {

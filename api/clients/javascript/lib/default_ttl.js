@@ -19,7 +19,7 @@ async function warnIfSkipped(call, committed) {
   if (!listing?.keyspaces.some((it) => it.name === call.keyspace && it.ttlMs !== '0' && !it.deletion)) return;
   nextLookup.set(target, Infinity);
   process.emitWarning(`the default TTL of keyspace "${call.keyspace}" does not apply to counters: a counter expires only if the add or increment `
-    + 'that creates it has ttlMs', { code: 'LIGHTCONE_COUNTER_TTL' });
+    + 'that creates it has ttlMs, and a set never does', { code: 'LIGHTCONE_COUNTER_TTL' });
 }
 
 module.exports = { warnIfSkipped };

@@ -22,7 +22,15 @@ class InvalidArgument extends LightconeError { static status = 'INVALID_ARGUMENT
 class NotFound extends LightconeError { static status = 'NOT_FOUND'; }
 class Unauthenticated extends LightconeError { static status = 'UNAUTHENTICATED'; }
 class PermissionDenied extends LightconeError { static status = 'PERMISSION_DENIED'; }
-class ConditionFailed extends LightconeError { static status = 'CONDITION_FAILED'; }
+class ConditionFailed extends LightconeError {
+  static status = 'CONDITION_FAILED';
+
+  // It is not enumerable, because JSON.stringify rejects a BigInt.
+  constructor(message, { stockElsewhere = 0n, ...fields } = {}) {
+    super(message, fields);
+    Object.defineProperty(this, 'stockElsewhere', { value: stockElsewhere });
+  }
+}
 class LockBusy extends ConditionFailed {}
 class AbortedRetry extends LightconeError { static status = 'ABORTED_RETRY'; }
 class Unavailable extends LightconeError { static status = 'UNAVAILABLE'; }
@@ -45,12 +53,12 @@ const CLASSES = {
 for (const [value, kind] of Object.entries({ LightconeError, LockBusy, ...CLASSES })) Object.defineProperty(kind, 'name', { value });
 const BY_STATUS = new Map([...Object.values(CLASSES).map((kind) => [kind.status, kind]), ['NOT_LEADER', Unavailable], ['STALE_SHARD_MAP', Unavailable]]);
 
-function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId }, address) {
+function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, homes }, address) {
   const Kind = BY_STATUS.get(status) ?? LightconeError;
   const text = message.includes(field) ? message : `${field}: ${message}`;
   // An older node answers an unknown mutation by listing those that it knows.
   const hint = /mutations\[\d+\]$/.test(field) && message.includes('delete_range,') ? '; this write needs a newer release on the cluster' : '';
-  return new Kind(text + hint, { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, fromNode: true });
+  return new Kind(text + hint, { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, fromNode: true, ...(homes?.length > 0 && { homes }) });
 }
 
 module.exports = { LightconeError, LockBusy, ...CLASSES, fromDetail };

@@ -57,6 +57,15 @@ function setCounter(key, value, ...rest) {
   return { assign: { key: toKey(key), type: 'MERGE_TYPE_COUNTER', value: Buffer.from(toInt64(value, 'value')) } };
 }
 
+function setMerge(name, key, element, rest) {
+  optionsOf(name, rest);
+  return { key: toKey(key), type: 'MERGE_TYPE_SET', element: toBytes(element, 'element') };
+}
+
+const addElement = (key, element, ...rest) => ({ merge: setMerge('addElement', key, element, rest) });
+
+const removeElement = (key, element, ...rest) => ({ merge: { ...setMerge('removeElement', key, element, rest), remove: true } });
+
 function toHeaders(headers) {
   if (!isRecord(headers)) throw new TypeError(`headers must be a plain object, not ${kindOf(headers)}`);
   const toText = (value) => (Number.isFinite(value) || ['bigint', 'boolean'].includes(typeof value) ? String(value) : value);
@@ -110,6 +119,6 @@ function keyOf(mutation) {
 }
 
 module.exports = {
-  COUNTER, EXPIRY, put, remove, deleteRange, deletePrefix, add, increment, setCounter, emit, consume,
+  COUNTER, EXPIRY, put, remove, deleteRange, deletePrefix, add, increment, setCounter, addElement, removeElement, emit, consume,
   exists, absent, equals, versionEquals, toMutations, toConditions, keyOf,
 };

@@ -29,6 +29,7 @@ class Nodes {
   newest = 0n; // the largest timestamp of a commit or snapshot that was seen
   atClose = new Set(); // functions that `close` calls and waits for
   roundTripsMs = new Map(); // by address
+  homes = new Map(); // by bare name; an entry never changes
   #credentials;
   #turn = 0;
   #present;
@@ -44,6 +45,7 @@ class Nodes {
     const other = new Nodes(this.addresses, this.#credentials);
     other.#turn = this.#turn;
     other.roundTripsMs = this.roundTripsMs;
+    other.homes = this.homes;
     return other;
   }
 

@@ -17,17 +17,17 @@ function homeOf(mutations, conditions) {
   return first ? keyOf(first) : conditions[0]?.key ?? Buffer.alloc(0);
 }
 
-function unknown(txnId, key, cause) {
-  return Object.assign(new UnknownOutcome(`transaction ${txnId.toString('hex')} may have been committed: ${cause?.message ?? String(cause)}`, { key, txnId, cause }),
-    { address: cause?.address ?? '' });
+function unknown({ fullName: keyspace }, txnId, key, cause) {
+  const message = `transaction ${txnId.toString('hex')} may have been committed${keyspace.includes('@') ? ` in ${keyspace}` : ''}`;
+  return Object.assign(new UnknownOutcome(`${message}: ${cause?.message ?? String(cause)}`, { keyspace, key, txnId, cause }), { address: cause?.address ?? '' });
 }
 
 // Returns the outcome of a transaction. One that has none is aborted for good, whatever is still on its way.
 async function settle(call, txnId, key) {
-  const request = wire.encode('TxnStatus', { keyspace: call.keyspace, txnId, key, settle: true });
+  const request = { keyspace: call.keyspace, txnId, key, settle: true };
   for (;;) {
     try {
-      const answer = await call.once('TxnStatus', request);
+      const answer = await call.once('TxnStatus', wire.encode('TxnStatus', call.addressed(request)));
       if (answer.known) return answer;
       throw new Unavailable('the transaction is prepared but not decided yet');
     } catch (error) {
@@ -37,15 +37,16 @@ async function settle(call, txnId, key) {
 }
 
 // Settles a commit that is in doubt, within a timeout of its own.
-const resolve = (call, txnId, key) => settle(call.sequel(), txnId, key).catch((error) => { throw unknown(txnId, key, error); });
+const resolve = (call, txnId, key) => settle(call.sequel(), txnId, key).catch((error) => { throw unknown(call, txnId, key, error); });
 
 // Returns the error to tell of a commit that was settled as aborted.
 function withoutDoubt(error) {
   return error instanceof UnknownOutcome ? new DeadlineExceeded('the commit timed out and was aborted', { address: error.address }) : error;
 }
 
-function conditionFailed({ failedCondition: position, failedKey }, { conditions = [], mutations = [] } = {}) {
-  const failed = (key, what) => new ConditionFailed(`"${key}": ${what}`, { key });
+function conditionFailed({ failedCondition: position, failedKey, stockElsewhere = '0' }, { conditions = [], mutations = [] } = {}) {
+  const hint = stockElsewhere === '0' ? '' : `; other homes hold ${stockElsewhere}`;
+  const failed = (key, what) => new ConditionFailed(`"${key}": ${what}${hint}`, { key, stockElsewhere: BigInt(stockElsewhere) });
   if (position < conditions.length) return failed(conditions[position].key, 'the condition does not hold');
   const mutation = mutations[position - conditions.length];
   if (mutation) return failed(keyOf(mutation), mutation.consume ? 'the outbox message was already consumed' : 'the counter would go out of bounds');
@@ -66,7 +67,7 @@ function send(call, request, maySettle) {
   return call.ask('Commit', request).catch(async (error) => {
     if (!call.isInDoubt || (isSettled(error) && error.txnId.equals(request.txnId))) throw error;
     const home = homeOf(request.mutations, request.conditions);
-    if (!maySettle) throw unknown(request.txnId, home, error);
+    if (!maySettle) throw unknown(call, request.txnId, home, error);
     const told = await resolve(call, request.txnId, home);
     if (told.result === ABORTED) throw withoutDoubt(error);
     return told;
@@ -84,7 +85,7 @@ async function increment(call, request, maySettle) {
   const outcome = await send(call, request, maySettle);
   timestampOf(call, outcome, request);
   const lost = (cause) => { // Any other class would promise that nothing was written.
-    const fields = { key: keyOf(request.mutations[0]), txnId: request.txnId, cause };
+    const fields = { keyspace: call.fullName, key: keyOf(request.mutations[0]), txnId: request.txnId, cause };
     throw new UnknownOutcome('the increment was applied, but its result could not be retrieved', fields);
   };
   // A settled outcome has no values. Resending the commit returns them without applying it again.

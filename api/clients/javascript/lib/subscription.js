@@ -160,7 +160,7 @@ class Subscription {
       this.#received = 0;
       this.#leases.connected(performance.now());
       const answers = this.#leases.drain(ANSWERS_MAX);
-      stream.send({ keyspace: call.keyspace, topic: this.topic, room: this.#isLeaving ? 1 : this.#room, confirm: true, answers });
+      stream.send(call.addressed({ keyspace: call.keyspace, topic: this.topic, room: this.#isLeaving ? 1 : this.#room, confirm: true, answers }));
       if (this.#isLeaving) this.#halfClose();
       this.#flush();
       for (let visibilityMs; ;) {

@@ -22,8 +22,8 @@ const GET_KEYS_MAX = 1000;
 const PAGE_ROWS = 1000;
 
 function sizeOf(mutation) {
-  const { value, payload, end, headers } = Object.values(mutation)[0];
-  return mutations.keyOf(mutation).length + ((value ?? payload ?? end)?.length ?? 0) + (headers ? JSON.stringify(headers).length : 0);
+  const { value, payload, end, element, headers } = Object.values(mutation)[0];
+  return mutations.keyOf(mutation).length + ((value ?? payload ?? end ?? element)?.length ?? 0) + (headers ? JSON.stringify(headers).length : 0);
 }
 
 // One try: its stream, and what the loop must know of it.
@@ -162,7 +162,7 @@ class Attempt {
 
   #beginRequest() {
     const { txnId, begin } = this.#tries;
-    return { begin: { keyspace: this.#call.keyspace, txnId, begin, snapshot: this.#snapshot, hlc: String(this.#call.nodes.newest) } };
+    return { begin: this.#call.addressed({ keyspace: this.#call.keyspace, txnId, begin, snapshot: this.#snapshot, hlc: String(this.#call.nodes.newest) }) };
   }
 
   // Returns the responses by request.
@@ -279,6 +279,14 @@ class Transaction {
 
   setCounter(...args) {
     return this.#attempt.write(mutations.setCounter(...args));
+  }
+
+  addElement(...args) {
+    return this.#attempt.write(mutations.addElement(...args));
+  }
+
+  removeElement(...args) {
+    return this.#attempt.write(mutations.removeElement(...args));
   }
 
   emit(...args) {

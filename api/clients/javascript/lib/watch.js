@@ -4,13 +4,15 @@
 const { onAbort } = require('./abort.js');
 const { HEARTBEAT_MS } = require('./call.js');
 const { Cancelled, NotSupported } = require('./errors.js');
+const { othersOf } = require('./homes.js');
 const { optionsOf } = require('./options.js');
 
 // Fields at their defaults are not enumerable, so a plain change compares and prints as its key, value and timestamp.
-function toChange({ key, deleted, value, timestamp, expiresAt, expired, old }) {
+function toChange({ key, deleted, value, timestamp, expiresAt, expired, old, others }) {
   return Object.defineProperties({ key, value: deleted ? undefined : value, timestamp: BigInt(timestamp) }, {
     expiresAt: { value: BigInt(expiresAt), enumerable: expiresAt !== '0' },
     expired: { value: expired, enumerable: expired },
+    others: { value: othersOf(others), enumerable: others.length > 0 },
     oldValue: { value: old?.found ? old.value : undefined, enumerable: Boolean(old?.found) },
   });
 }

@@ -31,6 +31,8 @@ function encode(method, request) {
   return data;
 }
 
+const isAdmin = (method) => METHODS[method].path.includes('.Admin/');
+
 const silence = ({ address }) => new DeadlineExceeded('the node did not respond in time', { address });
 
 function translate(nodes, link, error, signal) {
@@ -65,7 +67,7 @@ async function unary(nodes, link, method, request, options) {
     liveness.answered(nodes, link, performance.now() - began);
     return answer;
   } catch (error) {
-    if (error.code === grpc.status.UNIMPLEMENTED && name.includes('.Admin/')) {
+    if (error.code === grpc.status.UNIMPLEMENTED && isAdmin(method)) {
       throw new NotSupported(`the node does not support ${method}; upgrade the cluster`, { address: link.address });
     }
     throw translate(nodes, link, error, options.signal);
@@ -135,4 +137,4 @@ class Stream {
   }
 }
 
-module.exports = { encode, unary, Stream };
+module.exports = { encode, isAdmin, unary, Stream };

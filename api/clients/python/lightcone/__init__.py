@@ -8,19 +8,21 @@ from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, Deadl
                      Unavailable, UnknownOutcome)
 from .expiry import time_of
 from .holder import Leader
+from .homes import Other
 from .lightcone_pb2 import Condition, Mutation
 from .lock import Lock
-from .mutations import absent, add, consume, delete, delete_prefix, delete_range, emit, equals, exists, put, set_counter, version_equals
+from .mutations import (absent, add, add_element, consume, delete, delete_prefix, delete_range, emit, equals, exists, put, remove_element,
+                        set_counter, version_equals)
 from .partial import Missing
-from .row import Row
+from .row import Row, elements
 from .transaction import Transaction
 from .tuples import pack, unpack
 from .watch import Change, Watch
 
 __all__ = [
     "connect", "Database", "Transaction", "Consumer", "Effect", "Change", "Watch", "Mirror", "Row", "time_of", "Lock", "Leader", "LockBusy",
-    "Mutation", "put", "delete", "delete_range", "delete_prefix", "add", "set_counter", "emit", "consume",
-    "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack", "Missing",
+    "Mutation", "put", "delete", "delete_range", "delete_prefix", "add", "set_counter", "add_element", "remove_element", "emit", "consume",
+    "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack", "Missing", "Other", "elements",
     "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
     "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "SnapshotTooOld", "Unauthenticated", "Unavailable",
     "UnknownOutcome",

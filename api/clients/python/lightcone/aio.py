@@ -209,6 +209,7 @@ class Database(_Closing, BaseDatabase):
         return await self._core.transact(Transaction, function, when, timeout, traceparent)
 
     close = awaitable(Client.close)
+    home = awaitable(Client.home)
     get = awaitable(Client.get)
     get_many = awaitable(Client.get_many)
     get_row = awaitable(Client.get_row)

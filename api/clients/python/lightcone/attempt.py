@@ -227,7 +227,7 @@ class Attempt:
             stream = self._spare = self._call.open("Transact")
         begin = pb.TransactBegin(keyspace=self._call.keyspace, txn_id=self.id, begin=self._history.begin, snapshot=self._snapshot,
                                  hlc=self._call.nodes.newest)
-        entries = [Entry(pb.TransactRequest(begin=begin)), *self._journal]
+        entries = [Entry(pb.TransactRequest(begin=self._call.addressed(begin))), *self._journal]
         for entry in entries:
             stream.send(entry.narrowed())
         for entry in entries:
@@ -244,7 +244,7 @@ class Attempt:
             self._check()
             steps, self._queue = self._queue, []
             if self._stream is None:
-                steps[0].request.begin.hlc = self._call.nodes.newest
+                self._call.addressed(steps[0].request.begin).hlc = self._call.nodes.newest
                 self._stream = self._call.open("Transact")
             for step in steps:
                 self._stream.send(step.request)

@@ -5,7 +5,7 @@ import re
 import time
 from typing import Any
 
-from . import wire
+from . import homes, wire
 from .errors import (AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, LightconeError, NoSpace, Overloaded, Unauthenticated,
                      Unavailable, UnknownOutcome)
 from .expiry import Duration, to_seconds
@@ -43,12 +43,13 @@ def _wants_next_node(error: LightconeError) -> bool:
 
 
 def may_repeat(error: LightconeError) -> bool:
-    return isinstance(error, (AbortedRetry, Overloaded)) or _wants_next_node(error)
+    return isinstance(error, (AbortedRetry, Overloaded)) or _wants_next_node(error) or bool(error._homes)
 
 
 class Call:
-    def __init__(self, nodes: Nodes, keyspace: str, timeout: float, traceparent: str | None) -> None:
+    def __init__(self, nodes: Nodes, keyspace: str, timeout: float, traceparent: str | None, no_bare_name: str = "") -> None:
         self.nodes, self.keyspace = nodes, keyspace
+        self._no_bare_name = no_bare_name  # why the client must not choose a home for this call; empty = it may
         self.is_in_doubt = False  # a commit was sent, and may have been applied
         self.timeout, self._traceparent = timeout, traceparent
         # W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
@@ -66,7 +67,18 @@ class Call:
 
     def sequel(self, timeout: float | None = None) -> "Call":
         """Returns a call with the same settings and a timeout of its own."""
-        return Call(self.nodes, self.keyspace, timeout or self.timeout, self._traceparent)
+        return Call(self.nodes, self.keyspace, timeout or self.timeout, self._traceparent, self._no_bare_name)
+
+    @property
+    def full_name(self) -> str:
+        home = self.nodes.homes.get(self.keyspace)
+        return self.keyspace if home is None else home.keyspace
+
+    def addressed(self, request: Any) -> Any:
+        """Points a data request at the chosen home. It uses the ID, because a home that replaces this one has the same name."""
+        if not self._no_bare_name and (home := self.nodes.homes.get(self.keyspace)) is not None:
+            request.keyspace, request.keyspace_id = "", home.keyspace_id
+        return request
 
     def expect_slow_response(self) -> None:
         """Gives one attempt the whole timeout. Health checks still detect a frozen node."""
@@ -94,8 +106,8 @@ class Call:
 
     async def ask(self, method: str, request: Any) -> Any:
         """Sends the same request until it has an answer."""
-        encoded = wire.encode(request)
         while True:
+            encoded = wire.encode(request if wire.is_admin(method) else self.addressed(request))
             try:
                 return await self.once(method, encoded)
             except LightconeError as error:
@@ -104,7 +116,7 @@ class Call:
     def open(self, method: str, request: Any = None) -> wire.Stream:
         self._link = self.nodes.take()
         timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
-        return wire.Stream(self.nodes, self._link, method, request, timeout, self._metadata)
+        return wire.Stream(self.nodes, self._link, method, None if request is None else self.addressed(request), timeout, self._metadata)
 
     def is_node_frozen(self) -> bool:
         return self._link is not None and self._link.is_frozen
@@ -117,6 +129,10 @@ class Call:
         """Prepares the next try, or raises an error when there shall be none."""
         if not may_repeat(error):
             raise error
+        if error._homes:
+            if self._no_bare_name:
+                raise homes.refusal(self.keyspace, self._no_bare_name, error._homes) from None
+            self.nodes.homes.setdefault(self.keyspace, error._homes[0])  # This is atomic, so the first of concurrent calls decides.
         cause = ""
         if isinstance(error, Unavailable) and not error.from_node and self._link is not None:
             cause = await self.nodes.examine(self._link, self.patience())
@@ -126,7 +142,9 @@ class Call:
             error = Unauthenticated(cause, address=error.address)
             if all(it == error.address or isinstance(self._reasons.get(it), Unauthenticated) for it in self.nodes.addresses):
                 raise error from None
-        if isinstance(error, (DeadlineExceeded, UnknownOutcome)):
+        if error._homes:
+            error = DeadlineExceeded("the call timed out while choosing a home", address=error.address)
+        elif isinstance(error, (DeadlineExceeded, UnknownOutcome)):
             self._patience = min(2 * self._patience, _PATIENCE_MAX)
         self._failures += 1
         pause = error.retry_after_ms / 1000 + random.uniform(0, min(_PAUSE_MAX, 0.002 * 2 ** min(self._failures, 10)))

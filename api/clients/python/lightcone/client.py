@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The operations on a keyspace. `database` exposes them as blocking calls, and `aio` as coroutines."""
+import contextlib
 import copy
 import math
 import os
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import admin, credentials, fork, holder, mutations, outcome, transaction
+from . import admin, credentials, fork, holder, homes, mutations, outcome, transaction
 from . import lightcone_pb2 as pb
 from .call import Call, check_timeout
 from .consistency import Level, snapshot_fields
@@ -67,9 +68,25 @@ class Client:
             self.nodes.close()
         await self.nodes.runtime.drain()
 
-    def _call(self, timeout: Duration | None, traceparent: str | None) -> Call:
+    def _call(self, timeout: Duration | None, traceparent: str | None, no_bare_name: str = "") -> Call:
         fork.check()
-        return Call(self.nodes, self.keyspace, self._timeout if timeout is None else check_timeout(timeout), traceparent)
+        return Call(self.nodes, self.keyspace, self._timeout if timeout is None else check_timeout(timeout), traceparent, no_bare_name)
+
+    def _reading(self, timeout: Duration | None, traceparent: str | None, at_least: Instant) -> Call:
+        return self._call(timeout, traceparent, homes.needs_full_name("a session token (at_least)") if at_least else "")
+
+    def _locking(self, timeout: Duration | None, traceparent: str | None) -> Call:
+        if "@" in self.keyspace:
+            raise homes.refusal(self.keyspace, homes.NO_LOCKS)
+        return self._call(timeout, traceparent, homes.NO_LOCKS)
+
+    async def home(self, *, timeout: Duration | None = None, traceparent: str | None = None) -> str | None:
+        """Returns the full name, such as "carts@eu", of the home that this database uses; None for an ordinary keyspace."""
+        call = self._call(timeout, traceparent)
+        if "@" not in call.full_name:
+            with contextlib.suppress(InvalidArgument):  # A node checks the name before it rejects a read without keys.
+                await call.ask("Read", pb.ReadRequest(keyspace=self.keyspace))
+        return call.full_name if "@" in call.full_name else None
 
     # --- Reads ---
 
@@ -85,25 +102,25 @@ class Client:
 
         A weaker `consistency`, or `max_staleness`, allows follower reads. `at_least` is a lower bound for the snapshot.
         """
-        row = (await self._read(self._call(timeout, traceparent), [to_key(key)], at, consistency, max_staleness, at_least)).rows[0]
+        row = (await self._read(self._reading(timeout, traceparent, at_least), [to_key(key)], at, consistency, max_staleness, at_least)).rows[0]
         return row.value if row.found else None
 
     async def get_many(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                        at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[bytes | None]:
         """Reads up to 1000 keys from a single snapshot."""
-        response = await self._read(self._call(timeout, traceparent), to_keys(keys), at, consistency, max_staleness, at_least)
+        response = await self._read(self._reading(timeout, traceparent, at_least), to_keys(keys), at, consistency, max_staleness, at_least)
         return [row.value if row.found else None for row in response.rows]
 
     async def get_row(self, key: Key, *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                       at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> Row | None:
         """Like `get`, but includes the version and expiry time."""
-        wanted = [to_key(key)]
-        return rows_of(wanted, (await self._read(self._call(timeout, traceparent), wanted, at, consistency, max_staleness, at_least)).rows)[0]
+        call, wanted = self._reading(timeout, traceparent, at_least), [to_key(key)]
+        return rows_of(wanted, (await self._read(call, wanted, at, consistency, max_staleness, at_least)).rows)[0]
 
     async def get_rows(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                        at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[Row | None]:
-        wanted = to_keys(keys)
-        return rows_of(wanted, (await self._read(self._call(timeout, traceparent), wanted, at, consistency, max_staleness, at_least)).rows)
+        call, wanted = self._reading(timeout, traceparent, at_least), to_keys(keys)
+        return rows_of(wanted, (await self._read(call, wanted, at, consistency, max_staleness, at_least)).rows)
 
     def scan(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None, limit: int | None = None,
              reverse: bool = False, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
@@ -112,14 +129,14 @@ class Client:
 
         To paginate in either direction, pass the last key of the previous page as `after`.
         """
-        return Scan(self._call(timeout, traceparent), Remainder(prefix, start, end, after, limit, reverse),
+        return Scan(self._reading(timeout, traceparent, at_least), Remainder(prefix, start, end, after, limit, reverse),
                     snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
 
     async def get_partial(self, keys: Iterable[Key], *, shard_timeout: Duration = 3, at: Instant = 0, consistency: Level | None = None,
                           max_staleness: Duration | None = None, at_least: Instant = 0, timeout: Duration | None = None,
                           traceparent: str | None = None) -> list[Row | Missing | None]:
         """Like `get_rows`, but returns a `Missing` for each key whose shard does not serve it within `shard_timeout`."""
-        call, wanted = self._call(timeout, traceparent), to_keys(keys)
+        call, wanted = self._reading(timeout, traceparent, at_least), to_keys(keys)
         request = pb.ReadRequest(keyspace=self.keyspace, keys=wanted, **partial_fields(call, shard_timeout),
                                  **snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
         response: pb.ReadResponse = await call.ask("Read", request) if wanted else pb.ReadResponse()
@@ -131,14 +148,14 @@ class Client:
                      consistency: Level | None = None, max_staleness: Duration | None = None, at_least: Instant = 0,
                      timeout: Duration | None = None, traceparent: str | None = None) -> Cursor[Row | Missing]:
         """Like `scan`, but yields a `Missing` in place of each range that cannot be read. `limit` counts only rows."""
-        return PartialScan(self._call(timeout, traceparent), Remainder(prefix, start, end, after, limit, reverse),
+        return PartialScan(self._reading(timeout, traceparent, at_least), Remainder(prefix, start, end, after, limit, reverse),
                            snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least), shard_timeout)
 
     async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None,
                     at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                     at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Counts the rows that `scan` would yield, without transferring them."""
-        call, snapshot = self._call(timeout, traceparent), snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least)
+        call, snapshot = self._reading(timeout, traceparent, at_least), snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least)
         if (bounds := range_of(prefix, start, end)) is None:
             return 0
         call.expect_slow_response()
@@ -194,7 +211,8 @@ class Client:
             expect(part, pb.Mutation, "each positional argument of commit")
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id() if txn_id is None else to_txn_id(txn_id), mutations=parts,
                                    conditions=mutations.to_conditions(when), hlc=self.nodes.newest)
-        return (await outcome.commit(self._call(timeout, traceparent), request, may_settle=txn_id is None)).timestamp
+        call = self._call(timeout, traceparent, "" if txn_id is None else homes.needs_full_name("a transaction ID"))
+        return (await outcome.commit(call, request, may_settle=txn_id is None)).timestamp
 
     async def transact(self, kind: type[transaction.BaseTransaction], function: Callable[..., Any], when: Iterable[pb.Condition],
                        timeout: Duration | None, traceparent: str | None) -> Any:
@@ -202,7 +220,7 @@ class Client:
 
     async def settle(self, txn_id: bytes, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int | None:
         """Resolves an UnknownOutcome. Returns the commit timestamp, or None if the transaction is permanently aborted."""
-        status = await outcome.settle(self._call(timeout, traceparent), to_txn_id(txn_id), to_key(key))
+        status = await outcome.settle(self._call(timeout, traceparent, homes.needs_full_name("a transaction ID")), to_txn_id(txn_id), to_key(key))
         self.nodes.observe(status.timestamp)
         return status.timestamp if status.result == pb.COMMIT_RESULT_COMMITTED else None
 
@@ -241,7 +259,8 @@ class Client:
         request = pb.WatchRequest(keyspace=self.keyspace, start=bounds[0], end=bounds[1], after=to_timestamp(after, "after", sentinel_max=1),
                                   old_values=expect(old_values, bool, "old_values"), atomic_restores=expect(atomic_restores, bool, "atomic_restores"),
                                   expirations=expirations is None or expect(expirations, bool, "expirations"))
-        return Feed(self._call(timeout, traceparent), request, needs_expirations=bool(expirations))
+        call = self._call(timeout, traceparent, homes.needs_full_name("a watch position (after)") if request.after > 1 else "")
+        return Feed(call, request, needs_expirations=bool(expirations))
 
     async def mirror(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, timeout: Duration | None = None,
                      traceparent: str | None = None) -> Replica:
@@ -258,22 +277,22 @@ class Client:
 
         The lock expires `ttl` seconds after its last renewal. If it is lost, the renewal thread or task calls `on_lost`.
         """
-        return await acquire(self._call(timeout, traceparent), to_key(key), None, ttl=ttl, wait=wait, on_lost=on_lost)
+        return await acquire(self._locking(timeout, traceparent), to_key(key), None, ttl=ttl, wait=wait, on_lost=on_lost)
 
     async def campaign(self, key: Key, text: str, *, ttl: Duration = 15, wait: Duration = math.inf, on_lost: Callable[[], object] | None = None,
                        timeout: Duration | None = None, traceparent: str | None = None) -> Ownership:
         """Like `lock`, but publishes `text`, such as the leader's address."""
         if not isinstance(text, str):
             raise TypeError(f"the text must be a string, not {type(text).__name__}")
-        return await acquire(self._call(timeout, traceparent), to_key(key), text, ttl=ttl, wait=wait, on_lost=on_lost)
+        return await acquire(self._locking(timeout, traceparent), to_key(key), text, ttl=ttl, wait=wait, on_lost=on_lost)
 
     async def leader(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> Leader | None:
         """Returns the election's leader or the lock's holder, if any."""
-        return (await holder.read(self._call(timeout, traceparent), to_key(key)))[0]
+        return (await holder.read(self._locking(timeout, traceparent), to_key(key)))[0]
 
     def observe(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> Cursor[Leader | None]:
         """Yields the result of `leader` now and after each change. Short-lived leaders may be skipped."""
-        return holder.Observer(self._call(timeout, traceparent), to_key(key))
+        return holder.Observer(self._locking(timeout, traceparent), to_key(key))
 
     # --- Administration ---
 

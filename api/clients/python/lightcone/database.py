@@ -107,6 +107,7 @@ class Database(BaseDatabase):
         return result
 
     close = blocking(Client.close)
+    home = blocking(Client.home)
     get = blocking(Client.get)
     get_many = blocking(Client.get_many)
     get_row = blocking(Client.get_row)

@@ -32,4 +32,4 @@ async def warn_if_skipped(call: Call, committed: Iterable[pb.Mutation]) -> None:
             if keyspace.name == call.keyspace and keyspace.ttl_ms and not keyspace.HasField("deletion"):
                 _next_lookup[target] = math.inf
                 log.warning('the default TTL of keyspace "%s" does not apply to counters: a counter expires only if the add or increment '
-                            "that creates it has a ttl", call.keyspace)
+                            "that creates it has a ttl, and a set never does", call.keyspace)

@@ -17,6 +17,7 @@ class LightconeError(Exception):
         self.field = ""  # the request field that the node rejected
         self.limit = 0  # the limit that was exceeded
         self.retry_after_ms = 0
+        self._homes: tuple[pb.HomeRef, ...] = ()  # the request has to name one of these
         self.from_node = False  # reported by a node, not by gRPC or this package
 
     def __str__(self) -> str:
@@ -46,6 +47,7 @@ class PermissionDenied(LightconeError):
 class ConditionFailed(LightconeError):
     """A condition is false, a counter would exceed its bounds, or an outbox message was already consumed."""
     status = "CONDITION_FAILED"
+    stock_elsewhere = 0  # if this home could not take enough of a stock, the amount that other homes hold
 
 
 class LockBusy(ConditionFailed):
@@ -110,6 +112,7 @@ class Cancelled(LightconeError):
 class UnknownOutcome(LightconeError):
     """The commit may have been applied. Call `Database.settle(error.txn_id, error.key)` to find out."""
     status = "UNKNOWN_OUTCOME"
+    keyspace = ""  # where to settle it; for an active-active keyspace, the full name of the home
 
 
 _CLASSES = {kind.status: kind for kind in LightconeError.__subclasses__()} | {"NOT_LEADER": Unavailable, "STALE_SHARD_MAP": Unavailable}
@@ -119,5 +122,5 @@ def from_detail(detail: pb.ErrorDetail, address: str) -> LightconeError:
     message = detail.message if detail.field in detail.message else f"{detail.field}: {detail.message}"
     error = _CLASSES.get(detail.status, LightconeError)(message, address=address, key=detail.key, txn_id=detail.txn_id)
     error.status, error.field, error.limit, error.retry_after_ms = detail.status, detail.field, detail.limit, detail.retry_after_ms
-    error.from_node = True
+    error.from_node, error._homes = True, tuple(detail.homes)
     return error

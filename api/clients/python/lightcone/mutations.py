@@ -82,6 +82,15 @@ def set_counter(key: Key, value: int) -> pb.Mutation:
     return pb.Mutation(assign=pb.Assign(key=to_key(key), type=pb.MERGE_TYPE_COUNTER, value=b"%d" % _int64(value, "value")))
 
 
+def add_element(key: Key, element: Data) -> pb.Mutation:
+    """Adds an element to a set. A commit can change one element of each set. `elements` decodes the value."""
+    return pb.Mutation(merge=pb.Merge(key=to_key(key), type=pb.MERGE_TYPE_SET, element=to_bytes(element, "element")))
+
+
+def remove_element(key: Key, element: Data) -> pb.Mutation:
+    return pb.Mutation(merge=pb.Merge(key=to_key(key), type=pb.MERGE_TYPE_SET, element=to_bytes(element, "element"), remove=True))
+
+
 def emit(topic: str, key: Key, payload: Data = b"", *, headers: Mapping[str, str] | None = None, not_before: Instant | None = None) -> pb.Mutation:
     """Adds an outbox message to a topic. Delivery is ordered per key."""
     if headers is not None and not (isinstance(headers, Mapping) and all(isinstance(text, (str, bytes)) for text in (*headers, *headers.values()))):

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import grpc
 
 from . import fork, fork_guard, liveness, probe
+from . import lightcone_pb2 as pb
 from .credentials import HOST, Credentials, Files
 from .errors import Cancelled
 from .runtime import Flag, Runtime
@@ -66,6 +67,7 @@ class Nodes:
         self.subscriptions: set["Subscription"] = set()  # to be flushed before closing
         self.newest = 0  # the largest timestamp of a commit or snapshot that was seen
         self.addresses = addresses
+        self.homes: dict[str, pb.HomeRef] = {}  # by bare name; an entry never changes
         self.round_trips: dict[str, float] = {}  # by address, in seconds
         self._credentials = credentials
         self._turn = 0
@@ -78,7 +80,7 @@ class Nodes:
     def clone(self) -> "Nodes":
         """Returns independent connections to the same cluster, starting at the current node."""
         other = Nodes(self.runtime, self.addresses, self._credentials)
-        other._turn = self._turn
+        other._turn, other.homes = self._turn, self.homes
         return other
 
     def observe(self, timestamp: int) -> None:

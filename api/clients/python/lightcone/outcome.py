@@ -26,16 +26,20 @@ def home_of(mutations: Sequence[pb.Mutation], conditions: Sequence[pb.Condition]
     return conditions[0].key if conditions else b""
 
 
-def _unknown(txn_id: bytes, key: bytes, cause: LightconeError) -> UnknownOutcome:
-    return UnknownOutcome(f"transaction {txn_id.hex()} may have been committed: {cause.message}", address=cause.address, key=key, txn_id=txn_id)
+def _unknown(call: Call, txn_id: bytes, key: bytes, cause: LightconeError) -> UnknownOutcome:
+    where = f" in {call.full_name}" if "@" in call.full_name else ""
+    error = UnknownOutcome(f"transaction {txn_id.hex()} may have been committed{where}: {cause.message}", address=cause.address, key=key,
+                           txn_id=txn_id)
+    error.keyspace = call.full_name
+    return error
 
 
 async def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
     """Returns the outcome of a transaction. One that has none is aborted for good, whatever is still on its way."""
-    request = wire.encode(pb.TxnStatusRequest(keyspace=call.keyspace, txn_id=txn_id, key=key, settle=True))
+    request = pb.TxnStatusRequest(keyspace=call.keyspace, txn_id=txn_id, key=key, settle=True)
     while True:
         try:
-            answer: pb.TxnStatusResponse = await call.once("TxnStatus", request)
+            answer: pb.TxnStatusResponse = await call.once("TxnStatus", wire.encode(call.addressed(request)))
             if answer.known:
                 return answer
             raise Unavailable("the transaction is prepared but not decided yet")
@@ -48,7 +52,7 @@ async def resolve(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse
     try:
         return await settle(call.sequel(), txn_id, key)
     except LightconeError as error:
-        raise _unknown(txn_id, key, error) from error
+        raise _unknown(call, txn_id, key, error) from error
 
 
 def without_doubt(error: LightconeError) -> LightconeError:
@@ -76,7 +80,11 @@ def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None 
     if outcome.result == pb.COMMIT_RESULT_COMMITTED:
         return outcome.timestamp
     if outcome.result == pb.COMMIT_RESULT_CONDITION_FAILED:
-        raise _condition_failed(outcome.failed_condition, getattr(outcome, "failed_key", b""), request)
+        error = _condition_failed(outcome.failed_condition, getattr(outcome, "failed_key", b""), request)
+        if elsewhere := getattr(outcome, "stock_elsewhere", 0):
+            error.stock_elsewhere = elsewhere
+            error.message += f"; other homes hold {elsewhere}"
+        raise error
     raise FailedPrecondition("the commit was rejected: a key holds a value of another type, or a range deletion covers too many keys")
 
 
@@ -90,7 +98,7 @@ async def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> Out
             raise
         home = home_of(request.mutations, request.conditions)
         if not may_settle:
-            raise _unknown(request.txn_id, home, error) from error
+            raise _unknown(call, request.txn_id, home, error) from error
         outcome = await resolve(call, request.txn_id, home)
         if outcome.result == pb.COMMIT_RESULT_ABORTED:
             raise without_doubt(error) from None
@@ -107,4 +115,6 @@ async def increment(call: Call, request: pb.CommitRequest) -> int:
             response = await call.sequel().ask("Commit", request)
     if isinstance(response, pb.CommitResponse) and response.counters:
         return int(response.counters[0].value)
-    raise UnknownOutcome("the increment was applied, but its result was lost", key=home_of(request.mutations), txn_id=request.txn_id)
+    lost = UnknownOutcome("the increment was applied, but its result was lost", key=home_of(request.mutations), txn_id=request.txn_id)
+    lost.keyspace = call.full_name
+    raise lost

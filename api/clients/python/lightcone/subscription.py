@@ -227,8 +227,8 @@ class Subscription:
                 with self._monitor:
                     self._leases.on_connect(time.monotonic())
                     answers = self._leases.outgoing(time.monotonic(), _ANSWERS_MAX)
-                    stream.send(pb.SubscribeRequest(keyspace=call.keyspace, topic=self._topic, room=1 if self._is_leaving else self._room,
-                                                    confirm=True, answers=answers))
+                    stream.send(call.addressed(pb.SubscribeRequest(keyspace=call.keyspace, topic=self._topic, confirm=True, answers=answers,
+                                                                   room=1 if self._is_leaving else self._room)))
                     self._stream = stream
                     self._flush()
                 while (response := await stream.receive(call.patience() + HEARTBEAT)) is not None:

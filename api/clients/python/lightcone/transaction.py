@@ -46,6 +46,12 @@ class BaseTransaction:
     def set_counter(self, key: Key, value: int) -> None:
         self._write(mutations.set_counter(key, value))
 
+    def add_element(self, key: Key, element: Data) -> None:
+        self._write(mutations.add_element(key, element))
+
+    def remove_element(self, key: Key, element: Data) -> None:
+        self._write(mutations.remove_element(key, element))
+
     def emit(self, topic: str, key: Key, payload: Data = b"", *, headers: Mapping[str, str] | None = None, not_before: Instant | None = None) -> None:
         self._write(mutations.emit(topic, key, payload, headers=headers, not_before=not_before))
 
@@ -69,7 +75,7 @@ class Transaction(BaseTransaction):
 
 def _drop_optimization(history: History, attempt: Attempt) -> bool:
     """Merged reads and automatic locks can exceed a limit or grant that the application's own calls would not. Returns whether to retry."""
-    if not isinstance(attempt.failure, (InvalidArgument, PermissionDenied, ResourceExhausted)) or attempt.is_commit_sent:
+    if not isinstance(attempt.failure, (InvalidArgument, PermissionDenied, ResourceExhausted)) or attempt.is_commit_sent or attempt.failure._homes:
         return False
     if attempt.has_merged_reads:
         history.merges_reads = False

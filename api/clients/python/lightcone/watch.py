@@ -9,6 +9,7 @@ from .call import HEARTBEAT, Call
 from .cursor import Resumable
 from .errors import Cancelled, LightconeError, NotSupported
 from .facade import blocking
+from .homes import Other, others_of
 from .runtime_threads import run
 
 
@@ -23,6 +24,7 @@ class Change(_Triple):
     expires_at = 0  # a timestamp; 0 = never
     expired = False  # the deletion is an expiry
     old_value: bytes | None = None  # with `old_values`, if the key existed
+    others: tuple[Other, ...] = ()  # as in Row
 
 
 Batch = tuple[list[Change], int]
@@ -36,6 +38,8 @@ def _change_of(event: pb.Change) -> Change:
         change.expired = True
     if event.HasField("old") and event.old.found:
         change.old_value = event.old.value
+    if event.others:
+        change.others = others_of(event.others)
     return change
 
 

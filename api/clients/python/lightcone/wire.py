@@ -24,6 +24,10 @@ _METHODS = {method: (f"/lightcone.v1.{service}/{method}", getattr(pb, f"{method}
 _FAILURES = (grpc.RpcError, ReadTimeout, ConnectionAbortedError, ValueError)  # Blocking gRPC raises ValueError on a closed channel.
 
 
+def is_admin(method: str) -> bool:
+    return method in _SERVICES["Admin"]
+
+
 def encode(request: Any) -> bytes:
     data: bytes = request.SerializeToString()
     if len(data) > _MESSAGE_MAX:
