@@ -52,6 +52,8 @@ struct node_erase {
 struct node_retain {
     uint32_t position;  // in the table: the next look begins behind it
     struct node_frontier *proposed;
+    uint64_t jump_us;    // how far unconfirmed time has jumped forward in this boot
+    uint64_t jumped_ns;  // when it last did
 };
 
 struct node_seal {
@@ -133,6 +135,7 @@ struct node_core {
     uint64_t offer_due_ns;           // when leaderships are offered again
 
     bool catalog_dirty;
+    uint64_t stored_version;  // of the stored copy of the catalog; 0 = there is none
     uint64_t opened_version;  // catalogue version up to which replicas were opened
     bool waits_for_catalog;   // a replica was not opened for a gap in it
     bool removal_waits;       // of a replica, for a flush

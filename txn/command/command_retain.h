@@ -53,6 +53,13 @@ struct command_journal {
     struct hlc_ts moved;
 };
 
+// Gaps in a home's log that do not count toward the age of outcomes (txn/apply/apply_gaps.h).
+struct command_gaps {
+    uint64_t older_us;  // 0 = there are none, and the rest is zero
+    uint64_t newer_us;
+    struct hlc_ts due;  // when the older gaps are dropped, and the newer ones replace them
+};
+
 // The frontier and the pins of a shard: the same on all replicas at one index.
 struct command_held {
     struct hlc_ts gc;
@@ -62,6 +69,7 @@ struct command_held {
     struct command_journal journal;
     struct hlc_ts merged;  // of the latest ABSORB that involved its keys
     bool ceded;            // the shard waits for its left neighbor to absorb it
+    struct command_gaps gaps;
 };
 void command_held_encode(struct codec_writer *w, const struct command_held *self);
 // Allocates the pins; the caller frees them, also after an error of the reader.
