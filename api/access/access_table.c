@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A prefix is a range of keys. The ranges of a user are sorted by keyspace and start, and those
 // that touch are joined, so one binary search finds the range around a key. Grants on all keyspaces
-// stand under keyspace 0, and take a second search.
+// stand under keyspace 0, and take a second search. Homes share the grants of their serial number.
 #include "api/access/access_table.h"
 
 #include "dataplane/base/assert.h"
@@ -95,7 +95,7 @@ static const struct access_span *range_from(const struct ranges *self, uint32_t 
 // The same over the keyspace's own grants and those on all keyspaces: the one that starts first.
 static const struct access_span *next_range(const struct ranges *self, uint32_t keyspace,
                                             struct slice key) {
-    const struct access_span *own = range_from(self, keyspace, key);
+    const struct access_span *own = range_from(self, shard_keyspace_serial(keyspace), key);
     const struct access_span *all = range_from(self, CATALOG_ALL_KEYSPACES, key);
     if (own == NULL || all == NULL) { return own != NULL ? own : all; }
     return slice_compare(own->start, all->start) <= 0 ? own : all;

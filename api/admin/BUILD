@@ -15,6 +15,8 @@ lightcone_cc_library(
         "admin_grant.c",
         "admin_heat.c",
         "admin_history.c",
+        "admin_homes.c",
+        "admin_homes.h",
         "admin_internal.h",
         "admin_keyspace.c",
         "admin_map.c",

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_convert.c - the catalogue's values as protobuf messages, in the memory of the call.
 
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_homes.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_recovery.h"
 
@@ -99,6 +99,12 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->deletion = admin__deletion(call, keyspace);
     out->retention_ms = keyspace->retention_ms;
     out->ttl_ms = keyspace->ttl_ms;
+    if (!shard_is_home(keyspace->id)) { return out; }
+    out->home = ADMIN_NEW(call, home);
+    out->home->keyspace = admin__base_name(call, keyspace);
+    out->home->number = shard_home_number(keyspace->id);
+    out->home->region = admin__text(call, keyspace->homes.regions[out->home->number]);
+    out->home->detached = keyspace->homes.detached;
     return out;
 }
 

@@ -3,6 +3,7 @@
 //
 // Each is answered when every node that can be heard goes by it.
 
+#include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
@@ -26,13 +27,18 @@ Lightcone__V1__Deletion *admin__deletion(struct admin_call *call,
     return out;
 }
 
+static bool has_name(const struct catalog_keyspace *keyspace, const char *name) {
+    return strcmp(keyspace->name, name) == 0 ||
+           slice_equal(catalog_base_name(keyspace), slice_from_string(name));
+}
+
 const struct catalog_keyspace *admin__deleted_last(const struct catalog *catalog,
                                                    const char *name) {
     const struct catalog_keyspace *last = NULL;
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
         if (keyspace->deletion.version > (last != NULL ? last->deletion.version : 0) &&
-            strcmp(keyspace->name, name) == 0) {
+            has_name(keyspace, name)) {
             last = keyspace;
         }
     }
@@ -49,18 +55,18 @@ static enum status find(struct admin_call *call, bool deleted, const struct cata
     *out = NULL;
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
-        const bool named = strcmp(keyspace->name, request->keyspace) == 0 ||
-                           (by_id && request->keyspace[0] == '\0');
+        const bool named =
+            has_name(keyspace, request->keyspace) || (by_id && request->keyspace[0] == '\0');
         if (!named || (by_id && keyspace->id != request->keyspace_id)) { continue; }
         if (catalog_keyspace_is_deleted(keyspace) != deleted) {
             other_kind = true;
         } else if (*out == NULL) {
             *out = keyspace;
-        } else {
+        } else if (shard_keyspace_serial((*out)->id) != shard_keyspace_serial(keyspace->id)) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
                            "several deleted keyspaces have this name: give the id (--id) from "
                            "`lightcone keyspace list --deleted`; the most recently deleted is %u",
-                           admin__deleted_last(catalog, keyspace->name)->id);
+                           admin__deleted_last(catalog, request->keyspace)->id);
         }
     }
     if (*out != NULL) { return STATUS_OK; }
@@ -98,6 +104,13 @@ static enum status make_command(struct admin_call *call, struct retiring *self, 
     const struct catalog_keyspace *keyspace = NULL;
     enum status st = find(call, !deletes, &keyspace, err);
     if (keyspace == NULL || st != STATUS_OK) { return st; }
+    if (shard_is_home(keyspace->id) &&
+        !slice_equal(catalog_base_name(keyspace), slice_from_string(request->keyspace))) {
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "homes are deleted and restored together: specify %s, or remove one home with `keyspace alter --homes`",
+            admin__base_name(call, keyspace));
+    }
     self->before = admin__keyspace(call, keyspace);
     command->keyspace = keyspace->id;
     command->deletion.version = deletes ? keyspace->version : keyspace->deletion.version;
@@ -105,7 +118,8 @@ static enum status make_command(struct admin_call *call, struct retiring *self, 
     st = admin__access_by(call, request->by, command->deletion.by, err);
     if (st != STATUS_OK) { return st; }
     st = admin__take_text("new_name",
-                          request->new_name[0] != '\0' ? request->new_name : keyspace->name,
+                          request->new_name[0] != '\0' ? request->new_name
+                                                       : admin__base_name(call, keyspace),
                           command->name, CATALOG_KEYSPACE_NAME_SIZE_MAX + 1, err);
     if (st != STATUS_OK) { return st; }
     return catalog_retire_check(node_core_catalog(admin__core(call)), command, err);

@@ -2,19 +2,21 @@
 // admin_grant.c - grants are added, removed and listed.
 
 #include "api/admin/admin_access.h"
+#include "api/admin/admin_homes.h"
 
 #include <string.h>
 
 static Lightcone__V1__Grant *grant_of(struct admin_call *call, const struct catalog_grant *grant) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), grant->keyspace);
+        catalog_keyspace_by_id(catalog, catalog_siblings(catalog, grant->keyspace).keyspaces[0]);
     Lightcone__V1__Grant *out = ADMIN_NEW(call, grant);
     out->id = grant->id;
     out->user = admin__text(call, grant->user);
     out->role = (Lightcone__V1__Role)grant->role;
     out->keyspace_id = grant->keyspace;
     if (keyspace != NULL) {
-        out->keyspace = admin__text(call, keyspace->name);
+        out->keyspace = admin__base_name(call, keyspace);
         out->keyspace_deleted = catalog_keyspace_is_deleted(keyspace);
     } else if (grant->keyspace == CATALOG_ALL_KEYSPACES && grant->role <= CATALOG_ROLE_WRITER) {
         out->keyspace = admin__text(call, "*");
@@ -78,13 +80,13 @@ static enum status take_scope(struct admin_call *call, struct catalog_grant *out
     out->prefix_size = (uint32_t)request->prefix.len;
     if (out->prefix_size > 0) { memcpy(out->prefix, request->prefix.data, out->prefix_size); }
     if (strcmp(request->keyspace, "*") == 0) { return STATUS_OK; }
-    const struct catalog_keyspace *keyspace = catalog_keyspace_by_name(
+    const struct catalog_keyspace *keyspace = catalog_keyspace_or_home(
         node_core_catalog(admin__core(call)), slice_from_string(request->keyspace));
     if (keyspace == NULL) {
         return err_set(err, STATUS_NOT_FOUND, "there is no keyspace \"%.64s\"", request->keyspace);
     }
-    out->keyspace = keyspace->id;
-    return STATUS_OK;
+    out->keyspace = shard_keyspace_serial(keyspace->id);
+    return admin__check_all_homes(keyspace, request->keyspace, "grants", err);
 }
 
 static void reply_added(struct admin_call *call) {

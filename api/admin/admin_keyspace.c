@@ -6,6 +6,7 @@
 // client's next call finds it, through whichever node it goes.
 
 #include "api/admin/admin_fence.h"
+#include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/node/node_operations.h"
@@ -34,8 +35,11 @@ static void reply_created(struct admin_call *call, const struct fence_result *ma
     }
     Lightcone__V1__KeyspaceCreateResponse response = LIGHTCONE__V1__KEYSPACE_CREATE_RESPONSE__INIT;
     response.keyspace = admin__keyspace(call, keyspace);
-    response.warnings =
-        admin__keyspace_warnings(call, keyspace, request->policy != NULL, &response.n_warnings);
+    response.homes = admin__homes(call, keyspace->id, &response.n_homes);
+    response.warnings = request->everywhere
+                            ? admin__home_warnings(call, keyspace->id, &response.n_warnings)
+                            : admin__keyspace_warnings(call, keyspace, request->policy != NULL,
+                                                       &response.n_warnings);
     if (marked != NULL && marked->skipped > 0) {
         admin__add_warning(call, &response.warnings, &response.n_warnings,
                            "a shard did not respond, so reads from it at earlier timestamps will "
@@ -48,7 +52,8 @@ static void reply_created(struct admin_call *call, const struct fence_result *ma
 static void mark_creation(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct catalog_keyspace *keyspace = keyspace_here(call);
-    if (keyspace == NULL || admin__deleted_last(catalog, keyspace->name) == NULL ||
+    if (keyspace == NULL || shard_is_home(keyspace->id) ||
+        admin__deleted_last(catalog, keyspace->name) == NULL ||
         catalog_cluster_version(catalog) < CLUSTER_VERSION_FENCE) {
         reply_created(call, NULL);
         return;
@@ -107,24 +112,27 @@ static bool has_room_for(struct admin_call *call, const struct catalog_create_ke
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         size += bytes_slice(shard->start).size + bytes_slice(shard->end).size;
     }
+    // Homes may be added later.
+    const size_t copies = command->homes[0] != '\0' ? SHARD_HOMES_MAX : 1;
     for (uint32_t i = 0; i < command->split_count; i++) {
-        size += 2 * command->splits[i].size;
+        size += copies * 2 * command->splits[i].size;
     }
     return size <= ADMIN_BORDERS_SIZE_MAX;
 }
 
-static void list_unfit(struct node_core *core, struct catalog_create_keyspace *command) {
+uint32_t admin__unfit_nodes(struct admin_call *call, struct node_id out[CATALOG_NODES_MAX]) {
+    struct node_core *core = admin__core(call);
     const struct catalog *catalog = node_core_catalog(core);
     const struct operations *operations = node_core_operations(core);
     if (operations == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_PLACED_CREATION) {
-        return;
+        return 0;
     }
+    uint32_t count = 0;
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct node_id node = catalog_node_at(catalog, i)->id;
-        if (operations_is_unfit(operations, node)) {
-            command->unfit[command->unfit_count++] = node;
-        }
+        if (operations_is_unfit(operations, node)) { out[count++] = node; }
     }
+    return count;
 }
 
 static void send_creation(struct admin_call *call) {
@@ -136,7 +144,7 @@ static void send_creation(struct admin_call *call) {
         admin__fail(call, err.status, NULL, err.message);
         return;
     }
-    list_unfit(admin__core(call), command);
+    command->unfit_count = admin__unfit_nodes(call, command->unfit);
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     catalog_create_keyspace_encode(&w, command);
@@ -149,13 +157,18 @@ static void send_creation(struct admin_call *call) {
     admin__propose(call, created);
 }
 
+static bool has_all_nodes(struct admin_call *call) {
+    return operations_count_nodes(node_core_catalog(admin__core(call)), "") >=
+           node_expected_count(call->admin->node);
+}
+
 // The catalogue places replicas on the nodes that are registered; to add more later costs a move.
 static bool has_nodes(struct admin_call *call) {
     const struct catalog_create_keyspace *command = call->progress;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     return operations_count_nodes(catalog, command->policy.allowed) >=
                catalog_creation_voters(command) ||
-           operations_count_nodes(catalog, "") >= node_expected_count(call->admin->node);
+           has_all_nodes(call);
 }
 
 static enum status take_policy(const Lightcone__V1__Policy *given,
@@ -170,7 +183,7 @@ static enum status take_policy(const Lightcone__V1__Policy *given,
 
 // LIMIT: protobuf-c ends a text at its first NUL byte, so a name with one in it is taken up to
 // there.
-void admin__keyspace_create(struct admin_call *call) {
+static void create(struct admin_call *call) {
     const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
     struct catalog_create_keyspace command = {.replicas = request->replicas,
                                               .shard_count = request->shard_count,
@@ -199,6 +212,9 @@ void admin__keyspace_create(struct admin_call *call) {
     command.splits = splits;
     struct err err;
     enum status st = take_policy(request->policy, &command, &err);
+    if (st == STATUS_OK && request->everywhere) {
+        st = admin__take_homes(call, request->homes, command.homes, &err);
+    }
     if (st == STATUS_OK) {
         st = catalog_creation_check(node_core_catalog(admin__core(call)), &command, &err);
     }
@@ -213,6 +229,17 @@ void admin__keyspace_create(struct admin_call *call) {
     }
     call->progress = memcpy(admin__alloc(call, sizeof(command)), &command, sizeof(command));
     admin__wait_before(call, has_nodes, send_creation);
+}
+
+void admin__keyspace_create(struct admin_call *call) {
+    const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
+    if (request->everywhere) {
+        admin__wait_before(call, has_all_nodes, create);
+    } else if (request->homes[0] != '\0') {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "homes", "requires `everywhere`");
+    } else {
+        create(call);
+    }
 }
 
 void admin__keyspace_list(struct admin_call *call) {
@@ -236,7 +263,9 @@ const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const
     const struct catalog_keyspace *keyspace =
         name[0] == '\0' ? catalog_keyspace_shown(catalog, id)
                         : catalog_keyspace_by_name(catalog, slice_from_string(name));
-    if (keyspace == NULL) { admin__not_found(call, "keyspace", "keyspace", name); }
+    if (keyspace == NULL && !admin__refuse_base_name(call, name)) {
+        admin__not_found(call, "keyspace", "keyspace", name);
+    }
     return keyspace;
 }
 

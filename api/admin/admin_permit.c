@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/admin/admin_permit.h"
 
+#include "controlplane/catalog/catalog_homes.h"
+
 const struct catalog_keyspace *admin__keyspace_granted(struct admin_call *call, const char *name,
                                                        uint32_t id) {
     if (name[0] != '\0') {
         const struct catalog_keyspace *named =
-            catalog_keyspace_by_name(node_core_catalog(admin__core(call)), slice_from_string(name));
+            catalog_keyspace_or_home(node_core_catalog(admin__core(call)), slice_from_string(name));
         id = named != NULL ? named->id : 0;
     }
     struct access_view view;

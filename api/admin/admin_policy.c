@@ -2,6 +2,7 @@
 // admin_policy.c - the policy of a keyspace is shown and changed, and its retention, ttl and name.
 
 #include "api/admin/admin_fence.h"
+#include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
 
@@ -89,7 +90,7 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
     if (request->ttl_ms != 0 || request->no_ttl) { out->sets |= CATALOG_ALTER_TTL; }
     if (request->name[0] == '\0') { return STATUS_OK; }
     out->sets |= CATALOG_ALTER_NAME;
-    const struct catalog_keyspace *holder = catalog_keyspace_by_name(
+    const struct catalog_keyspace *holder = catalog_keyspace_or_home(
         node_core_catalog(admin__core(call)), slice_from_string(request->name));
     out->replaced = request->replace && holder != NULL ? holder->id : 0;
     out->deletion.since = hlc_from_wall(node_core_wall_us(admin__core(call)));
@@ -111,7 +112,10 @@ static void reply(struct admin_call *call) {
     Lightcone__V1__KeyspaceAlterResponse response = LIGHTCONE__V1__KEYSPACE_ALTER_RESPONSE__INIT;
     response.keyspace = admin__keyspace(call, keyspace);
     response.catalog_version = call->version;
-    if (request->policy != NULL) {
+    response.homes = admin__homes(call, keyspace->id, &response.n_homes);
+    if (request->policy != NULL && response.n_homes > 0) {
+        response.warnings = admin__home_warnings(call, keyspace->id, &response.n_warnings);
+    } else if (request->policy != NULL) {
         response.warnings = admin__keyspace_warnings(call, keyspace, true, &response.n_warnings);
     }
     admin__add_swap_warnings(call, &response);
@@ -120,7 +124,7 @@ static void reply(struct admin_call *call) {
 
 void admin__keyspace_alter(struct admin_call *call) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace = admin__keyspace_or_home(call, request->keyspace);
     if (keyspace == NULL) { return; }
     struct catalog_alter_keyspace command = {.keyspace = keyspace->id};
     struct err err;
@@ -128,6 +132,10 @@ void admin__keyspace_alter(struct admin_call *call) {
     if (st == STATUS_OK && (request->policy != NULL || command.sets == 0)) {
         st = admin__take_policy(request->policy, &command, &err);
     }
+    if (st == STATUS_OK && (command.sets & (CATALOG_ALTER_RETENTION | CATALOG_ALTER_NAME)) != 0) {
+        st = admin__check_all_homes(keyspace, request->keyspace, "name and retention", &err);
+    }
+    if (strcmp(keyspace->name, request->keyspace) != 0) { command.sets |= CATALOG_ALTER_ALL_HOMES; }
     if (st == STATUS_OK) {
         st = catalog_alter_keyspace_check(node_core_catalog(admin__core(call)), &command, &err);
     }

@@ -240,7 +240,7 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
         warn(self, "pending outbox messages, transaction outcomes, locks and history remain in the "
                    "replaced keyspace");
         copy_topics(call);
-    } else if (renames && (restored || request->replace)) {
+    } else if (renames && !shard_is_home(command->keyspace) && (restored || request->replace)) {
         set_floor(self);
     } else {
         struct codec_writer w = codec_rewrite(&call->payload);

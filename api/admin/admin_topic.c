@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topics are created and altered as keyspaces are created: the answer waits until every node that
 // can be heard knows.
+#include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/node/node_topic_deletion.h"
 #include "dataplane/loop/clock.h"
@@ -30,6 +31,18 @@ uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace 
     return id;
 }
 
+// NULL: the call has failed.
+static const struct catalog_keyspace *keyspace_to_change(struct admin_call *call,
+                                                         const char *name) {
+    const struct catalog_keyspace *keyspace = admin__keyspace_or_home(call, name);
+    struct err err;
+    if (keyspace == NULL ||
+        admin__failed(call, admin__check_all_homes(keyspace, name, "topics", &err), &err)) {
+        return NULL;
+    }
+    return keyspace;
+}
+
 // Returns the version at which this node's catalogue has the topic; 0 = it has not heard of it.
 static uint64_t version_here(struct admin_call *call) {
     const Lightcone__V1__TopicCreateRequest *request = (const void *)call->request;
@@ -53,7 +66,11 @@ static void reply_created(struct admin_call *call) {
         return;
     }
     Lightcone__V1__TopicCreateResponse response = LIGHTCONE__V1__TOPIC_CREATE_RESPONSE__INIT;
-    response.topic = topic_of(call, admin__keyspace_of(call, request->keyspace, 0), request->name);
+    const struct catalog_keyspace *keyspace =
+        admin__keyspace_of(call, "", (uint32_t)call->result_id);
+    if (keyspace == NULL) { return; }
+    response.topic = topic_of(call, keyspace, request->name);
+    response.topic->keyspace = request->keyspace;
     admin__reply(call, &response.base);
 }
 
@@ -64,7 +81,7 @@ static void created(struct router_call *router, const struct router_result *resu
 
 void admin__topic_create(struct admin_call *call) {
     const Lightcone__V1__TopicCreateRequest *request = (const void *)call->request;
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace = keyspace_to_change(call, request->keyspace);
     if (keyspace == NULL) { return; }
     const struct catalog_create_topic command = {keyspace->id, slice_from_string(request->name)};
     struct err err;
@@ -85,14 +102,20 @@ void admin__topic_list(struct admin_call *call) {
     const Lightcone__V1__TopicListRequest *request = (const void *)call->request;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const bool all = request->keyspace[0] == '\0';
-    const struct catalog_keyspace *named =
-        all ? NULL : admin__keyspace_granted(call, request->keyspace, 0);
-    if (!all && named == NULL) { return; }
-    const uint32_t count = all ? catalog_keyspace_count(catalog) : 1;
+    struct shard_homes named = catalog_homes_named(catalog, slice_from_string(request->keyspace));
+    if (!all) {
+        const struct catalog_keyspace *first = admin__keyspace_granted(
+            call, named.count > 0 ? "" : request->keyspace, named.keyspaces[0]);
+        if (first == NULL) { return; }
+        if (named.count == 0) { named = (struct shard_homes){1, {first->id}}; }
+    }
+    const uint32_t count = all ? catalog_keyspace_count(catalog) : named.count;
     Lightcone__V1__TopicListResponse response = LIGHTCONE__V1__TOPIC_LIST_RESPONSE__INIT;
     response.topics = admin__alloc(call, sizeof(*response.topics) * CATALOG_TOPICS_MAX * count);
     for (uint32_t i = 0; i < count; i++) {
-        const struct catalog_keyspace *keyspace = all ? catalog_keyspace_at(catalog, i) : named;
+        const struct catalog_keyspace *keyspace =
+            all ? catalog_keyspace_at(catalog, i)
+                : catalog_keyspace_by_id(catalog, named.keyspaces[i]);
         if (catalog_keyspace_is_deleted(keyspace) || !admin__shows(call, keyspace->id)) {
             continue;
         }
@@ -114,15 +137,16 @@ static void reply_altered(struct admin_call *call) {
         return;
     }
     Lightcone__V1__TopicAlterResponse response = LIGHTCONE__V1__TOPIC_ALTER_RESPONSE__INIT;
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace = keyspace_to_change(call, request->keyspace);
     if (keyspace == NULL || admin__topic_of(call, keyspace, request->name) == 0) { return; }
     response.topic = topic_of(call, keyspace, request->name);
+    response.topic->keyspace = request->keyspace;
     admin__reply(call, &response.base);
 }
 
 void admin__topic_alter(struct admin_call *call) {
     const Lightcone__V1__TopicAlterRequest *request = (const void *)call->request;
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace = keyspace_to_change(call, request->keyspace);
     if (keyspace == NULL) { return; }
     struct catalog_alter_topic command = {keyspace->id,
                                           catalog_topic(keyspace, slice_from_string(request->name)),
@@ -219,7 +243,7 @@ static void delete_if_empty(struct admin_call *call) {
 
 void admin__topic_delete(struct admin_call *call) {
     const Lightcone__V1__TopicDeleteRequest *request = (const void *)call->request;
-    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace = keyspace_to_change(call, request->keyspace);
     if (keyspace == NULL) { return; }
     const struct catalog_delete_topic command = {
         keyspace->id, .topic = admin__topic_of(call, keyspace, request->name)};
@@ -235,7 +259,9 @@ void admin__topic_delete(struct admin_call *call) {
     } else {
         struct deletion *self = call->progress = admin__alloc(call, sizeof(*self));
         self->call = call;
-        node_topic_deletion_init(&self->steps, command.keyspace, command.topic);
+        node_topic_deletion_init_homes(
+            &self->steps, catalog_siblings(node_core_catalog(admin__core(call)), command.keyspace),
+            command.topic);
         delete_if_empty(call);
     }
 }

@@ -2,6 +2,7 @@
 // Changes the policy, the retention, the ttl or the name of a keyspace; the cluster does the rest.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/homes.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/lifetime.h"
@@ -66,13 +67,16 @@ static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRe
     enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
     const Lightcone__V1__KeyspaceAlterResponse *response = (const void *)message;
-    if (!is_as_asked(request, response->keyspace)) {
+    if (response->n_homes > 0) {
+        exit = homes_report(cli, response->homes, response->n_homes, response->warnings,
+                            response->n_warnings);
+    } else if (!is_as_asked(request, response->keyspace)) {
         exit =
             cli_fail_text(cli, STATUS_NOT_SUPPORTED, "the node is running an older release", NULL);
     } else {
         exit = policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
+        if (exit == CLI_OK) { report(cli, response->keyspace); }
     }
-    if (exit == CLI_OK) { report(cli, response->keyspace); }
     protobuf_c_message_free_unpacked(message, NULL);
     return exit;
 }

@@ -5,6 +5,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/formats/rows_file.h"
 #include "api/cli/formats/sample.h"
+#include "api/cli/homes.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/lifetime.h"
@@ -182,9 +183,17 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
     cli_print_json(cli, object);
 }
 
-// A node of a former release would pass over the ttl, and make a keyspace without it.
-static enum status check_version(const struct session *session, uint64_t ttl_ms, struct err *err) {
-    if (ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) { return STATUS_OK; }
+// A node of a former release would ignore these fields, and create the keyspace anyway.
+static enum status check_version(const struct session *session,
+                                 const Lightcone__V1__KeyspaceCreateRequest *request,
+                                 struct err *err) {
+    if (request->everywhere && session->cluster_version < CLUSTER_VERSION_HOMES) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "--everywhere requires cluster version 11: run `lightcone cluster upgrade`");
+    }
+    if (request->ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) {
+        return STATUS_OK;
+    }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "--ttl requires cluster version 10: run `lightcone cluster upgrade`");
 }
@@ -217,12 +226,17 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     request.splits = splits;
     request.n_splits = cuts->count;
     request.ttl_ms = ttl_ms;
+    request.everywhere = args_flag(&cli->args, "everywhere");
+    if (args_has(&cli->args, "homes")) { request.homes = (char *)args_text(&cli->args, "homes"); }
     Lightcone__V1__Policy policy;
     request.policy = policy_from_options(cli, &policy);
-    if (check_version(&session, ttl_ms, &err) != STATUS_OK ||
+    if (check_version(&session, &request, &err) != STATUS_OK ||
         lc_admin_keyspace_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err,
                             err.status == STATUS_ALREADY_EXISTS ? "lightcone keyspace list" : NULL);
+    } else if (response->n_homes > 0) {
+        exit = homes_report(cli, response->homes, response->n_homes, response->warnings,
+                            response->n_warnings);
     } else {
         exit = follow_policy(cli, request.policy, response);
         if (exit != CLI_OK && cli->format != CLI_JSON) {
@@ -237,6 +251,10 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
 }
 
 static enum cli_exit run_create(struct cli *cli) {
+    const char *homes = args_text(&cli->args, "homes");
+    if (homes != NULL && (homes[0] == '\0' || !args_flag(&cli->args, "everywhere"))) {
+        return cli_usage(cli, "--homes requires --everywhere and at least one region");
+    }
     struct cuts cuts = {0};
     enum cli_exit exit = find_cuts(cli, &cuts);
     if (exit == CLI_OK) { exit = create(cli, &cuts, lifetime_ttl(cli).amount); }
@@ -261,6 +279,13 @@ static const struct args_option create_options[] = {
          "number of replicas per shard; must be odd (default 3, or 1 with fewer than three nodes)",
      .number_min = 1,
      .number_max = 7},
+    {.name = "everywhere",
+     .kind = ARGS_FLAG,
+     .help = "create an active-active keyspace, in which each region commits to its own home"},
+    {.name = "homes",
+     .kind = ARGS_TEXT,
+     .placeholder = "A,B",
+     .help = "with --everywhere: up to 8 regions that get a home (default all)"},
     POLICY_OPTIONS,
     LIFETIME_TTL_OPTION(
         "default TTL for puts; not for counters, sets or registers (default never)"),
@@ -297,6 +322,7 @@ const struct cli_command commands_keyspace_create = {
         "  lightcone keyspace create words --split-at g --split-at p\n"
         "  lightcone keyspace create sessions --ttl 30m\n"
         "  lightcone keyspace create orders --regions eu-west --survive zone --wait\n"
+        "  lightcone keyspace create carts --everywhere\n"
         "  apt-cache dumpavail | lightcone keyspace create packages --shards 8 --sample -\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -12,6 +12,8 @@ lightcone_cc_library(
         "catalog_command.c",
         "catalog_delta.c",
         "catalog_homes.c",
+        "catalog_homes_change.c",
+        "catalog_homes_rules.c",
         "catalog_internal.h",
         "catalog_keyspace.c",
         "catalog_machine.c",

@@ -392,7 +392,7 @@ static bool catalog_keyspaces_are_sound(const struct catalog *self) {
     for (uint32_t i = 0; i < self->keyspace_count; i++) {
         const struct catalog_keyspace *keyspace = &self->keyspaces[i];
         struct slice name = slice_from_string(keyspace->name);
-        if (keyspace->id >= self->next_keyspace) { return false; }
+        if (shard_keyspace_serial(keyspace->id) >= self->next_keyspace) { return false; }
         if (i > 0 && self->keyspaces[i - 1].id >= keyspace->id) { return false; }
         const bool named = catalog_keyspace_by_name(self, name) == keyspace;
         if (named == catalog_keyspace_is_deleted(keyspace)) { return false; }

@@ -100,7 +100,9 @@ static enum status add_grant(struct catalog *self, const struct catalog_grant *g
                              struct catalog_receipt *receipt, struct err *err) {
     struct catalog__access *access = &self->access;
     if (grant->keyspace != CATALOG_ALL_KEYSPACES &&
-        catalog_keyspace_shown(self, grant->keyspace) == NULL) {
+        (shard_is_home(grant->keyspace) ||
+         catalog_keyspace_shown(self, catalog_siblings(self, grant->keyspace).keyspaces[0]) ==
+             NULL)) {
         return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
     }
     const struct catalog_grant *held = grant_like(access, grant);

@@ -154,6 +154,9 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
     if (command->kind == CATALOG_DELETE_TOPIC) {
         return catalog__apply_delete_topic(self, &command->delete_topic, err);
     }
+    if (command->kind == CATALOG_SET_HOMES) {
+        return catalog__apply_set_homes(self, &command->set_homes, err);
+    }
     if (command->kind == CATALOG_REBUILD) {
         return catalog__apply_rebuild(self, &command->rebuild, err);
     }

@@ -17,7 +17,7 @@ enum {
     PORT_DIGITS_MAX = 5,
     RESULT_DETAIL_SIZE_MAX = ERR_MESSAGE_SIZE,
     CREATE_TTL_MARK = 1,        // behind the splits: a default ttl follows
-    CREATE_PLACEMENT_MARK = 2,  // instead: a default ttl or 0, a policy and the unfit nodes
+    CREATE_PLACEMENT_MARK = 2,  // instead: a default ttl or 0, a policy, unfit nodes, any homes
 };
 
 // --- Encoding -----------------------------------------------------------------------------------
@@ -53,10 +53,8 @@ void catalog_create_keyspace_encode(struct codec_writer *w,
     codec_put_varint(w, self->ttl_ms);
     if (!placed) { return; }
     catalog__policy_encode(w, &self->policy);
-    codec_put_varint(w, self->unfit_count);
-    for (uint32_t i = 0; i < self->unfit_count; i++) {
-        codec_put_u32(w, self->unfit[i].v);
-    }
+    catalog__put_nodes(w, self->unfit, self->unfit_count);
+    if (self->homes[0] != '\0') { catalog__put_text(w, self->homes, sizeof(self->homes)); }
 }
 
 void catalog_raise_version_encode(struct codec_writer *w,
@@ -81,10 +79,10 @@ static void catalog_raise_version_decode(struct codec_reader *r,
 
 static void decode_placement(struct codec_reader *r, struct catalog_create_keyspace *out) {
     catalog__policy_decode(r, &out->policy);
-    const uint64_t count = codec_get_count(r, sizeof(uint32_t));
-    if (count > CATALOG_NODES_MAX) { codec_fail(r); }
-    for (uint64_t i = 0; i < count && r->status == STATUS_OK; i++) {
-        out->unfit[out->unfit_count++].v = codec_get_u32(r);
+    out->unfit_count = catalog__get_nodes(r, out->unfit);
+    if (r->status == STATUS_OK && codec_remaining(r) > 0) {
+        catalog__get_text(r, out->homes, sizeof(out->homes));
+        if (out->homes[0] == '\0') { codec_fail(r); }
     }
     if (!catalog__is_placed_creation(out)) { codec_fail(r); }
 }
@@ -153,6 +151,8 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
         catalog__retire_decode(&r, &out->retire);
     } else if (kind == CATALOG_RECOVER_SHARD) {
         catalog__recover_decode(&r, &out->recover);
+    } else if (kind == CATALOG_SET_HOMES) {
+        catalog__set_homes_decode(&r, &out->set_homes);
     } else if (kind == CATALOG_REBUILD) {
         catalog__rebuild_decode(&r, &out->rebuild);
     } else if (kind == CATALOG_CHANGE_ACCESS) {

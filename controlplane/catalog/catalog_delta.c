@@ -188,7 +188,8 @@ static void catalog_delta_keyspace(struct catalog *self, const struct catalog *s
     const struct catalog_keyspace *named =
         catalog_keyspace_by_name(seen, slice_from_string(keyspace.name));
     if ((held != named && !is_shrinking(seen, head)) ||
-        !catalog_delta_fits(head, keyspace.version, keyspace.id < head->next_keyspace)) {
+        !catalog_delta_fits(head, keyspace.version,
+                            shard_keyspace_serial(keyspace.id) < head->next_keyspace)) {
         codec_fail(r);
         return;
     }

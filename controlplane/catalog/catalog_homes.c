@@ -4,7 +4,6 @@
 #include "controlplane/catalog/catalog_homes.h"
 
 #include "controlplane/catalog/catalog_internal.h"
-#include "dataplane/base/minmax.h"
 
 #include <string.h>
 
@@ -62,10 +61,7 @@ const struct catalog_keyspace *catalog_keyspace_or_home(const struct catalog *se
 }
 
 uint64_t catalog_siblings_version(const struct catalog *self, uint32_t keyspace) {
-    const struct shard_homes siblings = catalog_siblings(self, keyspace);
-    uint64_t version = 0;
-    for (uint32_t i = 0; i < siblings.count; i++) {
-        version = max_u64(version, catalog_keyspace_by_id(self, siblings.keyspaces[i])->version);
-    }
-    return version;
+    const struct catalog_keyspace *first =
+        catalog_keyspace_by_id(self, catalog_siblings(self, keyspace).keyspaces[0]);
+    return first != NULL ? first->version : 0;
 }

@@ -106,6 +106,8 @@ void catalog__reset(struct catalog *self);
 void catalog__put_text(struct codec_writer *w, const char *text, size_t size);
 // Fills `size` bytes, padded with NULs; an embedded NUL or a text that does not fit is corrupt.
 void catalog__get_text(struct codec_reader *r, char *out, size_t size);
+void catalog__put_nodes(struct codec_writer *w, const struct node_id *nodes, uint32_t count);
+uint32_t catalog__get_nodes(struct codec_reader *r, struct node_id out[CATALOG_NODES_MAX]);
 // What a node says of itself: everything but state and version.
 void catalog__put_node_self(struct codec_writer *w, const struct catalog_node *node);
 void catalog__get_node_self(struct codec_reader *r, struct catalog_node *out);
@@ -147,6 +149,7 @@ struct catalog__command {
     struct catalog_set_state set_state;
     struct catalog_alter_keyspace alter_keyspace;
     struct catalog_retire retire;
+    struct catalog_set_homes set_homes;
     struct catalog_recover recover;
     struct catalog__rebuild rebuild;
     struct catalog_access_change access;
@@ -212,6 +215,11 @@ void catalog__steer_shard(struct catalog *self, const struct shard_descriptor *s
                           const struct catalog_place_shard *place);
 void catalog__policy_encode(struct codec_writer *w, const struct catalog_policy *policy);
 void catalog__policy_decode(struct codec_reader *r, struct catalog_policy *out);
+// Returns the name at *list, and moves *list past its comma; to NULL after the last name.
+struct slice catalog__next_region(const char **list);
+// Checks a list of regions, each of which must be in `within` unless that is empty.
+NODISCARD enum status catalog__check_regions(const char *field, const char *list,
+                                             const char *within, struct err *err);
 // After a PLACE_SHARD: a former read region that gets a learner by hand keeps its learners.
 void catalog__note_manual_learners(struct catalog *self, const struct catalog_place_shard *place);
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out);
@@ -227,6 +235,8 @@ void catalog__removals_decode(struct codec_reader *r, struct catalog__removals *
 void catalog__take_removals(struct catalog *self, struct catalog__removals *removals);
 // Drops decommissioned nodes that hold nothing, as a part of the next version.
 void catalog__remove_former_nodes(struct catalog *self);
+// Drops a keyspace and its shards, as a part of the current version.
+void catalog__erase(struct catalog *self, uint32_t keyspace);
 void catalog__deletion_encode(struct codec_writer *w, const struct catalog_deletion *self);
 void catalog__deletion_decode(struct codec_reader *r, struct catalog_deletion *out);
 void catalog__retire_decode(struct codec_reader *r, struct catalog_retire *out);
@@ -269,6 +279,9 @@ NODISCARD enum status catalog__apply_rebuild(struct catalog *self,
                                              struct err *err);
 
 // --- Topics (catalog_topic.c) -------------------------------------------------------------------
+uint32_t catalog__topic_count(const struct catalog_keyspace *keyspace);
+NODISCARD enum status catalog__check_topic_room(const struct catalog *self, uint32_t added,
+                                                struct err *err);
 void catalog__create_topic_decode(struct codec_reader *r, struct catalog_create_topic *out);
 NODISCARD enum status catalog__apply_create_topic(struct catalog *self,
                                                   const struct catalog_create_topic *command,
@@ -300,6 +313,47 @@ NODISCARD enum status catalog__apply_report(struct catalog *self,
 // catalog_keyspace.c
 // Returns whether the command needs CLUSTER_VERSION_PLACED_CREATION.
 bool catalog__is_placed_creation(const struct catalog_create_keyspace *command);
+// Checks that `copies` such keyspaces fit.
+NODISCARD enum status catalog__check_room(const struct catalog *self,
+                                          const struct catalog_create_keyspace *command,
+                                          uint32_t copies, struct err *err);
+// Sets *out even if there are too few nodes.
+NODISCARD enum status catalog__decide_replicas(const struct catalog *self,
+                                               const struct catalog_create_keyspace *command,
+                                               uint32_t *out, struct err *err);
+void catalog__create_shards(struct catalog *self, const struct catalog_create_keyspace *command,
+                            const struct catalog_keyspace *keyspace);
 NODISCARD enum status catalog__apply_create(struct catalog *self,
                                             const struct catalog_create_keyspace *command,
                                             uint64_t *out_id, struct err *err);
+
+// --- Homes (catalog_homes_change.c, catalog_homes_rules.c) --------------------------------------
+NODISCARD enum status catalog__create_homes(struct catalog *self,
+                                            const struct catalog_create_keyspace *command,
+                                            uint64_t *out_id, struct err *err);
+void catalog__set_homes_decode(struct codec_reader *r, struct catalog_set_homes *out);
+NODISCARD enum status catalog__apply_set_homes(struct catalog *self,
+                                               const struct catalog_set_homes *command,
+                                               struct err *err);
+// Replaces a keyspace, and copies everything but its placement to its siblings. A home's name may lack the region.
+NODISCARD enum status catalog__put_shared(struct catalog *self,
+                                          const struct catalog_keyspace *keyspace);
+// `base` may point into the home's own name.
+void catalog__name_home(struct catalog_keyspace *home, struct slice base);
+NODISCARD enum status catalog__check_home_name(struct slice base, struct slice region,
+                                               struct err *err);
+// Checks the form of a new name for a keyspace and its siblings.
+NODISCARD enum status catalog__check_base_name(const struct catalog *self, uint32_t keyspace,
+                                               const char *name, struct err *err);
+// Checks the cluster version and the form of the list.
+NODISCARD enum status catalog__check_homes(const struct catalog *self, const char *regions,
+                                           struct err *err);
+// `region` is what policy->allowed must be; NULL = nothing is accepted.
+NODISCARD enum status catalog__check_home_settings(const char *region,
+                                                   const struct catalog_policy *policy,
+                                                   uint64_t ttl_ms, struct err *err);
+NODISCARD enum status catalog__check_home_target(const struct catalog *self,
+                                                 const struct shard_descriptor *shard,
+                                                 const struct catalog_node *node, struct err *err);
+// Ends the replication of a home and its siblings, as a part of the current version.
+void catalog__detach_homes(struct catalog *self, uint32_t keyspace);

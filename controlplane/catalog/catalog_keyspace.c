@@ -15,7 +15,7 @@ enum { PREFIX_SPACE = 1 << 16, PREFIX_SPACE_SIZE = 2 };
 enum tier { TIER_FIT, TIER_UNFIT, TIER_DRAINED, TIER_SUSPECT, TIER_DEAD, TIER_EXCLUDED };
 
 bool catalog__is_placed_creation(const struct catalog_create_keyspace *command) {
-    return command->policy.voters != 0 || command->unfit_count > 0;
+    return command->policy.voters != 0 || command->unfit_count > 0 || command->homes[0] != '\0';
 }
 
 static bool is_unfit(const struct catalog_create_keyspace *command, struct node_id node) {
@@ -106,9 +106,13 @@ static struct bytes *catalog_boundary(const struct catalog_create_keyspace *comm
     return key;
 }
 
-static void catalog_create_shards(struct catalog *self,
-                                  const struct catalog_create_keyspace *command,
-                                  const struct catalog_keyspace *keyspace, uint32_t count) {
+static uint32_t count_shards(const struct catalog_create_keyspace *command) {
+    return command->split_count > 0 ? command->split_count + 1 : command->shard_count;
+}
+
+void catalog__create_shards(struct catalog *self, const struct catalog_create_keyspace *command,
+                            const struct catalog_keyspace *keyspace) {
+    const uint32_t count = count_shards(command);
     struct placement_node nodes[CATALOG_NODES_MAX];
     uint32_t node_count = catalog_placement_nodes(self, command, keyspace->replicas, nodes);
     catalog_count_load(self, nodes, node_count);
@@ -138,9 +142,11 @@ static void catalog_create_shards(struct catalog *self,
     bytes_unref(start);
 }
 
-static enum status catalog_check_room(const struct catalog *self, uint32_t shard_count,
-                                      struct err *err) {
-    if (self->keyspace_count == CATALOG_KEYSPACES_MAX) {
+enum status catalog__check_room(const struct catalog *self,
+                                const struct catalog_create_keyspace *command, uint32_t copies,
+                                struct err *err) {
+    const uint32_t shard_count = copies * count_shards(command);
+    if (self->keyspace_count + copies > CATALOG_KEYSPACES_MAX) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED, "keyspaces: a cluster can have at most %d",
                        CATALOG_KEYSPACES_MAX);
     }
@@ -158,9 +164,9 @@ uint32_t catalog_creation_voters(const struct catalog_create_keyspace *command) 
 }
 
 // Unless the command names a number, it is the largest odd one that the nodes can hold.
-static enum status decide_replicas(const struct catalog *self,
-                                   const struct catalog_create_keyspace *command, uint32_t *out,
-                                   struct err *err) {
+enum status catalog__decide_replicas(const struct catalog *self,
+                                     const struct catalog_create_keyspace *command, uint32_t *out,
+                                     struct err *err) {
     struct placement_node nodes[CATALOG_NODES_MAX];
     *out = catalog_creation_voters(command);
     const uint32_t live = catalog_placement_nodes(self, command, *out, nodes);
@@ -180,6 +186,11 @@ static enum status decide_replicas(const struct catalog *self,
 enum status catalog_creation_check(const struct catalog *self,
                                    const struct catalog_create_keyspace *command, struct err *err) {
     enum status st = catalog_create_keyspace_check(command, err);
+    if (st == STATUS_OK && command->homes[0] != '\0') {
+        st = catalog__check_homes(self, command->homes, err);
+        if (st != STATUS_OK) { return st; }
+        st = catalog__check_home_settings("", &command->policy, command->ttl_ms, err);
+    }
     if (st == STATUS_OK && command->ttl_ms != 0) {
         st = catalog_ttl_check(self, command->ttl_ms, err);
     }
@@ -200,17 +211,16 @@ enum status catalog__apply_create(struct catalog *self,
     enum status st = catalog_creation_check(self, command, err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held =
-        catalog_keyspace_by_name(self, slice_from_string(command->name));
+        catalog_keyspace_or_home(self, slice_from_string(command->name));
     if (held != NULL) {
         *out_id = held->id;
-        return err_set(err, STATUS_ALREADY_EXISTS, "keyspace \"%s\" already exists", held->name);
+        return err_set(err, STATUS_ALREADY_EXISTS, "keyspace \"%s\" already exists", command->name);
     }
-    uint32_t shard_count =
-        command->split_count > 0 ? command->split_count + 1 : command->shard_count;
-    st = catalog_check_room(self, shard_count, err);
+    if (command->homes[0] != '\0') { return catalog__create_homes(self, command, out_id, err); }
+    st = catalog__check_room(self, command, 1, err);
     if (st != STATUS_OK) { return st; }
     struct catalog_keyspace keyspace = {.id = self->next_keyspace, .ttl_ms = command->ttl_ms};
-    st = decide_replicas(self, command, &keyspace.replicas, err);
+    st = catalog__decide_replicas(self, command, &keyspace.replicas, err);
     if (st != STATUS_OK) { return st; }
     // Decided; from here on nothing is refused.
     memcpy(keyspace.name, command->name, sizeof(keyspace.name));
@@ -233,6 +243,6 @@ enum status catalog__apply_create(struct catalog *self,
     *out_id = keyspace.id;
     st = catalog__put_keyspace(self, &keyspace);
     ASSERT(st == STATUS_OK);
-    catalog_create_shards(self, command, &keyspace, shard_count);
+    catalog__create_shards(self, command, &keyspace);
     return STATUS_OK;
 }

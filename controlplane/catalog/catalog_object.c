@@ -23,6 +23,23 @@ void catalog__get_text(struct codec_reader *r, char *out, size_t size) {
     memcpy(out, text.data, text.size);
 }
 
+void catalog__put_nodes(struct codec_writer *w, const struct node_id *nodes, uint32_t count) {
+    codec_put_varint(w, count);
+    for (uint32_t i = 0; i < count; i++) {
+        codec_put_u32(w, nodes[i].v);
+    }
+}
+
+uint32_t catalog__get_nodes(struct codec_reader *r, struct node_id out[CATALOG_NODES_MAX]) {
+    const uint64_t count = codec_get_count(r, sizeof(uint32_t));
+    if (count > CATALOG_NODES_MAX) { codec_fail(r); }
+    uint32_t i = 0;
+    for (; i < count && r->status == STATUS_OK; i++) {
+        out[i].v = codec_get_u32(r);
+    }
+    return i;
+}
+
 void catalog__put_node_self(struct codec_writer *w, const struct catalog_node *node) {
     codec_put_u32(w, node->id.v);
     codec_put_u64(w, node->incarnation);
@@ -107,6 +124,28 @@ static bool has_settings(const struct catalog_keyspace *keyspace) {
     return false;
 }
 
+static void put_history(struct codec_writer *w, const struct catalog_home_history *history) {
+    codec_put_u8(w, (uint8_t)history->count);
+    codec_put_u8(w, history->detached);
+    for (uint32_t i = 0; i < history->count; i++) {
+        catalog__put_text(w, history->regions[i], sizeof(history->regions[i]));
+    }
+}
+
+static void get_history(struct codec_reader *r, struct catalog_keyspace *home) {
+    struct catalog_home_history *history = &home->homes;
+    history->count = codec_get_u8(r);
+    const uint8_t detached = codec_get_u8(r);
+    history->detached = detached == 1;
+    if (history->count > SHARD_HOME_NUMBERS || history->count <= shard_home_number(home->id) ||
+        detached > 1) {
+        codec_fail(r);
+    }
+    for (uint32_t i = 0; i < history->count && r->status == STATUS_OK; i++) {
+        catalog__get_text(r, history->regions[i], sizeof(history->regions[i]));
+    }
+}
+
 // The number of topics shares a word with that of replicas: without topics a keyspace is encoded as
 // version 1 has it, and with default settings as version 3 has it.
 void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keyspace *keyspace) {
@@ -122,6 +161,7 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     codec_put_u32(w, keyspace->replicas | restored | generations | ttl | retention | deletion |
                          policy | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
+    if (shard_is_home(keyspace->id)) { put_history(w, &keyspace->homes); }
     if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
     if (ttl != 0) { codec_put_varint(w, keyspace->ttl_ms); }
     if (deletion != 0) { catalog__deletion_encode(w, &keyspace->deletion); }
@@ -150,6 +190,7 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     keyspace.restored = (counts & IS_RESTORED) != 0;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
+    if (shard_is_home(keyspace.id)) { get_history(r, &keyspace); }
     if ((counts & HAS_RETENTION) != 0) {
         keyspace.retention_ms = get_duration(r, CATALOG_RETENTION_MS_MAX);
     }

@@ -24,8 +24,7 @@ const char *catalog_survive_name(enum catalog_survive survive) {
     return names[survive];
 }
 
-// Returns the name at *list, and moves *list behind its comma; to NULL after the last name.
-static struct slice next_region(const char **list) {
+struct slice catalog__next_region(const char **list) {
     const struct slice name = slice_make(*list, strcspn(*list, ","));
     *list = (*list)[name.size] == ',' ? *list + name.size + 1 : NULL;
     return name;
@@ -33,7 +32,7 @@ static struct slice next_region(const char **list) {
 
 uint32_t catalog_region_place(const char *list, struct slice region) {
     for (uint32_t i = 0; list != NULL && *list != '\0' && i < CATALOG_REGIONS_MAX; i++) {
-        if (slice_equal(next_region(&list), region)) { return i; }
+        if (slice_equal(catalog__next_region(&list), region)) { return i; }
     }
     return CATALOG_REGIONS_MAX;
 }
@@ -89,7 +88,7 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out) {
     *out = (struct catalog_alter_keyspace){.keyspace = codec_get_u32(r)};
     const uint64_t sets = codec_get_varint(r);
-    if (sets >= UINT64_C(2) * CATALOG_POLICY_READ_AGE) { codec_fail(r); }
+    if (sets >= UINT64_C(2) * CATALOG_ALTER_ALL_HOMES) { codec_fail(r); }
     out->sets = (uint16_t)sets;
     catalog__policy_decode(r, &out->policy);
     if ((out->sets & CATALOG_ALTER_RETENTION) != 0) { out->retention_ms = codec_get_varint(r); }
@@ -107,7 +106,7 @@ void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter
 // Appends the regions of `list` that are in neither `except` nor `out`, as far as they fit.
 static void append_regions(const char *list, const char *except, char out[CATALOG_REGIONS_SIZE]) {
     while (list != NULL && *list != '\0') {
-        const struct slice name = next_region(&list);
+        const struct slice name = catalog__next_region(&list);
         size_t size = strlen(out);
         if (catalog_region_place(except, name) < CATALOG_REGIONS_MAX ||
             catalog_region_place(out, name) < CATALOG_REGIONS_MAX ||
@@ -171,9 +170,8 @@ static struct catalog_policy merged(struct catalog_policy policy,
     return policy;
 }
 
-// Checks a list of regions, each of which must be in `within` unless that is empty.
-static enum status check_regions(const char *field, const char *list, const char *within,
-                                 struct err *err) {
+enum status catalog__check_regions(const char *field, const char *list, const char *within,
+                                   struct err *err) {
     for (const char *at = list; *at != '\0'; at++) {
         if (*at > ' ' && *at <= '~') { continue; }
         return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -181,7 +179,7 @@ static enum status check_regions(const char *field, const char *list, const char
     }
     const char *rest = list[0] == '\0' ? NULL : list;
     for (uint32_t i = 0; rest != NULL; i++) {
-        const struct slice name = next_region(&rest);
+        const struct slice name = catalog__next_region(&rest);
         if (name.size == 0 || i == CATALOG_REGIONS_MAX || catalog_region_place(list, name) != i) {
             return err_set(err, STATUS_INVALID_ARGUMENT,
                            "%s: expected 1 to %d distinct names, separated by commas", field,
@@ -209,7 +207,7 @@ static enum status check_read_fields(const struct catalog *catalog,
     if (age_ms != 0 && (age_ms < CATALOG_READ_AGE_MS_MIN || age_ms > CATALOG_READ_AGE_MS_MAX)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "max_read_age: must be from 1 s to 24 h");
     }
-    return check_regions("read_regions", policy->readers, "", err);
+    return catalog__check_regions("read_regions", policy->readers, "", err);
 }
 
 enum status catalog_policy_check(const struct catalog *catalog, const struct catalog_policy *policy,
@@ -221,16 +219,21 @@ enum status catalog_policy_check(const struct catalog *catalog, const struct cat
         return err_set(err, STATUS_INVALID_ARGUMENT, "voters: %u is not an odd number from 1 to %d",
                        policy->voters, SHARD_REPLICAS_MAX);
     }
-    st = check_regions("regions", policy->allowed, "", err);
+    st = catalog__check_regions("regions", policy->allowed, "", err);
     if (st == STATUS_OK) { st = check_read_fields(catalog, policy, err); }
-    return st != STATUS_OK ? st : check_regions("leaders", policy->leaders, policy->allowed, err);
+    return st != STATUS_OK
+               ? st
+               : catalog__check_regions("leaders", policy->leaders, policy->allowed, err);
 }
 
 static const struct catalog_keyspace *name_holder(const struct catalog *catalog,
                                                   const struct catalog_alter_keyspace *self) {
     const struct catalog_keyspace *holder =
-        catalog_keyspace_by_name(catalog, slice_from_string(self->name));
-    return holder != NULL && holder->id != self->keyspace ? holder : NULL;
+        catalog_keyspace_or_home(catalog, slice_from_string(self->name));
+    return holder != NULL &&
+                   shard_keyspace_serial(holder->id) != shard_keyspace_serial(self->keyspace)
+               ? holder
+               : NULL;
 }
 
 static enum status check_name(const struct catalog *catalog,
@@ -240,15 +243,19 @@ static enum status check_name(const struct catalog *catalog,
         return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
     }
     if (holder != NULL && holder->id != self->replaced) {
-        return err_set(err, STATUS_ALREADY_EXISTS, "another keyspace is called \"%s\"",
-                       holder->name);
+        return err_set(err, STATUS_ALREADY_EXISTS, "another keyspace is called \"%s\"", self->name);
+    }
+    if (holder != NULL && (shard_is_home(holder->id) || shard_is_home(self->keyspace))) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "an active-active keyspace cannot replace or be replaced, because its regions cannot switch atomically; delete the old keyspace, then rename the new one");
     }
     if (holder != NULL && self->replaced_version != 0 &&
         holder->version != self->replaced_version && !MUTANT(SWAP_AFTER_UNDO)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s was modified concurrently",
                        holder->name);
     }
-    return catalog__check_name(slice_from_string(self->name), err);
+    return catalog__check_base_name(catalog, self->keyspace, self->name, err);
 }
 
 enum status catalog_ttl_check(const struct catalog *catalog, uint64_t ttl_ms, struct err *err) {
@@ -288,7 +295,14 @@ enum status catalog_alter_keyspace_check(const struct catalog *catalog,
     st = (self->sets & CATALOG_ALTER_NAME) != 0 ? check_name(catalog, self, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }
     const struct catalog_policy policy = merged(held->policy, self);
-    return catalog_policy_check(catalog, &policy, err);
+    if (shard_is_home(held->id)) {
+        // No list of regions suits all homes.
+        const bool moves_all = (self->sets & CATALOG_ALTER_ALL_HOMES) != 0 &&
+                               (self->sets & CATALOG_POLICY_ALLOWED) != 0;
+        st = catalog__check_home_settings(moves_all ? NULL : held->policy.allowed, &policy,
+                                          self->ttl_ms, err);
+    }
+    return st != STATUS_OK ? st : catalog_policy_check(catalog, &policy, err);
 }
 
 static void free_name(struct catalog *self, const struct catalog_alter_keyspace *command) {
@@ -304,17 +318,29 @@ static void free_name(struct catalog *self, const struct catalog_alter_keyspace 
 }
 
 // The same policy again is a change too: it ends the rest of shards that were placed by hand.
+static void set_policy(struct catalog *self, const struct catalog_alter_keyspace *command) {
+    const bool all = (command->sets & CATALOG_ALTER_ALL_HOMES) != 0;
+    const struct shard_homes siblings = catalog_siblings(self, command->keyspace);
+    for (uint32_t i = 0; i < siblings.count; i++) {
+        if (!all && siblings.keyspaces[i] != command->keyspace) { continue; }
+        struct catalog_policy *policy =
+            &self->keyspaces[catalog__keyspace_position(self, siblings.keyspaces[i])].policy;
+        *policy = merged(*policy, command);
+        policy->version = self->version;
+    }
+}
+
 enum status catalog__apply_alter_keyspace(struct catalog *self,
                                           const struct catalog_alter_keyspace *command,
                                           struct err *err) {
     const enum status st = catalog_alter_keyspace_check(self, command, err);
     if (st != STATUS_OK) { return st; }
-    struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
-    keyspace.policy = merged(keyspace.policy, command);
-    keyspace.version = ++self->version;
-    if (command->sets == 0 || (command->sets & POLICY_FIELDS) != 0) {
-        keyspace.policy.version = keyspace.version;
+    self->version++;
+    if ((command->sets & ~CATALOG_ALTER_ALL_HOMES) == 0 || (command->sets & POLICY_FIELDS) != 0) {
+        set_policy(self, command);
     }
+    struct catalog_keyspace keyspace = *catalog_keyspace_by_id(self, command->keyspace);
+    keyspace.version = self->version;
     if ((command->sets & CATALOG_ALTER_RETENTION) != 0) {
         keyspace.retention_ms = command->retention_ms;
     }
@@ -323,5 +349,5 @@ enum status catalog__apply_alter_keyspace(struct catalog *self,
         free_name(self, command);
         memcpy(keyspace.name, command->name, sizeof(keyspace.name));
     }
-    return catalog__put_keyspace(self, &keyspace);
+    return catalog__put_shared(self, &keyspace);
 }

@@ -226,6 +226,9 @@ enum status catalog__apply_rebuild(struct catalog *self, const struct catalog__r
     }
     replace_nodes(self, order);
     replace_shards(self, command->shards);
+    for (uint32_t i = 0; i < self->keyspace_count; i++) {
+        catalog__detach_homes(self, self->keyspaces[i].id);
+    }
     ASSERT(catalog__is_sound(self));
     return STATUS_OK;
 }

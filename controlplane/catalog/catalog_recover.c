@@ -9,18 +9,11 @@
 #include <string.h>
 
 void catalog_gone_encode(struct codec_writer *w, const struct catalog_gone *self) {
-    codec_put_varint(w, self->count);
-    for (uint32_t i = 0; i < self->count; i++) {
-        codec_put_u32(w, self->nodes[i].v);
-    }
+    catalog__put_nodes(w, self->nodes, self->count);
 }
 
 void catalog_gone_decode(struct codec_reader *r, struct catalog_gone *out) {
-    const uint64_t count = codec_get_count(r, sizeof(uint32_t));
-    if (count > CATALOG_NODES_MAX) { codec_fail(r); }
-    for (out->count = 0; out->count < count && r->status == STATUS_OK; out->count++) {
-        out->nodes[out->count].v = codec_get_u32(r);
-    }
+    out->count = catalog__get_nodes(r, out->nodes);
 }
 
 bool catalog_gone_has(const struct catalog *catalog, const struct catalog_gone *self,
@@ -92,7 +85,7 @@ static enum status check(const struct catalog *self, const struct shard_descript
         return err_set(err, STATUS_INVALID_ARGUMENT, "the shard cannot be recovered from node %u",
                        survivor.v);
     }
-    return STATUS_OK;
+    return catalog_home_recovery_check(self, shard, err);
 }
 
 void catalog__fence_node(const struct catalog *self, struct catalog_node *node,
@@ -129,6 +122,7 @@ enum status catalog__apply_recover(struct catalog *self, const struct catalog_re
         changed.targets_epoch = 0;
         changed.map_version = ++self->version;
         fence(self, command);
+        catalog__detach_homes(self, shard_keyspace_of(bytes_slice(shard->start)));
         // The lost nodes must never form a second majority beside the survivor.
         for (uint32_t i = 0; i < command->gone.count; i++) {
             ASSERT(catalog_node_is_gone(self, command->gone.nodes[i]));

@@ -5,6 +5,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 
 #include <string.h>
@@ -16,9 +17,43 @@ const struct catalog_keyspace *catalog_keyspace_shown(const struct catalog *self
     return held != NULL && !catalog_keyspace_is_deleted(held) ? held : NULL;
 }
 
+// Returns the id of the next home to be added. This node may get its data before it hears of it.
+static uint32_t next_home(const struct catalog_keyspace *home) {
+    return home->id - shard_home_number(home->id) +
+           (MUTANT(FUTURE_HOME_ERASED) ? SHARD_HOME_NUMBERS : home->homes.count);
+}
+
 bool catalog_keyspace_is_erased(const struct catalog *self, uint32_t id) {
-    return self->removals.version > 0 && id > 0 && id < self->next_keyspace &&
-           catalog_keyspace_by_id(self, id) == NULL;
+    const uint32_t serial = shard_keyspace_serial(id);
+    if (self->removals.version == 0 || serial == 0 || serial >= self->next_keyspace ||
+        catalog_keyspace_by_id(self, id) != NULL) {
+        return false;
+    }
+    if (!shard_is_home(id)) { return true; }
+    const struct catalog_keyspace *sibling =
+        catalog_keyspace_by_id(self, catalog_siblings(self, id).keyspaces[0]);
+    return sibling == NULL || !shard_is_home(sibling->id) || id < next_home(sibling);
+}
+
+// The first range continues the numbering of the earlier keyspace. The second has the homes of later serial numbers.
+struct catalog_gap catalog_erased_before(const struct catalog *self, uint32_t position) {
+    const struct catalog_keyspace *earlier = position > 0 ? &self->keyspaces[position - 1] : NULL;
+    const uint32_t end =
+        position < self->keyspace_count ? self->keyspaces[position].id : UINT32_MAX;
+    const uint32_t last_serial = (uint32_t)min_u64(self->next_keyspace - 1, SHARD_HOME_SERIAL_MAX);
+    struct catalog_gap gap = {{earlier != NULL ? earlier->id + 1 : 1, shard_home_keyspace(1, 0)},
+                              {self->next_keyspace, 0}};
+    if (self->cluster_version >= CLUSTER_VERSION_HOMES) {
+        gap.high[1] = shard_home_keyspace(last_serial, 0) + SHARD_HOME_NUMBERS;
+    }
+    if (earlier != NULL && shard_is_home(earlier->id)) {
+        gap.high[0] = next_home(earlier);
+        gap.low[1] = earlier->id - shard_home_number(earlier->id) + SHARD_HOME_NUMBERS;
+    }
+    for (uint32_t i = 0; i < CATALOG_GAP_RANGES; i++) {
+        gap.high[i] = (uint32_t)max_u64(gap.low[i], min_u64(gap.high[i], end));
+    }
+    return gap;
 }
 
 bool catalog_key_is_erased(const struct catalog *self, struct slice key) {
@@ -151,19 +186,20 @@ static bool is_taken(const struct catalog *catalog, const struct catalog_retire 
                catalog_keyspace_is_erased(catalog, self->keyspace);
     }
     if (!catalog_keyspace_is_deleted(held)) {
-        return self->step == CATALOG_RETIRE_RESTORE && strcmp(held->name, self->name) == 0;
+        return self->step == CATALOG_RETIRE_RESTORE &&
+               slice_equal(catalog_base_name(held), slice_from_string(self->name));
     }
     return self->step == CATALOG_RETIRE_DELETE ||
            (self->step == CATALOG_RETIRE_AGE && self->deletion.kept_ms <= held->deletion.kept_ms);
 }
 
-static enum status check_new_name(const struct catalog *catalog, const char *text,
+static enum status check_new_name(const struct catalog *catalog, const struct catalog_retire *self,
                                   struct err *err) {
-    const struct slice name = slice_from_string(text);
-    const struct catalog_keyspace *other = catalog_keyspace_by_name(catalog, name);
-    if (other == NULL) { return catalog__check_name(name, err); }
+    if (catalog_keyspace_or_home(catalog, slice_from_string(self->name)) == NULL) {
+        return catalog__check_base_name(catalog, self->keyspace, self->name, err);
+    }
     return err_set(err, STATUS_ALREADY_EXISTS,
-                   "keyspace \"%s\" already exists; restore under another name", other->name);
+                   "keyspace \"%s\" already exists; restore under another name", self->name);
 }
 
 static bool deletes_under_name(const struct catalog *catalog, const struct catalog_retire *self) {
@@ -185,19 +221,16 @@ enum status catalog_retire_check(const struct catalog *catalog, const struct cat
                        held->name);
     }
     if (deletes_under_name(catalog, self)) {
-        return catalog__check_name(slice_from_string(self->name), err);
+        return catalog__check_base_name(catalog, self->keyspace, self->name, err);
     }
-    return self->step == CATALOG_RETIRE_RESTORE ? check_new_name(catalog, self->name, err)
-                                                : STATUS_OK;
+    return self->step == CATALOG_RETIRE_RESTORE ? check_new_name(catalog, self, err) : STATUS_OK;
 }
 
-static void erase(struct catalog *self, uint32_t keyspace) {
-    ASSERT(catalog_keyspace_shown(self, keyspace) == NULL || MUTANT(ERASE_UNGUARDED));
+void catalog__erase(struct catalog *self, uint32_t keyspace) {
     struct catalog__removals removals = self->removals;
     self->removals.shards = NULL;
     self->removals.version = removals.version = self->version;
     catalog__drop_keyspace(self, keyspace);
-    catalog__move_grants(self, keyspace, 0);
     const uint32_t count = catalog__descriptor_count(self);
     removals.shards =
         mem_realloc(removals.shards, (removals.count + count) * sizeof(*removals.shards));
@@ -212,6 +245,15 @@ static void erase(struct catalog *self, uint32_t keyspace) {
     }
     ASSERT(catalog_keyspace_by_id(self, keyspace) == NULL);
     catalog__take_removals(self, &removals);
+}
+
+static void erase(struct catalog *self, uint32_t keyspace) {
+    ASSERT(catalog_keyspace_shown(self, keyspace) == NULL || MUTANT(ERASE_UNGUARDED));
+    const struct shard_homes siblings = catalog_siblings(self, keyspace);
+    for (uint32_t i = 0; i < siblings.count; i++) {
+        catalog__erase(self, siblings.keyspaces[i]);
+    }
+    catalog__move_grants(self, shard_keyspace_serial(keyspace), 0);
 }
 
 enum status catalog__apply_retire(struct catalog *self, const struct catalog_retire *command,
@@ -240,5 +282,5 @@ enum status catalog__apply_retire(struct catalog *self, const struct catalog_ret
         keyspace.deletion = (struct catalog_deletion){.version = 0};
         memcpy(keyspace.name, command->name, sizeof(keyspace.name));
     }
-    return catalog__put_keyspace(self, &keyspace);
+    return catalog__put_shared(self, &keyspace);
 }

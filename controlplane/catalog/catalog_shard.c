@@ -134,7 +134,7 @@ static enum status check_target_node(const struct catalog *self,
         return err_set(err, STATUS_INVALID_ARGUMENT, "targets: node %u is %s", target->node.v,
                        catalog_node_state_name(node->state));
     }
-    return STATUS_OK;
+    return catalog__check_home_target(self, shard, node, err);
 }
 
 static enum status check_targets(const struct catalog *self, const struct shard_descriptor *shard,

@@ -53,29 +53,44 @@ enum status catalog_create_topic_check(const struct catalog *catalog,
     return catalog__check_name(self->name, err);
 }
 
+uint32_t catalog__topic_count(const struct catalog_keyspace *keyspace) {
+    uint32_t count = 0;
+    for (uint32_t slot = 0; slot < keyspace->topic_count; slot++) {
+        count += catalog_topic_at(keyspace, slot) != 0;
+    }
+    return count;
+}
+
+static enum status refuse_excess(struct err *err) {
+    return err_set(err, STATUS_RESOURCE_EXHAUSTED,
+                   "topics: at most %d are allowed per keyspace, and %d per cluster",
+                   CATALOG_TOPICS_MAX, CATALOG_ALL_TOPICS_MAX);
+}
+
+enum status catalog__check_topic_room(const struct catalog *self, uint32_t added, struct err *err) {
+    uint32_t all = added;
+    for (uint32_t i = 0; i < self->keyspace_count; i++) {
+        all += catalog__topic_count(&self->keyspaces[i]);
+    }
+    return all <= CATALOG_ALL_TOPICS_MAX ? STATUS_OK : refuse_excess(err);
+}
+
 enum status catalog__apply_create_topic(struct catalog *self,
                                         const struct catalog_create_topic *command,
                                         struct err *err) {
-    const enum status st = catalog_create_topic_check(self, command, err);
+    enum status st = catalog_create_topic_check(self, command, err);
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(self, command->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
     if (catalog_topic(held, command->name) != 0) {
         return err_set(err, STATUS_ALREADY_EXISTS,
-                       "name: the topic already exists in keyspace \"%s\"", held->name);
-    }
-    uint32_t all = 0;
-    for (uint32_t i = 0; i < self->keyspace_count; i++) {
-        for (uint32_t slot = 0; slot < self->keyspaces[i].topic_count; slot++) {
-            all += catalog_topic_at(&self->keyspaces[i], slot) != 0;
-        }
+                       "name: the topic already exists in keyspace \"%.*s\"",
+                       (int)catalog_base_name(held).size, held->name);
     }
     const uint32_t slot = free_slot(held);
-    if (slot == CATALOG_TOPICS_MAX || all >= CATALOG_ALL_TOPICS_MAX) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED,
-                       "topics: at most %d are allowed per keyspace, and %d per cluster",
-                       CATALOG_TOPICS_MAX, CATALOG_ALL_TOPICS_MAX);
-    }
+    if (slot == CATALOG_TOPICS_MAX) { return refuse_excess(err); }
+    st = catalog__check_topic_room(self, catalog_siblings(self, held->id).count, err);
+    if (st != STATUS_OK) { return st; }
     struct catalog_keyspace keyspace = *held;
     // Generation 0 proves that the topic has no predecessor with the same name.
     if (slot == held->topic_count && catalog_has_deleted_topics(held) &&
@@ -86,7 +101,7 @@ enum status catalog__apply_create_topic(struct catalog *self,
     keyspace.settings[slot] = COMMAND_TOPIC_DEFAULT;
     memcpy(keyspace.topics[slot], command->name.data, command->name.size);
     keyspace.version = ++self->version;
-    return catalog__put_keyspace(self, &keyspace);
+    return catalog__put_shared(self, &keyspace);
 }
 
 // --- Settings ---
@@ -152,7 +167,7 @@ enum status catalog__apply_alter_topic(struct catalog *self,
         to->deliveries_max = from->deliveries_max;
     }
     keyspace.version = ++self->version;
-    return catalog__put_keyspace(self, &keyspace);
+    return catalog__put_shared(self, &keyspace);
 }
 
 // --- Deletion ---
@@ -219,6 +234,12 @@ enum status catalog__apply_delete_topic(struct catalog *self,
     if (command->step == CATALOG_TOPIC_FINISH && reopened && !MUTANT(DELETE_AFTER_REOPEN)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "the topic was reopened");
     }
+    // FINISH names the newest home that was found empty.
+    const struct shard_homes homes = catalog_siblings(self, keyspace.id);
+    if (command->step == CATALOG_TOPIC_FINISH && homes.keyspaces[homes.count - 1] != keyspace.id &&
+        !MUTANT(NEW_HOME_UNCOUNTED)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "a home was added");
+    }
     keyspace.version = ++self->version;
     if (command->step == CATALOG_TOPIC_CLOSE) {
         if (topic->closed == 0) { topic->closed = self->version; }
@@ -231,5 +252,5 @@ enum status catalog__apply_delete_topic(struct catalog *self,
         *topic = COMMAND_TOPIC_DEFAULT;
         keyspace.generations[slot] += !MUTANT(TOPIC_ID_REUSED);
     }
-    return catalog__put_keyspace(self, &keyspace);
+    return catalog__put_shared(self, &keyspace);
 }

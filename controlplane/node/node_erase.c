@@ -75,24 +75,28 @@ static bool erase_listed(struct step *self) {
     return false;
 }
 
+static void erase_range(struct step *self, uint32_t low, uint32_t high) {
+    struct node_core *core = self->core;
+    if (low == high) { return; }
+    ASSERT(catalog_keyspace_by_id(core->catalog, low) == NULL);
+    ASSERT_SLOW(catalog_keyspace_is_erased(core->catalog, high - 1));
+    uint8_t start[SHARD_KEYSPACE_PREFIX_SIZE];
+    uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
+    shard_keyspace_prefix(low, start);
+    shard_keyspace_prefix(high, end);
+    apply_erase(core->apply, slice_make(start, sizeof(start)), slice_make(end, sizeof(end)));
+    self->budget -= REMOVAL_COST;
+}
+
 // Erases the keys between one keyspace that is held and the next.
 static bool erase_keys(struct step *self) {
     struct node_core *core = self->core;
     const uint32_t count = catalog_keyspace_count(core->catalog);
     for (; core->erase.gap <= count && self->budget > 0; core->erase.gap++) {
-        const uint32_t at = core->erase.gap;
-        const uint32_t low = at > 0 ? catalog_keyspace_at(core->catalog, at - 1)->id + 1 : 1;
-        const uint32_t high = at < count ? catalog_keyspace_at(core->catalog, at)->id
-                                         : catalog_keyspace_next(core->catalog);
-        if (low == high) { continue; }
-        ASSERT(catalog_keyspace_by_id(core->catalog, low) == NULL);
-        ASSERT_SLOW(catalog_keyspace_is_erased(core->catalog, high - 1));
-        uint8_t start[SHARD_KEYSPACE_PREFIX_SIZE];
-        uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
-        shard_keyspace_prefix(low, start);
-        shard_keyspace_prefix(high, end);
-        apply_erase(core->apply, slice_make(start, sizeof(start)), slice_make(end, sizeof(end)));
-        self->budget -= REMOVAL_COST;
+        const struct catalog_gap gap = catalog_erased_before(core->catalog, core->erase.gap);
+        for (uint32_t i = 0; i < CATALOG_GAP_RANGES; i++) {
+            erase_range(self, gap.low[i], gap.high[i]);
+        }
     }
     return core->erase.gap > count;
 }

@@ -6,6 +6,7 @@
 //                 u8 1 | varint call | what the node holds
 #include "controlplane/node/node_recover.h"
 
+#include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
@@ -369,6 +370,10 @@ void node_core_plan_recovery(struct node_core *self, struct node_recover_call *c
     if (st == STATUS_OK && shard_id_equal(call->order.shard, SHARD_CATALOG)) {
         st = err_set(&err, STATUS_FAILED_PRECONDITION,
                      "this is the catalog: see `lightcone help cluster unsafe-recover`");
+    }
+    if (st == STATUS_OK) {
+        st = catalog_home_recovery_check(self->catalog,
+                                         catalog_shard(self->catalog, call->order.shard), &err);
     }
     if (st != STATUS_OK) {
         call->done(call, st, err.message);

@@ -13,16 +13,26 @@
 
 enum { PAGE_RECORDS = 4096, RENEW_NS = 2000000000 };
 
-static void enter(struct node_topic_deletion *self, enum node_topic_phase phase) {
+static void enter_home(struct node_topic_deletion *self, uint32_t home) {
     const struct slice start = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);
-    shard_keyspace_prefix(self->keyspace, self->key);
-    self->phase = phase;
+    shard_keyspace_prefix(self->homes.keyspaces[home], self->key);
+    self->home = home;
     self->next = (struct command_outbox){
         .from.key = start, .end = command_keyspace_end(start, self->end), .limit = PAGE_RECORDS};
 }
 
+static void enter(struct node_topic_deletion *self, enum node_topic_phase phase) {
+    self->phase = phase;
+    enter_home(self, 0);
+}
+
 void node_topic_deletion_init(struct node_topic_deletion *self, uint32_t keyspace, uint32_t topic) {
-    *self = (struct node_topic_deletion){.keyspace = keyspace, .topic = topic};
+    node_topic_deletion_init_homes(self, (struct shard_homes){1, {keyspace}}, topic);
+}
+
+void node_topic_deletion_init_homes(struct node_topic_deletion *self, struct shard_homes homes,
+                                    uint32_t topic) {
+    *self = (struct node_topic_deletion){.homes = homes, .topic = topic};
     enter(self, NODE_TOPIC_COUNT);
 }
 
@@ -30,8 +40,9 @@ void node_topic_deletion_init(struct node_topic_deletion *self, uint32_t keyspac
 
 static struct router_call catalog_request(const struct node_topic_deletion *self,
                                           enum catalog_topic_step step, struct codec_writer *w) {
+    const uint32_t newest = self->homes.keyspaces[self->homes.count - 1];
     catalog_delete_topic_encode(
-        w, &(struct catalog_delete_topic){self->keyspace, self->topic, step, self->version});
+        w, &(struct catalog_delete_topic){newest, self->topic, step, self->version});
     return (struct router_call){.kind = COMMAND_CATALOG};
 }
 
@@ -59,9 +70,13 @@ struct router_call node_topic_deletion_request(struct node_topic_deletion *self,
 
 // --- Results
 
-// Returns false at the end of the keyspace.
+// Returns false at the end of the last keyspace.
 static bool continue_at(struct node_topic_deletion *self, struct slice key) {
-    if (key.size == 0 || slice_compare(key, self->next.end) >= 0) { return false; }
+    if (key.size == 0 || slice_compare(key, self->next.end) >= 0) {
+        if (self->home + 1 == self->homes.count || MUTANT(ONE_HOME_COUNTED)) { return false; }
+        enter_home(self, self->home + 1);
+        return true;
+    }
     self->next.from.key = slice_make(memcpy(self->key, key.data, key.size), key.size);
     return true;
 }

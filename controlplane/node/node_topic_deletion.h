@@ -25,7 +25,8 @@ struct node_topic_deletion {
     struct err err;    // when done; FAILED_PRECONDITION = the topic is not empty
     uint64_t version;  // of the catalog, with the closure and finally with the deletion
     // Private.
-    uint32_t keyspace;
+    struct shard_homes homes;
+    uint32_t home;  // index of the one being counted or fenced
     uint32_t topic;
     bool renewing;
     uint64_t renew_ns;
@@ -36,6 +37,9 @@ struct node_topic_deletion {
 };
 
 void node_topic_deletion_init(struct node_topic_deletion *self, uint32_t keyspace, uint32_t topic);
+// Takes the result of catalog_siblings. The topic must be empty in all of them.
+void node_topic_deletion_init_homes(struct node_topic_deletion *self, struct shard_homes homes,
+                                    uint32_t topic);
 // Writes the payload of the next request, and returns a call with its kind and key.
 struct router_call node_topic_deletion_request(struct node_topic_deletion *self, uint64_t now_ns,
                                                struct codec_writer *w);

@@ -60,6 +60,13 @@ json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
     cli_json_u64(object, "version", keyspace->version);
     cli_json_u64(object, "retention_ms", keyspace->retention_ms);
     cli_json_u64(object, "ttl_ms", keyspace->ttl_ms);
+    const Lightcone__V1__Home *home = keyspace->home;
+    if (home != NULL) {
+        (void)json_object_set_new(object, "home",
+                                  json_pack("{s:s,s:s,s:i,s:b}", "keyspace", home->keyspace,
+                                            "region", home->region, "number", (int)home->number,
+                                            "detached", home->detached));
+    }
     if (keyspace->deletion != NULL) {
         json_t *deletion = json_object();
         cli_json_timestamp(deletion, "since", keyspace->deletion->since);

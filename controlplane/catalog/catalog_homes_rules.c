@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+// How the commands for ordinary keyspaces treat homes: what they copy to all siblings, and what they
+// refuse.
+#include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+
+#include <string.h>
+
+// --- Shared fields
+
+static const char *region_of(const struct catalog_keyspace *home) {
+    return home->homes.regions[shard_home_number(home->id)];
+}
+
+void catalog__name_home(struct catalog_keyspace *home, struct slice base) {
+    const size_t size = strlen(region_of(home));
+    ASSERT(base.size + 1 + size <= CATALOG_KEYSPACE_NAME_SIZE_MAX);
+    memmove(home->name, base.data, base.size);
+    memset(home->name + base.size, 0, sizeof(home->name) - base.size);
+    home->name[base.size] = '@';
+    memcpy(home->name + base.size + 1, region_of(home), size);
+}
+
+enum status catalog__put_shared(struct catalog *self, const struct catalog_keyspace *keyspace) {
+    if (!shard_is_home(keyspace->id)) { return catalog__put_keyspace(self, keyspace); }
+    const struct shard_homes homes = catalog_siblings(self, keyspace->id);
+    for (uint32_t i = 0; i < homes.count; i++) {
+        struct catalog_keyspace home = *keyspace;
+        if (homes.keyspaces[i] != keyspace->id) {
+            if (MUTANT(HOMES_DISAGREE)) { continue; }
+            const struct catalog_keyspace *held = catalog_keyspace_by_id(self, homes.keyspaces[i]);
+            home.id = held->id;
+            home.replicas = held->replicas;
+            home.policy = held->policy;
+        }
+        catalog__name_home(&home, catalog_base_name(keyspace));
+        const enum status st = catalog__put_keyspace(self, &home);
+        ASSERT(st == STATUS_OK);  // the name was checked
+    }
+    return STATUS_OK;
+}
+
+// --- Names
+
+static bool is_name_character(uint8_t c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
+           c == '-' || c == '.';
+}
+
+// A home's name appears in URLs and metric labels, and must fit the buffers of released clients.
+enum status catalog__check_home_name(struct slice base, struct slice region, struct err *err) {
+    for (size_t i = 0; i < region.size; i++) {
+        if (is_name_character(region.data[i])) { continue; }
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "homes: a region name may contain only letters, digits, '.', '_' and '-', "
+                       "got %.*s",
+                       (int)region.size, (const char *)region.data);
+    }
+    if (base.size + 1 + region.size <= CATALOG_KEYSPACE_NAME_SIZE_MAX) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "name: longer than %d bytes with the suffix @%.*s; use a shorter keyspace name",
+                   CATALOG_KEYSPACE_NAME_SIZE_MAX, (int)region.size, (const char *)region.data);
+}
+
+enum status catalog__check_base_name(const struct catalog *self, uint32_t keyspace,
+                                     const char *name, struct err *err) {
+    const struct shard_homes homes = catalog_siblings(self, keyspace);
+    enum status st = catalog__check_name(slice_from_string(name), err);
+    for (uint32_t i = 0; shard_is_home(keyspace) && i < homes.count && st == STATUS_OK; i++) {
+        const char *region = region_of(catalog_keyspace_by_id(self, homes.keyspaces[i]));
+        st = catalog__check_home_name(slice_from_string(name), slice_from_string(region), err);
+    }
+    return st;
+}
+
+// --- Settings
+
+enum status catalog__check_homes(const struct catalog *self, const char *regions, struct err *err) {
+    const enum status st =
+        catalog__check_version(self, CLUSTER_VERSION_HOMES, "an active-active keyspace", err);
+    return st != STATUS_OK ? st : catalog__check_regions("homes", regions, "", err);
+}
+
+enum status catalog__check_home_settings(const char *region, const struct catalog_policy *policy,
+                                         uint64_t ttl_ms, struct err *err) {
+    if (ttl_ms != 0) {
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "ttl: keys of an active-active keyspace cannot expire, because concurrent "
+            "values would share one expiry time; delete them, or use an ordinary keyspace");
+    }
+    if (region != NULL && strcmp(policy->allowed, region) == 0 && policy->leaders[0] == '\0' &&
+        policy->readers[0] == '\0' && policy->survive != CATALOG_SURVIVE_REGION) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "a home stays in its own region, so --regions, --leaders, --read-regions and "
+                   "--survive region do not apply; choose the regions with --homes");
+}
+
+static const struct catalog_keyspace *home_of(const struct catalog *self,
+                                              const struct shard_descriptor *shard) {
+    if (shard == NULL || !shard_key_is_in_home(bytes_slice(shard->start))) { return NULL; }
+    return catalog_keyspace_by_id(self, shard_keyspace_of(bytes_slice(shard->start)));
+}
+
+enum status catalog__check_home_target(const struct catalog *self,
+                                       const struct shard_descriptor *shard,
+                                       const struct catalog_node *node, struct err *err) {
+    const struct catalog_keyspace *home = home_of(self, shard);
+    if (home == NULL || strcmp(node->region, region_of(home)) == 0 ||
+        shard_descriptor_has_node(shard, node->id)) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "targets: node %u is outside the region of home %s; to use another region, add "
+                   "a home with `keyspace alter --homes`",
+                   node->id.v, home->name);
+}
+
+// --- Unsafe recovery
+
+enum status catalog_home_recovery_check(const struct catalog *self,
+                                        const struct shard_descriptor *shard, struct err *err) {
+    const struct catalog_keyspace *home = home_of(self, shard);
+    if (home == NULL || home->homes.detached || catalog_siblings(self, home->id).count == 1 ||
+        MUTANT(HOME_RECOVERED_AMONG_OTHERS)) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "cannot recover home %s: the other homes would delete whatever it has lost; "
+                   "remove it with `keyspace alter --homes LIST --force`, then add it again",
+                   home->name);
+}
+
+void catalog__detach_homes(struct catalog *self, uint32_t keyspace) {
+    if (!shard_is_home(keyspace) || MUTANT(RECOVERED_HOME_REPLICATES)) { return; }
+    struct catalog_keyspace home = *catalog_keyspace_by_id(self, keyspace);
+    home.homes.detached = true;
+    home.version = self->version;
+    const enum status st = catalog__put_shared(self, &home);
+    ASSERT(st == STATUS_OK);
+}
