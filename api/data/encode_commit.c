@@ -83,6 +83,11 @@ void data__explain_merge(const struct data_answer *answer, struct rpc_error *err
     }
     const bool is_permanent_counter = outcome.failed_condition != 0;
     const struct slice key = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);  // empty = it may be any
+    if (outcome.failed_condition > COMMAND_REJECTED_TTL) {
+        if (key.size > 0) { error->key = shard_user_key(key); }
+        error->message = slice_from_string(command_rejection_text(outcome.failed_condition));
+        return;
+    }
     struct command_commit_reader reader = command_commit_mutations(answer->commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         struct command_merge merge;

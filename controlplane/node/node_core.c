@@ -193,6 +193,8 @@ static void create_gateway(struct node_core *self) {
         .recoveries_max = self->config.recoveries_max,
         .queue_max = self->config.queue_max,
         .may_coordinate = may_coordinate,
+        .homes_of = node_core__homes_of,
+        .borrow = node_core__borrow,
         .retention_us = node_core__retention_us,
         .read_age = node_core__read_age,
         .ctx = self,
@@ -409,11 +411,12 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return subscriptions_on_page(&self->subscriptions, from, body);
     case PEER_WATCH:
         return changes_on_watch(self->changes, from, body);
+    case PEER_HOMES:
+        return homes_on_message(node_core_homes(self), from, body);
     case PEER_CHANGES:
         return watches_on_page(&self->range_watches, from, body);
     case PEER_JOIN:
     case PEER_ADDRESSES:
-    case PEER_HOMES:
     case PEER_HOME_STATUS:
     case PEER_MESSAGE_TYPE_COUNT:
         break;
@@ -468,6 +471,7 @@ void node_core_turn(struct node_core *self) {
         node_core__seal_turn(self);
         node_core__purge_turn(self);
         node_core__reopen_turn(self);
+        node_core__homes_turn(self);
         replica_table_turn(self->table);
         node_core__skew_complete(self);
         const bool woke = pass == 0 && wake_requests(self);

@@ -22,6 +22,7 @@
 #include "txn/apply/apply.h"
 #include "txn/changes/changes.h"
 #include "txn/gateway/gateway.h"
+#include "txn/homes/homes.h"
 #include "txn/router/router.h"
 #include "txn/subscription/subscription.h"
 #include "txn/trace/trace.h"
@@ -79,6 +80,7 @@ struct node_core_config {
     struct catalog_rebuild rebuild;         // the latest durable order (node_rebuild.h)
     struct dispatch_limits dispatch;
     struct changes_limits changes;
+    struct homes_limits homes;
     // The catalogue changed: addresses, keyspaces or shards. May be NULL.
     void (*catalog_changed)(void *ctx);
     void *ctx;

@@ -148,6 +148,7 @@ struct node_core {
     struct node_seal seal;
     struct node_purge *purge;
     struct node_reopen *reopen;
+    struct node_homes *homes;
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
     struct node_rebuild rebuild;
@@ -288,6 +289,12 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
 // After a change of the catalogue.
 void node_core__take_removals(struct node_core *self);
 
+// node_homes.c
+void node_core__homes_init(struct node_core *self);
+void node_core__homes_deinit(struct node_core *self);
+void node_core__homes_turn(struct node_core *self);
+struct shard_homes node_core__homes_of(void *ctx, uint32_t keyspace);
+uint64_t node_core__borrow(void *ctx, const struct gateway_loan *loan);
 // node_reopen.c
 void node_core__reopen_init(struct node_core *self);
 void node_core__reopen_deinit(struct node_core *self);

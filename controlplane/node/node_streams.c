@@ -117,9 +117,11 @@ void node_core__streams_init(struct node_core *self) {
     };
     node_core__purge_init(self);
     node_core__reopen_init(self);
+    node_core__homes_init(self);
 }
 
 void node_core__streams_deinit(struct node_core *self) {
+    node_core__homes_deinit(self);
     node_core__reopen_deinit(self);
     node_core__purge_deinit(self);
     watches_deinit(&self->range_watches);

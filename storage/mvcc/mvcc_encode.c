@@ -12,6 +12,7 @@
 //   bit 7     a varint follows: timestamp - prepare timestamp. Left out when they are equal.
 //   bit 6     a varint follows that: expiry - timestamp, above zero. Left out for "never".
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/codec/codec.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/mvcc_internal.h"
@@ -24,6 +25,8 @@ enum {
     ESCAPED_ZERO = 0xff,
     TERMINATOR = 0x01,
     VALUE_KIND_MASK = 0x0f,
+    VALUE_RETAINED = 0x10,
+    VALUE_HAS_META = 0x20,  // a slice before the value
     VALUE_EXPIRES = 0x40,
     VALUE_HAS_DELTA = 0x80,
     VARINT_SIZE_MAX = 10,
@@ -127,11 +130,28 @@ static size_t value_head(const struct mvcc_version *version, uint8_t *out) {
     return size;
 }
 
+// Turns the head into one with metadata.
+static void add_with_meta(struct engine_batch *batch, struct slice key, struct slice head,
+                          const struct mvcc_version *version) {
+    uint8_t *longer = mem_alloc(head.size + VARINT_SIZE_MAX + version->meta.size);
+    memcpy(longer, head.data, head.size);
+    longer[0] |= VALUE_HAS_META | (version->retained ? VALUE_RETAINED : 0);
+    const size_t start = head.size + codec_store_varint(longer + head.size, version->meta.size);
+    memcpy(longer + start, version->meta.data, version->meta.size);
+    engine_put_parts(batch, ENGINE_VERSION, key, slice_make(longer, start + version->meta.size),
+                     version->value);
+    mem_free(longer);
+}
+
 static void add(struct engine_batch *batch, struct slice key, const struct mvcc_version *version) {
     uint8_t encoded[MVCC_KEY_SIZE_MAX];
     uint8_t head[1 + 2 * VARINT_SIZE_MAX];
     const size_t size = mvcc_key_encode(key, version->ts, encoded);
     const size_t head_size = value_head(version, head);
+    if (version->meta.size > 0) {
+        add_with_meta(batch, slice_make(encoded, size), slice_make(head, head_size), version);
+        return;
+    }
     engine_put_parts(batch, ENGINE_VERSION, slice_make(encoded, size), slice_make(head, head_size),
                      version->value);
 }
@@ -167,9 +187,16 @@ enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
     if (expires && (life == 0 || life > UINT64_MAX - ts.v || kind == MVCC_DELETE)) {
         codec_fail(&r);
     }
+    const bool retained = (first & VALUE_RETAINED) != 0;
+    struct slice meta = SLICE_EMPTY;
+    if ((first & (VALUE_HAS_META | VALUE_RETAINED)) != 0) {
+        meta = codec_get_slice(&r, SHARD_VALUE_SIZE_MAX);
+        if ((first & VALUE_HAS_META) == 0 || meta.size == 0 || (retained && kind != MVCC_DELETE)) {
+            codec_fail(&r);
+        }
+    }
     const struct slice value = codec_get_raw(&r, codec_remaining(&r));
-    if (codec_finish(&r) != STATUS_OK || delta > ts.v ||
-        (first & ~(VALUE_KIND_MASK | VALUE_HAS_DELTA | VALUE_EXPIRES)) != 0 || kind < MVCC_PUT ||
+    if (codec_finish(&r) != STATUS_OK || delta > ts.v || kind < MVCC_PUT ||
         kind >= MVCC_KIND_COUNT || (kind == MVCC_DELETE && value.size > 0)) {
         return STATUS_CORRUPT;
     }
@@ -179,6 +206,8 @@ enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
         .prepared = {ts.v - delta},
         .kind = (enum mvcc_kind)kind,
         .expires = {expires ? ts.v + life : 0},
+        .meta = meta,
+        .retained = retained,
     };
     return STATUS_OK;
 }

@@ -24,7 +24,7 @@ static bool is_delete(struct slice key, struct slice value, struct hlc_ts at) {
     struct mvcc_version version;
     if (mvcc_version_decode(value, mvcc_key_ts(key), &version) != STATUS_OK) { return false; }
     mvcc_expire(&version, at);
-    return version.kind == MVCC_DELETE;
+    return version.kind == MVCC_DELETE && (!version.retained || MUTANT(HOME_TOMBSTONE_LOST));
 }
 
 bool mvcc_sieve_counts(struct mvcc_sieve *self, struct slice key, struct slice value) {

@@ -2,7 +2,7 @@
 // mvcc_gc.h - which versions count under a frontier `gc`, and which a compaction may drop.
 // Invariants: of a key, all versions above gc count, and the newest at or below it unless that is a
 //             delete or has expired at gc. What does not count under one frontier counts under no
-//             later one.
+//             later one. A retained delete counts like a value.
 // Ownership:  the caller owns the structs and the cursor.
 // Thread:     each struct is confined to one.
 // See:        docs/internals/protocols/retention.md; tests/unit/storage/mvcc/mvcc_gc_test.c
@@ -12,7 +12,7 @@
 
 // Makes a delete that does not count look as if the key had never been written.
 static inline void mvcc_forget_delete(struct mvcc_version *version, struct hlc_ts gc) {
-    if (version->kind == MVCC_DELETE && !hlc_before(gc, version->ts)) {
+    if (version->kind == MVCC_DELETE && !version->retained && !hlc_before(gc, version->ts)) {
         *version = (struct mvcc_version){.kind = MVCC_DELETE};
     }
 }

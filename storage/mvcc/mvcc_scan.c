@@ -74,7 +74,9 @@ static enum status show(struct walk *self, struct slice stored, struct hlc_ts ts
     enum status st = mvcc_version_decode(stored, ts, &version);
     if (st != STATUS_OK) { return st; }
     mvcc_expire(&version, self->scan->ts);
-    if (version.kind == MVCC_DELETE) { return STATUS_OK; }
+    if (version.kind == MVCC_DELETE && !(version.retained && self->scan->tombstones)) {
+        return STATUS_OK;
+    }
     size_t size = 0;
     st = mvcc__prefix_decode(self->current, self->reader->decoded, &size);
     if (st != STATUS_OK) { return st; }

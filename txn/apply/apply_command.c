@@ -14,6 +14,7 @@
 #include "dataplane/shard/shard_merge.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_fence.h"
+#include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
 #include "txn/command/command_act.h"
@@ -140,7 +141,13 @@ static bool has_newer(struct evaluation *self, const struct command_span *read,
                       struct hlc_ts snapshot, struct hlc_ts *out) {
     struct hlc_ts newer = HLC_ZERO;
     struct hlc_ts soonest = HLC_ZERO;
-    const struct mvcc_above above = {.start = read->start,
+    uint8_t first[SHARD_KEYSPACE_PREFIX_SIZE + 1] = {0};
+    struct slice start = read->start;
+    if (shard_key_is_progress(start)) {  // every join changes it, and no scan shows it
+        shard_keyspace_prefix(shard_keyspace_of(start), first);
+        start = slice_make(first, sizeof(first));
+    }
+    const struct mvcc_above above = {.start = start,
                                      .end = read->end,
                                      .ts = snapshot,
                                      .visit = newer_visit,
@@ -219,6 +226,22 @@ static void check_ranges(struct evaluation *self, struct command_commit_reader r
     }
 }
 
+static bool reads_its_key(const struct command_mutation *mutation) {
+    return mutation->kind == COMMAND_MERGE || apply__is_home_write(mutation);
+}
+
+static enum status check_write(struct evaluation *self, const struct command_mutation *mutation) {
+    show_key(self->apply, mutation->key, true);
+    if (apply__is_home_write(mutation)) {
+        return apply__home_check(self->apply, self->shard, mutation, self->verdict);
+    }
+    const enum apply__merge_verdict merge =
+        apply__merge_check(self->apply, self->shard, mutation, self->now, self->verdict);
+    if (merge == APPLY_MERGE_STANDS) { return STATUS_OK; }
+    return merge == APPLY_MERGE_OUT_OF_BOUNDS ? STATUS_CONDITION_FAILED
+                                              : STATUS_FAILED_PRECONDITION;
+}
+
 // Merges look at the value that they change, consumes at their effect. The reader's copy is walked.
 static void check_mutations(struct evaluation *self, struct command_commit_reader reader) {
     struct apply__verdict *verdict = self->verdict;
@@ -232,15 +255,11 @@ static void check_mutations(struct evaluation *self, struct command_commit_reade
                                                .key = mutation.key};
             return;
         }
-        if (mutation.kind != COMMAND_MERGE) { continue; }
-        show_key(self->apply, mutation.key, true);
-        const enum apply__merge_verdict merge =
-            apply__merge_check(self->apply, self->shard, &mutation, self->now, verdict);
-        if (merge == APPLY_MERGE_STANDS) { continue; }
+        if (!reads_its_key(&mutation)) { continue; }
+        verdict->status = check_write(self, &mutation);
+        if (verdict->status == STATUS_OK) { continue; }
         verdict->key = mutation.key;
-        verdict->status = STATUS_FAILED_PRECONDITION;
-        if (merge == APPLY_MERGE_OUT_OF_BOUNDS) {
-            verdict->status = STATUS_CONDITION_FAILED;
+        if (verdict->status == STATUS_CONDITION_FAILED) {
             verdict->failed_condition = reader.condition_count + i;
         }
         return;
@@ -308,7 +327,7 @@ void apply__make_ready(struct apply *self, const struct apply_shard *shard, stru
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
         if (mutation.kind == COMMAND_DELETE_RANGE) { (void)apply_reader(self); }
-        if (mutation.kind == COMMAND_MERGE) { show_key(self, mutation.key, true); }
+        if (reads_its_key(&mutation)) { show_key(self, mutation.key, true); }
         if (mutation.kind == COMMAND_CONSUME && apply__has_journal(shard)) {
             (void)apply__has_effect(self, &mutation);
         }
@@ -339,6 +358,9 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
         ASSERT(st == STATUS_OK);
         if (command_is_of_effect(mutation.kind)) {
             apply__change_effects(self, shard, &mutation, &source, ts);
+        } else if (shard_key_is_in_home(mutation.key)) {
+            apply__home_write(self, &mutation, ts, prepared);
+            note_written(self, mutation.key, ts, HLC_ZERO);
         } else {
             mutate(self, &mutation, ts, prepared);
         }

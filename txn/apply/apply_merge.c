@@ -14,6 +14,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/command/command_merge.h"
 
@@ -28,9 +29,7 @@ enum mvcc_kind apply_merge_kind(enum command_merge_type type) {
     return (enum mvcc_kind)(MVCC_COUNTER + (int)type - (int)COMMAND_MERGE_COUNTER);
 }
 
-// The newest at or below ts, in the store or gathered. False when there is none, or a delete, or it
-// has expired at `now`.
-static bool value_at(struct apply *self, struct slice key, struct hlc_ts ts, struct hlc_ts now,
+bool apply__value_at(struct apply *self, struct slice key, struct hlc_ts ts, struct hlc_ts now,
                      struct mvcc_version *out) {
     struct mvcc_version gathered;
     const enum status st = mvcc_read_stored(self->reader, key, ts, out);
@@ -100,7 +99,7 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     enum status st = command_merge_decode(mutation->value, &merge);
     ASSERT(st == STATUS_OK);  // the payload was verified
     if (merge.assigns) { return APPLY_MERGE_STANDS; }
-    const bool found = !merge.resets && value_at(self, mutation->key, HLC_MAX, now, &newest);
+    const bool found = !merge.resets && apply__value_at(self, mutation->key, HLC_MAX, now, &newest);
     if (found && newest.kind != apply_merge_kind(merge.type)) {
         MARK("apply.merge_of_another_type");
         return APPLY_MERGE_OF_ANOTHER_TYPE;
@@ -109,7 +108,7 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     if (found && expires.v == 0 && merge.expiry.kind != COMMAND_EXPIRES_NEVER &&
         !MUTANT(INCREMENT_IGNORES_TTL)) {
         // These report the cause, in an outcome and in the reply to a prepare respectively.
-        commit->failed_condition = 1;
+        commit->failed_condition = COMMAND_REJECTED_TTL;
         commit->newer = newest.ts;
         return APPLY_MERGE_IS_PERMANENT;
     }
@@ -151,8 +150,7 @@ static bool load_visit(void *ctx, const struct mvcc_version *version) {
     return true;
 }
 
-// All that lies above ts is gathered from now on.
-static void load_above(struct apply *self, struct slice key, struct hlc_ts ts) {
+void apply__load_above(struct apply *self, struct slice key, struct hlc_ts ts) {
     if (apply_merged_is_loaded(&self->merged, key, ts)) { return; }
     struct load_pass pass = {self, key};
     const struct mvcc_above above = {
@@ -193,7 +191,7 @@ static void fold_above(struct apply *self, const struct folding *folding, struct
     const enum mvcc_kind kind = apply_merge_kind(folding->merge.type);
     const struct hlc_ts end = expires.v == 0 || MUTANT(MERGE_CROSSES_EXPIRY) ? HLC_MAX : expires;
     struct mvcc_version version;
-    load_above(self, folding->key, ts);
+    apply__load_above(self, folding->key, ts);
     while (apply_merged_after(&self->merged, folding->key, ts, &version) && version.kind == kind &&
            hlc_before(version.ts, end)) {
         MARK("apply.merge_below_another");
@@ -210,7 +208,7 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
     const enum status st = command_merge_decode(mutation->value, &folding.merge);
     ASSERT(st == STATUS_OK);
     const enum mvcc_kind kind = apply_merge_kind(folding.merge.type);
-    const bool found = value_at(self, folding.key, ts, ts, &version);
+    const bool found = apply__value_at(self, folding.key, ts, ts, &version);
     struct mvcc_version own = {.ts = ts, .prepared = prepared};
     if (found && hlc_equal(version.ts, ts)) {
         own.prepared = hlc_smaller(prepared, version.prepared);

@@ -44,6 +44,7 @@ static void *copy_of(struct slice bytes) {
 
 static void value_free(struct merged_version *self) {
     mem_free((void *)(uintptr_t)self->version.value.data);
+    if (self->version.meta.size > 0) { mem_free((void *)(uintptr_t)self->version.meta.data); }
 }
 
 void apply_merged_clear(struct apply_merged *self) {
@@ -93,6 +94,7 @@ void apply_merged_put(struct apply_merged *self, struct slice key,
     ARRAY_RESERVE(entry->versions, entry->count, entry->capacity, 4);
     struct merged_version copy = {*version, dirty};
     copy.version.value = slice_make(copy_of(version->value), version->value.size);
+    if (version->meta.size > 0) { copy.version.meta.data = copy_of(version->meta); }
     const uint32_t at = count_up_to(entry, version->ts);
     if (at > 0 && hlc_equal(version->ts, entry->versions[at - 1].version.ts)) {
         value_free(&entry->versions[at - 1]);

@@ -121,7 +121,7 @@ static bool refused(struct apply *self, struct apply_shard *shard,
     } else if (verdict.status == STATUS_FAILED_PRECONDITION || is_bound(prepare, &verdict)) {
         out->reason = COMMAND_REASON_TYPE;
         out->key = verdict.key;
-        out->timestamp = verdict.newer;  // of a permanent counter that rejects a TTL
+        out->timestamp = verdict.newer;  // encodes the command_rejection
         if (is_bound(prepare, &verdict)) { out->failed_condition = verdict.failed_condition + 1; }
     } else if (verdict.status == STATUS_CONDITION_FAILED) {
         out->reason = COMMAND_REASON_CONDITION;

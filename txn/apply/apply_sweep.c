@@ -181,7 +181,7 @@ static bool version_counts(struct apply_sweep *self, struct stretch *stretch, st
     const struct slice row = slice_make(key.data, key.size - ENGINE_VERSION_SUFFIX_SIZE);
     const bool newest = !slice_equal(row, buf_slice(&self->row));
     const bool deletes = mvcc_version_decode(value, mvcc_key_ts(key), &version) == STATUS_OK &&
-                         version.kind == MVCC_DELETE;
+                         version.kind == MVCC_DELETE && !version.retained;
     self->expiry_bound = hlc_larger(self->expiry_bound, version.expires);
     if (newest) {
         keep_key(&self->row, row);

@@ -6,6 +6,7 @@
 #include "txn/apply/apply_warm.h"
 
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_home.h"
 #include "storage/engine/engine_view.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command_txn.h"
@@ -107,7 +108,9 @@ static void gather(struct codec_writer *w, struct slice commit) {
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         if (command_commit_next_mutation(&reader, &mutation) != STATUS_OK) { return; }
-        if (mutation.kind == COMMAND_MERGE) { codec_put_slice(w, mutation.key); }
+        if (mutation.kind == COMMAND_MERGE || shard_key_is_in_home(mutation.key)) {
+            codec_put_slice(w, mutation.key);
+        }
     }
 }
 

@@ -129,7 +129,8 @@ static enum status read_row(const struct changes_reader *reader, struct slice ke
     *out = (struct command_row){.found = st == STATUS_OK && !*out_expired,
                                 .value = version.value,
                                 .version = version.ts,
-                                .expires = version.expires};
+                                .expires = version.expires,
+                                .meta = version.meta};
     if (out->found && version.kind >= MVCC_TYPED && sends_types(reader->shard)) {
         out->type = (uint8_t)(version.kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
     }

@@ -15,6 +15,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/command/command_effect.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
@@ -558,6 +559,12 @@ static uint64_t mutation_hash(const struct command_mutation *self) {
     const uint64_t kind = mutation_kind_hash(self);
     const uint32_t topic = command_topic_of(self);
     struct slice value = self->value;
+    struct command_merge merge;
+    // The gateway's part of a stock change differs between attempts.
+    if (shard_key_is_in_home(self->key) && command_merge_of(self, &merge) &&
+        merge.home_op != COMMAND_HOME_NONE && !MUTANT(HOME_LIST_HASHED)) {
+        value.size -= COMMAND_HOME_OP_SIZE;
+    }
     if (self->kind == COMMAND_EMIT) {  // its ordinal tells the order
         value.data += COMMAND_ORDINAL_SIZE;
         value.size -= COMMAND_ORDINAL_SIZE;

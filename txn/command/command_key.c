@@ -2,6 +2,7 @@
 // The limits of keys and ranges, in one place, because admission, decoding and the state machine
 // must agree on them to the byte.
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/command/command_internal.h"
 
 #include <string.h>
@@ -32,7 +33,7 @@ static enum status bound_check(struct slice key, struct err *err) {
 enum status command_key_check(struct slice key, struct err *err) {
     const enum status st = bound_check(key, err);
     if (st != STATUS_OK) { return st; }
-    if (shard_user_key(key).size == 0) {
+    if (shard_user_key(key).size == 0 && !shard_key_is_progress(key)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "key is empty; it must be 1 to %d bytes",
                        SHARD_USER_KEY_SIZE_MAX);
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Counters, sets and registers.
-//   u8 type | u8 flags | u64 amount | [u64 min] | [u64 max] | slice element | [expiry]
+//   u8 type | u8 flags | u64 amount | [u64 min] | [u64 max] | slice element | [expiry] |
+//   [u8 home operation | u32 homes]
 //
 // Operations are few bytes and values are whole: a read costs what any read costs, and nothing is
 // folded later. Rejected: deltas that readers fold, whose number has no bound on a hot key.
@@ -8,7 +9,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/shard/shard.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/command/command_internal.h"
 
 #include <stdio.h>
@@ -22,7 +23,7 @@ enum {
     FLAG_RETURNS = 16,
     FLAG_RESETS = 32,
     FLAG_EXPIRES = 64,
-    FLAGS = 127,
+    FLAG_HOME_OP = 128,
     NUMBER_SIZE_MAX = 24,
     DECIMAL = 10,
 };
@@ -121,12 +122,30 @@ void command_merge_encode(struct codec_writer *w, const struct command_merge *se
                  (uint8_t)((self->removes ? FLAG_REMOVES : 0) | (self->has_min ? FLAG_MIN : 0) |
                            (self->has_max ? FLAG_MAX : 0) | (self->assigns ? FLAG_ASSIGNS : 0) |
                            (self->returns ? FLAG_RETURNS : 0) | (self->resets ? FLAG_RESETS : 0) |
-                           (self->expiry.kind != COMMAND_EXPIRES_NEVER ? FLAG_EXPIRES : 0)));
+                           (self->expiry.kind != COMMAND_EXPIRES_NEVER ? FLAG_EXPIRES : 0) |
+                           (self->home_op != COMMAND_HOME_NONE ? FLAG_HOME_OP : 0)));
     codec_put_u64(w, (uint64_t)self->amount);
     if (self->has_min) { codec_put_u64(w, (uint64_t)self->min); }
     if (self->has_max) { codec_put_u64(w, (uint64_t)self->max); }
     codec_put_slice(w, self->element);
     command__expiry_encode(w, self->expiry);
+    if (self->home_op != COMMAND_HOME_NONE) {
+        codec_put_u8(w, (uint8_t)self->home_op);
+        codec_put_u32(w, self->homes);
+    }
+}
+
+static void get_home_op(struct codec_reader *r, struct command_merge *merge) {
+    merge->home_op = command__get_enum(r, COMMAND_HOME_JOIN, COMMAND_HOME_OP_COUNT);
+    const uint32_t homes = codec_get_u32(r);
+    merge->homes = (uint16_t)homes;
+    const bool fits = merge->home_op == COMMAND_HOME_JOIN
+                          ? merge->type == COMMAND_MERGE_REGISTER
+                          : merge->type == COMMAND_MERGE_COUNTER && merge->has_min;
+    if (!fits || homes != merge->homes ||
+        (merge->home_op == COMMAND_HOME_LOAN && homes >= SHARD_HOME_NUMBERS)) {
+        codec_fail(r);
+    }
 }
 
 enum status command_merge_decode(struct slice encoded, struct command_merge *out) {
@@ -149,8 +168,8 @@ enum status command_merge_decode(struct slice encoded, struct command_merge *out
         merge.expiry = command__get_expiry(&r);
         if (merge.expiry.kind == COMMAND_EXPIRES_NEVER) { codec_fail(&r); }
     }
-    if (codec_finish(&r) != STATUS_OK || (flags & ~FLAGS) != 0 ||
-        merge_check(&merge, NULL) != STATUS_OK) {
+    if ((flags & FLAG_HOME_OP) != 0) { get_home_op(&r, &merge); }
+    if (codec_finish(&r) != STATUS_OK || merge_check(&merge, NULL) != STATUS_OK) {
         return STATUS_CORRUPT;
     }
     *out = merge;
@@ -176,7 +195,23 @@ bool command_merge_is_increment(const struct command_merge *self) {
 
 bool command_merge_shares(const struct command_merge *self) {
     return !self->removes && !self->assigns &&
+           (self->home_op == COMMAND_HOME_NONE || MUTANT(HOME_SHARES_LOCK)) &&
            (!command_merge_is_increment(self) || MUTANT(INCREMENT_SHARES_LOCK));
+}
+
+const char *command_rejection_text(uint32_t rejection) {
+    switch (rejection) {
+    case COMMAND_REJECTED_IS_STOCK:
+        return "the key holds a stock, so every change needs a minimum of 0";
+    case COMMAND_REJECTED_NO_STOCK:
+        return "the key holds a counter without a minimum; in an active-active keyspace, a counter needs a minimum of 0 from its first write on to be a stock";
+    case COMMAND_REJECTED_STOCK_LEFT:
+        return "the key holds a stock that other homes may be selling; take what is left before deleting or overwriting it (impossible if a removed home holds a part)";
+    case COMMAND_REJECTED_HOME_LIMIT:
+        return "in an active-active keyspace, each home can write at most 64000 bytes to a key (counting 12 more per set element), and add or subtract at most 10^17 in total";
+    default:
+        return COMMAND_TYPE_TEXT;
+    }
 }
 
 // --- Counters ---

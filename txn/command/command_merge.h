@@ -28,6 +28,7 @@ enum {
     COMMAND_MERGE_ELEMENT_SIZE_MAX = 4096,    // of a set; a register takes a value
     COMMAND_MERGE_SIZE_MAX = (1 << 20) + 64,  // encoded
     COMMAND_ADDITION_SIZE_MAX = 64,           // encoded, of an addition to a counter
+    COMMAND_HOME_OP_SIZE = 5,                 // what a command_home_op appends to the encoding
 };
 
 // What a client is told when its merge could not be made.

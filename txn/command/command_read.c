@@ -6,7 +6,8 @@
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
 
-enum { SCAN_REVERSE = 1, SCAN_KEYS_ONLY = 2, SCAN_TYPES = 4, SCAN_FLAGS = 7 };
+enum { SCAN_REVERSE = 1, SCAN_KEYS_ONLY = 2, SCAN_TYPES = 4, SCAN_TOMBSTONES = 8, SCAN_FLAGS = 15 };
+enum { ROW_HAS_META = 0x40, ROW_TYPE_MASK = 0x3f };
 
 // First byte of every read and scan. Earlier formats began with 0 or 1 and had no snapshot.
 enum { READ_FORMAT = 2 };
@@ -178,9 +179,9 @@ enum status command_scan_check(const struct command_scan *self, struct err *err)
 
 void command_scan_encode(struct codec_writer *w, const struct command_scan *self) {
     command__snapshot_encode(w, &self->snapshot);
-    codec_put_u8(w, (uint8_t)((self->reverse ? SCAN_REVERSE : 0) |
-                              (self->keys_only ? SCAN_KEYS_ONLY : 0) |
-                              (self->types ? SCAN_TYPES : 0)));
+    codec_put_u8(
+        w, (uint8_t)((self->reverse ? SCAN_REVERSE : 0) | (self->keys_only ? SCAN_KEYS_ONLY : 0) |
+                     (self->types ? SCAN_TYPES : 0) | (self->tombstones ? SCAN_TOMBSTONES : 0)));
     codec_put_varint(w, self->row_limit);
     codec_put_slice(w, self->start);
     codec_put_slice(w, self->end);
@@ -195,6 +196,7 @@ enum status command_scan_decode(struct slice encoded, struct command_scan *out) 
     scan.reverse = (flags & SCAN_REVERSE) != 0;
     scan.keys_only = (flags & SCAN_KEYS_ONLY) != 0;
     scan.types = (flags & SCAN_TYPES) != 0;
+    scan.tombstones = (flags & SCAN_TOMBSTONES) != 0;
     const uint64_t row_limit = codec_get_varint(&r);
     if (row_limit > COMMAND_SCAN_ROWS_MAX) { codec_fail(&r); }
     scan.row_limit = (uint32_t)row_limit;
@@ -216,24 +218,36 @@ struct hlc_ts command__get_expires(struct codec_reader *r, uint8_t first, struct
     return expires;
 }
 
+static uint8_t meta_flag(const struct command_row *row) {
+    return row->meta.size > 0 ? ROW_HAS_META : 0;
+}
+
+static struct slice get_meta(struct codec_reader *r) {
+    const struct slice meta = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);
+    if (meta.size == 0) { codec_fail(r); }
+    return meta;
+}
+
 void command_read_row_encode(struct codec_writer *w, const struct command_row *row) {
     const bool expires = row->found && row->expires.v != 0;
-    codec_put_u8(w,
-                 (uint8_t)((row->found ? 1 + row->type : 0) | (expires ? COMMAND_ROW_EXPIRES : 0)));
+    codec_put_u8(w, (uint8_t)((row->found ? 1 + row->type : 0) |
+                              (expires ? COMMAND_ROW_EXPIRES : 0) | meta_flag(row)));
     codec_put_u64(w, row->version.v);
     if (expires) { codec_put_u64(w, row->expires.v); }
     codec_put_slice(w, row->found ? row->value : SLICE_EMPTY);
+    if (row->meta.size > 0) { codec_put_slice(w, row->meta); }
 }
 
 enum status command_read_row_decode(struct codec_reader *r, struct command_row *out) {
     struct command_row row = {0};
     const uint8_t first = codec_get_u8(r);
-    row.found = first != 0;
-    if (row.found) { row.type = (uint8_t)((first & ~COMMAND_ROW_EXPIRES) - 1); }
+    row.found = (first & ~ROW_HAS_META) != 0;
+    if (row.found) { row.type = (uint8_t)((first & ROW_TYPE_MASK) - 1); }
     if (row.type >= COMMAND_MERGE_TYPE_COUNT) { codec_fail(r); }
     row.version.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.version);
     row.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);
+    if ((first & ROW_HAS_META) != 0) { row.meta = get_meta(r); }
     if (!row.found && row.value.size > 0) { codec_fail(r); }
     if (r->status == STATUS_OK) { *out = row; }
     return r->status;
@@ -241,11 +255,13 @@ enum status command_read_row_decode(struct codec_reader *r, struct command_row *
 
 void command_scan_row_encode(struct codec_writer *w, const struct command_row *row) {
     ASSERT(row->found);
-    codec_put_u8(w, (uint8_t)((1 + row->type) | (row->expires.v != 0 ? COMMAND_ROW_EXPIRES : 0)));
+    codec_put_u8(w, (uint8_t)((1 + row->type) | (row->expires.v != 0 ? COMMAND_ROW_EXPIRES : 0) |
+                              meta_flag(row)));
     codec_put_slice(w, row->key);
     codec_put_u64(w, row->version.v);
     if (row->expires.v != 0) { codec_put_u64(w, row->expires.v); }
     codec_put_slice(w, row->value);
+    if (row->meta.size > 0) { codec_put_slice(w, row->meta); }
 }
 
 void command_scan_end_encode(struct codec_writer *w, bool more, struct slice resume) {
@@ -272,7 +288,7 @@ enum status command_scan_row_decode(struct codec_reader *r, struct command_row *
                                     bool *out_more, struct slice *out_resume) {
     struct command_row row = {0};
     const uint8_t first = codec_get_u8(r);
-    const uint8_t lead = first & (uint8_t)~COMMAND_ROW_EXPIRES;
+    const uint8_t lead = first & ROW_TYPE_MASK;
     row.found = first != 0;
     if (row.found && (lead == 0 || lead > COMMAND_MERGE_TYPE_COUNT)) { codec_fail(r); }
     if (r->status == STATUS_OK && !row.found) {
@@ -285,6 +301,7 @@ enum status command_scan_row_decode(struct codec_reader *r, struct command_row *
     row.version.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.version);
     row.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);
+    if ((first & ROW_HAS_META) != 0) { row.meta = get_meta(r); }
     if (r->status == STATUS_OK) { *out_row = row; }
     return r->status;
 }

@@ -11,6 +11,8 @@
 //   gateway_queue.c  commits that take turns on the same keys
 //   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
+//   gateway_home.c   what an active-active keyspace refuses
+//   gateway_stock.c  commits that may have to borrow stock rights
 #include "txn/gateway/gateway.h"
 
 #include "dataplane/base/assert.h"
@@ -52,6 +54,7 @@ void gateway_destroy(struct gateway *self) {
     if (self == NULL) { return; }
     ASSERT(!self->closing);
     self->closing = true;  // calls that a callback starts now end at once
+    gateway__sales_close(self);
     gateway__queue_close(self);
     gateway__admit_close(self);
     gateway__settle_close(self);
@@ -157,7 +160,11 @@ void gateway_start(struct gateway *self, struct router_call *call) {
     call->recut_ctx = self;
     call->maybe_applied = false;
     call->ticket = NULL;
-    gateway__start(self, call);
+    if (call->kind == COMMAND_COMMIT && shard_key_is_in_home(call->key)) {
+        gateway__home_start(self, call);
+    } else {
+        gateway__start(self, call);
+    }
 }
 
 void gateway__start(struct gateway *self, struct router_call *call) {
@@ -199,6 +206,8 @@ void gateway_cancel(struct gateway *self, struct router_call *call) {
         gateway__end_call(call, STATUS_CANCELLED, "");
     } else if (call->id == GATEWAY_ID_SETTLE) {
         gateway__settle_cancel(self, call);
+    } else if (call->id == GATEWAY_ID_SALE) {
+        gateway__sale_cancel(self, call);
     } else if (txn != NULL) {
         gateway__txn_cancel(txn);
     } else if (read != NULL) {

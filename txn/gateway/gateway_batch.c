@@ -10,6 +10,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "txn/command/command_merge.h"
 #include "txn/gateway/gateway_internal.h"
 
 #include <stddef.h>
@@ -138,9 +139,11 @@ static void put_outcome(const struct gateway_txn *txn, struct command_resolution
     } else if (why->reason == COMMAND_REASON_TOO_MANY) {
         out->outcome = STATUS_RESOURCE_EXHAUSTED;
     } else if (why->failed_condition == 0) {
-        const bool is_permanent_counter = why->timestamp.v != 0;
         out->outcome = STATUS_FAILED_PRECONDITION;
-        out->failed_condition = is_permanent_counter ? 1 : 0;
+        // A permanent counter that rejects a TTL reports its version instead of the code.
+        out->failed_condition = why->timestamp.v < COMMAND_REJECTION_COUNT
+                                    ? (uint32_t)why->timestamp.v
+                                    : COMMAND_REJECTED_TTL;
     } else if (txn->why_place != GATEWAY_NO_PLACE) {
         out->outcome = STATUS_CONDITION_FAILED;
         out->failed_condition = txn->why_place;

@@ -354,6 +354,7 @@ struct gateway {
     struct gateway_batch *batches_sent;
     struct gateway_admit admit;
     struct gateway_settling *settling;
+    struct gateway_sale *sales;
     struct buf scratch;  // a command being encoded
     struct buf told;     // payload of a result
     bool may_start;      // the router may be called: this is no callback of it
@@ -368,6 +369,14 @@ struct gateway {
 #define GATEWAY_ID_ADMIT  (UINT64_C(1) << 61)
 #define GATEWAY_ID_SETTLE (UINT64_C(1) << 60)
 #define GATEWAY_ID_QUEUE  (UINT64_C(1) << 59)
+#define GATEWAY_ID_SALE   (UINT64_C(1) << 58)
+
+// gateway_home.c: checks and starts a commit in a home.
+void gateway__home_start(struct gateway *self, struct router_call *call);
+// gateway_stock.c: commits that change stocks.
+void gateway__sale_start(struct gateway *self, struct router_call *call);
+void gateway__sale_cancel(struct gateway *self, struct router_call *call);
+void gateway__sales_close(struct gateway *self);
 
 static inline uint64_t gateway__now(const struct gateway *self) {
     return env_now(self->config.env);

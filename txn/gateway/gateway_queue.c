@@ -294,7 +294,9 @@ static bool is_stale_read(const struct router_result *result) {
     if (result->status != STATUS_ABORTED_RETRY) { return false; }
     codec_reader_init(&r, result->payload);
     return command_txn_answer_decode(&r, &answer) == STATUS_OK &&
-           answer.reason == COMMAND_REASON_READ;
+           answer.reason == COMMAND_REASON_READ &&
+           (answer.timestamp.v != 0 ||
+            !shard_key_is_in_home(answer.key));  // else it lacks stock rights
 }
 
 static void mark_stale(const struct gateway_ticket *ticket, const struct router_result *result) {

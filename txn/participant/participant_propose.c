@@ -13,6 +13,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_debt.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_reach.h"
 #include "txn/command/command_topic_use.h"
@@ -295,17 +296,20 @@ static void latch(struct participant_exec *self, const struct command_prepare_vi
     participant_latches_add(latches, self->shard, &holder);
 }
 
-static bool has_topic_generation(struct slice commit) {
+static bool may_differ_on_retry(struct slice commit) {
     struct command_commit_reader reader = command_commit_mutations(commit);
     struct command_mutation only;
-    return command_commit_each(&reader, &only) && command_topic_of(&only) > COMMAND_TOPICS_MAX;
+    return command_commit_each(&reader, &only) &&
+           (command_topic_of(&only) > COMMAND_TOPICS_MAX ||
+            (only.kind == COMMAND_MERGE && shard_key_is_in_home(only.key)));
 }
 
-// The entry of a commit that may be repeated in another order, or with another topic generation.
+// The entry of a commit that may be repeated in another order, or with another topic generation
+// or list of homes.
 static void name_request(struct participant_exec *self, const struct command_commit_reader *commit,
                          struct buf *entry) {
     const uint32_t count = commit->read_count + commit->condition_count + commit->mutation_count;
-    if (count < 2 && !has_topic_generation(self->payload)) { return; }
+    if (count < 2 && !may_differ_on_retry(self->payload)) { return; }
     if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_2)) { return; }
     struct codec_writer w;
     codec_writer_init(&w, entry);

@@ -94,7 +94,8 @@ static enum status read_one(struct participant_walk *self, struct slice key, boo
                                     .type = types && st == STATUS_OK ? type_of(&version) : 0,
                                     .value = version.value,
                                     .version = version.ts,
-                                    .expires = version.expires};
+                                    .expires = version.expires,
+                                    .meta = version.meta};
     command_read_row_encode(w, &row);
     if (!row_fits(w)) {
         *out_detail = "the values read exceed 16 MiB in total; read fewer keys";
@@ -146,7 +147,8 @@ static void set_resume(struct page *self, struct slice key) {
 static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct page *self = ctx;
     const struct slice value = self->scan->keys_only ? SLICE_EMPTY : version->value;
-    const size_t size = self->w.buf->size + key.size + value.size + ROW_OVERHEAD;
+    const struct slice meta = self->scan->keys_only ? SLICE_EMPTY : version->meta;
+    const size_t size = self->w.buf->size + key.size + value.size + meta.size + ROW_OVERHEAD;
     if (self->rows == self->scan->row_limit || (self->rows > 0 && size > COMMAND_SCAN_BYTES_MAX)) {
         // Forward the next page begins with this row; backwards it ends before the last one given.
         self->full = true;
@@ -158,7 +160,8 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
                               .key = key,
                               .value = value,
                               .version = version->ts,
-                              .expires = version->expires};
+                              .expires = version->expires,
+                              .meta = meta};
     if (self->scan->types) { row.type = type_of(version); }
     if (!self->counts) { command_scan_row_encode(&self->w, &row); }
     self->rows++;
@@ -215,8 +218,11 @@ static enum status scan_rows(struct participant_walk *self, const char **out_det
     scan_bound(&scan, next);
     struct page page = {.walk = self, .scan = &scan, .counts = self->kind == COMMAND_COUNT_ROWS};
     codec_writer_init(&page.w, &self->rows);
-    struct mvcc_scan part = {
-        .ts = self->timestamp, .reverse = scan.reverse, .visit = page_visit, .ctx = &page};
+    struct mvcc_scan part = {.ts = self->timestamp,
+                             .reverse = scan.reverse,
+                             .visit = page_visit,
+                             .ctx = &page,
+                             .tombstones = scan.tombstones};
     if (!clamp(&scan, self->range, &part)) {
         *out_detail = "the scan begins outside the shard";
         return STATUS_INVALID_ARGUMENT;

@@ -4,6 +4,7 @@
 #include "txn/watch/watch.h"
 
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/watch/watch_internal.h"
 
 enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000, EXPIRY_MARGIN_US = 1000 };
@@ -107,10 +108,12 @@ struct hlc_ts watch_origin(const struct watch *self) {
 }
 
 bool watch_next(struct watch *self, struct command_change *out) {
-    struct watch_feed *feed = (struct watch_feed *)heap_peek(&self->order);
-    if (self->phase != WATCH_OPEN || !feed->has_head) { return false; }
-    *out = feed->head;
-    watch__feed_step(feed);
+    do {
+        struct watch_feed *feed = (struct watch_feed *)heap_peek(&self->order);
+        if (self->phase != WATCH_OPEN || !feed->has_head) { return false; }
+        *out = feed->head;
+        watch__feed_step(feed);
+    } while (shard_key_is_progress(out->key) && !self->config.progress);
     return true;
 }
 

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+// Connects home replication to the catalog and to this node's leaderships. A cluster without homes
+// runs no timer for it.
+#include "controlplane/catalog/catalog_homes.h"
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/mem.h"
+
+enum { CHECK_NS = 100000000 };
+
+struct node_homes {
+    struct homes *homes;
+    struct timer timer;
+    uint64_t catalog_version;
+};
+
+struct shard_homes node_core__homes_of(void *ctx, uint32_t keyspace) {
+    const struct node_core *self = ctx;
+    return catalog_homes(self->catalog, keyspace);
+}
+
+uint64_t node_core__borrow(void *ctx, const struct gateway_loan *loan) {
+    return homes_borrow(node_core_homes(ctx), loan);
+}
+
+static bool leads(void *ctx, uint32_t keyspace) {
+    const struct node_core *self = ctx;
+    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
+    shard_keyspace_prefix(keyspace, prefix);
+    const struct shard_descriptor *first =
+        shard_map_find(catalog_shard_map(self->catalog), slice_make(prefix, sizeof(prefix)));
+    const struct replica *replica =
+        first != NULL ? replica_table_find(self->table, first->id) : NULL;
+    return replica != NULL && replica_is_leader(replica);
+}
+
+static void check(void *ctx) {
+    struct node_core *self = ctx;
+    for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog); i++) {
+        const uint32_t keyspace = catalog_keyspace_at(self->catalog, i)->id;
+        if (!shard_is_home(keyspace)) { continue; }
+        homes_tend(self->homes->homes, keyspace);
+        timer_by(&self->timers, &self->homes->timer, env_now(self->config.env) + CHECK_NS);
+    }
+}
+
+void node_core__homes_turn(struct node_core *self) {
+    if (self->homes->catalog_version == catalog_version(self->catalog)) { return; }
+    self->homes->catalog_version = catalog_version(self->catalog);
+    check(self);
+}
+
+void node_core__homes_init(struct node_core *self) {
+    self->homes = mem_alloc(sizeof(*self->homes));
+    self->homes->timer = (struct timer){.fire = check, .ctx = self};
+    self->homes->homes = homes_create(&(struct homes_config){
+        .watches = &self->range_watches,
+        .gateway = self->gateway,
+        .support = &self->support,
+        .limits = self->config.homes,
+        .homes_of = node_core__homes_of,
+        .retention_us = node_core__retention_us,
+        .leads = leads,
+        .ctx = self,
+    });
+}
+
+void node_core__homes_deinit(struct node_core *self) {
+    if (self->homes == NULL) { return; }
+    homes_destroy(self->homes->homes);
+    timer_stop(&self->timers, &self->homes->timer);
+    mem_free(self->homes);
+    self->homes = NULL;
+}
+
+struct homes *node_core_homes(struct node_core *self) {
+    return self->homes->homes;
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+// Connects the CRDT of a key to its versions. Even a put reads the key, because it has to record
+// which counter shares it replaces.
+#include "txn/apply/apply_home.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
+#include "txn/crdt/crdt.h"
+
+static struct crdt_write write_of(const struct command_mutation *mutation, struct hlc_ts ts) {
+    struct crdt_write write = {.home = shard_home_number(shard_keyspace_of(mutation->key)),
+                               .ts = ts,
+                               .kind = mutation->kind};
+    if (!command_merge_of(mutation, &write.merge)) { write.value = mutation->value; }
+    return write;
+}
+
+static struct crdt state_of(const struct mvcc_version *version, uint32_t home) {
+    const struct command_row row = {.found = version->kind != MVCC_DELETE,
+                                    .value = version->value,
+                                    .version = version->ts,
+                                    .type = version->kind == MVCC_REGISTER ? COMMAND_MERGE_REGISTER
+                                                                           : CRDT_PLAIN,
+                                    .meta = version->meta};
+    struct crdt state;
+    if (crdt_from_row(&row, home, &state) != STATUS_OK) { FATAL("cannot decode a home's value"); }
+    return state;
+}
+
+// --- Evaluation ---
+
+static void add_pending(void *ctx, const struct lock_holder *holder, struct slice encoded) {
+    (void)holder;
+    struct command_merge merge;
+    const enum status st = command_merge_decode(encoded, &merge);
+    ASSERT(st == STATUS_OK);
+    if (!MUTANT(HOME_IGNORES_PREPARED)) { crdt_pending_add(ctx, &merge); }
+}
+
+static bool is_valid_join(const struct crdt_write *write) {
+    struct crdt state = {0};
+    const enum status st = crdt_apply_join(&state, write->merge.element, write->home, write->ts);
+    crdt_deinit(&state);
+    return st == STATUS_OK;
+}
+
+enum status apply__home_check(struct apply *self, const struct apply_shard *shard,
+                              const struct command_mutation *mutation,
+                              struct apply__verdict *commit) {
+    if (mutation->kind == COMMAND_DELETE_RANGE) { return STATUS_FAILED_PRECONDITION; }
+    if (shard_key_is_progress(mutation->key)) { return STATUS_OK; }
+    const struct crdt_write write = write_of(mutation, HLC_MAX);
+    if (write.merge.home_op == COMMAND_HOME_JOIN) {
+        return is_valid_join(&write) ? STATUS_OK : STATUS_FAILED_PRECONDITION;
+    }
+    struct mvcc_version newest;
+    (void)apply__value_at(self, mutation->key, HLC_MAX, HLC_ZERO, &newest);
+    struct crdt state = state_of(&newest, write.home);
+    struct crdt_pending pending = {0};
+    lock_table_each_merge(shard->locks, mutation->key, add_pending, &pending);
+    enum command_rejection why = COMMAND_REJECTED_TYPE;
+    const enum status st = crdt_check(&state, &write, &pending, &why);
+    // These report the cause, in an outcome and in the reply to a prepare respectively.
+    commit->failed_condition = why;
+    commit->newer.v = why;
+    if (st == STATUS_OK && write.merge.returns) {
+        const struct command_counter counter = {.id = command_counter_id(mutation->key),
+                                                .value = crdt_sum_after(&state, &write.merge)};
+        (void)command_counters_add(&commit->counters, counter);
+    }
+    crdt_deinit(&state);
+    return st;
+}
+
+// --- Effects ---
+
+// Stores `before` with the write in it, under the timestamps of `out`.
+static void fold(struct apply *self, struct slice key, const struct crdt_write *write,
+                 const struct mvcc_version *before, struct mvcc_version out) {
+    struct crdt state = state_of(before, write->home);
+    if (write->merge.home_op == COMMAND_HOME_JOIN) {
+        const enum status st =
+            crdt_apply_join(&state, write->merge.element, write->home, write->ts);
+        ASSERT(st == STATUS_OK);
+    } else {
+        crdt_apply(&state, write);
+    }
+    struct buf scratch;
+    buf_init(&scratch, (size_t)2 * SHARD_VALUE_SIZE_MAX);
+    const struct command_row row = crdt_to_row(&state, write->home, out.ts, &scratch);
+    out.kind = row.type != CRDT_PLAIN ? apply_merge_kind(row.type) : MVCC_PUT;
+    if (!row.found) { out.kind = MVCC_DELETE; }
+    out.value = row.value;
+    out.meta = row.meta;
+    out.retained = !row.found && !crdt_is_empty(&state);
+    apply_merged_put(&self->merged, key, &out, true);
+    buf_deinit(&scratch);
+    crdt_deinit(&state);
+}
+
+void apply__home_write(struct apply *self, const struct command_mutation *mutation,
+                       struct hlc_ts ts, struct hlc_ts prepared) {
+    const struct slice key = mutation->key;
+    struct mvcc_version own = {.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
+    ASSERT(!self->reader_stale);
+    if (shard_key_is_progress(key)) {
+        own.meta = mutation->value;
+        own.retained = true;
+        apply_merged_put(&self->merged, key, &own, true);
+        return;
+    }
+    const struct crdt_write write = write_of(mutation, ts);
+    struct mvcc_version version;
+    (void)apply__value_at(self, key, ts, ts, &version);
+    if (hlc_equal(version.ts, ts)) { own.prepared = hlc_smaller(prepared, version.prepared); }
+    fold(self, key, &write, &version, own);
+    if (write.kind != COMMAND_MERGE || !command_merge_shares(&write.merge) ||
+        write.merge.type == COMMAND_MERGE_REGISTER || MUTANT(HOME_LATE_MERGE_LOST)) {
+        return;
+    }
+    apply__load_above(self, key, ts);
+    for (; apply_merged_after(&self->merged, key, ts, &version); ts = version.ts) {
+        MARK("apply.merge_below_another");
+        fold(self, key, &write, &version, version);
+    }
+}

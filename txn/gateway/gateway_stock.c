@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+// A sale is a commit that changes stocks. If its home lacks the rights, it alternates between reading
+// the stocks and asking other homes, until the rights have arrived or its patience ends.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/base/tables.h"
+#include "dataplane/base/timers.h"
+#include "txn/crdt/crdt.h"
+#include "txn/gateway/gateway_internal.h"
+
+enum { POLL_NS = 20000000, ASK_AGAIN_NS = 100000000, PATIENCE_NS = 1000000000, ROUND_TRIPS = 3 };
+
+enum sale_step {
+    SALE_COMMIT,
+    SALE_BORROW,  // reads the stock that is short
+    SALE_REPORT,  // reads the stock whose bound has failed
+};
+
+struct gateway_sale {
+    struct router_call inner;  // first
+    struct gateway *gateway;
+    struct router_call *call;
+    struct gateway_sale *prev, *next;
+    struct timer timer;
+    struct buf payload;
+    enum sale_step step;
+    bool is_calling;
+    bool is_canceled;
+    bool is_final;
+    struct slice key;  // of that stock, in the client's payload
+    int64_t wanted;
+    uint64_t short_ns;  // since when it has lacked rights; 0 = never
+    uint64_t ask_ns;
+    uint64_t round_trip_ns;  // to the farthest lender
+    struct command_certificate certificate;
+    struct bytes *outcome;  // SALE_REPORT
+};
+
+static void finish(struct gateway_sale *self, const struct router_result *result) {
+    DL_DELETE(self->gateway->sales, self);
+    timer_stop(&self->gateway->queue.timers, &self->timer);
+    self->call->id = 0;
+    self->call->done(self->call, result);
+    buf_deinit(&self->payload);
+    bytes_unref(self->outcome);
+    mem_free(self);
+}
+
+static void report(struct gateway_sale *self, int64_t elsewhere) {
+    finish(self, &(struct router_result){.status = STATUS_CONDITION_FAILED,
+                                         .certificate = self->certificate,
+                                         .payload = bytes_slice(self->outcome),
+                                         .stock_elsewhere = (uint64_t)elsewhere});
+}
+
+// A delayed copy of an earlier attempt may still find the rights.
+static void give_up(struct gateway_sale *self) {
+    if (self->step == SALE_REPORT) {
+        report(self, 0);
+    } else {
+        finish(self, &(struct router_result){.status = STATUS_UNKNOWN_OUTCOME});
+    }
+}
+
+static void schedule(struct gateway_sale *self, enum sale_step step, uint64_t wait_ns) {
+    self->step = step;
+    if (self->is_canceled) {
+        give_up(self);
+    } else {
+        timer_by(&self->gateway->queue.timers, &self->timer, gateway__now(self->gateway) + wait_ns);
+    }
+}
+
+static struct shard_homes homes_of(const struct gateway_sale *self) {
+    const struct gateway_config *config = &self->gateway->config;
+    return config->homes_of(config->ctx, shard_keyspace_of(self->call->key));
+}
+
+// Selects the withdrawal with this key, or at this position among the conditions and mutations.
+static bool select_stock(struct gateway_sale *self, struct slice key, uint32_t position) {
+    struct command_commit_reader reader = command_commit_mutations(self->call->payload);
+    struct command_mutation mutation;
+    struct command_merge merge;
+    for (uint32_t i = reader.condition_count; command_commit_each(&reader, &mutation); i++) {
+        if ((i == position || slice_equal(key, mutation.key)) &&
+            command_merge_of(&mutation, &merge) && merge.has_min &&
+            merge.amount >= -CRDT_AMOUNT_MAX) {
+            self->key = mutation.key;
+            self->wanted = -merge.amount;
+            return true;
+        }
+    }
+    return false;
+}
+
+// --- Borrowing ---
+
+// Leaves half of the client's time for the final attempt.
+static bool is_out_of_time(const struct gateway_sale *self) {
+    const uint64_t left_ns = max_u64(self->call->deadline_ns, self->short_ns) - self->short_ns;
+    const uint64_t patience_ns = max_u64(PATIENCE_NS, ROUND_TRIPS * self->round_trip_ns);
+    return gateway__now(self->gateway) - self->short_ns >= min_u64(patience_ns, left_ns / 2);
+}
+
+// Returns false if the reachable homes hold too little.
+static bool ask_lenders(struct gateway_sale *self, const struct crdt *stock, uint32_t own) {
+    const struct gateway_config *config = &self->gateway->config;
+    const uint64_t now_ns = gateway__now(self->gateway);
+    if (now_ns < self->ask_ns) { return true; }
+    const struct shard_homes homes = homes_of(self);
+    const int64_t needed = self->wanted - crdt_rights(stock, own);
+    int64_t reachable = 0;
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const uint32_t lender = shard_home_number(homes.keyspaces[i]);
+        if (lender == own || crdt_rights(stock, lender) == 0) { continue; }
+        const uint64_t round_trip_ns = config->borrow(
+            config->ctx, &(struct gateway_loan){self->key, homes.keyspaces[i], needed,
+                                                crdt_given(stock, lender, own)});
+        self->round_trip_ns = max_u64(self->round_trip_ns, round_trip_ns);
+        if (round_trip_ns > 0) { reachable += crdt_rights(stock, lender); }
+    }
+    self->ask_ns = now_ns + ASK_AGAIN_NS;
+    return reachable >= needed;
+}
+
+static void on_stock(struct gateway_sale *self, const struct crdt *stock, uint32_t own) {
+    const int64_t rights = crdt_rights(stock, own);
+    const int64_t total = crdt_sum(stock, CRDT_STOCK);
+    if (self->step == SALE_REPORT) {
+        report(self, total - rights);
+    } else if (rights >= self->wanted || total < self->wanted || is_out_of_time(self)) {
+        schedule(self, SALE_COMMIT, 0);
+    } else if (!MUTANT(HOME_NEVER_BORROWS) && ask_lenders(self, stock, own)) {
+        schedule(self, SALE_BORROW, POLL_NS);
+    } else {
+        self->is_final = true;
+        schedule(self, SALE_COMMIT, 0);
+    }
+}
+
+static void on_read(struct router_call *call, const struct router_result *result) {
+    struct gateway_sale *self = (struct gateway_sale *)call;
+    const uint32_t own = shard_home_number(shard_keyspace_of(self->key));
+    struct codec_reader r;
+    struct command_row row;
+    struct crdt stock = {0};
+    self->is_calling = false;
+    codec_reader_init(&r, result->payload);
+    if (result->status == STATUS_OK && command_read_row_decode(&r, &row) == STATUS_OK &&
+        crdt_from_row(&row, own, &stock) == STATUS_OK) {
+        on_stock(self, &stock, own);
+    } else if (self->step == SALE_REPORT) {
+        report(self, 0);
+    } else {
+        schedule(self, SALE_COMMIT, POLL_NS);
+    }
+    crdt_deinit(&stock);
+}
+
+static void start_read(struct gateway_sale *self) {
+    struct codec_writer w = codec_rewrite(&self->payload);
+    command_read_encode(&w, &(struct command_read){.key_count = 1, .keys = &self->key});
+    ASSERT(w.status == STATUS_OK);  // the commit was larger
+    self->inner =
+        (struct router_call){COMMAND_READ, self->key, .payload = buf_slice(&self->payload),
+                             .deadline_ns = self->call->deadline_ns, .done = on_read};
+    self->is_calling = true;
+    gateway_start(self->gateway, &self->inner);
+}
+
+// --- Committing ---
+
+static void on_committed(struct router_call *call, const struct router_result *result) {
+    struct gateway_sale *self = (struct gateway_sale *)call;
+    struct codec_reader r;
+    struct command_txn_answer answer;
+    struct command_outcome outcome;
+    self->is_calling = false;
+    codec_reader_init(&r, result->payload);
+    if (result->status == STATUS_ABORTED_RETRY && !self->is_final &&
+        command_txn_answer_decode(&r, &answer) == STATUS_OK &&
+        answer.reason == COMMAND_REASON_READ && answer.timestamp.v == 0) {
+        MARK("gateway.lacks_rights");
+        if (self->short_ns == 0) { self->short_ns = gateway__now(self->gateway); }
+        // The reply to a resent prepare names no key.
+        schedule(self, select_stock(self, answer.key, UINT32_MAX) ? SALE_BORROW : SALE_COMMIT, 0);
+    } else if (result->status == STATUS_CONDITION_FAILED &&
+               command_outcome_decode(&r, &outcome) == STATUS_OK &&
+               select_stock(self, SLICE_EMPTY, outcome.failed_condition)) {
+        self->certificate = result->certificate;
+        self->outcome = bytes_copy(result->payload);
+        schedule(self, SALE_REPORT, 0);
+    } else {
+        finish(self, result);
+    }
+}
+
+// Copies the client's commit, and adds the list of homes to each stock change.
+static enum status encode_commit(struct gateway_sale *self) {
+    const struct slice commit = self->call->payload;
+    const struct shard_homes homes = homes_of(self);
+    struct codec_writer w = codec_rewrite(&self->payload);
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    const uint8_t *rest = commit.data;
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        struct command_merge merge;
+        if (!command_merge_of(&mutation, &merge) || !merge.has_min) { continue; }
+        merge.home_op = self->is_final ? COMMAND_HOME_STOCK_FINAL : COMMAND_HOME_STOCK;
+        for (uint32_t i = 0; i < homes.count; i++) {
+            merge.homes |= (uint16_t)(1U << shard_home_number(homes.keyspaces[i]));
+        }
+        codec_put_raw(&w, slice_make(rest, (size_t)(mutation.key.data - rest) + mutation.key.size));
+        codec_put_varint(&w, mutation.value.size + COMMAND_HOME_OP_SIZE);
+        command_merge_encode(&w, &merge);
+        rest = mutation.value.data + mutation.value.size;
+    }
+    codec_put_raw(&w, slice_make(rest, commit.size - (size_t)(rest - commit.data)));
+    return w.status;
+}
+
+static void start_commit(struct gateway_sale *self) {
+    const bool is_retry = self->short_ns != 0;
+    self->is_final |= is_retry && is_out_of_time(self);
+    if (encode_commit(self) != STATUS_OK) {  // only at first: a retry has the same size
+        finish(self, &(struct router_result){.status = STATUS_RESOURCE_EXHAUSTED,
+                                             .detail = SLICE_LITERAL("the commit is too large")});
+        return;
+    }
+    self->inner = *self->call;
+    self->inner.id = 0;
+    self->inner.payload = buf_slice(&self->payload);
+    self->inner.done = on_committed;
+    self->inner.maybe_applied = is_retry;
+    self->is_calling = true;
+    gateway__start(self->gateway, &self->inner);
+}
+
+static void on_timer(void *ctx) {
+    struct gateway_sale *self = ctx;
+    if (self->step == SALE_COMMIT) {
+        start_commit(self);
+    } else {
+        start_read(self);
+    }
+}
+
+// --- Entry points ---
+
+void gateway__sale_start(struct gateway *self, struct router_call *call) {
+    struct gateway_sale *sale = mem_alloc(sizeof(*sale));
+    *sale = (struct gateway_sale){
+        .gateway = self, .call = call, .timer = {.fire = on_timer, .ctx = sale}};
+    buf_init(&sale->payload, SHARD_COMMIT_SIZE_MAX);
+    DL_APPEND(self->sales, sale);
+    call->id = GATEWAY_ID_SALE;
+    start_commit(sale);
+}
+
+void gateway__sale_cancel(struct gateway *self, struct router_call *call) {
+    struct gateway_sale *sale;
+    DL_SEARCH_SCALAR(self->sales, sale, call, call);
+    ASSERT(sale != NULL);
+    sale->is_canceled = true;
+    if (sale->is_calling) {
+        gateway_cancel(self, &sale->inner);
+    } else {
+        give_up(sale);
+    }
+}
+
+void gateway__sales_close(struct gateway *self) {
+    while (self->sales != NULL) {
+        gateway__sale_cancel(self, self->sales->call);
+    }
+}

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// homes.h - replication between the homes of active-active keyspaces, as far as one node runs it.
+// Invariants: all durable state is in the homes; any sender or receiver may stop at any time.
+// Ownership:  owns its senders, receivers and loans.
+// Thread:     the shard loop.
+// See:        docs/internals/protocols/home-replication.md
+#pragma once
+
+#include "dataplane/support/support.h"
+#include "txn/gateway/gateway.h"
+#include "txn/homes/homes_status.h"
+#include "txn/watch/watch.h"
+
+// Zero selects the default. Tests use small values.
+struct homes_limits {
+    uint32_t page_keys;  // of a streamed page, unless one timestamp has more
+    uint32_t join_keys;  // of one transaction
+    uint32_t window;     // pages that the receiver has yet to join
+};
+
+struct homes_config {
+    struct watches *watches;  // also supplies the environment, timers, clock and shard map
+    struct gateway *gateway;
+    const struct support *support;
+    struct homes_limits limits;
+    // As in gateway_config.
+    struct shard_homes (*homes_of)(void *ctx, uint32_t keyspace);
+    uint64_t (*retention_us)(void *ctx, struct slice key);
+    // Returns whether this node leads the keyspace's first shard.
+    bool (*leads)(void *ctx, uint32_t keyspace);
+    void *ctx;
+};
+
+struct homes *homes_create(const struct homes_config *config);
+// Call it before the watches and the gateway end.
+void homes_destroy(struct homes *self);
+// Starts the home's receiver if this node should run it. It stops by itself.
+void homes_tend(struct homes *self, uint32_t keyspace);
+// Takes a PEER_HOMES. STATUS_CORRUPT.
+NODISCARD enum status homes_on_message(struct homes *self, struct node_id from, struct slice body);
+// As `borrow` in gateway_config.
+uint64_t homes_borrow(struct homes *self, const struct gateway_loan *loan);
