@@ -54,7 +54,7 @@ enum status raftlog__memberships(void *ctx, struct shard_id id, struct log_membe
                                  uint32_t *out_count) {
     const struct raftlog_shard *shard = raftlog__find(ctx, id);
     const uint32_t count = shard != NULL ? shard->mark_count : 0;
-    // A change is proposed only after the previous one has committed, so the older ones can never be
+    // A change is proposed only after the previous one has committed, so older ones can never be
     // in force again. The stored commit index does not show that, because it is written lazily.
     const uint32_t first = count > LOG_MEMBERSHIPS_MAX ? count - LOG_MEMBERSHIPS_MAX : 0;
     if (first > 0) { MARK("raftlog.memberships_left_out"); }
