@@ -44,6 +44,8 @@ lightcone_cc_library(
         "//tests/unit/txn/apply:apply_fixture",
         "//tests/unit/txn/router:router_world",
         "//txn/command",
+        "//txn/crdt",
+        "//txn/homes",
         "//txn/router",
     ],
 )

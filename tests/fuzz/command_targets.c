@@ -12,6 +12,9 @@
 #include "txn/command/command_topic.h"
 #include "txn/command/command_txn.h"
 #include "txn/command/command_versions.h"
+#include "txn/crdt/crdt.h"
+#include "txn/crdt/crdt_progress.h"
+#include "txn/homes/homes_wire.h"
 
 enum { BUF_MAX = 64 << 20 };
 
@@ -473,9 +476,73 @@ static void seed_fence(const struct fuzz_seeds *seeds) {
     buf_deinit(&buf);
 }
 
+// --- Messages between homes, with the states and the progress in a page ---
+
+static void join_rows(const struct homes_page *page, const struct crdt_progress *sender,
+                      struct buf *scratch) {
+    struct crdt ours = {0};
+    struct codec_reader r;
+    codec_reader_init(&r, page->rows);
+    for (struct homes_row row; homes_row_next(&r, &row);) {
+        struct crdt other;
+        ASSERT(crdt_decode(row.state, &other) == STATUS_OK);
+        (void)crdt_join_states(&ours, &row.news, &other, crdt_progress_at(sender, row.key));
+        crdt_deinit(&other);
+        const struct command_row stored = crdt_to_row(&ours, 0, page->at, scratch);
+        ASSERT(crdt_from_row(&stored, 0, &other) == STATUS_OK);
+        ASSERT(other.item_count == ours.item_count && other.share_count == ours.share_count);
+        crdt_deinit(&other);
+    }
+    crdt_deinit(&ours);
+}
+
+static void run_homes(struct slice in) {
+    struct homes_message message;
+    if (homes_message_decode(in, &message) != STATUS_OK || message.kind != HOMES_PAGE) { return; }
+    const struct homes_page *page = &message.page;
+    struct crdt_progress sender = {0};
+    struct crdt_progress receiver = {0};
+    struct buf scratch;
+    buf_init(&scratch, COMMAND_PAYLOAD_SIZE_MAX);
+    ASSERT(crdt_progress_load(&sender, page->progress, 1, page->at) == STATUS_OK);
+    ASSERT(crdt_progress_load(&receiver, SLICE_EMPTY, 0, HLC_MAX) == STATUS_OK);
+    join_rows(page, &sender, &scratch);
+    crdt_progress_scanned(&receiver, &sender, page->start, page->end);
+    ASSERT(crdt_progress_below_floor(&receiver, &receiver) == 0);
+    crdt_progress_deinit(&sender);
+    crdt_progress_deinit(&receiver);
+    buf_deinit(&scratch);
+}
+
+static void seed_homes(const struct fuzz_seeds *seeds) {
+    struct crdt_item item = {COMMAND_MERGE_SET, 1, {5}, SLICE_LITERAL("x")};
+    struct crdt_share share = {CRDT_STOCK, 2, {6}, {4}, {3, 3, 9}, {1, 1, 3}};
+    struct buf state;
+    struct buf buf;
+    struct codec_writer w = writer(&state);
+    crdt_encode(
+        &w, &(struct crdt){.items = &item, .item_count = 1, .shares = &share, .share_count = 1});
+    w = writer(&buf);
+    const struct homes_page page = {
+        .at = {7}, .end = SLICE_LITERAL("z"), .progress = SLICE_LITERAL("\1m\4timespan\0\0\0\0")};
+    homes_message_encode(&w, &(struct homes_message){HOMES_PAGE, shard_home_keyspace(1, 1),
+                                                     shard_home_keyspace(2, 0), .page = page});
+    homes_row_encode(&w, &(struct homes_row){SLICE_LITERAL("a"), .state = buf_slice(&state)});
+    homes_row_encode(&w, &(struct homes_row){SLICE_LITERAL("n"), .state = buf_slice(&state)});
+    ASSERT(homes_message_decode(buf_slice(&buf), &(struct homes_message){0}) == STATUS_OK);
+    fuzz_seed_buf(seeds, &buf);
+    buf_deinit(&state);
+    buf_deinit(&buf);
+}
+
 const struct fuzz_target fuzz_command_targets[] = {
-    {"commit", run_commit, seed_commit, false}, {"txn", run_txn, seed_txn, false},
-    {"read", run_read, seed_read, false},       {"envelope", run_envelope, seed_envelope, false},
-    {"merge", run_merge, seed_merge, false},    {"queue", run_queue, seed_queue, false},
-    {"fence", run_fence, seed_fence, false},    {NULL, NULL, NULL, false},
+    {"commit", run_commit, seed_commit, false},
+    {"txn", run_txn, seed_txn, false},
+    {"read", run_read, seed_read, false},
+    {"envelope", run_envelope, seed_envelope, false},
+    {"merge", run_merge, seed_merge, false},
+    {"queue", run_queue, seed_queue, false},
+    {"fence", run_fence, seed_fence, false},
+    {"homes", run_homes, seed_homes, false},
+    {NULL, NULL, NULL, false},
 };

@@ -236,10 +236,14 @@ static void run_stream(struct slice in) {
     struct subscription *subscription = subscription_open(
         &node->subscriptions,
         &(struct subscription_config){1, 1, 8, 100, answer_later, &subscription, NULL});
-    struct watch *watch = watch_open(
-        &node->watches,
-        &(struct watch_config){
-            KEY(""), KEY("z"), {in.size % 4 != 3}, true, UINT32_MAX, ignore, NULL, true});
+    struct watch *watch = watch_open(&node->watches, &(struct watch_config){KEY(""),
+                                                                            KEY("z"),
+                                                                            {in.size % 4 != 3},
+                                                                            true,
+                                                                            UINT32_MAX,
+                                                                            ignore,
+                                                                            NULL,
+                                                                            .expirations = true});
     world_turn(node);
     codec_reader_init(&r, in);
     for (int i = 0; i < PIECES_MAX; i++) {

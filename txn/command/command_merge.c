@@ -204,11 +204,14 @@ const char *command_rejection_text(uint32_t rejection) {
     case COMMAND_REJECTED_IS_STOCK:
         return "the key holds a stock, so every change needs a minimum of 0";
     case COMMAND_REJECTED_NO_STOCK:
-        return "the key holds a counter without a minimum; in an active-active keyspace, a counter needs a minimum of 0 from its first write on to be a stock";
+        return "the key holds a counter without a minimum; in an active-active keyspace, a "
+               "counter needs a minimum of 0 from its first write on to be a stock";
     case COMMAND_REJECTED_STOCK_LEFT:
-        return "the key holds a stock that other homes may be selling; take what is left before deleting or overwriting it (impossible if a removed home holds a part)";
+        return "the key holds a stock that other homes may be selling; take what is left before "
+               "deleting or overwriting it (impossible if a removed home holds a part)";
     case COMMAND_REJECTED_HOME_LIMIT:
-        return "in an active-active keyspace, each home can write at most 64000 bytes to a key (counting 12 more per set element), and add or subtract at most 10^17 in total";
+        return "in an active-active keyspace, each home can write at most 64000 bytes to a key "
+               "(counting 12 more per set element), and add or subtract at most 10^17 in total";
     default:
         return COMMAND_TYPE_TEXT;
     }

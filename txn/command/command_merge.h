@@ -41,7 +41,7 @@ enum command_home_op {
     COMMAND_HOME_JOIN,         // a register whose `element` is a crdt_join
     COMMAND_HOME_STOCK,        // a client's change; `homes` has a bit for each home
     COMMAND_HOME_STOCK_FINAL,  // the same, but a lack of rights fails the bound
-    // Gives at least `amount` to the home number `homes`, if that has received exactly `min` so far.
+    // Gives at least `amount` to the home number `homes`, if that has so far received `min`.
     COMMAND_HOME_LOAN,
     COMMAND_HOME_OP_COUNT
 };

@@ -27,8 +27,8 @@ struct crdt_item {
     struct slice data;
 };
 
-// An entry for one home's part of a counter. Both arrays are indexed by home number: the share's own
-// home has the sum of its changes, and each other home the stock rights that it was given.
+// An entry for one home's part of a counter. Both arrays are indexed by home number: the share's
+// own home has the sum of its changes, and each other home the stock rights that it was given.
 struct crdt_share {
     uint8_t type;
     uint8_t home;

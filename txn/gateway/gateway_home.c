@@ -10,7 +10,8 @@ static const char *refusal_of(const struct command_mutation *mutation,
                               const struct command_merge *merge) {
     if (mutation->kind == COMMAND_DELETE_RANGE) {
         return UNSUPPORTED
-            "delete_range, because other homes may be unable to apply it in one transaction; scan the range and delete its keys";
+            "delete_range, because other homes may be unable to apply it in one transaction; "
+            "scan the range and delete its keys";
     }
     if (mutation->expiry.kind != COMMAND_EXPIRES_NEVER ||
         merge->expiry.kind != COMMAND_EXPIRES_NEVER) {
@@ -18,17 +19,20 @@ static const char *refusal_of(const struct command_mutation *mutation,
     }
     if (command_merge_is_counter(merge) && merge->assigns) {
         return UNSUPPORTED
-            "assigning a counter, because assignments in two homes would add up; increment it instead";
+            "assigning a counter, because assignments in two homes would add up; increment it"
+            " instead";
     }
     if (merge->has_max ||
         (merge->has_min && (merge->min != 0 || merge->type != COMMAND_MERGE_COUNTER))) {
         return UNSUPPORTED
-            "bounds other than a counter's minimum of 0, which makes it a stock; for a maximum, count what is left";
+            "bounds other than a counter's minimum of 0, which makes it a stock; for a "
+            "maximum, count what is left";
     }
     const struct slice value = mutation->kind == COMMAND_PUT ? mutation->value : merge->element;
     if (value.size > CRDT_HOME_SIZE_MAX) {
         return UNSUPPORTED
-            "values over 64000 bytes, because a key must have room for a concurrent value from every home";
+            "values over 64000 bytes, because a key must have room for a concurrent value "
+            "from every home";
     }
     return NULL;
 }

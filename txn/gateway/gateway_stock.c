@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A sale is a commit that changes stocks. If its home lacks the rights, it alternates between reading
-// the stocks and asking other homes, until the rights have arrived or its patience ends.
+// A sale is a commit that changes stocks. If its home lacks the rights, it alternates between
+// reading the stock and asking other homes, until the rights arrive or its patience ends.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"

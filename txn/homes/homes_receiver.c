@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Serves the links in turn. Whenever the stored progress is in doubt, the receiver starts over from it.
+// Serves the links in turn. If the stored progress is in doubt, the receiver reloads it.
 #include "txn/homes/homes_receiver.h"
 
 #include "dataplane/base/mark.h"

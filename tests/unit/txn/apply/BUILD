@@ -30,10 +30,12 @@ lightcone_cc_library(
         "//tests/unit/dataplane/base:death",
         "//txn/apply",
         "//txn/command",
+        "//txn/crdt",
     ],
 ) for name in [
     "apply_absorb_test",
     "apply_expiry_test",
+    "apply_home_test",
     "apply_journal_test",
     "apply_merge_test",
     "apply_name_test",
