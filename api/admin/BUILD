@@ -49,6 +49,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//api/access",
+        "//api/homes:home_lookup",
         "//api/node",
         "//controlplane/node:node_core",
         "//api/proto:lightcone",

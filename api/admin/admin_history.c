@@ -3,6 +3,7 @@
 // finds the leader, waits and proves as reads do.
 
 #include "api/admin/admin_permit.h"
+#include "controlplane/catalog/catalog_homes.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command_versions.h"
 
@@ -74,6 +75,17 @@ static Lightcone__V1__ResponseHeader *header_of(struct admin_call *call,
     return header;
 }
 
+static void name_writers(struct admin_call *call, uint32_t writers,
+                         Lightcone__V1__KeyVersion *out) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    out->homes = admin__alloc(call, SHARD_HOME_NUMBERS * sizeof(*out->homes));
+    for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
+        if ((writers >> number & 1) == 0) { continue; }
+        out->homes[out->n_homes++] =
+            (char *)(uintptr_t)catalog_home_region(catalog, call->keyspace_id, number);
+    }
+}
+
 static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
                                              const struct command_version_row *row) {
     Lightcone__V1__KeyVersion *out = ADMIN_NEW(call, key_version);
@@ -84,6 +96,7 @@ static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
     out->size = row->size;
     out->value = (ProtobufCBinaryData){row->value.size, admin__alloc(call, row->value.size)};
     if (row->value.size > 0) { memcpy(out->value.data, row->value.data, row->value.size); }
+    if (row->writers != 0) { name_writers(call, row->writers, out); }
     return out;
 }
 
@@ -122,6 +135,12 @@ void admin__key_history(struct admin_call *call) {
         !admin__permit(call, access_span_of_key(key), ACCESS_READ)) {
         return;
     }
+    if (shard_key_is_progress(key)) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "key",
+                    "the key is empty; it must be 1 to 4096 bytes");
+        return;
+    }
+    call->keyspace_id = keyspace->id;
     const struct command_versions versions = {
         .key = key,
         .limit = request->limit == 0 ? HISTORY_DEFAULT : request->limit,

@@ -2,6 +2,7 @@
 // Translates between the base names in requests and the homes in the catalog.
 #include "api/admin/admin_homes.h"
 
+#include "api/homes/home_lookup.h"
 #include "dataplane/base/assert.h"
 
 #include <stdio.h>
@@ -52,13 +53,7 @@ bool admin__refuse_base_name(struct admin_call *call, const char *name) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct shard_homes homes = catalog_homes_named(catalog, slice_from_string(name));
     if (homes.count == 0) { return false; }
-    char regions[CATALOG_REGIONS_SIZE];
-    admin__home_regions(catalog, homes.keyspaces[0], regions);
-    struct err err;
-    (void)err_set(&err, STATUS_INVALID_ARGUMENT,
-                  "the keyspace is active-active: specify one home, such as %s (regions: %s)",
-                  catalog_keyspace_by_id(catalog, homes.keyspaces[0])->name, regions);
-    admin__fail(call, err.status, "keyspace", err.message);
+    home_lookup_refuse(call->admin->node, homes.keyspaces[0], call->call);
     return true;
 }
 

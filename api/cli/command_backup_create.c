@@ -44,8 +44,9 @@ static enum cli_exit run(struct cli *cli) {
     if (all && order.since != NULL && strcmp(order.since, "last") != 0) {
         return cli_usage(cli, "with --all, --since must be `last`");
     }
-    enum cli_exit exit =
-        session_open(cli, &(struct session_options){.keyspace = args_operand(args, 0)}, &session);
+    enum cli_exit exit = session_open(
+        cli, &(struct session_options){.keyspace = args_operand(args, 0), .needs_full_name = true},
+        &session);
     if (exit != CLI_OK) { return exit; }
     struct session_notice notice = {cli, .keyspace = args_operand(args, 0)};
     if (!all) { session.notice = &notice; }

@@ -178,7 +178,8 @@ static enum cli_exit run(struct cli *cli) {
     if (!args_has(args, "to")) { return cli_usage(cli, "specify a destination with --to DIR"); }
     self.follow = (struct backup_follow){cli, &self.session, args_operand(args, 0), &self.log,
                                          .interval_ns = args_number(args, "interval") * 1000};
-    const struct session_options options = {.keyspace = self.follow.keyspace, .patient = true};
+    const struct session_options options = {
+        .keyspace = self.follow.keyspace, .patient = true, .needs_full_name = true};
     if (backup_store_open(args, args_text(args, "to"), true, &self.store, &self.err) != STATUS_OK) {
         return cli_fail_err(cli, &self.err, NULL);
     }

@@ -2,6 +2,7 @@
 // Chooses the source of a restore: a backup of a directory, or a past moment of a keyspace.
 #include "api/cli/backup/backup_advice.h"
 #include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_home.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_replace.h"
@@ -45,7 +46,8 @@ static enum cli_exit restore(struct cli *cli, const struct backup_manifest *of,
     order.of = of;
     order.rows = rows;
     order.records = args_flag(&cli->args, "rows-only") ? NULL : records;
-    if (args_flag(&cli->args, "all")) { order.into = of->keyspace; }
+    char name[BACKUP_NAME_SIZE];
+    if (order.all) { order.into = backup_home_target(of, name); }
     return backup_restore(cli, &order);
 }
 
@@ -55,7 +57,8 @@ static enum cli_exit adopt_time(struct cli *cli, const struct backup_shelf *shel
     struct backup_restore order = order_of(&cli->args);
     if (!order.resume || !order.relative) { return CLI_OK; }
     order.of = backup;
-    if (order.all) { order.into = backup->keyspace; }
+    char name[BACKUP_NAME_SIZE];
+    if (order.all) { order.into = backup_home_target(backup, name); }
     return backup_resume_find_time(cli, shelf, order, args_has(&cli->args, "until"), at);
 }
 

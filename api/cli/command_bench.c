@@ -6,6 +6,7 @@
 #include "api/cli/bulk/bulk.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/journal.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/session.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -42,7 +43,7 @@ static enum status create_keyspace(struct session *session, const char *name, st
 static enum cli_exit find_keyspace(struct cli *cli, struct session *session) {
     const char *name = args_text(&cli->args, "keyspace");
     struct err err = {0};
-    enum status st = lc_keyspace(session->client, name, &session->keyspace, &err);
+    enum status st = home_resolve(session, name, &err);
     if (st == STATUS_NOT_FOUND) {
         err = (struct err){0};
         st = create_keyspace(session, name, &err);

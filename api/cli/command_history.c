@@ -2,6 +2,7 @@
 // How a key came to its value: its versions from the leader of its shard, newest first.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
 #include "dataplane/codec/codec.h"
@@ -48,7 +49,8 @@ static void add_value(const Lightcone__V1__KeyVersion *version, struct buf *out)
 
 // --- Text
 
-static void print_row(struct table *table, const Lightcone__V1__KeyVersion *version, bool ends) {
+static void print_row(struct table *table, const Lightcone__V1__KeyVersion *version, bool ends,
+                      bool is_home) {
     char text[TEXT_SIZE];
     struct buf value;
     buf_init(&value, TEXT_BUF_MAX);
@@ -66,27 +68,33 @@ static void print_row(struct table *table, const Lightcone__V1__KeyVersion *vers
     table_cell(table, "%" PRIu64, version->size);
     table_cell_bytes(table, buf_slice(&value));
     if (ends) { table_cell(table, "%s", text_format_timestamp(version->expires_at, text)); }
+    buf_reset(&value);
+    for (size_t i = 0; i < version->n_homes; i++) {
+        text_addf(&value, "%s%s", i > 0 ? "," : "", version->homes[i]);
+    }
+    if (is_home) { table_cell(table, "%s", value.size > 0 ? text_string(&value) : "(catch-up)"); }
     buf_deinit(&value);
 }
 
-static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history) {
-    static const struct table_column columns[] = {
+static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history,
+                        bool is_home) {
+    const struct table_column columns[] = {
         {.title = "COMMITTED"},
         {.title = "HLC", .elastic = true},
         {.title = "PREPARED"},
         {.title = "KIND"},
         {.title = "SIZE", .right = true},
         {.title = "VALUE", .elastic = true},
-        {.title = "EXPIRES"},
+        {.title = is_home ? "HOME" : "EXPIRES"},  // keys of a home do not expire
     };
     struct table table;
     bool ends = false;
     for (size_t i = 0; i < history->n_versions; i++) {
         ends |= !cli->quiet && history->versions[i]->expires_at != 0;
     }
-    table_init(&table, columns, ends ? 7 : 6);
+    table_init(&table, columns, ends || is_home ? 7 : 6);
     for (size_t i = 0; i < history->n_versions; i++) {
-        print_row(&table, history->versions[i], ends);
+        print_row(&table, history->versions[i], ends, is_home);
     }
     cli_print_table(cli, &table);
 }
@@ -102,6 +110,10 @@ static json_t *version_json(const Lightcone__V1__KeyVersion *version) {
     cli_json_u64(object, "size", version->size);
     if (version->kind != LIGHTCONE__V1__VERSION_KIND__VERSION_KIND_DELETE) {
         cli_json_bytes(object, "value", slice_make(version->value.data, version->value.len));
+    }
+    json_t *homes = version->n_homes > 0 ? cli_json_array(object, "homes") : NULL;
+    for (size_t i = 0; i < version->n_homes; i++) {
+        (void)json_array_append_new(homes, json_string(version->homes[i]));
     }
     return object;
 }
@@ -135,11 +147,12 @@ static void print_json(struct cli *cli, const Lightcone__V1__KeyHistoryResponse 
 
 // --- The command
 
-static enum cli_exit show(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history) {
+static enum cli_exit show(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history,
+                          bool is_home) {
     if (cli->format == CLI_JSON) {
         print_json(cli, history);
     } else if (history->n_versions > 0) {
-        print_table(cli, history);
+        print_table(cli, history, is_home);
     } else {
         (void)fputs("no versions: the key was never written\n", cli->out);
     }
@@ -154,11 +167,13 @@ static enum cli_exit ask(struct cli *cli, struct slice key) {
     Lightcone__V1__KeyHistoryRequest request = LIGHTCONE__V1__KEY_HISTORY_REQUEST__INIT;
     Lightcone__V1__KeyHistoryResponse *history = NULL;
     struct err err = {0};
-    request.keyspace = (char *)(uintptr_t)args_operand(&cli->args, 0);
+    const char *name = args_operand(&cli->args, 0);
+    (void)!home_resolve(&session, name, &err);  // if this fails, the call reports why
+    request.keyspace = (char *)(uintptr_t)home_full_name(&session, name);
     request.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
     request.limit = (uint32_t)args_number(&cli->args, "limit");
     if (lc_admin_key_history(session.client, 0, &request, &history, &err) == STATUS_OK) {
-        exit = show(cli, history);
+        exit = show(cli, history, session.home != NULL);
         lightcone__v1__key_history_response__free_unpacked(history, NULL);
     } else {
         const bool waited =

@@ -4,6 +4,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/formats/output.h"
 #include "api/cli/formats/writer.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/range.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
@@ -17,6 +18,7 @@ struct export {
     int write_error;  // errno of the write that failed; 0 = none did
     struct progress progress;
     struct writer writer;
+    uint64_t rows_with_others;
 };
 
 static enum cli_exit write_row(void *ctx, const struct lc_row *row) {
@@ -24,6 +26,7 @@ static enum cli_exit write_row(void *ctx, const struct lc_row *row) {
     self->write_error = writer_add(
         &self->writer, &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type,
                                           .expires_at = lc_row_expires_at(row)});
+    self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
     progress_show(&self->progress, self->writer.count, 0);
     return self->write_error == 0 ? CLI_OK : CLI_FAILED;
 }
@@ -69,10 +72,12 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
             "as plain values%s",
             walk.one_snapshot || at != 0 ? "" : ", and a consistent snapshot requires --at");
     }
+    home_warn_if_incomplete(cli, session.client, session.home);
     exit = range_walk(cli, &session, range, &walk);
     if (exit == CLI_OK) { export.write_error = writer_finish(&export.writer); }
     progress_end(&export.progress);
     exit = report(cli, &export, exit);
+    if (exit == CLI_OK) { home_warn_of_omitted(cli, session.home, export.rows_with_others); }
     writer_deinit(&export.writer);
     session_close(&session);
     return exit;

@@ -4,6 +4,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/elements.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/read_options.h"
 #include "dataplane/hlc/hlc.h"
@@ -64,6 +65,7 @@ static void print_json(struct cli *cli, const struct session *session, struct sl
     }
     cli_json_timestamp(object, "version", row->version);
     lifetime_json(object, lc_row_expires_at(row));
+    home_json_others(object, "others", row);
     session_json_token(object, session);
     (void)json_object_set_new(object, "header", session_header_json(result));
     cli_print_json(cli, object);
@@ -103,6 +105,8 @@ static enum cli_exit report(struct cli *cli, const struct session *session, stru
     char version[TEXT_SIZE];
     cli_note(cli, "version %s", text_format_timestamp(result->rows[0].version, version));
     note_end(cli, result);
+    if (session->home != NULL) { cli_note(cli, "home %s", session->home); }
+    home_warn_of_others(cli, key, &result->rows[0]);
     if (!cli->verbose) { session_note_header(cli, result); }
     (wants_set(cli) ? print_elements : print_value)(cli, result->rows[0].value);
     return CLI_OK;

@@ -19,6 +19,7 @@ struct import {
     struct keyset keys;
     struct keyset contents;  // of keys with their values, unless the last row may win
     bool last_wins;
+    bool is_home;
     struct lifetime ttl;     // of rows that name no end
     uint64_t ending_count;   // rows that name a time to end at
     uint64_t unnamed_count;  // plain values that name no end
@@ -56,6 +57,44 @@ static bool has_failed(void *ctx) {
     return pipeline_stats(ctx).failed;
 }
 
+#define NO_EXPIRY "keys of an active-active keyspace cannot expire"
+
+static enum status check_for_home(const struct rows_row *row, struct err *err) {
+    if (row->expires_at != 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "line %" PRIu64 ": " NO_EXPIRY, row->line);
+    }
+    if (row->type != LC_COUNTER && row->type != LC_GROW_COUNTER) { return STATUS_OK; }
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT,
+        "line %" PRIu64
+        ": a counter cannot be imported into an active-active keyspace, because imports in two "
+        "regions would add up; use `kv incr`",
+        row->line);
+}
+
+// A regular file is checked in a first pass. The import itself reports rows that are malformed.
+static enum cli_exit precheck_for_home(struct cli *cli, const struct import *self) {
+    static const char hint[] = "nothing was imported";
+    if (self->ttl.kind == LIFETIME_FOR) {
+        return cli_fail_text(cli, STATUS_INVALID_ARGUMENT, "--ttl: " NO_EXPIRY, hint);
+    }
+    if (self->file.owned == NULL || self->file.size == 0) { return CLI_OK; }
+    struct rows_file file;
+    enum cli_exit exit =
+        rows_file_open(cli, "", self->file.path, args_text(&cli->args, "format"), &file);
+    if (exit != CLI_OK) { return exit; }
+    struct rows_row row;
+    struct err err = {0};
+    bool end = false;
+    while (exit == CLI_OK && rows_next(&file.rows, &row, &end, &err) == STATUS_OK && !end) {
+        if (check_for_home(&row, &err) != STATUS_OK) {
+            exit = rows_file_fail(cli, &file, &err, hint);
+        }
+    }
+    rows_file_close(&file);
+    return exit;
+}
+
 // Reads until the file ends, a row is wrong or the pipeline has failed.
 static enum status read_rows(struct import *self, struct progress *progress, struct err *err) {
     struct rows *rows = &self->file.rows;
@@ -65,6 +104,7 @@ static enum status read_rows(struct import *self, struct progress *progress, str
         struct rows_row row;
         bool end = false;
         enum status st = rows_next(rows, &row, &end, err);
+        if (st == STATUS_OK && !end && self->is_home) { st = check_for_home(&row, err); }
         if (st != STATUS_OK || end) { return st; }
         bool expired = false;
         st = expiry_check(&self->expiry, row.key, row.expires_at, &expired, err);
@@ -216,7 +256,9 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     const struct pipeline_options options = {
         .outstanding_max = (uint32_t)args_number(&cli->args, "outstanding"),
         .retry_ms = (uint32_t)args_number(&cli->args, "retry")};
-    enum cli_exit exit = bulk_open(cli, session, options, &self->pipeline);
+    self->is_home = session->home != NULL;
+    enum cli_exit exit = self->is_home ? precheck_for_home(cli, self) : CLI_OK;
+    if (exit == CLI_OK) { exit = bulk_open(cli, session, options, &self->pipeline); }
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
     self->expiry = (struct expiry){session, .timeout_ms = options.retry_ms + cli->timeout_ms};

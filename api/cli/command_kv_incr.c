@@ -85,7 +85,8 @@ const struct cli_command commands_kv_incr = {
         "the key holds a value that is not a counter. Concurrent increments never conflict. "
         "Prints the value as of the commit. An existing counter keeps its expiry time; if it "
         "has none, --ttl fails. The keyspace's default TTL does not apply. Exit code 3 means "
-        "that the increment may or may not have been applied.",
+        "that the increment may or may not have been applied. In an active-active keyspace, "
+        "--min 0 makes the counter a stock, and is required for every change to it.",
     .examples = "  lightcone kv incr stats visits\n"
                 "  lightcone kv incr stock widgets -3 --min 0   # never below 0\n"
                 "  lightcone kv incr limits ada --ttl 1m        # restarts after a minute\n"

@@ -3,6 +3,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/rows.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/range.h"
 #include "dataplane/base/minmax.h"
@@ -51,6 +52,7 @@ static void print_json(struct printing *self, const struct lc_row *row) {
     if (row->type != 0) { cli_json_string(object, "type", rows_type_name(row->type)); }
     cli_json_timestamp(object, "version", row->version);
     lifetime_json(object, lc_row_expires_at(row));
+    home_json_others(object, "others", row);
     (void)fputs(self->rows == 0 ? "\n" : ",\n", self->cli->out);
     (void)json_dumpf(object, self->cli->out, JSON_COMPACT);
     json_decref(object);
@@ -69,6 +71,7 @@ static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
         print_json(self, row);
         break;
     }
+    home_warn_of_others(self->cli, row->key, row);
     self->rows++;
     self->ending += lc_row_expires_at(row) != 0;
     // A reader that went away (head) ends the scan.
@@ -142,6 +145,12 @@ static void end(struct printing *self, const struct session *session,
         self->rows == 0 ? json_null() : session_certificate_json(&walk->certificate);
     (void)json_dumpf(certificate, self->cli->out, JSON_COMPACT | JSON_ENCODE_ANY);
     json_decref(certificate);
+    if (session->home != NULL) {
+        json_t *home = json_string(session->home);
+        (void)fputs(",\"home\":", self->cli->out);
+        (void)json_dumpf(home, self->cli->out, JSON_ENCODE_ANY);
+        json_decref(home);
+    }
     if (self->missing != NULL) {
         (void)fputs(",\"missing\":", self->cli->out);
         (void)json_dumpf(self->missing, self->cli->out, JSON_COMPACT);

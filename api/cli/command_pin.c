@@ -89,7 +89,9 @@ static enum cli_exit release(struct cli *cli, const struct session *session,
 static enum cli_exit run_with(struct cli *cli, uint64_t id) {
     struct session session;
     enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+        cli,
+        &(struct session_options){.keyspace = args_operand(&cli->args, 0), .needs_full_name = true},
+        &session);
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     struct pins pins = {0};

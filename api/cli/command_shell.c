@@ -9,6 +9,7 @@
 #include "api/cli/dispatch.h"
 #include "api/cli/formats/lines.h"
 #include "api/cli/line_editor.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
 #include "api/cli/statement.h"
@@ -54,15 +55,17 @@ static enum cli_exit use(struct shell *self, const char *keyspace) {
     enum cli_exit exit = CLI_OK;
     if (self->connected) {
         struct err err = {0};
-        const enum status st =
-            lc_keyspace(self->session.client, keyspace, &self->session.keyspace, &err);
+        const enum status st = home_resolve(&self->session, keyspace, &err);
         if (st != STATUS_OK) { exit = cli_fail_err(self->cli, &err, "lightcone keyspace list"); }
     } else {
         exit = session_open(self->cli, &(struct session_options){.keyspace = keyspace},
                             &self->session);
         self->connected = exit == CLI_OK;
     }
-    if (exit == CLI_OK) { (void)snprintf(self->keyspace, sizeof(self->keyspace), "%s", keyspace); }
+    if (exit == CLI_OK) {
+        (void)snprintf(self->keyspace, sizeof(self->keyspace), "%s",
+                       home_full_name(&self->session, keyspace));
+    }
     return exit;
 }
 
@@ -144,6 +147,7 @@ static void add_row(void *ctx, const struct statement *statement, struct slice k
     cli_add_field(single->cli, single->out, row->found ? row->value : SLICE_LITERAL("(no value)"),
                   '\n');
     lifetime_add_field(single->cli, single->out, row);
+    home_warn_of_others(single->cli, key, row);
 }
 
 static enum status run_single(struct lc_txn *txn, void *ctx) {

@@ -5,6 +5,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/lines.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
 #include "api/cli/statement.h"
@@ -48,11 +49,13 @@ static void keep_row(void *ctx, const struct statement *statement, struct slice 
         // What this transaction wrote has no version yet.
         if (row->version != 0) { cli_json_timestamp(object, "version", row->version); }
         lifetime_json(object, lc_row_expires_at(row));
+        home_json_others(object, "others", row);
         (void)json_array_append_new(self->rows, object);
     } else if (row->found) {
         cli_add_field(self->cli, &self->lines, key, '\t');
         cli_add_field(self->cli, &self->lines, row->value, '\n');
         lifetime_add_field(self->cli, &self->lines, row);
+        home_warn_of_others(self->cli, key, row);
     }
 }
 
@@ -136,7 +139,8 @@ static void print_text(struct txn_run *self, const struct lc_result *result) {
     if (result->certificate.method != LC_METHOD_NONE) { session_note_header(cli, result); }
 }
 
-static enum cli_exit fail(struct txn_run *self, const struct lc_result *result) {
+static enum cli_exit fail(struct txn_run *self, const struct session *session,
+                          const struct lc_result *result) {
     struct cli *cli = self->cli;
     // A rerun reads from a new snapshot, so it is not recognized as a retry.
     static const char rerun[] = "nothing was changed by this run; `lightcone txn status` shows "
@@ -156,7 +160,8 @@ static enum cli_exit fail(struct txn_run *self, const struct lc_result *result) 
     text_escape(&key, result->home, TEXT_LINE);
     session_txn_text(result->txn, txn);
     (void)snprintf(hint, sizeof(hint), "lightcone txn status %.127s '%.*s' %s",
-                   args_operand(&cli->args, 0), (int)(key.size < 160 ? key.size : 160),
+                   home_full_name(session, args_operand(&cli->args, 0)),
+                   (int)(key.size < 160 ? key.size : 160),
                    key.size == 0 ? "" : (const char *)key.data, txn);
     buf_deinit(&key);
     return session_fail(cli, result, hint);
@@ -173,7 +178,7 @@ static enum cli_exit run_script(struct txn_run *self, const uint8_t *txn) {
         .keyspace = session.keyspace, .timeout_ms = cli->timeout_ms, .txn = txn};
     enum status st = lc_txn_run(session.client, &options, run_steps, self, &reply);
     if (st != STATUS_OK) {
-        exit = fail(self, &reply.result);
+        exit = fail(self, &session, &reply.result);
     } else if (cli->format == CLI_JSON) {
         print_json(self, &session, &reply.result);
     } else {
@@ -279,7 +284,7 @@ const struct cli_command commands_txn_run = {
     .summary = "run a file as one transaction",
     .details =
         "FILE contains one shell statement per line: get KEY..., scan [START [END]] [limit N], "
-        "put KEY VALUE [ttl DURATION|expires-at TIME], incr KEY [N] [ttl DURATION], delete "
+        "put KEY VALUE [ttl DURATION|expires-at TIME], incr KEY [N] [ttl DURATION] [min N], delete "
         "KEY..., delete-range START END, assert KEY VALUE, assert-absent KEY, add KEY ELEMENT, "
         "remove KEY ELEMENT, members KEY..., register KEY VALUE, emit TOPIC KEY PAYLOAD "
         "[HEADER=VALUE...], or consume TOPIC KEY POSITION. Quote words that contain spaces. "

@@ -52,7 +52,9 @@ static enum cli_exit report(struct cli *cli, const struct lc_result *result) {
 static enum cli_exit ask(struct cli *cli, const uint8_t *txn, struct slice key) {
     struct session session;
     enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+        cli,
+        &(struct session_options){.keyspace = args_operand(&cli->args, 0), .needs_full_name = true},
+        &session);
     if (exit != CLI_OK) { return exit; }
     struct lc_reply reply = {0};
     enum status st = args_flag(&cli->args, "settle")

@@ -4,6 +4,7 @@
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/range.h"
 #include "api/client/lightcone_stream.h"
@@ -39,6 +40,8 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
         cli_json_bytes(object, "key", row->key);
         if (row->found) { cli_json_bytes(object, "value", row->value); }
         if (row->found) { lifetime_json(object, lc_row_expires_at(row)); }
+        home_json_others(object, "others", row);
+        home_json_others(object, "old_others", &change->old);
         if (lc_change_expired(change)) { json_object_set_new(object, "expired", json_true()); }
         if (change->old.found) { cli_json_bytes(object, "old_value", change->old.value); }
         if (lc_row_expires_at(&change->old) != 0) {
@@ -66,6 +69,7 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
     }
     (void)fwrite(line.data, 1, line.size, cli->out);
     buf_deinit(&line);
+    home_warn_of_others(cli, row->key, row);
 }
 
 static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
@@ -99,6 +103,7 @@ static enum cli_exit take(struct watching *self, const struct lc_changes *change
     }
     if (cli->format == CLI_JSON) {
         json_t *object = event_json("resolved", self->resolved);
+        if (self->session.home != NULL) { cli_json_string(object, "home", self->session.home); }
         if (self->lacks_expirations) { json_object_set_new(object, "expirations", json_false()); }
         print_json(cli, object);
     }
@@ -141,7 +146,9 @@ static enum cli_exit follow(struct watching *self) {
     char time[TEXT_SIZE];
     if (exit != CLI_OK) { return exit; }
     if (self->resolved != 0) {
-        cli_warn(self->cli, "to resume: --after %s", text_format_timestamp(self->resolved, time));
+        cli_warn(self->cli, "to resume: %s%s--after %s", home_full_name(&self->session, ""),
+                 self->session.home != NULL ? " " : "",
+                 text_format_timestamp(self->resolved, time));
     }
     if (self->until == UINT64_MAX || self->resolved == self->until) { return CLI_OK; }
     return cli_fail_text(self->cli, STATUS_CANCELLED, "interrupted before --until", NULL);

@@ -18,7 +18,7 @@ const struct statement_help statement_helps[] = {
     {"put", "KEY VALUE [ttl 30m|expires-at TIME]", "write a value, optionally with an expiry time"},
     {"delete", "KEY...", "delete keys"},
     {"delete-range", "START END", "delete the keys from START (inclusive) to END (exclusive)"},
-    {"incr", "KEY [N] [ttl 30m]", "add N to a counter (default 1; may be negative)"},
+    {"incr", "KEY [N] [ttl 30m] [min 0]", "add N to a counter (default 1; may be negative)"},
     {"add", "KEY ELEMENT", "add to a set"},
     {"remove", "KEY ELEMENT", "remove from a set"},
     {"members", "KEY...", "print the elements of sets"},
@@ -128,6 +128,18 @@ static enum status take_lifetime(struct statement *self, struct err *err) {
     return st;
 }
 
+// Takes "min N" off the end of an incr.
+static enum status take_min(struct statement *self, struct err *err) {
+    const uint32_t at = self->word_count - 2;
+    self->has_min =
+        self->word_count >= 4 && (is_word(self, at, "min") || is_word(self, at, "--min"));
+    if (!self->has_min) { return STATUS_OK; }
+    self->word_count = at;
+    if (text_parse_i64(word(self, at + 1), &self->min) == STATUS_OK) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "min expects a 64-bit integer, not \"%.80s\"",
+                   word(self, at + 1));
+}
+
 enum { FIRST_HEADER = 4 };
 
 static enum status check_headers(const struct statement *self, struct err *err) {
@@ -142,7 +154,8 @@ static enum status check_headers(const struct statement *self, struct err *err) 
 
 static enum status check(struct statement *self, const struct form *form, struct err *err) {
     const bool may_expire = form->kind == STATEMENT_PUT || form->kind == STATEMENT_INCR;
-    const enum status st = may_expire ? take_lifetime(self, err) : STATUS_OK;
+    enum status st = form->kind == STATEMENT_INCR ? take_min(self, err) : STATUS_OK;
+    if (st == STATUS_OK && may_expire) { st = take_lifetime(self, err); }
     if (st != STATUS_OK) { return st; }
     const uint32_t operands = self->word_count - 1;
     if (operands < form->operand_min || operands > form->operand_max) {
@@ -330,8 +343,10 @@ static enum status run_write(const struct statement *self, struct lc_txn *txn, s
             txn, &(struct lc_mutation){LC_MERGE, self->words[1], self->words[2], .merge = merge},
             1);
     } else {
-        const struct lc_mutation add =
+        struct lc_mutation add =
             lc_mutation_add_for(self->words[1], self->amount, self->lifetime.amount);
+        add.merge.has_min = self->has_min;
+        add.merge.min = self->min;
         st = lc_txn_write(txn, &add, 1);
     }
     return st == STATUS_OK ? st : err_set(err, st, "%s", status_text(st));
@@ -348,5 +363,5 @@ enum status statement_run(const struct statement *self, struct lc_txn *txn,
 const char *statement_hint(const struct lc_result *result) {
     if (result->status != STATUS_CONDITION_FAILED) { return NULL; }
     return "nothing was changed: an outbox message to consume is missing, or a counter "
-           "would overflow";
+           "would overflow or fall below its minimum";
 }

@@ -44,9 +44,11 @@ struct statement {
     struct slice words[STATEMENT_WORDS_MAX];  // [0] names it; NUL behind each; views into text
     struct buf text;                          // private
     int64_t amount;                           // INCR
-    uint32_t limit;                           // SCAN; 0 = all rows
-    struct lifetime lifetime;                 // PUT
-    const char *warning;  // a word was read in a way that may surprise; NULL = none
+    bool has_min;                             // INCR
+    int64_t min;
+    uint32_t limit;            // SCAN; 0 = all rows
+    struct lifetime lifetime;  // PUT
+    const char *warning;       // a word was read in a way that may surprise; NULL = none
 };
 
 // Blanks separate words, quotes of either kind hold them together, '#' at the beginning of a word

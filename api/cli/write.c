@@ -4,23 +4,26 @@
 #include "api/cli/write.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/session/home.h"
 #include "txn/command/command_merge.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-enum { WRITE_HINT_SIZE = 512, WRITE_VALUE_SHOWN = 40 };
+enum { WRITE_HINT_SIZE = 640, WRITE_VALUE_SHOWN = 40 };
 
-static enum cli_exit unknown(struct cli *cli, const struct write *write,
-                             const struct lc_result *result, const char *txn) {
+static enum cli_exit unknown(struct cli *cli, const struct session *session,
+                             const struct write *write, const struct lc_result *result,
+                             const char *txn) {
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
     text_escape(&key, write->mutation.key, TEXT_LINE);
     char hint[WRITE_HINT_SIZE];
     (void)snprintf(hint, sizeof(hint),
-                   "lightcone txn status %.127s '%.*s' %s, or retry with --txn-id %s",
-                   args_operand(&cli->args, 0), (int)(key.size < 160 ? key.size : 160),
-                   (const char *)key.data, txn, txn);
+                   "lightcone txn status %.127s '%.*s' %s, or retry with --txn-id %s%s%s",
+                   home_full_name(session, args_operand(&cli->args, 0)),
+                   (int)(key.size < 160 ? key.size : 160), (const char *)key.data, txn, txn,
+                   session->home != NULL ? " on " : "", home_full_name(session, ""));
     buf_deinit(&key);
     return session_fail(cli, result, hint);
 }
@@ -92,6 +95,7 @@ static void report(struct cli *cli, const struct session *session, const struct 
         report_json(cli, session, write, result, value);
     } else {
         report_text(cli, result, value);
+        if (session->home != NULL) { cli_note(cli, "home %s", session->home); }
     }
     if (write->ends_at != 0 && write->ends_at <= result->timestamp) {
         cli_warn(cli, "the expiry time is in the past: the key has already expired");
@@ -128,15 +132,16 @@ static void add_current_value(const struct session *session, struct slice key, s
 }
 
 static enum cli_exit refused(struct cli *cli, const struct session *session,
-                             const struct write *write) {
+                             const struct write *write, uint64_t elsewhere) {
     struct buf message;
     buf_init(&message, TEXT_BUF_MAX);
     text_add_string(&message, refusal(write));
     if (write->shows_value) { add_current_value(session, write->mutation.key, &message); }
-    text_add(&message, slice_make("", 1));
+    if (elsewhere != 0) { text_addf(&message, "; other homes hold %" PRIu64, elsewhere); }
     const enum cli_exit exit =
-        cli_fail_text(cli, STATUS_CONDITION_FAILED, (const char *)message.data,
-                      "nothing was changed; lightcone kv get");
+        cli_fail(cli, &(struct cli_error){STATUS_CONDITION_FAILED, .message = text_string(&message),
+                                          .hint = "nothing was changed; lightcone kv get",
+                                          .stock_elsewhere = elsewhere});
     buf_deinit(&message);
     return exit;
 }
@@ -161,7 +166,7 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
     enum status st = lc_commit_wait(session.client, &body, cli->timeout_ms, &reply);
     // An older cluster takes only a merge, and an id that was first used there stands for one.
     if (st == STATUS_INVALID_ARGUMENT && reply.result.outcome == LC_ABORTED &&
-        mutation.kind == LC_INCREMENT && write->ttl.kind != LIFETIME_FOR) {
+        mutation.kind == LC_INCREMENT && write->ttl.kind != LIFETIME_FOR && session.home == NULL) {
         mutation.kind = LC_MERGE;
         lc_reply_free(&reply);
         st = lc_commit_wait(session.client, &body, cli->timeout_ms, &reply);
@@ -169,9 +174,9 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
     if (st == STATUS_OK) {
         report(cli, &session, write, &reply.result);
     } else if (reply.result.outcome == LC_UNKNOWN) {
-        exit = unknown(cli, write, &reply.result, txn_text);
+        exit = unknown(cli, &session, write, &reply.result, txn_text);
     } else if (st == STATUS_CONDITION_FAILED) {
-        exit = refused(cli, &session, write);
+        exit = refused(cli, &session, write, lc_result_stock_elsewhere(&reply.result));
     } else {
         exit = session_fail(cli, &reply.result, NULL);
     }

@@ -18,8 +18,9 @@ struct lc_admin_call {
     const ProtobufCMessageDescriptor *response;  // optional for Admin and Outbox
     uint32_t node;                               // ask this node; 0 = any
     uint32_t timeout_ms;
-    bool only_reads;    // may be sent again to another node; known by name for methods of Admin
-    const char *certs;  // of calls without a client, as in lc_connect_tls
+    bool only_reads;     // may be sent again to another node; known by name for methods of Admin
+    const char *certs;   // of calls without a client, as in lc_connect_tls
+    uint32_t *out_home;  // optional: the first home that an error lists, or 0
 };
 NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err);

@@ -4,6 +4,7 @@
 #include "api/client/admin.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/homes.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -48,6 +49,7 @@ struct lc_attempt {
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
     struct lc_ending ending;
+    uint32_t home;
 };
 
 static void lc_attempt_run(struct lc_attempt *self, struct lc_node *node,
@@ -75,6 +77,7 @@ static enum status lc_attempt_result(struct lc_attempt *self, grpc_byte_buffer *
     }
     struct lc_error error;
     lc__error_of_call(&self->ending, &error);
+    self->home = error.home;
     if (error.status == STATUS_OK) { error.status = STATUS_CORRUPT; }
     struct slice text = error.message;
     if (text.size == 0) { text = slice_from_string(status_text(error.status)); }
@@ -97,6 +100,7 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
     attempt.call = lc__link_call(call->link, call->path, cq, call->deadline_ns);
     lc_attempt_run(&attempt, call->node, cq);
     enum status st = lc_attempt_result(&attempt, out_response, err);
+    if (call->out_home != NULL) { *call->out_home = attempt.home; }
     if (call->is_change && (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) &&
         !lc__was_told(&attempt.ending)) {
         err_wrap(err, "no response; the change may have been applied");
@@ -212,6 +216,7 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
     const char *service = strchr(call->method, '/') == NULL ? "Admin/" : "";
     (void)snprintf(path, sizeof(path), "/lightcone.v1.%s%s", service, call->method);
     blocking->path = path;
+    blocking->out_home = call->out_home;
     blocking->is_change = !lc_only_reads(call);
     grpc_byte_buffer *response = NULL;
     enum status st = lc__blocking_call(blocking, &response, err);
@@ -396,6 +401,8 @@ static enum status lc_keyspace_missing(struct lc_client *self, const char *name,
 enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
                         struct err *err) {
     *out_id = lc_keyspace_id(self, name);
+    lc__home_named(self, *out_id, name);
+    if (*out_id == 0) { *out_id = lc__home_cached(self, name); }
     if (*out_id != 0) { return STATUS_OK; }
     Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
     Lightcone__V1__MapGetResponse *response = NULL;
@@ -406,10 +413,12 @@ enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_
             *out_id = response->keyspaces[i]->id;
         }
     }
+    lc__home_named(self, *out_id, name);
+    if (*out_id == 0) { st = lc__home_choose(self, name, response, out_id, err); }
     lightcone__v1__map_get_response__free_unpacked(response, NULL);
     // The rest of the new map comes by itself.
     (void)pthread_mutex_lock(&self->mu);
     self->map_wanted = true;
     (void)pthread_mutex_unlock(&self->mu);
-    return *out_id != 0 ? STATUS_OK : lc_keyspace_missing(self, name, err);
+    return *out_id != 0 || st != STATUS_OK ? st : lc_keyspace_missing(self, name, err);
 }

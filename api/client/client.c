@@ -4,6 +4,7 @@
 // with an empty batch on a call that is never sent.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/homes.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -335,6 +336,7 @@ static void lc_free(struct lc_client *self) {
     shard_map_destroy(self->map);
     mem_free(self->requests);
     mem_free(self->keyspaces);
+    lc__homes_free(self);
     mem_free(self->rows.items);
     (void)pthread_cond_destroy(&self->idle);
     (void)pthread_mutex_destroy(&self->mu);
@@ -379,6 +381,9 @@ static enum status lc_launch(struct lc_request *request, enum status encoded) {
 
 enum status lc_read(struct lc_client *self, const struct lc_read *read,
                     const struct lc_call *call) {
+    if (lc__home_rejects_token(self, read->keyspace, read->consistency, read->at_least)) {
+        return STATUS_INVALID_ARGUMENT;
+    }
     struct lc_request *request = lc__request_new(self, LC_KIND_READ, call);
     if (request == NULL) { return STATUS_OVERLOADED; }
     return lc_launch(request, lc__encode_read(request, read));
@@ -386,25 +391,34 @@ enum status lc_read(struct lc_client *self, const struct lc_read *read,
 
 enum status lc_commit(struct lc_client *self, const struct lc_commit *commit,
                       const struct lc_call *call) {
+    if (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace)) {
+        return STATUS_INVALID_ARGUMENT;
+    }
     struct lc_request *request = lc__request_new(self, LC_KIND_COMMIT, call);
     if (request == NULL) { return STATUS_OVERLOADED; }
     return lc_launch(request, lc__encode_commit(request, commit));
 }
 
-enum status lc_txn_status(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,
-                          struct slice key, const struct lc_call *call) {
+enum status lc__ask(struct lc_client *self, const struct lc_question *question,
+                    const struct lc_call *call) {
     struct lc_request *request = lc__request_new(self, LC_KIND_TXN_STATUS, call);
     if (request == NULL) { return STATUS_OVERLOADED; }
-    return lc_launch(request, lc__encode_txn_status(request, keyspace, txn, key));
+    enum status encoded =
+        lc__encode_txn_status(request, question->keyspace, question->txn, question->key);
+    if (encoded == STATUS_OK && question->settle) { encoded = lc__encode_settle(request); }
+    return lc_launch(request, encoded);
+}
+
+enum status lc_txn_status(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,
+                          struct slice key, const struct lc_call *call) {
+    if (lc__home_is_implicit(self, keyspace)) { return STATUS_INVALID_ARGUMENT; }
+    return lc__ask(self, &(struct lc_question){keyspace, txn, key, .settle = false}, call);
 }
 
 enum status lc_txn_settle(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,
                           struct slice key, const struct lc_call *call) {
-    struct lc_request *request = lc__request_new(self, LC_KIND_TXN_STATUS, call);
-    if (request == NULL) { return STATUS_OVERLOADED; }
-    enum status encoded = lc__encode_txn_status(request, keyspace, txn, key);
-    if (encoded == STATUS_OK) { encoded = lc__encode_settle(request); }
-    return lc_launch(request, encoded);
+    if (lc__home_is_implicit(self, keyspace)) { return STATUS_INVALID_ARGUMENT; }
+    return lc__ask(self, &(struct lc_question){keyspace, txn, key, .settle = true}, call);
 }
 
 // --- Sessions ---
@@ -419,5 +433,6 @@ uint64_t lc_session_token(struct lc_client *self) {
 void lc_session_raise(struct lc_client *self, uint64_t token) {
     (void)pthread_mutex_lock(&self->mu);
     if (token > self->session) { self->session = token; }
+    if (token != 0) { self->has_foreign_token = true; }
     (void)pthread_mutex_unlock(&self->mu);
 }

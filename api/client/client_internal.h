@@ -187,8 +187,10 @@ struct lc_client {
     struct shard_map *map;
     struct lc_keyspace_entry *keyspaces;
     uint32_t keyspace_count;
-    uint64_t map_at_ns;  // of the last look
-    bool map_asked;      // one is under way
+    struct lc_home *homes;
+    atomic_bool has_foreign_token;  // lc_session_raise was called
+    uint64_t map_at_ns;             // of the last look
+    bool map_asked;                 // one is under way
     bool map_wanted;
     uint32_t map_rotor;
     uint32_t near_rotor;
@@ -331,6 +333,8 @@ struct lc_node *lc__map_route_any(struct lc_client *self, struct slice key, uint
 // --- wait.c ---
 // Copies a result and all that it points to.
 void lc__reply_fill(struct lc_reply *out, const struct lc_result *result);
+// Fills the reply with INVALID_ARGUMENT, and returns that.
+enum status lc__reply_invalid(struct lc_reply *out, const char *text);
 // What became of a transaction; with `settle`, it has an outcome after that.
 struct lc_question {
     uint32_t keyspace;
@@ -338,6 +342,9 @@ struct lc_question {
     struct slice key;
     bool settle;
 };
+// In client.c. Unlike lc_txn_status, it is for an id of this client, so any home is allowed.
+NODISCARD enum status lc__ask(struct lc_client *self, const struct lc_question *question,
+                              const struct lc_call *call);
 void lc__ask_wait(struct lc_client *self, const struct lc_question *question, uint32_t timeout_ms,
                   struct lc_reply *out);
 
@@ -349,6 +356,7 @@ struct lc_blocking {
     struct slice request;
     uint64_t deadline_ns;
     bool is_change;  // if the answer is lost, the error says that the call may have been applied
+    uint32_t *out_home;  // as in lc_admin_call
 };
 // Does what lc_admin does, with a request that is packed already.
 NODISCARD enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Answers from the wire, as views into the message that brought them.
 #include "api/client/client_internal.h"
+#include "api/client/homes.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -73,10 +74,11 @@ _Static_assert(offsetof(struct lc_row, key) == 8 && sizeof(struct lc_row) == 56,
 void lc__row_set_end(struct lc_row *row, uint64_t expires_at) {
     row->end_high = (uint32_t)(expires_at >> 32);
     row->end_low = (uint32_t)expires_at;
+    if (lc__row_has_tail(row)) { row->end_low = LC_TAIL_BASE; }
 }
 
 uint64_t lc_row_expires_at(const struct lc_row *row) {
-    return (uint64_t)row->end_high << 32 | row->end_low;
+    return lc__row_has_tail(row) ? 0 : (uint64_t)row->end_high << 32 | row->end_low;
 }
 
 // ReadRow{found, value, version, expires_at} or ScanRow{key, value, version, type, expires_at}.
@@ -84,6 +86,7 @@ enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out) 
     struct proto_reader r;
     struct proto_field field;
     *out = (struct lc_row){.found = scan};
+    bool has_others = false;
     proto_reader_init(&r, message);
     while (proto_next(&r, &field)) {
         if (field.number == 1 && scan) { out->key = proto_get_bytes(&r, &field); }
@@ -94,8 +97,9 @@ enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out) 
             out->type = (enum lc_merge_type)proto_get_uint32(&r, &field);
         }
         if (field.number == (scan ? 5 : 4)) { lc__row_set_end(out, proto_get_fixed64(&r, &field)); }
+        has_others |= field.number == LC_FIELD_OTHERS;
     }
-    return r.status;
+    return has_others && r.status == STATUS_OK ? lc__row_set_others(out, message) : r.status;
 }
 
 // Returns NULL without memory.
@@ -187,6 +191,7 @@ static enum status lc_decode_field(struct lc_rows *rows, enum lc_kind kind, stru
     if (kind != LC_KIND_COMMIT) { return STATUS_OK; }
     if (field->number == 6) { return lc_add_counter(rows, proto_get_bytes(r, field), out); }
     if (field->number == 7) { out->conflict_key = proto_get_bytes(r, field); }
+    if (field->number == 8) { out->limit = proto_get_uint(r, field); }
     return STATUS_OK;
 }
 
@@ -217,6 +222,11 @@ enum status lc__status_of_name(struct slice name) {
         }
     }
     return STATUS_COUNT;
+}
+
+static uint32_t lc_home_id(struct slice home_ref) {
+    struct proto_fields fields;
+    return proto_fields_of(home_ref, &fields) ? (uint32_t)fields.values[2] : 0;
 }
 
 enum status lc__decode_error(struct slice detail, struct lc_error *out) {
@@ -251,6 +261,9 @@ enum status lc__decode_error(struct slice detail, struct lc_error *out) {
             break;
         case 11:
             out->holder = proto_get_bytes(&r, &field);
+            break;
+        case 12:
+            if (out->home == 0) { out->home = lc_home_id(proto_get_bytes(&r, &field)); }
             break;
         default:
             break;

@@ -28,7 +28,8 @@ struct lc_error {
     struct slice holder;
     uint64_t limit;
     uint32_t retry_after_ms;
-    bool settled;  // CANCELLED: the id is aborted for good
+    uint32_t home;  // the first that the error lists; 0 = none
+    bool settled;   // CANCELLED: the id is aborted for good
 };
 // The result of an error that ends a request.
 struct lc_result lc__result_of(const struct lc_error *error);

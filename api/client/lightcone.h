@@ -104,7 +104,6 @@ enum lc_merge_type { LC_COUNTER = 1, LC_GROW_COUNTER, LC_GROW_SET, LC_SET, LC_RE
 
 struct lc_row {
     bool found;         // false: value is empty, version is that of the deletion, or 0
-    uint8_t tail[3];    // private: see lc_row_others
     uint32_t end_high;  // private, as end_low is: see lc_row_expires_at
     struct slice key;   // scans only
     struct slice value;

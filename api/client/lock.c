@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes a lock and gives it back. Each take has an owner of its own, so a commit of an earlier one
 // that arrives late finds no key that names it.
+#include "api/client/homes.h"
 #include "api/client/lock_internal.h"
 #include "api/client/lock_value.h"
 #include "dataplane/base/assert.h"
@@ -196,7 +197,7 @@ static enum status check(const struct lc_lock_options *options, const char *text
         return err_set(err, STATUS_INVALID_ARGUMENT, "the leader text must be at most %d bytes",
                        LC_LEADER_TEXT_MAX);
     }
-    return STATUS_OK;
+    return lc__home_check_lock(options->keyspace, err);
 }
 
 static struct lc_lock *make(struct lc_client *client, const struct lc_lock_options *options,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Only strong reads say which owner a key names. The watch and the timer tell when to read again: a
 // watch is silent when a key expires, and the timer counts by the cluster's own timestamps.
+#include "api/client/homes.h"
 #include "api/client/lock_internal.h"
 #include "api/client/lock_value.h"
 #include "dataplane/base/mem.h"
@@ -44,6 +45,7 @@ static uint64_t read_after_ms(uint64_t expires_at, const struct lc_result *resul
 }
 
 enum status lc__observer_read(struct lc_observer *self, uint32_t timeout_ms, struct err *err) {
+    if (lc__home_check_lock(self->keyspace, err) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     const struct lc_read read = {.keyspace = self->keyspace, .keys = &self->key, .key_count = 1};
     struct lc_reply reply;
     self->due_ns = lc__lock_after(LC_LOCK_PAUSE_MS);

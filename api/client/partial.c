@@ -3,6 +3,7 @@
 // a shard that may be down.
 #include "api/client/partial.h"
 
+#include "api/client/homes.h"
 #include "dataplane/base/mem.h"
 
 enum { REQUEST_SIZE_MAX = 8 << 20 };
@@ -13,6 +14,7 @@ struct reply {
     struct lc_row *rows;
     const struct lc_row **pointers;
     struct lc_missing *missing;
+    uint8_t *packed;  // the rows that have concurrent values, as on the wire
 };
 
 void lc__put_partial(struct proto_writer *w, uint32_t shard_timeout_ms, struct slice token) {
@@ -65,6 +67,25 @@ static enum status encode(struct lc_client *self, const struct lc_partial_read *
     return w.status;
 }
 
+static enum status take_others(struct reply *self) {
+    Lightcone__V1__ReadRow *const *rows = self->response->rows;
+    size_t size = 0;
+    for (size_t i = 0; i < self->response->n_rows; i++) {
+        if (rows[i]->n_others > 0) { size += lightcone__v1__read_row__get_packed_size(rows[i]); }
+    }
+    if (size == 0) { return STATUS_OK; }
+    uint8_t *at = self->packed = mem_alloc(size);
+    for (size_t i = 0; i < self->response->n_rows; i++) {
+        if (rows[i]->n_others == 0) { continue; }
+        size = lightcone__v1__read_row__pack(rows[i], at);
+        if (lc__decode_row(slice_make(at, size), false, &self->rows[i]) != STATUS_OK) {
+            return STATUS_CORRUPT;
+        }
+        at += size;
+    }
+    return STATUS_OK;
+}
+
 static struct reply *take_response(struct lc_client *client,
                                    Lightcone__V1__ReadResponse *response) {
     struct reply *self = mem_alloc(sizeof(*self));
@@ -91,6 +112,10 @@ static struct reply *take_response(struct lc_client *client,
 
 enum status lc_read_partial(struct lc_client *self, const struct lc_partial_read *read,
                             struct lc_partial_reply **out_reply, struct err *err) {
+    if (lc__home_rejects_token(self, read->read.keyspace, read->read.consistency,
+                               read->read.at_least)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, LC_TOKEN_NEEDS_HOME);
+    }
     const struct lc_admin_call call = {.method = "Data/Read",
                                        .response = &lightcone__v1__read_response__descriptor,
                                        .timeout_ms = read->timeout_ms,
@@ -108,7 +133,12 @@ enum status lc_read_partial(struct lc_client *self, const struct lc_partial_read
         protobuf_c_message_free_unpacked(message, NULL);
         return err_set(err, STATUS_CORRUPT, "the response does not have one row per key");
     }
-    *out_reply = &take_response(self, response)->shown;
+    struct reply *reply = take_response(self, response);
+    if (take_others(reply) != STATUS_OK) {
+        lc_partial_reply_free(&reply->shown);
+        return err_set(err, STATUS_CORRUPT, "cannot decode the concurrent values");
+    }
+    *out_reply = &reply->shown;
     return STATUS_OK;
 }
 
@@ -119,5 +149,6 @@ void lc_partial_reply_free(struct lc_partial_reply *reply) {
     mem_free(self->rows);
     mem_free(self->pointers);
     mem_free(self->missing);
+    mem_free(self->packed);
     mem_free(self);
 }

@@ -4,6 +4,7 @@
 // and in order, though from snapshots of different pages.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/homes.h"
 #include "api/client/partial.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -297,7 +298,12 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
 
 // --- The iterator ---
 
-static enum status lc_check_bounds(const struct lc_scan_options *options, struct err *err) {
+static enum status lc_check_options(struct lc_client *client, const struct lc_scan_options *options,
+                                    struct err *err) {
+    if (lc__home_rejects_token(client, options->keyspace, options->consistency,
+                               options->at_least)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, LC_TOKEN_NEEDS_HOME);
+    }
     if (options->start.size > SHARD_USER_KEY_SIZE_MAX ||
         options->end.size > SHARD_USER_KEY_SIZE_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "a range bound must be at most %d bytes",
@@ -310,7 +316,7 @@ static enum status lc_scan_create(struct lc_client *self, const struct lc_partia
                                   struct lc_scan **out_scan, struct err *err) {
     const struct lc_scan_options *options = &partial->scan;
     ASSERT(!lc__is_own_thread(self));
-    enum status st = lc_check_bounds(options, err);
+    enum status st = lc_check_options(self, options, err);
     if (st != STATUS_OK) { return st; }
     struct lc_scan *scan = mem_alloc(sizeof(*scan));
     scan->client = self;
@@ -416,7 +422,7 @@ static enum status lc_take_count(struct lc_client *self,
 
 enum status lc_count(struct lc_client *self, const struct lc_scan_options *options,
                      uint64_t *out_count, struct lc_certificate *out_certificate, struct err *err) {
-    enum status st = lc_check_bounds(options, err);
+    enum status st = lc_check_options(self, options, err);
     if (st != STATUS_OK) { return st; }
     struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(*options)};
     if (snapshot.consistency == LC_SESSION && snapshot.at_least == 0) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Transactions step by step: what the caller asks for, as messages of the stream and back.
 #include "api/client/failover.h"
+#include "api/client/homes.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -13,7 +14,7 @@ enum { LC_TXN_WRITES_MAX = LC_MESSAGE_SIZE_MAX, LC_TXN_WRITES_SOFT_MAX = 1 << 20
 // With each contended key so many at most: all together stay well below what the server holds.
 enum { LC_TXN_HOLD_KEYS_MAX = 8 };
 
-struct lc_txn *lc_txn_begin(struct lc_client *client, const struct lc_txn_options *options) {
+struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_options *options) {
     ASSERT(!lc__is_own_thread(client));
     struct lc_txn *self = mem_alloc(sizeof(*self));
     uint64_t timeout_ms = options->timeout_ms == 0 ? client->timeout_ms : options->timeout_ms;
@@ -31,6 +32,14 @@ struct lc_txn *lc_txn_begin(struct lc_client *client, const struct lc_txn_option
     buf_init(&self->home, LC_TXN_WRITES_MAX);
     buf_init(&self->message, 2 * LC_MESSAGE_SIZE_MAX);
     self->cq = grpc_completion_queue_create_for_pluck(NULL);
+    return self;
+}
+
+struct lc_txn *lc_txn_begin(struct lc_client *client, const struct lc_txn_options *options) {
+    struct lc_txn *self = lc__txn_create(client, options);
+    if (options->txn != NULL && lc__home_is_implicit(client, options->keyspace)) {
+        lc__txn_fail_status(self, STATUS_INVALID_ARGUMENT, LC_TXN_NEEDS_HOME);
+    }
     return self;
 }
 

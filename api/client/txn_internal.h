@@ -131,3 +131,6 @@ void lc__lock_set_clear(struct lc_lock_set *self);
 // --- txn_outcome.c ---
 // What became of a commit that was sent and not answered, until the deadline.
 void lc__txn_find_out(struct lc_txn *self, struct lc_result *out, struct lc_reply *memory);
+
+// Like lc_txn_begin, for an id that is known to be valid in the keyspace.
+struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_options *options);

@@ -6,6 +6,7 @@
 //         \        -> no answer -> TxnStatus, then settle -> known      done
 //          \                                              -> settled    another id, again
 //           -> error -> as the commit's; a status of the body's own     done
+#include "api/client/homes.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -125,7 +126,7 @@ static bool lc_rejects_locks(enum status st) {
 }
 
 static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct lc_reply *out) {
-    struct lc_txn *txn = lc_txn_begin(self->client, &self->options);
+    struct lc_txn *txn = lc__txn_create(self->client, &self->options);
     self->tries++;
     self->again = false;
     txn->turn_at = self->turn_at;
@@ -178,6 +179,9 @@ static void lc_keep_reason(const struct lc_loop *self, struct lc_reply *before,
 
 enum status lc_txn_run(struct lc_client *client, const struct lc_txn_options *options,
                        lc_txn_fn body, void *ctx, struct lc_reply *out) {
+    if (options->txn != NULL && lc__home_is_implicit(client, options->keyspace)) {
+        return lc__reply_invalid(out, LC_TXN_NEEDS_HOME);
+    }
     struct lc_loop loop = {.client = client, .options = *options};
     uint32_t timeout_ms = options->timeout_ms == 0 ? client->timeout_ms : options->timeout_ms;
     loop.deadline_ns = lc__now_ns() + timeout_ms * LC_MS;

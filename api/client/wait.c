@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The waiting forms: start a request, sleep until its callback has copied the result.
 #include "api/client/client_internal.h"
+#include "api/client/homes.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -26,7 +27,7 @@ void lc__reply_fill(struct lc_reply *out, const struct lc_result *result) {
                   result->field.size + result->conflict_key.size + result->resume.size +
                   result->home.size + 1;
     for (uint32_t i = 0; i < result->row_count; i++) {
-        size += result->rows[i].key.size + result->rows[i].value.size;
+        size += result->rows[i].key.size + lc__row_bytes(&result->rows[i]).size;
     }
     out->result = *result;
     out->memory = mem_alloc(size);
@@ -35,7 +36,7 @@ void lc__reply_fill(struct lc_reply *out, const struct lc_result *result) {
     for (uint32_t i = 0; i < result->row_count; i++) {
         rows[i] = result->rows[i];
         rows[i].key = lc_keep(&at, result->rows[i].key);
-        rows[i].value = lc_keep(&at, result->rows[i].value);
+        rows[i].value.data = lc_keep(&at, lc__row_bytes(&result->rows[i])).data;
     }
     out->result.rows = rows;
     out->result.message = lc_keep(&at, result->message);
@@ -43,6 +44,12 @@ void lc__reply_fill(struct lc_reply *out, const struct lc_result *result) {
     out->result.conflict_key = lc_keep(&at, result->conflict_key);
     out->result.resume = lc_keep(&at, result->resume);
     out->result.home = lc_keep(&at, result->home);
+}
+
+enum status lc__reply_invalid(struct lc_reply *out, const char *text) {
+    lc__reply_fill(out, &(struct lc_result){LC_ABORTED, STATUS_INVALID_ARGUMENT,
+                                            .message = slice_from_string(text)});
+    return STATUS_INVALID_ARGUMENT;
 }
 
 void lc_reply_free(struct lc_reply *self) {
@@ -92,6 +99,9 @@ static enum status lc_waiter_end(struct lc_waiter *waiter, enum status started) 
 
 enum status lc_read_wait(struct lc_client *self, const struct lc_read *read, uint32_t timeout_ms,
                          struct lc_reply *out) {
+    if (lc__home_rejects_token(self, read->keyspace, read->consistency, read->at_least)) {
+        return lc__reply_invalid(out, LC_TOKEN_NEEDS_HOME);
+    }
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, timeout_ms, out);
     return lc_waiter_end(&waiter, lc_read(self, read, &call));
@@ -99,6 +109,9 @@ enum status lc_read_wait(struct lc_client *self, const struct lc_read *read, uin
 
 enum status lc_commit_wait(struct lc_client *self, const struct lc_commit *commit,
                            uint32_t timeout_ms, struct lc_reply *out) {
+    if (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace)) {
+        return lc__reply_invalid(out, LC_TXN_NEEDS_HOME);
+    }
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, timeout_ms, out);
     return lc_waiter_end(&waiter, lc_commit(self, commit, &call));
@@ -106,6 +119,7 @@ enum status lc_commit_wait(struct lc_client *self, const struct lc_commit *commi
 
 enum status lc_txn_status_wait(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,
                                struct slice key, struct lc_reply *out) {
+    if (lc__home_is_implicit(self, keyspace)) { return lc__reply_invalid(out, LC_TXN_NEEDS_HOME); }
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, 0, out);
     return lc_waiter_end(&waiter, lc_txn_status(self, keyspace, txn, key, &call));
@@ -113,6 +127,7 @@ enum status lc_txn_status_wait(struct lc_client *self, uint32_t keyspace, const 
 
 enum status lc_txn_settle_wait(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,
                                struct slice key, struct lc_reply *out) {
+    if (lc__home_is_implicit(self, keyspace)) { return lc__reply_invalid(out, LC_TXN_NEEDS_HOME); }
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, 0, out);
     return lc_waiter_end(&waiter, lc_txn_settle(self, keyspace, txn, key, &call));
@@ -122,11 +137,7 @@ void lc__ask_wait(struct lc_client *self, const struct lc_question *question, ui
                   struct lc_reply *out) {
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, timeout_ms, out);
-    enum status st =
-        question->settle
-            ? lc_txn_settle(self, question->keyspace, question->txn, question->key, &call)
-            : lc_txn_status(self, question->keyspace, question->txn, question->key, &call);
-    (void)lc_waiter_end(&waiter, st);
+    (void)lc_waiter_end(&waiter, lc__ask(self, question, &call));
 }
 
 enum status lc_get_wait(struct lc_client *self, uint32_t keyspace, struct slice key,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holds changes back until they are resolved: those of a stream that breaks come again in the next.
 #include "api/client/follow.h"
+#include "api/client/homes.h"
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/mem.h"
 
@@ -14,6 +15,7 @@ struct lc_watch {
     struct buf items;  // of lc_change
     enum status broken;
     bool has_expirations;
+    bool is_home;
 };
 
 static enum status resume_from(struct lc_watch *self, uint64_t after) {
@@ -42,6 +44,10 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     proto_put_uint(&w, 9, (flags & LC_WATCH_EXPIRATIONS) != 0);
     proto_put_uint(&w, 10, (flags & LC_WATCH_ATOMIC_RESTORES) != 0);
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
+    self->is_home = shard_is_home(options->keyspace);
+    if (options->after > 1 && lc__home_is_implicit(client, options->keyspace)) {
+        self->broken = STATUS_INVALID_ARGUMENT;
+    }
     return self;
 }
 
@@ -92,6 +98,10 @@ static enum status release(struct lc_watch *self, uint64_t resolved) {
         item.row.type = (enum lc_merge_type)change.values[7];
         lc__row_set_end(&item.row, change.values[8] != 0 ? item.row.version : change.values[6]);
         lc__row_set_end(&item.old, old.values[4]);
+        if (self->is_home && (lc__row_set_others(&item.row, field.bytes) != STATUS_OK ||
+                              lc__row_set_others(&item.old, change.bytes[5]) != STATUS_OK)) {
+            return STATUS_CORRUPT;
+        }
         if (item.row.version > resolved) {
             proto_put_bytes(&w, 1, field.bytes);
         } else if (buf_append(&self->items, slice_make(&item, sizeof(item))) != STATUS_OK) {
@@ -126,6 +136,9 @@ enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_cha
         const enum status st = lc__follow_next(&self->follow, until_ns, &message, err);
         if (message.size == 0) { return st; }
         self->broken = take(self, message);
+    }
+    if (self->broken == STATUS_INVALID_ARGUMENT) {
+        return err_set(err, self->broken, LC_NEEDS_HOME("a watch position"));
     }
     if (self->broken != STATUS_OK) {
         return err_set(err, self->broken, "the changes of one timestamp or restore %s",

@@ -16,6 +16,7 @@ lightcone_cc_library(
         "//api/access",
         "//api/admin",
         "//api/data",
+        "//api/homes:home_lookup",
         "//api/http",
         "//api/node",
         "//api/proto:services_descriptor",

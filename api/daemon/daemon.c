@@ -11,6 +11,7 @@
 #include "api/daemon/listeners.h"
 #include "api/daemon/monitor.h"
 #include "api/data/data.h"
+#include "api/homes/home_lookup.h"
 #include "api/proto/services.descriptor.h"
 #include "api/stream/stream.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -28,7 +29,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-enum { DAEMON_DRAIN_MS = 1000, DAEMON_HEALTH_NS = 100000000 };
+enum { DAEMON_DRAIN_MS = 1000, DAEMON_HEALTH_NS = 100000000, DAEMON_DISTANCES_NS = 1000000000 };
 // With TLS a connection takes no new calls after an hour, and its long streams have to leave it.
 enum { DAEMON_STREAM_AGE_MS = 3600000 };
 static const char DAEMON_READS[] = "lightcone.v1.Data.Read";
@@ -39,6 +40,9 @@ struct daemon {
     enum daemon_directory directory;  // loop: as published
     enum node_health health;          // loop: as published
     uint64_t health_due_ns;
+    bool has_homes;
+    uint64_t distances;  // by which the published homes are ordered
+    uint64_t distances_due_ns;
     struct monitor *monitor;
     struct node *node;
     struct rpc_server *server;
@@ -69,6 +73,14 @@ static void add_topics(struct directory *directory, const struct catalog_keyspac
     directory_set_topics(directory, keyspace->id, topics);
 }
 
+static void add_homes(struct daemon *self, struct directory *directory, uint32_t keyspace) {
+    if (!shard_is_home(keyspace) || directory_homes_of(directory, keyspace) != NULL) { return; }
+    struct home_list list;
+    home_lookup(self->node, keyspace, &list);
+    directory_add_homes(directory, &list);
+    self->has_homes = true;
+}
+
 static void publish_directory(struct daemon *self) {
     const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
     const bool confirmed = self->directory == DIRECTORY_CONFIRMED;
@@ -84,9 +96,12 @@ static void publish_directory(struct daemon *self) {
             (struct directory_entry){keyspace->id, slice_from_string(keyspace->name)};
     }
     struct directory *directory = directory_create(entries, count);
+    self->has_homes = false;
+    self->distances = home_lookup_distances(self->node);
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(catalog, entries[i].id);
         add_topics(directory, keyspace);
+        add_homes(self, directory, keyspace->id);
         directory_set_ttl(directory, keyspace->id, keyspace->ttl_ms);
     }
     if (!confirmed) { directory_set_stale(directory); }
@@ -149,10 +164,18 @@ static void publish_health(struct daemon *self) {
     }
 }
 
+static void reorder_homes(struct daemon *self) {
+    const uint64_t now = env_now(node_env(self->node));
+    if (now < self->distances_due_ns) { return; }
+    self->distances_due_ns = now + DAEMON_DISTANCES_NS;
+    if (home_lookup_distances(self->node) != self->distances) { publish_directory(self); }
+}
+
 static void on_turn(void *ctx) {
     struct daemon *self = ctx;
     if (self->data != NULL) { open_when_current(self); }
     if (self->directory != DIRECTORY_NONE) { publish_health(self); }
+    if (self->has_homes) { reorder_homes(self); }
     if (self->data != NULL) { data_turn(self->data); }
     if (self->admin != NULL) { admin_turn(self->admin); }
     access_turn(self->access, env_now(node_env(self->node)));

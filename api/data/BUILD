@@ -19,6 +19,7 @@ lightcone_cc_library(
         "directory.c",
         "encode.c",
         "encode_commit.c",
+        "encode_others.c",
         "partial.c",
         "partial.h",
         "permit.c",
@@ -37,6 +38,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//api/access",
+        "//api/homes:home_wire",
         "//api/proto:wire",
         "//api/rpc",
         "//dataplane/base",

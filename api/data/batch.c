@@ -238,7 +238,8 @@ static void data_item_done(struct router_call *call, const struct router_result 
     struct data_item *item =
         (struct data_item *)(void *)((uint8_t *)call - offsetof(struct data_item, call));
     struct data_stream *stream = item->batch->stream;
-    struct data_answer answer = {call->kind, item->txn, result, call->payload, item->positions};
+    struct data_answer answer = {call->kind,    item->txn,       result,
+                                 call->payload, item->positions, .key = call->key};
     if (data__is_slow(stream->data, &item->timer)) {
         struct data_slow slow = data__slow_of(call, result->status);
         slow.stream = "Batch";

@@ -10,6 +10,7 @@
 #include "api/access/access_view.h"
 #include "api/data/data.h"
 #include "api/data/slow.h"
+#include "api/homes/home_wire.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_trace.h"
 
@@ -34,11 +35,13 @@ struct data_refusal {
     char field[DATA_FIELD_SIZE];  // empty = none
     uint64_t limit;
     struct err err;
+    struct home_refs homes;
 };
 static inline void data__refusal_init(struct data_refusal *self) {
     self->status = STATUS_OK;
     self->field[0] = 0;
     self->limit = 0;
+    self->homes.size = 0;
     self->err.message[0] = 0;
 }
 // Fills it and returns the status. field may be NULL.
@@ -224,6 +227,7 @@ struct data_answer {
     const struct router_result *result;
     struct slice commit;     // COMMIT: the encoded request
     struct slice positions;  // see data_prepared
+    struct slice key;        // READ: one of its full keys
 };
 // Writes the fields that CommitResponse and TxnStatusResponse share.
 void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome);
@@ -243,8 +247,14 @@ struct rpc_error data__encode_error(const struct data_answer *answer, enum statu
 // Field 1 of all answers. A certificate without method is left out.
 void data__put_header(struct data *self, struct proto_writer *w,
                       const struct command_certificate *certificate);
-void data__put_read_row(struct proto_writer *w, uint32_t field, const struct command_row *row);
-void data__put_scan_row(struct proto_writer *w, uint32_t field, const struct command_row *row);
+// Writes field 2. `key` is any full key of the row's keyspace.
+void data__put_read_row(struct data *self, struct proto_writer *w, const struct slice *key,
+                        const struct command_row *row);
+// encode_others.c, on any thread. Appends a row's concurrent values; a failure is left in `w`.
+void data__put_others(struct data *self, struct proto_writer *w, struct slice key,
+                      const struct command_row *row);
+void data__put_scan_row(struct data *self, struct proto_writer *w, uint32_t field,
+                        const struct command_row *row);
 struct data_page {
     uint64_t rows;
     bool more;
@@ -252,8 +262,9 @@ struct data_page {
 };
 // Writes a ScanResponse of the next rows of an answer, at most scan->row_limit. Rows are left when
 // the reader is not at its end afterwards.
-NODISCARD enum status data__encode_page(struct proto_writer *w, struct codec_reader *r,
-                                        const struct command_scan *scan, struct data_page *out);
+NODISCARD enum status data__encode_page(struct data *self, struct proto_writer *w,
+                                        struct codec_reader *r, const struct command_scan *scan,
+                                        struct data_page *out);
 
 // The unary methods: name, kind of command, decoder of the request, encoder of the answer.
 #define DATA_METHODS(X)                                                       \

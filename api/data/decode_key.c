@@ -29,6 +29,7 @@ struct rpc_error data__refusal_error(const struct data_refusal *self) {
         .field = self->field[0] == 0 ? NULL : self->field,
         .limit = self->limit,
         .message = slice_from_string(self->err.message),
+        .homes = slice_make(self->homes.bytes, self->homes.size),
     };
 }
 
@@ -107,7 +108,14 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
     const char *field = name.size > 0 ? "keyspace" : "keyspace_id";
     const uint32_t found = name.size > 0 ? directory_find(scratch->directory, name) : id;
     struct err err;
-    if (access_need_keyspace(&scratch->access, found, &err) != STATUS_OK) {
+    const struct home_list *bare =
+        found == 0 ? directory_homes_named(scratch->directory, name) : NULL;
+    if (access_need_keyspace(&scratch->access, bare != NULL ? bare->homes.keyspaces[0] : found,
+                             &err) != STATUS_OK) {
+        return data__refuse(refusal, err.status, field, 0, "%s", err.message);
+    }
+    if (bare != NULL) {
+        (void)home_wire_refuse(bare, &refusal->homes, &err);
         return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
     if (found == 0 || (name.size == 0 && !directory_has(scratch->directory, id))) {
@@ -115,6 +123,11 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
             return data__refuse(
                 refusal, STATUS_UNAVAILABLE, NULL, 0,
                 "this node does not know the keyspace, but its catalog may be out of date");
+        }
+        if (directory_homes_of(scratch->directory, id) != NULL) {
+            return data__refuse(
+                refusal, STATUS_NOT_FOUND, field, 0,
+                "the keyspace no longer has this home; connect again to use another");
         }
         (void)err_not_found(&err, "keyspace", name);
         return data__refuse(refusal, err.status, field, 0, "%s", err.message);

@@ -2,6 +2,8 @@
 // Sorted arrays: there are few keyspaces, they change rarely, and requests name them all the time.
 #include "api/data/directory.h"
 
+#include "api/homes/home_wire.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -17,6 +19,9 @@ struct directory {
     uint8_t *text;
     struct directory **topics;  // as ids; NULL = none
     uint64_t *ttls_ms;          // as ids
+    struct home_list *lists;
+    uint32_t list_count;
+    uint32_t list_capacity;
     uint32_t placeholder;
     bool stale;
 };
@@ -79,6 +84,7 @@ void directory_unref(struct directory *self) {
     }
     mem_free(self->topics);
     mem_free(self->ttls_ms);
+    mem_free(self->lists);
     mem_free(self->by_name);
     mem_free(self->ids);
     mem_free(self->text);
@@ -146,6 +152,29 @@ uint32_t directory_topic_placeholder(const struct directory *self, uint32_t keys
     const uint32_t *id = directory_id(self, keyspace);
     const struct directory *topics = id == NULL ? NULL : self->topics[id - self->ids];
     return topics == NULL ? 0 : topics->placeholder;
+}
+
+void directory_add_homes(struct directory *self, const struct home_list *list) {
+    ASSERT(list->homes.count > 0);
+    ARRAY_RESERVE(self->lists, self->list_count, self->list_capacity, 1);
+    self->lists[self->list_count++] = *list;
+}
+
+const struct home_list *directory_homes_named(const struct directory *self, struct slice name) {
+    for (uint32_t i = 0; i < self->list_count; i++) {
+        if (slice_equal(slice_from_string(self->lists[i].name), name)) { return &self->lists[i]; }
+    }
+    return NULL;
+}
+
+const struct home_list *directory_homes_of(const struct directory *self, uint32_t keyspace) {
+    for (uint32_t i = 0; shard_is_home(keyspace) && i < self->list_count; i++) {
+        const uint32_t first = self->lists[i].homes.keyspaces[0];
+        if (shard_keyspace_serial(first) == shard_keyspace_serial(keyspace)) {
+            return &self->lists[i];
+        }
+    }
+    return NULL;
 }
 
 void directory_holder_init(struct directory_holder *self) {

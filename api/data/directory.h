@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 struct directory;
+struct home_list;
 
 struct directory_entry {
     uint32_t id;        // 1 and up
@@ -44,6 +45,11 @@ uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, s
 void directory_set_placeholder(struct directory *self, uint32_t id);
 // 0 = the keyspace has never deleted a topic.
 uint32_t directory_topic_placeholder(const struct directory *self, uint32_t keyspace);
+// Adds a copy of an active-active keyspace, before the directory is shared.
+void directory_add_homes(struct directory *self, const struct home_list *list);
+// These find one by its bare name, or by the id of any home that it ever had. NULL = none.
+const struct home_list *directory_homes_named(const struct directory *self, struct slice name);
+const struct home_list *directory_homes_of(const struct directory *self, uint32_t keyspace);
 
 // The current directory of a process.
 struct directory_holder {

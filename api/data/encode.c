@@ -10,6 +10,8 @@
 enum {
     DATA_HEADER_HINT = 64,
     DATA_ROW_OVERHEAD = 33,
+    // Concurrent values grow when they are encoded, and a page must stay within gRPC's default.
+    DATA_PAGE_SIZE_MAX = (4 << 20) - (32 << 10),
     DATA_ANSWER_HOLDER_AT = 1 + 1 + 8 + 4,
     DATA_RESULT_COMMITTED = 1,
     DATA_RESULT_CONDITION_FAILED = 2,
@@ -45,13 +47,15 @@ void data__put_header(struct data *self, struct proto_writer *w,
     proto_close(w, mark);
 }
 
-void data__put_read_row(struct proto_writer *w, uint32_t field, const struct command_row *row) {
-    size_t mark = proto_open(w, field, row->value.size + DATA_ROW_OVERHEAD);
+void data__put_read_row(struct data *self, struct proto_writer *w, const struct slice *key,
+                        const struct command_row *row) {
+    size_t mark = proto_open(w, 2, row->value.size + DATA_ROW_OVERHEAD);
     proto_put_uint(w, 1, row->found ? 1 : 0);
     proto_put_bytes(w, 2, row->value);
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_fixed64(w, 4, row->expires.v);
     proto_put_uint(w, 5, row->type);
+    if (row->meta.size > 0) { data__put_others(self, w, *key, row); }
     proto_close(w, mark);
 }
 
@@ -62,11 +66,11 @@ enum status data__encode_read(struct data *self, struct proto_writer *w,
     struct command_row row;
     codec_reader_init(&r, result->payload);
     data__put_header(self, w, &result->certificate);
-    if (result->gaps.size > 0) { return data__encode_partial_read(w, result); }
+    if (result->gaps.size > 0) { return data__encode_partial_read(self, w, answer); }
     while (codec_remaining(&r) > 0) {
         enum status st = command_read_row_decode(&r, &row);
         if (st != STATUS_OK) { return st; }
-        data__put_read_row(w, 2, &row);
+        data__put_read_row(self, w, &answer->key, &row);
     }
     return w->status;
 }
@@ -163,7 +167,8 @@ struct rpc_error data__encode_error(const struct data_answer *answer, enum statu
 
 // --- Pages of a scan ---
 
-void data__put_scan_row(struct proto_writer *w, uint32_t field, const struct command_row *row) {
+void data__put_scan_row(struct data *self, struct proto_writer *w, uint32_t field,
+                        const struct command_row *row) {
     ASSERT(row->key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
     size_t mark = proto_open(w, field, row->key.size + row->value.size + DATA_ROW_OVERHEAD);
     proto_put_bytes(w, 1, shard_user_key(row->key));
@@ -171,10 +176,11 @@ void data__put_scan_row(struct proto_writer *w, uint32_t field, const struct com
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_uint(w, 4, row->type);
     proto_put_fixed64(w, 5, row->expires.v);
+    if (row->meta.size > 0) { data__put_others(self, w, row->key, row); }
     proto_close(w, mark);
 }
 
-enum status data__encode_page(struct proto_writer *w, struct codec_reader *r,
+enum status data__encode_page(struct data *self, struct proto_writer *w, struct codec_reader *r,
                               const struct command_scan *scan, struct data_page *out) {
     struct command_row row;
     struct slice last = SLICE_EMPTY;
@@ -185,13 +191,15 @@ enum status data__encode_page(struct proto_writer *w, struct codec_reader *r,
         if (st != STATUS_OK) { return st; }
         if (!row.found) { break; }
         if (row.key.size < SHARD_KEYSPACE_PREFIX_SIZE) { return STATUS_CORRUPT; }
-        if (out->rows == scan->row_limit) {
+        const size_t size = w->buf->size;
+        if (out->rows < scan->row_limit) { data__put_scan_row(self, w, 2, &row); }
+        if (out->rows == scan->row_limit || (w->buf->size > DATA_PAGE_SIZE_MAX && out->rows > 0)) {
+            w->buf->size = size;
             *r = before;
             out->more = true;
             out->resume = scan->reverse ? last : row.key;
             break;
         }
-        data__put_scan_row(w, 2, &row);
         last = row.key;
         out->rows++;
     }

@@ -3,7 +3,7 @@
 #include "api/data/data_internal.h"
 #include "txn/command/command_topic_use.h"
 
-enum { FIELD_COUNTERS = 6, FIELD_FAILED_KEY = 7, COUNTER_OVERHEAD = 24 };
+enum { FIELD_COUNTERS = 6, FIELD_FAILED_KEY = 7, FIELD_STOCK_ELSEWHERE = 8, COUNTER_OVERHEAD = 24 };
 
 static const char text_permanent[] =
     "increment: the counter exists without a TTL and cannot be given one, so delete the key "
@@ -68,7 +68,10 @@ enum status data__encode_commit(struct data *self, struct proto_writer *w,
     proto_put_bytes(w, 2, slice_make(answer->txn.v, sizeof(answer->txn.v)));
     data__put_outcome(w, &outcome);
     if (outcome.counters.count > 0) { put_counters(w, answer->commit, &outcome); }
-    proto_put_bytes(w, FIELD_FAILED_KEY, failed_key);
+    if (outcome.status == STATUS_CONDITION_FAILED) {
+        proto_put_bytes(w, FIELD_FAILED_KEY, failed_key);
+        proto_put_uint(w, FIELD_STOCK_ELSEWHERE, answer->result->stock_elsewhere);
+    }
     return w->status;
 }
 

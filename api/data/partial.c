@@ -45,7 +45,9 @@ static void put_missing(struct proto_writer *w, uint32_t field, const struct gat
     proto_close(w, mark);
 }
 
-enum status data__encode_partial_read(struct proto_writer *w, const struct router_result *result) {
+enum status data__encode_partial_read(struct data *self, struct proto_writer *w,
+                                      const struct data_answer *answer) {
+    const struct router_result *result = answer->result;
     struct codec_reader r;
     codec_reader_init(&r, result->payload);
     while (codec_remaining(&r) > 0) {
@@ -58,7 +60,7 @@ enum status data__encode_partial_read(struct proto_writer *w, const struct route
             proto_put_uint(w, 6, 1);
             proto_close(w, mark);
         } else {
-            data__put_read_row(w, 2, &row);
+            data__put_read_row(self, w, &answer->key, &row);
         }
     }
     codec_reader_init(&r, result->gaps);

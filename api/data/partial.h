@@ -16,8 +16,8 @@ enum { DATA_PARTIAL = 16, DATA_SHARD_TIMEOUT = 17, DATA_PARTIAL_TOKEN = 18 };  /
 NODISCARD enum status data__decode_partial(struct slice request, uint32_t *out_partial_ms,
                                            struct slice *out_token, struct data_refusal *refusal);
 // Writes the rows and missing ranges of a ReadResponse that has gaps.
-NODISCARD enum status data__encode_partial_read(struct proto_writer *w,
-                                                const struct router_result *result);
+NODISCARD enum status data__encode_partial_read(struct data *self, struct proto_writer *w,
+                                                const struct data_answer *answer);
 
 struct data_partial {
     struct buf token;   // a format byte, then the gaps

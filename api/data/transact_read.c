@@ -62,7 +62,7 @@ static enum status data_transact_put_row(struct data_transact *state, struct sli
         row = (struct command_row){
             .found = true, .value = buf_slice(&state->fold), .expires = expires};
     }
-    if (st == STATUS_OK) { data__put_read_row(&state->reply, 2, &row); }
+    if (st == STATUS_OK) { data__put_read_row(state->data, &state->reply, &key, &row); }
     return st;
 }
 
@@ -157,7 +157,12 @@ void data__transact_get_for_update(struct data_transact *state) {
 
 static void data_transact_scan_row(void *ctx, const struct command_row *row) {
     struct data_transact *state = ctx;
-    data__put_scan_row(&state->reply, 3, row);
+    data__put_scan_row(state->data, &state->reply, 3, row);
+    // The scan does not count concurrent values, so this leaves room for one more row with them.
+    if (shard_key_is_in_home(row->key) &&
+        state->reply.buf->size > COMMAND_SCAN_BYTES_MAX - SHARD_VALUE_SIZE_MAX) {
+        state->scan.bytes_left = 0;
+    }
 }
 
 static void data_transact_scan_page(struct data_transact *state) {

@@ -39,7 +39,8 @@ static void data_unary_answer(struct data_unary *state, enum command_kind kind,
                               const struct router_result *result) {
     struct data *data = state->data;
     struct rpc_call *call = rpc_call_of(state);
-    struct data_answer answer = {kind, state->txn, result, state->call.payload, state->positions};
+    struct data_answer answer = {
+        kind, state->txn, result, state->call.payload, state->positions, .key = state->call.key};
     struct rpc_error error;
     if (data__is_slow(data, &state->timer)) {
         struct data_slow slow = data__slow_of(&state->call, result->status);

@@ -78,6 +78,7 @@ void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error) {
     proto_put_uint(w, 9, status_is_retryable(error->status) ? 1 : 0);
     proto_put_bytes(w, 10, error->key);
     proto_put_bytes(w, 11, error->holder);
+    if (w->status == STATUS_OK) { w->status = buf_append(w->buf, error->homes); }
 }
 
 void rpc_status_encode(struct proto_writer *w, enum status st, struct slice text,

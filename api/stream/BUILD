@@ -17,6 +17,8 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//api/access",
+        "//api/homes:home_lookup",
+        "//api/homes:home_wire",
         "//api/node",
         "//controlplane/node:node_core",
         "//api/proto:wire",

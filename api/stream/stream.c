@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Pollers set bits, and the first one posts the stream's task. A beat each second sends a sign of
 // life, by which a client tells a frozen node from a quiet one.
+#include "api/homes/home_lookup.h"
 #include "api/stream/stream_internal.h"
+#include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/tables.h"
 
@@ -59,6 +61,10 @@ static void flush(void *ctx) {
     }
     proto_writer_init(&w, self->messages != NULL ? &self->messages->bytes : stream__out(self));
     if (self->kind->fill(self, &w) || self->owes_sign || w.status != STATUS_OK) {
+        if (w.status == STATUS_CORRUPT) {
+            stream__end(self, w.status, "cannot decode the concurrent values of a key");
+            return;
+        }
         if (w.status != STATUS_OK || rpc_gather(rpc_call_of(self), buf_slice(w.buf)) != STATUS_OK) {
             stream__end(self, STATUS_OVERLOADED, "out of memory for the response");
             return;
@@ -73,7 +79,10 @@ static void flush(void *ctx) {
 static void beat(void *ctx) {
     struct stream *self = ctx;
     if (catalog_keyspace_shown(node_core_catalog(self->core), self->keyspace) == NULL) {
-        stream__end(self, STATUS_NOT_FOUND, "the keyspace was deleted");
+        stream__end(self, STATUS_NOT_FOUND,
+                    shard_is_home(self->keyspace)
+                        ? "the home was removed, or its keyspace was deleted"
+                        : "the keyspace was deleted");
         return;
     }
     self->stalls = self->kind->is_stalled(self) ? self->stalls + 1 : 0;
@@ -103,6 +112,8 @@ void stream__end(struct stream *self, enum status st, const char *text) {
     }
     if (st == STATUS_OK) {
         rpc_finish(rpc_call_of(self));
+    } else if (self->is_bare) {
+        home_lookup_refuse(self->streams->node, self->keyspace, rpc_call_of(self));
     } else {
         rpc_fail(rpc_call_of(self), &(struct rpc_error){st, .message = slice_from_string(text)});
     }
@@ -111,7 +122,7 @@ void stream__end(struct stream *self, enum status st, const char *text) {
 enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id,
                              const struct catalog_keyspace **out, struct err *err) {
     const struct catalog *catalog = node_core_catalog(self->core);
-    *out = name.size > 0 ? catalog_keyspace_by_name(catalog, name)
+    *out = name.size > 0 ? catalog_keyspace_or_home(catalog, name)
                          : catalog_keyspace_shown(catalog, id);
     if (name.size > 0) { id = *out != NULL ? (*out)->id : 0; }
     struct access_view view;
@@ -121,7 +132,8 @@ enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id
     if (st != STATUS_OK) { return st; }
     if (*out == NULL) { return node_core_not_found(self->core, "keyspace", name, err); }
     self->keyspace = id;
-    return STATUS_OK;
+    self->is_bare = name.size > 0 && !slice_equal(name, slice_from_string((*out)->name));
+    return self->is_bare ? err_set(err, STATUS_INVALID_ARGUMENT, "name a home") : STATUS_OK;
 }
 
 enum status stream__permit(struct stream *self, struct slice start, struct slice end,

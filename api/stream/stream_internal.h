@@ -41,6 +41,7 @@ struct stream {
     struct timer beat;
     uint32_t keyspace;
     uint32_t stalls;  // beats in a row
+    bool is_bare;     // the request has the bare name of an active-active keyspace
     bool owes_sign;
     bool writing;
     bool ended;

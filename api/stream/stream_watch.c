@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Data.Watch: takes changes from its watch whenever the client can take a message.
+#include "api/homes/home_wire.h"
 #include "api/stream/stream_internal.h"
+#include "controlplane/catalog/catalog_homes.h"
 
 #include <string.h>
 
@@ -108,6 +110,25 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     return STATUS_OK;
 }
 
+struct others {
+    const struct stream *stream;
+    struct proto_writer *w;
+};
+
+static void put_other(void *ctx, const struct crdt_value *other) {
+    const struct others *self = ctx;
+    const struct catalog *catalog = node_core_catalog(self->stream->core);
+    home_wire_put_other(self->w, other,
+                        catalog_home_region(catalog, self->stream->keyspace, other->home));
+}
+
+static void put_others(const struct watcher *self, struct proto_writer *w,
+                       const struct command_row *row) {
+    if (row->meta.size == 0) { return; }
+    const enum status st = crdt_each_other(row, put_other, &(struct others){&self->stream, w});
+    if (st != STATUS_OK) { w->status = st; }
+}
+
 static void put_change(const struct watcher *self, struct proto_writer *w,
                        const struct command_change *change) {
     const size_t mark = proto_open(
@@ -125,8 +146,10 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
         proto_put_bytes(w, 2, change->old.value);
         proto_put_fixed64(w, 3, change->old.version.v);
         proto_put_fixed64(w, 4, change->old.expires.v);
+        put_others(self, w, &change->old);
         proto_close(w, old);
     }
+    put_others(self, w, &change->now);
     proto_close(w, mark);
 }
 

@@ -20,6 +20,16 @@ lightcone_cc_binary(
     deps = ["//api/client"],
 )
 
+lightcone_cc_binary(
+    name = "homes_client",
+    srcs = ["homes_client.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        "//api/client",
+        "//dataplane/base",
+    ],
+)
+
 # What a test reads besides the harness.
 DATA = {
     "backup_s3_test": ["backup_store_test.py"],
@@ -36,6 +46,7 @@ DATA = {
         "//:docs/how-to/troubleshooting.md",
     ],
     "lock_faults_test": ["//tests/libraries:fixtures"],
+    "homes_data_test": [":homes_client"],
     "lock_test": ["//:docs/how-to/locks.md"],
     "machines_test": ["//deploy:units"],
     "outbox_test": ["//tests/bench:load"],
@@ -55,6 +66,7 @@ TAGS = {
     "cold_test": ["full"],
     "debt_test": ["full"],
     "dev_distance_test": ["full"],
+    "homes_backup_test": ["full"],
     "hot_shards_test": ["full"],
     "leader_hints_test": ["full"],
     "disk_test": ["full"],
@@ -97,6 +109,13 @@ SLOW = {
         "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
     ],
     "partial_test": ["FaultTest"],
+    "homes_data_test": [
+        "CLibraryTest",
+        "FeaturesTest",
+        "FollowerTest",
+        "PageTest",
+        "PlacesTest",
+    ],
     "probes_test": ["ReadyTest.test_a_rolling_restart_by_readyz_alone_fails_no_call"],
     "rebuild_test": [
         "RebuildTest.test_a_cluster_of_the_first_version_is_upgraded",
@@ -163,6 +182,7 @@ exports_files(
         "backup_store_test.py",
         "backup_test.py",
         "fence_test.py",
+        "homes_data_test.py",
         "partial_test.py",
         "queue_test.py",
         "rebuild_test.py",

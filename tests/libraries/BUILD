@@ -132,6 +132,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "homes_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "ruby_test",
     data = [":fixtures"],
     tags = ["full"],

@@ -28,6 +28,8 @@ TABLE = [
     "//tests/e2e:backup_store_test.py",
     "//tests/e2e:backup_test.py",
     "//tests/e2e:fence_test.py",
+    "//tests/e2e:homes_client",
+    "//tests/e2e:homes_data_test.py",
     "//tests/e2e:partial_test.py",
     "//tests/e2e:queue_test.py",
     "//tests/e2e:rebuild_test.py",

@@ -63,6 +63,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "home_clients_test",
+    data = VERSIONS,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "years_test",
     src = "years",
     args = ["--writes=30000"],

@@ -4,7 +4,10 @@
 #include "txn/command/command_versions.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/command/command_internal.h"
+
+enum { ROW_HAS_WRITERS = 0x40 };
 
 enum status command_versions_check(const struct command_versions *self, struct err *err) {
     enum status st = command_snapshot_check(&self->snapshot, err);
@@ -52,13 +55,15 @@ enum status command_versions_decode(struct slice encoded, struct command_version
 
 void command_version_row_encode(struct codec_writer *w, const struct command_version_row *row) {
     ASSERT(row->value.size <= row->size && row->prepared.v <= row->ts.v);
-    codec_put_u8(w, row->expires.v != 0 ? 1 | COMMAND_ROW_EXPIRES : 1);
+    codec_put_u8(w, (uint8_t)(1 | (row->expires.v != 0 ? COMMAND_ROW_EXPIRES : 0) |
+                              (row->writers != 0 ? ROW_HAS_WRITERS : 0)));
     codec_put_u8(w, row->kind);
     codec_put_u64(w, row->ts.v);
     if (row->expires.v != 0) { codec_put_u64(w, row->expires.v); }
     codec_put_u64(w, row->prepared.v);
     codec_put_varint(w, row->size);
     codec_put_slice(w, row->value);
+    if (row->writers != 0) { codec_put_varint(w, row->writers); }
 }
 
 void command_version_end_encode(struct codec_writer *w, bool more) {
@@ -78,12 +83,17 @@ enum status command_version_row_decode(struct codec_reader *r, struct command_ve
         return STATUS_OK;
     }
     struct command_version_row row = {.kind = codec_get_u8(r)};
-    if ((first & ~COMMAND_ROW_EXPIRES) != 1) { codec_fail(r); }
+    if ((first & ~(COMMAND_ROW_EXPIRES | ROW_HAS_WRITERS)) != 1) { codec_fail(r); }
     row.ts.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.ts);
     row.prepared.v = codec_get_u64(r);
     row.size = codec_get_varint(r);
     row.value = codec_get_slice(r, COMMAND_VERSIONS_VALUE_SIZE_MAX);
+    if ((first & ROW_HAS_WRITERS) != 0) {
+        const uint64_t writers = codec_get_varint(r);
+        if (writers == 0 || writers >> SHARD_HOME_NUMBERS != 0) { codec_fail(r); }
+        row.writers = (uint32_t)writers;
+    }
     if (row.value.size > row.size || row.prepared.v > row.ts.v) { codec_fail(r); }
     if (r->status != STATUS_OK) { return r->status; }
     *out = row;

@@ -27,7 +27,7 @@ NODISCARD enum status command_versions_decode(struct slice encoded, struct comma
 
 // Rows: per version u8 1, u8 kind, u64 timestamp, u64 prepared, varint size, slice of what is
 // shown; then u8 0 and u8 more. A version that expires has bit 7 set in its first byte, and u64
-// expiry behind its timestamp.
+// expiry behind its timestamp. With bit 6, a varint of `writers` ends the row.
 struct command_version_row {
     uint8_t kind;  // enum mvcc_kind, which lies above this layer's knowledge
     struct hlc_ts ts;
@@ -35,6 +35,7 @@ struct command_version_row {
     uint64_t size;           // of the whole value
     struct slice value;      // the first bytes of it
     struct hlc_ts expires;   // zero = never
+    uint32_t writers;        // in a home: as from crdt_writers
 };
 void command_version_row_encode(struct codec_writer *w, const struct command_version_row *row);
 void command_version_end_encode(struct codec_writer *w, bool more);

@@ -49,6 +49,7 @@ lightcone_cc_library(
         "//storage/mvcc",
         "//txn/apply",
         "//txn/command",
+        "//txn/crdt",
         "//txn/dispatch",
         "//txn/heat",
         "//txn/lock",

@@ -3,13 +3,16 @@
 // what is prepared on the key is waited for, so that no version can appear below one that was
 // shown.
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/command/command_versions.h"
+#include "txn/crdt/crdt_view.h"
 #include "txn/participant/participant_internal.h"
 
 struct walk {
     struct codec_writer w;
     struct hlc_ts snapshot;
     struct hlc_ts gc;
+    uint32_t keyspace;
     uint32_t left;
     uint32_t value_size_max;
     bool more;
@@ -27,10 +30,14 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
     self->left--;
     const size_t shown =
         version->value.size < self->value_size_max ? version->value.size : self->value_size_max;
+    const uint32_t writers = shard_is_home(self->keyspace)
+                                 ? crdt_writers(version->meta, shard_home_number(self->keyspace))
+                                 : 0;
     const struct command_version_row row = {.kind = (uint8_t)version->kind,
                                             .ts = version->ts,
                                             .prepared = version->prepared,
                                             .expires = version->expires,
+                                            .writers = writers,
                                             .size = version->value.size,
                                             .value = slice_make(version->value.data, shown)};
     command_version_row_encode(&self->w, &row);
@@ -47,6 +54,7 @@ enum status participant__version_rows(struct participant_walk *self, const char 
     if (!participant__in_range(self->range, versions.key)) { return STATUS_INVALID_ARGUMENT; }
     struct walk walk = {.snapshot = self->timestamp,
                         .gc = self->gc,
+                        .keyspace = shard_keyspace_of(versions.key),
                         .left = versions.limit,
                         .value_size_max = versions.value_size_max};
     codec_writer_init(&walk.w, &self->rows);

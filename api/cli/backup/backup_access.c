@@ -5,6 +5,7 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/session/operation.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/shard/shard_home.h"
 
 enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
     if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
@@ -13,7 +14,9 @@ enum status backup_grants_read(const struct session *session, json_t *grants, st
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_grants; i++) {
         const Lightcone__V1__Grant *it = list->grants[i];
-        if (it->keyspace_id != session->keyspace) { continue; }
+        if (shard_keyspace_serial(it->keyspace_id) != shard_keyspace_serial(session->keyspace)) {
+            continue;
+        }
         json_t *prefix = backup_json_from_bytes(slice_make(it->prefix.data, it->prefix.len));
         (void)json_array_append_new(grants, json_pack("{s:s,s:i,s:o}", "user", it->user, "role",
                                                       (int)it->role, "prefix", prefix));

@@ -4,6 +4,7 @@
 #include "api/cli/backup/backup_access.h"
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_home.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/backup_resume.h"
@@ -84,10 +85,12 @@ static void find_members(struct restoring *self) {
     }
 }
 
-static bool is_in_the_way(const struct restoring *self, const char *name) {
+static bool is_in_the_way(const struct restoring *self, const struct backup_manifest *backup) {
+    char name[BACKUP_NAME_SIZE];
     uint32_t id = 0;
     return !args_flag(&self->cli->args, "replace") &&
-           lc_keyspace(self->session.client, name, &id, &(struct err){0}) == STATUS_OK;
+           lc_keyspace(self->session.client, backup_home_target(backup, name), &id,
+                       &(struct err){0}) == STATUS_OK;
 }
 
 static enum status count_replaced(struct restoring *self) {
@@ -141,10 +144,10 @@ static enum status check_target(struct restoring *self) {
                        "--tokens requires cluster version 11: run `lightcone cluster upgrade`");
     }
     for (size_t i = 0; !args_flag(args, "resume") && (it = self->members[i]) != NULL; i++) {
-        if (is_in_the_way(self, it->keyspace)) {
+        if (is_in_the_way(self, it)) {
             return err_set(&self->err, STATUS_ALREADY_EXISTS,
                            "keyspace %s exists: use --resume to skip it, or --replace",
-                           it->keyspace);
+                           backup_home_target(it, (char[BACKUP_NAME_SIZE]){0}));
         }
     }
     enum status st = STATUS_OK;
@@ -153,9 +156,7 @@ static enum status check_target(struct restoring *self) {
     }
     for (size_t i = self->replaced;
          st == STATUS_OK && args_has(args, "until") && (it = self->members[i]) != NULL; i++) {
-        if (!is_in_the_way(self, it->keyspace)) {
-            st = backup_replay_check(it, self->at, &self->err);
-        }
+        if (!is_in_the_way(self, it)) { st = backup_replay_check(it, self->at, &self->err); }
     }
     return st;
 }
@@ -166,8 +167,9 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
     struct cli *cli = self->cli;
     const struct backup_manifest *backup = self->members[index];
     const bool replaced = index < self->replaced;
-    if (replaced || (args_flag(&cli->args, "resume") && is_in_the_way(self, backup->keyspace))) {
-        cli_warn(cli, "keyspace %s %s; skipping it", backup->keyspace,
+    if (replaced || (args_flag(&cli->args, "resume") && is_in_the_way(self, backup))) {
+        cli_warn(cli, "keyspace %s %s; skipping it",
+                 backup_home_target(backup, (char[BACKUP_NAME_SIZE]){0}),
                  replaced ? "was already restored" : "exists");
         (void)json_array_append_new(json_object_get(self->report, "keyspaces_skipped"),
                                     json_string(backup->keyspace));
@@ -260,8 +262,9 @@ enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf 
     enum status st = choose(&self, at);
     if (st == STATUS_OK) {
         find_members(&self);
-        st = check_target(&self);
+        st = backup_home_check_all(self.members, args_flag(&cli->args, "replace"), &self.err);
     }
+    if (st == STATUS_OK) { st = check_target(&self); }
     exit = st == STATUS_OK ? restore_all(&self, restore) : cli_fail_err(cli, &self.err, NULL);
     mem_free(self.members);
     json_decref(self.cluster);

@@ -9,6 +9,7 @@
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
@@ -154,6 +155,7 @@ static enum status begin(struct creating *self) {
     }
     enum status st = backup_origin_ask(order->session, self->backup->cluster_id, self->err);
     if (st == STATUS_OK) { st = backup_describe(order->session, self->backup, self->err); }
+    home_warn_if_incomplete(self->cli, order->session->client, self->backup->keyspace);
     if (st == STATUS_OK && order->resume) { st = resume(self); }
     if (st == STATUS_OK && self->backup->id[0] == '\0') { st = begin_anew(self); }
     return st == STATUS_OK ? confirm_parent(self) : st;
@@ -225,6 +227,7 @@ static enum status copy(struct creating *self) {
         progress_show(&progress, self->backup->state.rows, 0);
     }
     progress_end(&progress);
+    home_warn_of_omitted(self->cli, self->backup->keyspace, backup_live_rows_with_others(live));
     live->close(live);
     if (self->parent != NULL) { self->parent->close(self->parent); }
     return st == STATUS_OK ? backup_writer_finish(self->writer, self->err) : st;

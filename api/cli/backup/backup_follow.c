@@ -8,6 +8,7 @@
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/retain.h"
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/mutant.h"
@@ -41,6 +42,7 @@ struct segment {
     struct backup_follow *follow;
     struct backup_segment_writer writer;
     uint64_t resolved;
+    uint64_t rows_with_others;
 };
 
 static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
@@ -49,6 +51,7 @@ static enum status add_changes(struct segment *self, struct lc_watch *watch, str
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < changes.count; i++) {
         const struct lc_row *row = &changes.items[i].row;
+        self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
         backup_segment_add(&self->writer, BACKUP_ENTRY_ROW,
                            &(struct backup_row){row->key, row->value, row->version,
                                                 MUTANT(LOG_UNTYPED) ? 0 : row->type, !row->found,
@@ -133,6 +136,7 @@ static enum status finish(struct segment *self, struct err *err) {
     if (st != STATUS_OK) { return st; }
     follow->saved = self->resolved;
     report(follow);
+    home_warn_of_omitted(follow->cli, follow->keyspace, self->rows_with_others);
     return set_pin(follow, follow->saved, NULL, NULL, err);
 }
 

@@ -8,6 +8,7 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/operation.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
@@ -116,6 +117,8 @@ struct live {
     struct lc_scan *scan;
     struct buf after;
     uint64_t renew_ns;
+    uint64_t with_others;  // rows of this pass
+    uint64_t with_others_max;
 };
 
 // Begins at the last key, which may be as long as a key can be, and passes over it.
@@ -159,6 +162,9 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
                                .expires_at = lc_row_expires_at(row)};
     buf_reset(&self->after);
     text_add(&self->after, row->key);
+    if (lc_row_others(row, NULL, 0) > 0) {
+        self->with_others_max = max_u64(self->with_others_max, ++self->with_others);
+    }
     return STATUS_OK;
 }
 
@@ -166,6 +172,7 @@ static void rewind_live(struct backup_source *source) {
     struct live *self = (struct live *)source;
     lc_scan_close(self->scan);
     self->scan = NULL;
+    self->with_others = 0;
     buf_reset(&self->after);
 }
 
@@ -186,4 +193,8 @@ struct backup_source *backup_live_open(const struct session *session,
     buf_init(&self->after, TEXT_BUF_MAX);
     text_add(&self->after, after);
     return &self->source;
+}
+
+uint64_t backup_live_rows_with_others(const struct backup_source *source) {
+    return ((const struct live *)source)->with_others_max;
 }

@@ -54,3 +54,5 @@ bool backup_retries(enum status st, uint64_t begin_ns);
 // without a backup the newest of each page.
 struct backup_source *backup_live_open(const struct session *session,
                                        struct backup_manifest *backup, struct slice after);
+// Returns how many rows of such a source had concurrent values, in its longest pass.
+uint64_t backup_live_rows_with_others(const struct backup_source *source);

@@ -8,6 +8,7 @@
 
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_home.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_replace.h"
@@ -375,7 +376,8 @@ static struct backup_plan plan_of(const struct restoring *self) {
 static enum cli_exit restore(struct restoring *self) {
     const struct pipeline_options options = {.outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS};
     struct pipeline *pipeline = NULL;
-    enum status st = check_name(self);
+    enum status st = backup_home_check_target(&self->session, self->order->into, &self->err);
+    if (st == STATUS_OK) { st = check_name(self); }
     if (st == STATUS_OK) { st = find_target(self); }
     if (st == STATUS_OK && self->order->resume) {
         st = backup_resume_check(self->cli, &self->target, self->order, &self->err);

@@ -3,6 +3,7 @@
 #include "api/cli/backup/backup_staging.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/home.h"
 #include "api/cli/session/retain.h"
 #include "api/client/lightcone_stream.h"
 #include "dataplane/hlc/hlc.h"
@@ -98,6 +99,7 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
         st == STATUS_OK
             ? backup_restore(cli, &order)
             : cli_fail_err(cli, &err, st == STATUS_SNAPSHOT_TOO_OLD ? "restore a backup" : NULL);
+    home_warn_of_omitted(cli, moment.keyspace, backup_live_rows_with_others(order.rows));
     order.rows->close(order.rows);
     if (exit == CLI_OK || !may_be_resumed(source, &order)) {
         (void)!retain_release(source, moment.pin, &err);  // otherwise it expires
@@ -111,7 +113,8 @@ enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *
     struct backup_unfinished found = {source, *order, .timestamp = at};
     struct session session;
     struct err err = {0};
-    enum cli_exit exit = session_open(cli, &(struct session_options){.keyspace = source}, &session);
+    enum cli_exit exit = session_open(
+        cli, &(struct session_options){.keyspace = source, .needs_full_name = true}, &session);
     if (exit != CLI_OK) { return exit; }
     enum status st = adopt ? backup_staging_find_live(&session, &found, &err) : STATUS_OK;
     if (st == STATUS_OK && found.timestamp == 0) {

@@ -264,6 +264,10 @@ static const char *last_value(const struct args *self, const char *name, enum ar
     return args_text_of(self, option);
 }
 
+bool args_knows(const struct args *self, const char *name) {
+    return find(self, name) != NULL;
+}
+
 bool args_has(const struct args *self, const char *name) {
     const struct args_option *option = find(self, name);
     ASSERT(option != NULL);

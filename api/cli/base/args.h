@@ -75,6 +75,8 @@ void args_deinit(struct args *self);
 // words: what follows the command on the line. May be called again to add more words.
 // INVALID_ARGUMENT names the word and what is wrong with it.
 NODISCARD enum status args_parse(struct args *self, int count, char **words, struct err *err);
+// Returns whether the command has such an option.
+bool args_knows(const struct args *self, const char *name);
 // Whether the option was given.
 bool args_has(const struct args *self, const char *name);
 // FLAG

@@ -97,6 +97,9 @@ static void report_json(struct cli *cli, const struct cli_error *error, const ch
         cli_json_string(body, "field", error->field);
     }
     if (error->limit != 0) { cli_json_u64(body, "limit", error->limit); }
+    if (error->stock_elsewhere != 0) {
+        cli_json_u64(body, "stock_elsewhere", error->stock_elsewhere);
+    }
     if (error->hint != NULL) { cli_json_string(body, "hint", error->hint); }
     json_t *object = json_pack("{s:o}", "error", body);
     (void)json_dumpf(object, cli->err, JSON_INDENT(2));

@@ -76,11 +76,12 @@ struct cli {
 // What went wrong, as people and programs want to know it. Only status or message is needed.
 struct cli_error {
     enum status status;
-    const char *status_name;  // as the server spelt it; NULL = the name of status
-    const char *field;        // NULL or empty = none
-    uint64_t limit;           // 0 = none
-    const char *message;      // NULL or empty = the text of status
-    const char *hint;         // what to do next; NULL = none
+    const char *status_name;   // as the server spelt it; NULL = the name of status
+    const char *field;         // NULL or empty = none
+    uint64_t limit;            // 0 = none
+    const char *message;       // NULL or empty = the text of status
+    const char *hint;          // what to do next; NULL = none
+    uint64_t stock_elsewhere;  // 0 = none
 };
 
 // Reports on err (a JSON object with --format json) and returns the exit code that fits.

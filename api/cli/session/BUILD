@@ -7,6 +7,7 @@ lightcone_cc_library(
         "admin_json.c",
         "fan_out.c",
         "fitness.c",
+        "home.c",
         "lifetime.c",
         "operation.c",
         "range.c",
@@ -19,6 +20,7 @@ lightcone_cc_library(
         "admin_json.h",
         "fan_out.h",
         "fitness.h",
+        "home.h",
         "lifetime.h",
         "operation.h",
         "range.h",
@@ -31,6 +33,7 @@ lightcone_cc_library(
     deps = [
         "//api/cli/base",
         "//api/cli/dev",
+        "//api/cli/formats",
         "//api/client",
         "//api/proto:lightcone",
         "//dataplane/base",

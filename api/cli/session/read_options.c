@@ -95,5 +95,6 @@ void read_options_note(struct cli *cli, const struct session *session,
     if (args_flag(&cli->args, "show-token") && cli->format == CLI_TABLE) {
         (void)fflush(cli->out);
         (void)fprintf(cli->err, "token %" PRIu64 "\n", lc_session_token(session->client));
+        if (session->home != NULL) { (void)fprintf(cli->err, "home %s\n", session->home); }
     }
 }

@@ -5,6 +5,7 @@
 #include "api/cli/base/suggest.h"
 #include "api/cli/base/text.h"
 #include "api/cli/dev/dev_cluster.h"
+#include "api/cli/session/home.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>
@@ -201,7 +202,8 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
                  addresses.count > 1 ? " and others" : "", err.message);
     }
     if (options->keyspace != NULL &&
-        lc_keyspace(session.client, options->keyspace, &session.keyspace, &err) != STATUS_OK) {
+        (home_resolve(&session, options->keyspace, &err) != STATUS_OK ||
+         home_check_name(cli, &session, options, &err) != STATUS_OK)) {
         exit = keyspace_failed(cli, &session, options->keyspace, &err);
         session_close(&session);
         return exit;
@@ -322,6 +324,13 @@ enum cli_exit session_fail(struct cli *cli, const struct lc_result *result, cons
     if (result->conflict_key.size > 0 || memcmp(result->holder, nobody, LC_TXN_ID_SIZE) != 0) {
         add_conflict(message, sizeof(message), result);
     }
+    error.stock_elsewhere = lc_result_stock_elsewhere(result);
+    if (error.stock_elsewhere != 0) {
+        const size_t end = strlen(message);
+        (void)snprintf(message + end, sizeof(message) - end, "; other homes hold %" PRIu64,
+                       error.stock_elsewhere);
+        error.limit = 0;
+    }
     enum cli_exit exit = cli_fail(cli, &error);
     return result->outcome == LC_UNKNOWN ? CLI_UNKNOWN : exit;
 }
@@ -355,6 +364,7 @@ json_t *session_header_json(const struct lc_result *result) {
 
 void session_json_token(json_t *object, const struct session *session) {
     cli_json_timestamp(object, "session_token", lc_session_token(session->client));
+    if (session->home != NULL) { cli_json_string(object, "home", session->home); }
 }
 
 // What both lines say.

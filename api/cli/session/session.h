@@ -44,6 +44,7 @@ struct session_options {
     uint32_t outstanding_max;
     const char *keyspace;  // NULL = none is needed
     bool patient;          // waits for as long as no node answers
+    bool needs_full_name;  // rejects the bare name of an active-active keyspace
 };
 
 // What a command prints when it first retries a request.
@@ -59,6 +60,7 @@ struct session {
     uint32_t keyspace;
     uint32_t cluster_version;       // 0 = not known
     struct session_notice *notice;  // borrowed; NULL = retries are silent
+    const char *home;               // the full name, if the keyspace is a home; the client owns it
 };
 
 NODISCARD enum cli_exit session_open(struct cli *cli, const struct session_options *options,
@@ -105,7 +107,7 @@ enum cli_exit session_fail(struct cli *cli, const struct lc_result *result, cons
 // {"hlc", "served_by", "certificate": {...}}
 json_t *session_header_json(const struct lc_result *result);
 json_t *session_certificate_json(const struct lc_certificate *certificate);
-// "session_token": what a later --session takes.
+// "session_token": what a later --session takes; and "home", where it is valid.
 void session_json_token(json_t *object, const struct session *session);
 // One line: by which evidence, how old; of a result also which node answered.
 void session_note_header(struct cli *cli, const struct lc_result *result);

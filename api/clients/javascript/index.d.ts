@@ -125,7 +125,7 @@ export interface Row {
 export interface Other {
   readonly value: Buffer;
   /** Undefined for a plain value. */
-  readonly type: 'counter' | 'grow-counter' | 'grow-set' | 'set' | 'register' | undefined;
+  readonly type: 'counter' | 'grow_counter' | 'grow_set' | 'set' | 'register' | undefined;
   /** The region of the home that wrote it. */
   readonly home: string;
   readonly timestamp: bigint;

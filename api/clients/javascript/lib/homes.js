@@ -6,7 +6,7 @@ const { InvalidArgument } = require('./errors.js');
 const NO_LOCKS = 'locks and elections need an ordinary keyspace, because each region would have its own owner';
 const NONE = Object.freeze([]);
 const TYPES = {
-  MERGE_TYPE_COUNTER: 'counter', MERGE_TYPE_GROW_COUNTER: 'grow-counter', MERGE_TYPE_GROW_SET: 'grow-set', MERGE_TYPE_SET: 'set', MERGE_TYPE_REGISTER: 'register',
+  MERGE_TYPE_COUNTER: 'counter', MERGE_TYPE_GROW_COUNTER: 'grow_counter', MERGE_TYPE_GROW_SET: 'grow_set', MERGE_TYPE_SET: 'set', MERGE_TYPE_REGISTER: 'register',
 };
 
 function othersOf(values) {

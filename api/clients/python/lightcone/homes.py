@@ -8,13 +8,13 @@ from .errors import InvalidArgument
 
 NO_LOCKS = "locks and elections need an ordinary keyspace, because each region would have its own owner"
 
-_TYPES = {1: "counter", 2: "grow-counter", 3: "grow-set", 4: "set", 5: "register"}
+_TYPES = {1: "counter", 2: "grow_counter", 3: "grow_set", 4: "set", 5: "register"}
 
 
 class Other(NamedTuple):
     """A value that was written concurrently with a row's own."""
     value: bytes
-    type: str | None  # "counter", "grow-counter", "grow-set", "set" or "register"; None = plain
+    type: str | None  # "counter", "grow_counter", "grow_set", "set" or "register"; None = plain
     home: str  # the region of the home that wrote it
     timestamp: int
 

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+// Requests name a home by its id, so retries cannot reach another. What remains is to give all
+// threads the same home for a bare name, and to reject state from a client that chose differently.
+#include "api/client/homes.h"
+
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+
+#include <string.h>
+
+// A renamed home gets another entry, because the application may hold the old name.
+struct lc_home {
+    struct lc_home *next;  // older
+    uint32_t id;
+    bool is_chosen;  // for the bare name
+    bool is_named;   // in full, by the application
+    char name[];
+};
+
+// Returns NULL unless `full` names a home of `bare`.
+static const char *region_of(const char *full, const char *bare) {
+    const size_t size = strlen(bare);
+    return strncmp(full, bare, size) == 0 && full[size] == '@' ? full + size + 1 : NULL;
+}
+
+// The mutex is held.
+static struct lc_home *find(const struct lc_client *self, uint32_t id) {
+    struct lc_home *home = self->homes;
+    while (home != NULL && home->id != id) {
+        home = home->next;
+    }
+    return home;
+}
+
+// The mutex is held.
+static struct lc_home *remember(struct lc_client *self, uint32_t id, const char *name) {
+    struct lc_home *known = find(self, id);
+    if (known != NULL && strcmp(known->name, name) == 0) { return known; }
+    struct lc_home *home = mem_alloc(sizeof(*home) + strlen(name) + 1);
+    *home = known != NULL ? *known : (struct lc_home){.id = id};
+    memcpy(home->name, name, strlen(name) + 1);
+    home->next = self->homes;
+    self->homes = home;
+    return home;
+}
+
+void lc__homes_free(struct lc_client *self) {
+    for (struct lc_home *home; (home = self->homes) != NULL;) {
+        self->homes = home->next;
+        mem_free(home);
+    }
+}
+
+void lc__home_named(struct lc_client *self, uint32_t keyspace, const char *name) {
+    if (!shard_is_home(keyspace)) { return; }
+    (void)pthread_mutex_lock(&self->mu);
+    remember(self, keyspace, name)->is_named = true;
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+const char *lc_keyspace_home(struct lc_client *self, uint32_t keyspace) {
+    (void)pthread_mutex_lock(&self->mu);
+    const struct lc_home *home = find(self, keyspace);
+    (void)pthread_mutex_unlock(&self->mu);
+    return home != NULL ? home->name : NULL;
+}
+
+// --- Choosing
+
+uint32_t lc__home_cached(struct lc_client *self, const char *name) {
+    uint32_t id = 0;
+    (void)pthread_mutex_lock(&self->mu);
+    for (uint32_t i = 0; i < self->keyspace_count && id == 0; i++) {
+        const struct lc_keyspace_entry *it = &self->keyspaces[i];
+        const struct lc_home *home = region_of(it->name, name) != NULL ? find(self, it->id) : NULL;
+        if (home != NULL && home->is_chosen) { id = remember(self, it->id, it->name)->id; }
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+    return MUTANT(CLIENT_CHANGES_HOME) ? 0 : id;
+}
+
+// A node lists the homes when it refuses the bare name.
+static enum status ask_nearest(struct lc_client *self, const char *name, uint32_t *out_id,
+                               struct err *err) {
+    Lightcone__V1__ReadRequest request = LIGHTCONE__V1__READ_REQUEST__INIT;
+    request.keyspace = (char *)(uintptr_t)name;
+    const struct lc_admin_call call = {.method = "Data/Read",
+                                       .request = &request.base,
+                                       .response = &lightcone__v1__read_response__descriptor,
+                                       .only_reads = true,
+                                       .out_home = out_id};
+    ProtobufCMessage *response = NULL;
+    const enum status st = lc_admin(self, &call, &response, err);
+    protobuf_c_message_free_unpacked(response, NULL);
+    return *out_id != 0 ? STATUS_OK : st;
+}
+
+// Chooses `*id`, unless a home of its keyspace was chosen before. The mutex is held.
+static enum status decide(struct lc_client *self, const Lightcone__V1__MapGetResponse *map,
+                          uint32_t *id, struct err *err) {
+    const struct lc_home *before = MUTANT(CLIENT_CHANGES_HOME) ? NULL : self->homes;
+    while (before != NULL && !(before->is_chosen &&
+                               shard_keyspace_serial(before->id) == shard_keyspace_serial(*id))) {
+        before = before->next;
+    }
+    if (before != NULL) { *id = before->id; }
+    for (size_t i = 0; i < map->n_keyspaces; i++) {
+        if (map->keyspaces[i]->id != *id) { continue; }
+        remember(self, *id, map->keyspaces[i]->name)->is_chosen = true;
+        return STATUS_OK;
+    }
+    return before != NULL
+               ? err_set(err, STATUS_NOT_FOUND, "home %s was removed; name another home in full",
+                         before->name)
+               : err_set(err, STATUS_UNAVAILABLE, "the homes of the keyspace have just changed");
+}
+
+enum status lc__home_choose(struct lc_client *self, const char *name,
+                            const Lightcone__V1__MapGetResponse *map, uint32_t *out_id,
+                            struct err *err) {
+    uint32_t id = 0;
+    bool has_homes = false;
+    *out_id = 0;
+    for (size_t i = 0; i < map->n_keyspaces; i++) {
+        const char *region = region_of(map->keyspaces[i]->name, name);
+        has_homes |= region != NULL;
+        if (region != NULL && strcmp(region, self->region) == 0) { id = map->keyspaces[i]->id; }
+    }
+    if (!has_homes) { return STATUS_OK; }
+    enum status st = id != 0 ? STATUS_OK : ask_nearest(self, name, &id, err);
+    if (st != STATUS_OK) { return st; }
+    (void)pthread_mutex_lock(&self->mu);
+    st = decide(self, map, &id, err);
+    (void)pthread_mutex_unlock(&self->mu);
+    if (st == STATUS_OK) { *out_id = id; }
+    return st;
+}
+
+// --- Refusing
+
+bool lc__home_is_implicit(struct lc_client *self, uint32_t keyspace) {
+    if (!shard_is_home(keyspace)) { return false; }
+    (void)pthread_mutex_lock(&self->mu);
+    const struct lc_home *home = find(self, keyspace);
+    const bool is_implicit = home != NULL && !home->is_named;
+    (void)pthread_mutex_unlock(&self->mu);
+    return is_implicit;
+}
+
+bool lc__home_rejects_token(struct lc_client *self, uint32_t keyspace,
+                            enum lc_consistency consistency, uint64_t at_least) {
+    return (at_least != 0 || (consistency == LC_SESSION && self->has_foreign_token)) &&
+           lc__home_is_implicit(self, keyspace);
+}
+
+enum status lc__home_check_lock(uint32_t keyspace, struct err *err) {
+    if (!shard_is_home(keyspace)) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "the keyspace is active-active: locks and elections need an ordinary keyspace, "
+                   "because each region would have its own owner");
+}

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// home_wire.h - the homes of a keyspace and the concurrent values of a row, as protobuf fields.
+// Invariants: `others` follows the row's value in its message, which liblightcone relies on.
+// Ownership:  values.
+// Thread:     pure.
+// See:        api/homes/README.md
+#pragma once
+
+#include "api/proto/wire.h"
+#include "dataplane/shard/shard_home.h"
+#include "txn/crdt/crdt_view.h"
+
+enum { HOME_NAME_SIZE = 64 };  // holds NAME@REGION
+
+// An active-active keyspace as one node sees it.
+struct home_list {
+    char name[HOME_NAME_SIZE];
+    struct shard_homes homes;                          // the nearest first
+    char regions[SHARD_HOME_NUMBERS][HOME_NAME_SIZE];  // by number, including removed homes
+};
+
+// The encoded field ErrorDetail.homes.
+struct home_refs {
+    uint32_t size;
+    uint8_t bytes[SHARD_HOMES_MAX * (HOME_NAME_SIZE + 12)];
+};
+
+// Describes why a request cannot use the bare name, and returns INVALID_ARGUMENT.
+enum status home_wire_refuse(const struct home_list *list, struct home_refs *out, struct err *err);
+// Appends one element of `others` to a ReadRow, ScanRow or Change.
+void home_wire_put_other(struct proto_writer *w, const struct crdt_value *other,
+                         const char *region);

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Backup, restore, export and import with the homes of an active-active keyspace."""
+import json
+import pathlib
+import subprocess
+import tempfile
+
+import lightcone
+from active_case import ActiveCase
+from cluster import LIGHTCONE
+from stubs import pb, rpc
+
+OMITTED = "the concurrent values of 1 row are left out"
+ROWS = {b"k": b"new", b"n": b"3", b"seats": b"10", b"set": b"\1a\1b"}
+
+
+class FilledCase(ActiveCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.eu.create_topic("mails")
+        self.cli("grant", "add", "ann", "writer", self.name)
+        self.eu.commit(lightcone.add("n", 1), lightcone.add_element("set", "a"), lightcone.emit("mails", "k", "eu"))
+        self.us.commit(lightcone.add("n", 2), lightcone.add_element("set", "b"), lightcone.emit("mails", "k", "us"))
+        self.us.add("seats", 10, min=0)
+        self.conflict()
+
+    def check_restored(self, name: str, region: str, rows: dict[bytes, bytes]) -> None:
+        db, node = self.connect("eu", name), self.nodes["eu"]
+        self.assertEqual((db.home(), dict(db.scan())), (None, rows))
+        self.assertEqual(db.increment("seats", -10, min=0), 0)
+        messages = rpc.OutboxStub(node.channel).Show(pb.OutboxShowRequest(keyspace=name, topic="mails")).effects
+        self.assertEqual([it.effect.payload for it in messages], [region.encode()])
+        self.assertEqual([it.user for it in node.admin.GrantList(pb.GrantListRequest()).grants if it.keyspace == name], ["ann"])
+        self.assertEqual([it.policy.regions for it in node.admin.KeyspaceList(pb.KeyspaceListRequest()).keyspaces if it.name == name], [region])
+
+
+class BackupTest(FilledCase):
+    def test_a_home_restores_into_an_ordinary_keyspace(self) -> None:
+        self.assertIn("@REGION", self.cli("backup", "create", self.name, "--to", self.folder, code=1))
+        self.assertIn(OMITTED, self.cli("backup", "create", self.in_us, "--to", self.folder))
+        self.us.put("k", "both")
+        self.assertNotIn("warning", self.cli("backup", "create", self.in_us, "--to", self.folder, "--since", "last"))
+        self.cli("backup", "verify", self.folder)
+        self.cli("backup", "restore", self.folder, "--into", "copy")
+        self.check_restored("copy", "us", ROWS | {b"k": b"both"})
+        for name in (self.name, self.in_us):
+            for options in ((), ("--replace",), ("--replace", "--swap")):
+                self.assertIn("cannot go back in time", self.cli("backup", "restore", self.folder, "--into", name, *options, code=1))
+        self.assertNotIn("restoring", self.cli("keyspace", "list"))
+
+    def test_a_past_state_restores_from_the_live_home(self) -> None:
+        at = self.eu.delete("k") - 1
+        self.assertIn(OMITTED, self.cli("backup", "restore", self.in_eu, "--from", "live", "--at", at, "--into", "past"))
+        self.assertEqual(dict(self.connect("eu", "past").scan()), ROWS)
+
+    def test_the_change_log_has_replicated_writes(self) -> None:
+        self.assertIn("@REGION", self.cli("backup", "follow", self.name, "--to", self.folder, code=1))
+        self.eu.delete("k")
+        words = [LIGHTCONE, "--address", self.nodes["eu"].rpc, "--format", "json", "backup", "follow", self.in_eu, "--to", str(self.folder),
+                 "--interval", "1s"]
+        follower = self.enterContext(subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        self.addCleanup(follower.kill)
+        assert follower.stdout is not None
+        next(line for line in follower.stdout if "saved_until" in line)
+        self.us.delete("n")
+        self.us.add("seats", 0, min=0)
+        self.conflict()
+        follower.terminate()
+        self.assertIn(OMITTED, follower.communicate(timeout=120)[1])
+        self.cli("backup", "restore", self.folder, "--until", "latest", "--into", "replayed")
+        self.check_restored("replayed", "eu", {key: value for key, value in ROWS.items() if key != b"n"})
+
+    def test_an_import_refuses_counters_and_expiry_before_it_writes(self) -> None:
+        file = self.folder / "rows.jsonl"
+        self.assertIn(OMITTED, self.cli("kv", "export", self.name, file))
+        exported = file.read_text()
+        plain = "".join(line for line in exported.splitlines(True) if "counter" not in line)
+        self.eu.commit(lightcone.delete("k"), lightcone.delete("set"))
+        expiring = plain + json.dumps({"key": "t", "value": "", "expires_at": "2100-01-01T00:00:00Z"})
+        for text, options, reason in ((exported, (), "line 2: a counter"), (expiring, (), "line 3: keys"), (plain, ("--ttl", "1h"), "cannot expire")):
+            file.write_text(text)
+            self.assertIn(reason, self.cli("kv", "import", self.name, file, *options, code=1))
+            self.assertIsNone(self.eu.get("k"))
+        self.assertIn("rows before that line were imported", self.cli("kv", "import", self.name, "-", stdin=exported, code=1))
+        self.cli("kv", "import", self.name, file)
+        self.converge()
+        self.assertEqual(dict(self.us.scan()), ROWS)
+
+
+class ClusterTest(FilledCase):
+    def test_each_home_becomes_a_keyspace(self) -> None:
+        self.assertEqual(self.cli("backup", "create", "--all", "--to", self.folder).count(OMITTED), 2)
+        self.assertIn("cannot go back in time", self.cli("backup", "restore", self.folder, "--all", "--replace", code=1))
+        self.cli("backup", "restore", self.folder, "--all")
+        for region in ("eu", "us"):
+            self.check_restored(f"{self.name}-{region}", region, ROWS)
+        self.assertEqual(self.cli("backup", "restore", self.folder, "--all", "--resume").count("skipping"), 2)
+        self.cli("backup", "create", "--all", "--to", self.folder)
+        self.assertIn("would get the same name", self.cli("backup", "restore", self.folder, "--all", "--resume", code=1))
