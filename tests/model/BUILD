@@ -8,3 +8,13 @@ script_test(
     shard_count = 6,
     tags = ["full"],
 )
+
+script_test(
+    name = "homes_test",
+    src = "homes.py",
+    data = [
+        "homes_replication.py",
+        "homes_state.py",
+    ],
+    tags = ["full"],
+)
