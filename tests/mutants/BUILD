@@ -42,6 +42,7 @@ TABLE = [
     "//tests/sim:snapshot_slots_test",
     "//tests/sim:fence_test",
     "//tests/sim:fleet_test",
+    "//tests/sim:homes_test",
     "//tests/sim:outage_reads_test",
     "//tests/sim:merge_recovery_test",
     "//tests/sim:rebuild_test",

@@ -130,6 +130,19 @@ lightcone_cc_test(
 )
 
 lightcone_cc_library(
+    name = "home_checker",
+    testonly = True,
+    srcs = ["home_checker.c"],
+    hdrs = ["home_checker.h"],
+)
+
+lightcone_cc_test(
+    name = "home_checker_test",
+    srcs = ["home_checker_test.c"],
+    deps = [":home_checker"],
+)
+
+lightcone_cc_library(
     name = "world",
     testonly = True,
     srcs = [
@@ -146,6 +159,7 @@ lightcone_cc_library(
         "clients_expiry.c",
         "clients_expiry_wire.c",
         "clients_grants.c",
+        "clients_homes.c",
         "clients_ids.c",
         "clients_merges.c",
         "clients_past.c",
@@ -161,6 +175,8 @@ lightcone_cc_library(
         "damage.c",
         "debts.c",
         "faults.c",
+        "homes.c",
+        "homes_audit.c",
         "log_disk.c",
         "losses.c",
         "net.c",
@@ -193,6 +209,7 @@ lightcone_cc_library(
         "clients_effects.h",
         "clients_expiry.h",
         "clients_grants.h",
+        "clients_homes.h",
         "clients_ids.h",
         "clients_merges.h",
         "clients_past.h",
@@ -202,6 +219,7 @@ lightcone_cc_library(
         "damage.h",
         "debts.h",
         "faults.h",
+        "homes.h",
         "log_disk.h",
         "losses.h",
         "net.h",
@@ -226,6 +244,7 @@ lightcone_cc_library(
     deps = [
         ":audit",
         ":expiry_judge",
+        ":home_checker",
         ":merge_checker",
         ":list_append_check",
         ":txn_judges",
@@ -241,8 +260,10 @@ lightcone_cc_library(
         "//tests/sim/disk:sim_log",
         "//txn/apply",
         "//txn/command",
+        "//txn/crdt",
         "//txn/gateway",
         "//txn/heat",
+        "//txn/homes",
         "//txn/interactive",
         "//txn/lock",
         "//txn/outbox",
@@ -451,6 +472,21 @@ lightcone_cc_test(
         "//controlplane/catalog",
         "//controlplane/node:node_core",
         "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
+    name = "homes_test",
+    srcs = ["homes_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//txn/command",
+        "//txn/homes",
     ],
 )
 

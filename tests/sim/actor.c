@@ -115,7 +115,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         const uint64_t most = world->plan.deadline_ns_max;
         self->call.budget_ns =
             self->budget_ns != 0 ? self->budget_ns : prng_between(&self->prng, most / 4, most);
-        sim_call_begin(&self->call, gateway, 0);
+        sim_call_begin(&self->call, self->gateway != NULL ? self->gateway : gateway, 0);
     }
 }
 

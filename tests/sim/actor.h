@@ -13,9 +13,10 @@ struct sim_actor {
     struct sim_call call;  // first
     struct prng prng;
     struct sim_event step;
-    uint64_t rest_ns;    // added to the pause behind an answer; `told` may set it
-    uint64_t budget_ns;  // of each call; 0 = drawn as the plan says
-    bool outlasts;       // it goes on when the clients stop
+    uint64_t rest_ns;          // added to the pause behind an answer; `told` may set it
+    uint64_t budget_ns;        // of each call; 0 = drawn as the plan says
+    bool outlasts;             // it goes on when the clients stop
+    struct sim_node *gateway;  // `ask` may set it; NULL = any
     // Fills in the next call. False ends the actor.
     bool (*ask)(struct sim_actor *self);
     // Takes the answer: NULL when the gateway has crashed.

@@ -26,6 +26,7 @@ struct walk {
     struct slice stored;  // key with timestamp
     struct slice value;
     uint64_t row;  // a hash of the key
+    bool is_progress;
     struct mvcc_version version;
 };
 
@@ -58,12 +59,14 @@ static bool walk_next(struct walk *self) {
                          mvcc_version_decode(self->value, ts, &self->version) == STATUS_OK;
     ASSERT(decodes);
     self->row = hash64(slice_make(key, size), 0);
+    self->is_progress = shard_key_is_progress(slice_make(key, size));
     return true;
 }
 
 struct past {
-    uint64_t sum;   // of the rows that a read at the frontier shows
-    uint64_t rest;  // how many other versions lie at or below it
+    uint64_t sum;       // of the rows that a read at the frontier shows
+    uint64_t rest;      // how many other versions lie at or below it
+    uint64_t retained;  // deletes among the rows
 };
 
 static struct past past_of(struct engine *store, const struct shard_descriptor *shard,
@@ -74,9 +77,11 @@ static struct past past_of(struct engine *store, const struct shard_descriptor *
     for (walk_open(&walk, store, shard); walk_next(&walk);) {
         if (hlc_before(gc, walk.version.ts)) { continue; }
         const bool ended = walk.version.expires.v != 0 && walk.version.expires.v <= gc.v;
-        if (walk.row != row && walk.version.kind != MVCC_DELETE && !ended) {
+        if (walk.row != row && (walk.version.kind != MVCC_DELETE || walk.version.retained) &&
+            !ended) {
             past.sum += hash64(walk.value, hash64(walk.stored, 0));
-        } else {
+            past.retained += walk.version.retained && !walk.is_progress;
+        } else if (!walk.is_progress) {  // which even an idle home keeps writing
             past.rest++;
         }
         row = walk.row;
@@ -238,7 +243,9 @@ static bool is_left_behind(const struct sim_node *node, const struct replica *re
 static void count_rest(void *ctx, struct replica *replica) {
     struct counting *self = ctx;
     if (holds_rows(replica) && !is_left_behind(self->node, replica)) {
-        self->rest += past_of(self->node->data, replica_descriptor(replica), HLC_MAX).rest;
+        const struct past past = past_of(self->node->data, replica_descriptor(replica), HLC_MAX);
+        // Only the dead shares of a removed home stay.
+        self->rest += past.rest + (self->node->world->homes.removed == 0 ? past.retained : 0);
     }
 }
 

@@ -61,7 +61,8 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     self->call.key = buf_slice(&self->key);
     self->call.key_high = buf_slice(&self->key_high);
     self->call.payload = buf_slice(&self->payload);
-    if (world->plan.split_every_ns != 0 && self->key_high.size == 0) { span_keys(&self->call); }
+    const bool may_span = world->plan.split_every_ns != 0 || shard_key_is_in_home(self->call.key);
+    if (may_span && self->key_high.size == 0) { span_keys(&self->call); }
     self->call.deadline_ns = sim_node_mono_ns(node) + self->budget_ns;
     self->call.done = on_done;
     gateway_start(node_core_gateway(node->core), &self->call);

@@ -420,6 +420,9 @@ static void look(void *ctx, struct replica *replica) {
         return;
     }
     record->marks[self->node->position] = mark;
+    if (record->keyspace == 0) {
+        record->keyspace = sim_shard_keyspace(replica_descriptor(replica));
+    }
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
     check_identity(self, record, &f);
@@ -654,6 +657,20 @@ static void compare_applied(void *ctx, struct replica *replica) {
     if (f.applied != *applied || f.applied != f.last) { self->equal = false; }
 }
 
+static bool is_erased(const struct sim_shard_record *record, const struct catalog *catalog) {
+    return shard_is_home(record->keyspace) &&
+           catalog_keyspace_by_id(catalog, record->keyspace) == NULL &&
+           catalog_absorbed(catalog, record->id) == NULL;
+}
+
+bool sim_checks_match_catalog(const struct sim_checks *self, const struct catalog *catalog) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < self->shard_count; i++) {
+        count += !is_erased(&self->shards[i], catalog);
+    }
+    return count == catalog_shard_count(catalog) + catalog_absorbed_count(catalog);
+}
+
 // Each shard is where the newest catalogue places it, and nowhere else; nothing is on its way.
 static bool all_placed(const struct convergence *self) {
     for (uint32_t i = 0; i < self->checks->shard_count; i++) {
@@ -666,14 +683,14 @@ static bool all_placed(const struct convergence *self) {
         const struct shard_descriptor *at =
             catalog_shard(self->catalog, self->checks->shards[i].id);
         if (self->replicas[i] == 0 &&
-            catalog_absorbed(self->catalog, self->checks->shards[i].id) != NULL) {
+            (catalog_absorbed(self->catalog, self->checks->shards[i].id) != NULL ||
+             is_erased(&self->checks->shards[i], self->catalog))) {
             continue;
         }
         if (at == NULL || at->replica_count != self->replicas[i]) { return false; }
         if (at->target_count > 0 || shard_descriptor_is_joint(at)) { return false; }
     }
-    return self->checks->shard_count ==
-           catalog_shard_count(self->catalog) + catalog_absorbed_count(self->catalog);
+    return sim_checks_match_catalog(self->checks, self->catalog);
 }
 
 bool sim_checks_converged(struct sim_checks *self) {

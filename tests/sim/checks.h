@@ -39,6 +39,7 @@ struct sim_removal {
 
 struct sim_shard_record {
     struct shard_id id;
+    uint32_t keyspace;
     bool split_off;
     bool absorbed;                  // on some node
     struct sim_committed *entries;  // entries[i] has index i + 1
@@ -104,6 +105,8 @@ void sim_checks_replaced(struct sim_checks *self, struct sim_node *node);
 // A raft message that a replica sends: the removed ones have nothing to say.
 void sim_checks_sent(struct sim_checks *self, const struct sim_node *node, struct shard_id shard,
                      uint64_t incarnation);
+// Returns whether the shards seen so far are those of the catalog, apart from removed homes.
+bool sim_checks_match_catalog(const struct sim_checks *self, const struct catalog *catalog);
 // All replicas of all shards hold the same, and nothing is left to apply.
 bool sim_checks_converged(struct sim_checks *self);
 // The node holds no state of the shard: a snapshot is taking its place, or was to.

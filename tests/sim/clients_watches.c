@@ -86,7 +86,7 @@ static void open_watch(struct sim_stream *stream) {
     const bool expirations = !hlc_equal(self->expirations_after, HLC_MAX);
     self->watch = watch_open(node_core_watches(stream->node->core),
                              &(struct watch_config){self->start, self->end, self->resolved, true,
-                                                    INTERVAL_NS, wake, self, expirations});
+                                                    INTERVAL_NS, wake, self, expirations, false});
 }
 
 static void close_watch(struct sim_stream *stream) {

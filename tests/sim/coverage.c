@@ -4,14 +4,14 @@
 #include "dataplane/base/assert.h"
 
 static const char *const feature_names[] = {
-    "txns",       "interactive", "ids",     "counts", "merges",      "effects", "traces",
-    "deliveries", "watches",     "splits",  "driver", "gc",          "grants",  "expiry",
-    "workers",    "buffer",      "upgrade", "queue",  "shard_merges"};
+    "txns",       "interactive", "ids",     "counts", "merges",       "effects", "traces",
+    "deliveries", "watches",     "splits",  "driver", "gc",           "grants",  "expiry",
+    "workers",    "buffer",      "upgrade", "queue",  "shard_merges", "homes"};
 _Static_assert(sizeof(feature_names) / sizeof(feature_names[0]) == SIM_FEATURE_COUNT, "names");
 
-static const char *const fault_names[] = {"clock_large", "clock_boot", "broken_node",
-                                          "disaster",    "debt",       "storm",
-                                          "distance",    "narrow_link"};
+static const char *const fault_names[] = {"clock_large", "clock_boot",  "broken_node",
+                                          "disaster",    "debt",        "storm",
+                                          "distance",    "narrow_link", "region_cut"};
 _Static_assert(sizeof(fault_names) / sizeof(fault_names[0]) ==
                    SIM_COVERED_FAULT_COUNT - SIM_FAULT_COUNT,
                "names");

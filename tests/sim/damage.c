@@ -69,7 +69,7 @@ static bool shard_spares(const struct sim_world *world, const struct shard_descr
 
 bool sim_damage_allowed(struct sim_world *world, struct sim_node *node) {
     const struct catalog *catalog = sim_newest_catalog(world);
-    if (catalog == NULL || node->id.v == 0) { return false; }
+    if (catalog == NULL || node->id.v == 0 || sim_homes_are_placing(world)) { return false; }
     look_who_healed(world, catalog);
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *at = catalog_shard_at(catalog, i);

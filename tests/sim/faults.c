@@ -171,6 +171,15 @@ static void partition(struct sim_faults *self, enum sim_fault kind) {
     start_partition(self, p, kind);
 }
 
+void sim_faults_block(struct sim_faults *self, const struct sim_partition *cut, uint64_t for_ns) {
+    struct sim_partition *p = free_partition(self);
+    if (p == NULL) { return; }
+    *p = (struct sim_partition){.end = {.fire = on_partition_end}, .active = true};
+    memcpy(p->blocks, cut->blocks, sizeof(p->blocks));
+    set_blocking(self->world, p, true);
+    sim_world_put(self->world, &p->end, self->world->now_ns + for_ns);
+}
+
 static void slow_links(struct sim_faults *self) {
     struct sim_net *net = &self->world->net;
     uint64_t until = self->world->now_ns + draw_duration(self);

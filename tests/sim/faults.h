@@ -45,6 +45,8 @@ struct sim_faults {
 
 void sim_faults_init(struct sim_faults *self, struct sim_world *world);
 void sim_faults_start(struct sim_faults *self);
+// Blocks the links in `cut->blocks`, unless too many partitions are active.
+void sim_faults_block(struct sim_faults *self, const struct sim_partition *cut, uint64_t for_ns);
 // Begins nothing more; what is under way goes on.
 void sim_faults_pause(struct sim_faults *self);
 // Begins nothing more, and opens all links.

@@ -46,6 +46,7 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
                      struct slice body) {
     const struct fleet_node *self = ctx;
     struct fleet *fleet = self->fleet;
+    if (fleet->drops != NULL && fleet->drops(type, body)) { return; }
     if (fleet->letter_count == fleet->letter_capacity) {
         fleet->letter_capacity = 2 * fleet->letter_capacity + 64;
         fleet->letters =
@@ -74,6 +75,10 @@ static struct catalog_node describe(const struct fleet *self, uint32_t id) {
     (void)snprintf(node.peer_address, sizeof(node.peer_address), "n%u:1", id);
     (void)snprintf(node.rpc_address, sizeof(node.rpc_address), "n%u:2", id);
     if (self->far_from != 0 && id >= self->far_from) { memcpy(node.region, "far", sizeof("far")); }
+    if (self->region_size != 0 && id > self->founders) {
+        (void)snprintf(node.region, sizeof(node.region), "r%u",
+                       (id - self->founders - 1) / self->region_size);
+    }
     return node;
 }
 
@@ -103,6 +108,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
     config.log = at->log;
     if (self->trim_lag_max != 0) { config.trim_lag_max = self->trim_lag_max; }
     if (self->digests_off) { config.digest_interval_ns = 0; }
+    config.homes = self->home_limits;
     config.operates = true;
     config.samples_heat = true;
     config.calls_max = config.served_max = config.txns_max = config.recoveries_max = CALLS_MAX;

@@ -48,8 +48,11 @@ struct fleet {
     size_t table_size;      // of the write buffer, for nodes that start later; 0 = none
     bool digests_off;       // for nodes that start later
     uint32_t far_from;      // nodes from this id on join in the region "far"; 0 = none
-    struct buf payload;     // of the next call
-    struct buf answer;      // of the latest
+    uint32_t region_size;   // joined nodes fill the regions r0, r1, ... in order; 0 = they do not
+    struct homes_limits home_limits;                                // for nodes that start later
+    bool (*drops)(enum peer_message_type type, struct slice body);  // may be NULL
+    struct buf payload;                                             // of the next call
+    struct buf answer;                                              // of the latest
 };
 
 struct fleet *fleet_create(uint32_t founders);

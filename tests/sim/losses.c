@@ -3,7 +3,6 @@
 // entries are the matter of fleet_test.c: no judge of histories holds after one.
 #include "tests/sim/losses.h"
 
-#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/checksum.h"
@@ -70,7 +69,8 @@ static bool is_stranded(const struct sim_world *world, const struct shard_descri
     return false;
 }
 
-static bool needs_recovery(const struct sim_world *world, const struct shard_descriptor *shard) {
+bool sim_losses_needs_recovery(const struct sim_world *world,
+                               const struct shard_descriptor *shard) {
     return !has_majority(world, shard, 0) ||
            (world->losses.disasters > 0 && is_stranded(world, shard));
 }
@@ -118,6 +118,10 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         const bool keeps = has_majority(world, shard, lost);
+        const uint32_t region = sim_homes_region(catalog, sim_shard_keyspace(shard));
+        // A home that loses a quorum is given up instead of recovered.
+        if (!keeps && region == 0) { return false; }
+        if (!keeps && region != SIM_REGIONS_MAX) { continue; }
         if (shard->target_count > 0 || shard_descriptor_is_joint(shard) ||
             !has_majority(world, shard, 0) || !outlives(world, shard, lost) ||
             (!keeps && shard_id_equal(shard->id, SHARD_CATALOG))) {
@@ -125,13 +129,12 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
         }
         strikes = strikes || !keeps;
     }
-    return strikes && world->checks.shard_count ==
-                          catalog_shard_count(catalog) + catalog_absorbed_count(catalog);
+    return strikes && sim_checks_match_catalog(&world->checks, catalog);
 }
 
 static void strike(struct sim_losses *self, const struct catalog *catalog) {
     struct sim_node *const nodes[] = {some_node(self), some_node(self)};
-    if (nodes[0] == nodes[1] ||
+    if (nodes[0] == nodes[1] || sim_homes_are_placing(self->world) ||
         !may_lose(self->world, catalog, 1U << nodes[0]->position | 1U << nodes[1]->position)) {
         return;
     }
@@ -167,7 +170,8 @@ static void recover(struct sim_losses *self, const struct catalog *catalog) {
     struct shard_recovery order;
     for (uint32_t i = 0; i < count; i++) {
         const struct shard_descriptor *at = catalog_shard_at(catalog, (first + i) % count);
-        if (needs_recovery(self->world, at) && !shard_recovery_is_pending(at, &order)) {
+        if (sim_losses_needs_recovery(self->world, at) && !shard_recovery_is_pending(at, &order) &&
+            !shard_is_home(sim_shard_keyspace(at))) {
             shard = at;
         }
     }
@@ -206,7 +210,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
 bool sim_losses_are_recovered(struct sim_world *world) {
     const struct catalog *catalog = sim_newest_catalog(world);
     for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
-        if (needs_recovery(world, catalog_shard_at(catalog, i))) { return false; }
+        if (sim_losses_needs_recovery(world, catalog_shard_at(catalog, i))) { return false; }
     }
     return catalog != NULL;
 }
@@ -308,6 +312,7 @@ void sim_losses_erase(struct sim_losses *self) {
     SIM_NOTE(self->world, NULL, SIM_TRACE_PHASE, "erase", 0, 0, 0);
     sim_world_cancel(self->world, &self->step);
     sim_world_cancel(self->world, &self->world->splits.step);
+    self->world->homes.deletes = true;
     await_erasure(self);
     // A crash may undo removals that no flush has covered.
     crash_one(self);

@@ -26,7 +26,7 @@ static const char *const type_names[PEER_MESSAGE_TYPE_COUNT] = {
     "support_request", "support_reply", "leads",     "raft",   "frontier", "request",
     "response",        "catalog",       "join",      "status", "snapshot", "snapshot_reply",
     "digest",          "version",       "addresses", "take",   "effects",  "watch",
-    "changes",         "beat",          "recover",   "debt",
+    "changes",         "beat",          "recover",   "debt",   "homes",    "home_status",
 };
 
 void sim_net_init(struct sim_net *self, struct sim_world *world) {
@@ -44,6 +44,7 @@ void sim_net_init(struct sim_net *self, struct sim_world *world) {
     prng_init(&prng, plan->seed ^ UINT64_C(0x666172));
     for (uint32_t a = 0; a < plan->node_count; a++) {
         for (uint32_t b = a + 1; b < plan->node_count; b++) {
+            if (plan->region_count > 0 && plan->regions[a] == plan->regions[b]) { continue; }
             uint64_t way_ns = prng_between(&prng, plan->far_ns_min, plan->far_ns_max);
             self->base_ns[a][b] += way_ns;
             self->base_ns[b][a] += way_ns;

@@ -431,6 +431,10 @@ void sim_node_describe(const struct sim_node *self, struct catalog_node *out) {
     (void)snprintf(out->peer_address, sizeof(out->peer_address), "node%" PRIu32 ":7100", number);
     (void)snprintf(out->rpc_address, sizeof(out->rpc_address), "node%" PRIu32 ":7000", number);
     (void)snprintf(out->region, sizeof(out->region), "sim");
+    if (self->world->plan.region_count > 0) {
+        (void)snprintf(out->region, sizeof(out->region), "r%" PRIu32,
+                       self->world->plan.regions[self->position]);
+    }
     (void)snprintf(out->zone, sizeof(out->zone), "z%" PRIu32, number % 3);
 }
 
@@ -480,6 +484,9 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
                                                  .recover_ns = 8 * plan->disk_slow_ns};
     if (plan->lead_us_max != 0) { config->clock_lead_us_max = plan->lead_us_max; }
     config->operates = plan->operates;
+    config->homes.page_keys = plan->home_page_keys;
+    config->homes.join_keys = plan->home_join_keys;
+    config->homes.window = plan->home_window;
     config->samples_heat = plan->id >= SIM_PLAN_V11_LOAD;
     if (plan->id < SIM_PLAN_V11_QUEUE) { config->queue_max = 0; }
     config->calls_max = 64;  // a few clients

@@ -61,9 +61,13 @@ static void cancel(struct sim_operator *self, struct sim_node *gateway, struct s
 static void fill(struct sim_operator *self, struct catalog_place_shard *command, uint32_t voters,
                  const struct catalog *catalog) {
     const struct sim_world *world = self->world;
+    const uint32_t region =
+        sim_homes_region(catalog, sim_shard_keyspace(catalog_shard(catalog, command->shard)));
     uint32_t first = (uint32_t)prng_below(&self->prng, world->plan.node_count);
     for (uint32_t i = 0; i < world->plan.node_count && command->target_count < voters; i++) {
-        struct node_id id = world->nodes[(first + i) % world->plan.node_count].id;
+        const uint32_t position = (first + i) % world->plan.node_count;
+        if (region != SIM_REGIONS_MAX && world->plan.regions[position] != region) { continue; }
+        struct node_id id = world->nodes[position].id;
         bool taken = id.v == 0 || catalog_node(catalog, id) == NULL;
         for (uint32_t t = 0; t < command->target_count; t++) {
             taken = taken || node_id_equal(command->targets[t].node, id);
@@ -91,6 +95,10 @@ static void change_members(struct sim_operator *self, struct sim_node *gateway) 
     bool storm = self->world->plan.storm == SIM_STORM_MEMBERS;
     if (voters > self->world->plan.node_count || (storm && voters == 5)) { voters = 3; }
     fill(self, &command, voters, catalog);
+    // A home stays in its region, which may have only two nodes.
+    if (command.target_count == 2 && shard_is_home(sim_shard_keyspace(shard))) {
+        command.target_count = voters = 1;
+    }
     if (command.target_count % 2 == 0) { return; }
     bool learner =
         prng_chance(&self->prng, 1, storm ? 2 : 4) && voters < self->world->plan.node_count;

@@ -55,6 +55,7 @@ static const struct {
     [SIM_PLAN_V11_OFFLOAD] = {"v11-offload", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_SHARD_MERGES] = {"v11-shard-merges", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_LOAD] = {"v11-load", CLUSTER_VERSION_11},
+    [SIM_PLAN_V11_HOMES] = {"v11-homes", CLUSTER_VERSION_11},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -522,6 +523,7 @@ uint64_t sim_plan_budget(const struct sim_plan *self, uint64_t after_ns, uint64_
 void sim_plan_ordinary(struct sim_plan *self) {
     self->storm = SIM_STORM_NONE;
     self->byte_ns = 0;
+    self->region_count = 0;
     self->far_ns_min = 0;
     self->far_ns_max = 0;
     self->append_size_max = 0;
@@ -592,6 +594,9 @@ void sim_plan_print(const struct sim_plan *self) {
                      self->far_ns_max / MS);
     }
     print_features(self);
+    for (uint32_t i = 0; i < self->node_count && self->region_count > 0; i++) {
+        (void)printf("%s%" PRIu32, i == 0 ? " regions=" : ",", self->regions[i]);
+    }
     if (self->old_version != 0) {
         (void)printf(" version=%" PRIu32 "%s%s", self->old_version, self->old_nodes ? ",mixed" : "",
                      self->upgrade_after_ns != 0 ? ",raised" : "");

@@ -16,7 +16,9 @@ enum { SIM_NODES_MAX = 5, SIM_SHARDS_MAX = 6, SIM_KEYS_PER_SHARD_MAX = 6, SIM_CL
 // Each node may add a split by load after the last planned one.
 enum {
     SIM_SPLITS_MAX = 14,
-    SIM_ALL_SHARDS_MAX = SIM_SHARDS_MAX + SIM_SPLITS_MAX + SIM_NODES_MAX + 1
+    SIM_REGIONS_MAX = 4,
+    SIM_HOME_SHARDS_MAX = 40,  // that homes are created with, over a run
+    SIM_ALL_SHARDS_MAX = SIM_SHARDS_MAX + SIM_SPLITS_MAX + SIM_NODES_MAX + 1 + SIM_HOME_SHARDS_MAX
 };
 
 enum sim_fault {
@@ -105,6 +107,7 @@ enum sim_plan_id {
     SIM_PLAN_V11_OFFLOAD,
     SIM_PLAN_V11_SHARD_MERGES,
     SIM_PLAN_V11_LOAD,
+    SIM_PLAN_V11_HOMES,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -204,6 +207,17 @@ struct sim_plan {
     uint64_t split_every_ns;  // at most, between two splits; 0 = none
     uint64_t merge_every_ns;  // likewise for merges of shards
     bool halves;              // some leave the key to the leader
+
+    // An active-active keyspace (homes.h).
+    uint32_t region_count;            // 0 = there is none
+    uint32_t regions[SIM_NODES_MAX];  // by position
+    uint32_t home_page_keys;          // these three: 0 = the product's
+    uint32_t home_join_keys;
+    uint32_t home_window;
+    uint64_t home_retention_ms;  // 0 = the default
+    uint64_t region_cut_ns;      // the longest cut; 0 = none
+    bool changes_homes;          // homes are given up and added
+    bool isolates_homes;         // after the heal, all regions must commit in isolation
 
     // Faults.
     uint64_t faults;     // bits of enum sim_fault

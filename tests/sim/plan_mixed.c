@@ -171,6 +171,34 @@ static void draw_faults(struct sim_plan *self) {
     }
 }
 
+// Region 0 is the largest. With three nodes its home is replicated, and with two its shards can move.
+static void draw_homes(struct sim_plan *self) {
+    static const char *const layouts[] = {"012",   "010",   "01200", "00012",
+                                          "01010", "01201", "01230", "01230"};
+    if (self->id < SIM_PLAN_V11_HOMES || !feature(self, "homes", 30)) { return; }
+    if (chance(self, "more nodes", 50)) { self->node_count = SIM_NODES_MAX; }
+    const char *layout = layouts[self->node_count == 3 ? chance(self, "two regions", 25)
+                                                       : between(self, "layout", 2, 7)];
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        self->regions[i] = (uint32_t)(layout[i] - '0');
+        if (self->regions[i] == self->region_count) { self->region_count++; }
+    }
+    if (chance(self, "small pages", 75)) {
+        self->home_page_keys = UINT32_C(1) << between(self, "page keys", 0, 4);
+        self->home_join_keys =
+            self->home_page_keys + (UINT32_C(2) << between(self, "join keys", 0, 4));
+        self->home_window = (uint32_t)between(self, "window", 1, 4);
+    }
+    if (self->retention_ms != 0) {
+        self->home_retention_ms = between(self, "home retention", 1000, 2000);
+    }
+    if (chance(self, "region cuts", 75)) {
+        self->region_cut_ns = between(self, "cut length", 1000, 6000) * MS;
+    }
+    self->changes_homes = chance(self, "home changes", 33);
+    self->isolates_homes = chance(self, "isolation", 50);
+}
+
 static void resolve_conflicts(struct sim_plan *self) {
     // Where outcomes expire within seconds, a repeat must be timely by every clock. These workloads
     // repeat without a time limit.
@@ -202,5 +230,6 @@ void sim_plan_mix(struct sim_plan *self) {
     draw_services(self);
     draw_faults(self);
     draw_load_splits(self);
+    draw_homes(self);
     resolve_conflicts(self);
 }

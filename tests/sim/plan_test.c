@@ -38,7 +38,8 @@ static bool has_all_features(const struct sim_plan *plan) {
            plan->effects && plan->traces && plan->streams && plan->grants && plan->expiry &&
            plan->split_every_ns > 0 && plan->operates && plan->retention_ms > 0 &&
            plan->pause_one_of > 0 && plan->merges && plan->buffer_table_size > 0 &&
-           plan->log_segment_size > 0 && plan->offload_min > 0 && plan->merge_every_ns > 0;
+           plan->log_segment_size > 0 && plan->offload_min > 0 && plan->merge_every_ns > 0 &&
+           plan->region_count > 0;
 }
 
 // Goal: seeds of any magnitude run the newest version, and one in ten has all features. A new

@@ -41,6 +41,12 @@ static struct slice draw_key(struct sim_splits *self) {
                  {2, "L4"}, {2, "L7"}, {3, "M\0\1"}, {3, "M\0\2"}, {1, "S"},    {1, "X"},
                  {1, "X"},  {1, "X"},  {1, "X"},     {3, "X\0\2"}, {3, "X\0\4"}};
     enum { OF_EXPIRY = 6 };  // the last ones: they leave keys that expire on shards of their own
+    const struct shard_homes *homes = &self->world->homes.current;
+    if (homes->count > 0 && prng_chance(&self->prng, 1, 2)) {
+        const uint32_t home = homes->keyspaces[prng_below(&self->prng, homes->count)];
+        const uint32_t slot = (uint32_t)prng_below(&self->prng, SIM_HOME_SLOT_COUNT);
+        return sim_home_key(home, slot % 5, slot, self->key);
+    }
     const size_t unused = self->world->plan.expiry ? 0 : OF_EXPIRY;
     const size_t tail = prng_below(&self->prng, sizeof(tails) / sizeof(tails[0]) - unused);
     const uint32_t shard = (uint32_t)prng_below(&self->prng, self->world->plan.shard_count);
@@ -55,8 +61,9 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     sim_world_put(world, event,
                   world->now_ns + prng_between(&self->prng, 1, world->plan.split_every_ns));
     struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
-    if (is_calling(self) || world->checks.shard_count > world->plan.shard_count + SPLITS_MAX ||
-        !node->up || sim_node_is_paused(node)) {
+    const uint32_t created = world->plan.shard_count + 2 * world->plan.region_count;
+    if (is_calling(self) || world->checks.shard_count > created + SPLITS_MAX || !node->up ||
+        sim_node_is_paused(node)) {
         return;
     }
     buf_deinit(&self->call.payload);
@@ -133,7 +140,8 @@ bool sim_splits_are_settled(const struct sim_world *world) {
             if (!world->nodes[n].up || !agrees(&world->nodes[n], at)) { return false; }
         }
         const struct shard_map *map = catalog_shard_map(node_core_catalog(world->nodes[0].core));
-        ends += shard_map_find(map, bytes_slice(at->end)) == NULL;
+        const bool ends_home = shard_key_is_progress(bytes_slice(at->end));
+        ends += !ends_home && shard_map_find(map, bytes_slice(at->end)) == NULL;
     }
     return ends == 1;
 }

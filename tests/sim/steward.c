@@ -50,7 +50,9 @@ static void write_load_settings(const struct sim_plan *plan, struct codec_writer
 
 // Requests become free before splits can exceed the number of shards that the checkers track.
 static void charge_requests(const struct sim_world *world) {
-    const bool charges = world->checks.shard_count < SIM_SPLITS_MAX && !world->clients_stop;
+    const bool charges =
+        world->checks.shard_count < SIM_SPLITS_MAX + 2 * world->plan.region_count &&
+        !world->clients_stop;
     for (uint32_t i = 0; i < world->plan.node_count && world->plan.request_cost_ns != 0; i++) {
         if (!world->nodes[i].up) { continue; }
         heat_set_request_cost(node_core_heat(world->nodes[i].core),

@@ -68,6 +68,8 @@ void sim_wall_clocks_entry(const struct sim_node *node, struct shard_id shard,
     }
     // An entry of an earlier term may date from before the outage. A sleeper applies its own late.
     const struct replica *replica = replica_table_find(node_core_table(node->core), shard);
+    // An isolated home commits on lagging time.
+    if (shard_is_home(sim_shard_keyspace(replica_descriptor(replica)))) { return; }
     struct replica_frontiers frontiers;
     replica_frontiers(replica, &frontiers);
     if (replica_is_leader(replica) && frontiers.term == entry->term && !world->plan.sleeper) {

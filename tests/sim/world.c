@@ -194,6 +194,7 @@ static void world_init(struct sim_world *self, const struct sim_plan *plan, bool
     sim_past_init(&self->past, self);
     sim_grants_init(&self->grants, self);
     sim_expiry_init(self);
+    sim_homes_init(self);
     sim_archive_init(&self->archive, self);
 }
 
@@ -219,6 +220,7 @@ static void world_deinit(struct sim_world *self) {
     sim_past_deinit(&self->past);
     sim_actor_deinit(&self->grants.actor);
     sim_expiry_deinit(self);
+    sim_homes_deinit(self);
     sim_archive_deinit(&self->archive);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
@@ -355,8 +357,8 @@ static void create_keyspace(struct sim_world *self, struct sim_call *call) {
     sim_call_begin(call, &self->nodes[self->plan.node_count - 1], 0);
 }
 
-static bool within(struct sim_world *self, uint64_t seconds,
-                   bool (*condition)(struct sim_world *self), const char *what) {
+bool sim_world_within(struct sim_world *self, uint64_t seconds,
+                      bool (*condition)(struct sim_world *self), const char *what) {
     SIM_NOTE(self, NULL, SIM_TRACE_PHASE, what, 0, 0, 0);
     if (sim_world_until(self, seconds * SECOND, condition)) { return true; }
     sim_fail(self, "within %" PRIu64 " s of virtual time: not %s", seconds, what);
@@ -371,14 +373,14 @@ static void bootstrap(struct sim_world *self) {
     }
     for (uint32_t i = self->plan.member_count; i < self->plan.node_count; i++) {
         join(self, &self->nodes[i], call);
-        if (!within(self, 20, calls_ended, "joined")) { break; }
+        if (!sim_world_within(self, 20, calls_ended, "joined")) { break; }
     }
-    if (within(self, 20, all_registered, "all registered")) {
+    if (sim_world_within(self, 20, all_registered, "all registered")) {
         create_keyspace(self, call);
-        if (within(self, 10, keyspace_made, "keyspace known everywhere")) {
-            (void)within(self, 10, shards_led, "every shard led");
+        if (sim_world_within(self, 10, keyspace_made, "keyspace known everywhere")) {
+            (void)sim_world_within(self, 10, shards_led, "every shard led");
         }
-        (void)within(self, 11, calls_ended, "call ended");
+        (void)sim_world_within(self, 11, calls_ended, "call ended");
     }
     self->net.calm = false;
 }
@@ -429,6 +431,7 @@ static void load(struct sim_world *self) {
     if (self->plan.retention_ms != 0) { sim_actor_start(&self->past.actor); }
     if (self->plan.grants) { sim_actor_start(&self->grants.actor); }
     sim_expiry_start(self);
+    sim_homes_start(self);
     sim_archive_start(&self->archive);
     (void)sim_world_until(self, self->plan.warm_ns, never);
     if (self->plan.sleeper) { sleep_an_hour(self); }
@@ -529,14 +532,15 @@ static bool settle_majority(struct sim_world *self) {
         (void)sim_world_until(self, self->plan.degraded_ns, never);
     }
     self->actors_go_on = false;
-    if (self->plan.disasters && !within(self, 40, sim_losses_are_recovered, "shards recovered")) {
+    if (self->plan.disasters &&
+        !sim_world_within(self, 40, sim_losses_are_recovered, "shards recovered")) {
         return false;
     }
-    if (!within(self, 15, clients_idle, "all calls ended")) { return false; }
+    if (!sim_world_within(self, 15, clients_idle, "all calls ended")) { return false; }
     sim_client_finish(&self->clients[self->plan.client_count]);
     sim_txn_finish(&self->txns);
     uint64_t longest = self->plan.clock_hours ? 100 : 40;
-    return within(self, longest, clients_idle, "a write and a read on every shard");
+    return sim_world_within(self, longest, clients_idle, "a write and a read on every shard");
 }
 
 // The steward is yet to wipe a decommissioned node, and the audits look into every node.
@@ -557,24 +561,29 @@ static void settle(struct sim_world *self) {
     self->broken = 0;
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
-    if (self->plan.completes_upgrade && !within(self, 40, sim_upgrade_is_complete, "upgraded")) {
+    if (self->plan.completes_upgrade &&
+        !sim_world_within(self, 40, sim_upgrade_is_complete, "upgraded")) {
         return;
     }
     start_newer_workloads(self);
-    if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    if (!sim_world_within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    if (self->plan.region_count > 0) {
+        sim_homes_audit(self);
+        if (!sim_world_within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    }
     if (self->plan.grants &&
-        (!within(self, 20, sim_grants_are_equal, "equal grants on all nodes") ||
-         !within(self, 20, is_at_rest, "all replicas equal"))) {
+        (!sim_world_within(self, 20, sim_grants_are_equal, "equal grants on all nodes") ||
+         !sim_world_within(self, 20, is_at_rest, "all replicas equal"))) {
         return;
     }
     if (self->plan.streams) { sim_deliveries_finish(self); }
     if (sim_plan_collects(&self->plan) && !self->failed) {
         sim_archive_finish(&self->archive);
-        if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
+        if (!sim_world_within(self, 20, is_at_rest, "all replicas equal")) { return; }
     }
     if (self->plan.streams) {
         sim_watches_finish(self);
-        if (!within(self, 20, is_at_rest, "all replicas equal")) { return; }
+        if (!sim_world_within(self, 20, is_at_rest, "all replicas equal")) { return; }
     }
     sim_archive_give_back(&self->archive);
     sim_checks_equality(&self->checks);

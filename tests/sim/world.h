@@ -15,6 +15,7 @@
 #include "tests/sim/clients_effects.h"
 #include "tests/sim/clients_expiry.h"
 #include "tests/sim/clients_grants.h"
+#include "tests/sim/clients_homes.h"
 #include "tests/sim/clients_ids.h"
 #include "tests/sim/clients_merges.h"
 #include "tests/sim/clients_past.h"
@@ -24,6 +25,7 @@
 #include "tests/sim/debts.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/history.h"
+#include "tests/sim/homes.h"
 #include "tests/sim/losses.h"
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
@@ -72,6 +74,8 @@ struct sim_world {
     struct sim_past past;
     struct sim_grants grants;
     struct sim_expiry expiry;
+    struct sim_homes homes;
+    struct sim_home_load home_load;
     struct sim_debts debts;
     struct sim_archive archive;
     struct sim_wall_clocks wall_clocks;
@@ -137,6 +141,9 @@ void sim_world_cancel(struct sim_world *self, struct sim_event *event);
 // Runs until the condition holds or the time is over; false when it is over or the world failed.
 bool sim_world_until(struct sim_world *self, uint64_t for_ns,
                      bool (*condition)(struct sim_world *self));
+// The same as a phase of the run, which fails if the time runs out.
+bool sim_world_within(struct sim_world *self, uint64_t seconds,
+                      bool (*condition)(struct sim_world *self), const char *what);
 // The first failure counts; the run ends after the present event.
 void sim_fail(struct sim_world *self, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

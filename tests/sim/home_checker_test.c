@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+// The checker accepts the right view of a small history, and names each wrong one.
+#include "tests/sim/home_checker.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+// Home 0 adds to everything twice. Home 1 sees only the first, and clears everything.
+static struct home_history concurrent_clear(bool validates) {
+    struct home_history history = {0};
+    const struct home_txn add = {.adds = {true, true, true}, .stock = 1};
+    const struct home_txn clear = {
+        .clears = {true, true, true}, .validates = validates, .stock = -1};
+    (void)home_history_add(&history, add, &(struct home_view){0});
+    (void)home_history_add(&history, add, &(struct home_view){.receipts = 1, .items = {1, 1, 1}});
+    (void)home_history_add(&history, clear,
+                           &(struct home_view){.home = 1, .receipts = 1, .items = {1, 1, 1}});
+    return history;
+}
+
+static const char *verdict(struct home_history *history, struct home_view view) {
+    const char *violation = home_history_check(history, &view);
+    return violation != NULL ? violation : "ok";
+}
+
+static void test_views_must_be_exact(void **state) {
+    (void)state;
+    static const struct {
+        struct home_view view;
+        const char *verdict;
+    } cases[] = {
+        {{.receipts = 7, .items = {2, 2, 1}, .stock = 1}, "ok"},
+        {{.receipts = 5}, "ok"},
+        {{.receipts = 7, .items = {0, 2, 1}, .stock = 1}, "a value is lost"},
+        {{.receipts = 7, .items = {3, 2, 1}, .stock = 1}, "a value should not be there"},
+        {{.receipts = 7, .items = {2, 0, 1}, .stock = 1}, "an increment is lost"},
+        {{.receipts = 7, .items = {2, 3, 1}, .stock = 1}, "an increment should not be there"},
+        {{.receipts = 7, .items = {2, 2, 0}, .stock = 1}, "an element is lost"},
+        {{.receipts = 5, .items = {0, 0, 1}}, "an element should not be there"},
+        {{.receipts = 5, .stock = 1}, "the stock is not the sum of its changes"},
+        {{.partial_homes = 3, .stock = -1}, "the stock is oversold"},
+        {{.receipts = 4}, "an effect precedes its cause"},
+        {{.receipts = 8}, "nobody issued a transaction"},
+        {{.required = 1}, "a committed transaction is missing"},
+        {{.items = {1}}, "a value should not be there"},
+        {{.partial_homes = 1, .items = {1}}, "ok"},
+        {{.partial_homes = 1, .receipts = 5, .items = {1}}, "a value should not be there"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct home_history history = concurrent_clear(true);
+        assert_string_equal(verdict(&history, cases[i].view), cases[i].verdict);
+    }
+}
+
+static void test_a_blind_write_undoes_only_what_arrived_before_it(void **state) {
+    (void)state;
+    struct home_history history = concurrent_clear(false);
+    const struct home_view all_cleared = {.receipts = 7, .stock = 1};
+    assert_string_equal(verdict(&history, all_cleared), "ok");
+    assert_string_equal(verdict(&history, (struct home_view){.receipts = 5}), "ok");
+    assert_string_equal(verdict(&history, all_cleared), "a value is lost");
+}
+
+static void test_a_refused_transaction_must_not_appear(void **state) {
+    (void)state;
+    struct home_history history = concurrent_clear(true);
+    history.refused = 4;
+    assert_string_equal(verdict(&history, (struct home_view){.receipts = 5}),
+                        "a refused transaction committed");
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_views_must_be_exact),
+        cmocka_unit_test(test_a_blind_write_undoes_only_what_arrived_before_it),
+        cmocka_unit_test(test_a_refused_transaction_must_not_appear),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+// The operator only changes the catalog, and reads each outcome from there. It gives up homes as
+// --force does, without waiting for their commits to leave.
+#include "tests/sim/homes.h"
+
+#include "controlplane/catalog/catalog_homes.h"
+#include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_removal.h"
+#include "dataplane/base/checksum.h"
+#include "tests/sim/damage.h"
+#include "tests/sim/world.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define MS   UINT64_C(1000000)
+#define NAME "carts"
+enum { STEP_MS = 100, CALL_MS = 2000, CHANGES_MAX = 4, TXNS = 160 };
+
+// --- Lookups ---
+
+struct sim_node *sim_homes_gateway(struct sim_world *world, uint32_t region, struct prng *prng) {
+    const uint32_t first = (uint32_t)prng_below(prng, world->plan.node_count);
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        struct sim_node *node = &world->nodes[(first + i) % world->plan.node_count];
+        if (world->plan.regions[node->position] == region && node->up &&
+            !sim_node_is_paused(node) && node_core_is_current(node->core)) {
+            return node;
+        }
+    }
+    return NULL;
+}
+
+uint32_t sim_homes_region(const struct catalog *catalog, uint32_t keyspace) {
+    if (!shard_is_home(keyspace)) { return SIM_REGIONS_MAX; }
+    const char *name = catalog_home_region(catalog, keyspace, shard_home_number(keyspace));
+    return name[0] != '\0' ? (uint32_t)(name[1] - '0') : SIM_REGIONS_MAX;
+}
+
+uint32_t sim_homes_of_node(const struct sim_node *node) {
+    char name[CATALOG_NAME_SIZE_MAX];
+    (void)snprintf(name, sizeof(name), NAME "@r%u", node->world->plan.regions[node->position]);
+    const struct catalog_keyspace *home =
+        catalog_keyspace_by_name(node_core_catalog(node->core), slice_from_string(name));
+    return home != NULL ? home->id : 0;
+}
+
+uint32_t sim_shard_keyspace(const struct shard_descriptor *shard) {
+    const struct slice start = bytes_slice(shard->start);
+    return start.size >= SHARD_KEYSPACE_PREFIX_SIZE ? shard_keyspace_of(start) : 0;
+}
+
+bool sim_homes_are_placing(const struct sim_world *world) {
+    return world->plan.region_count > 0 && (world->homes.numbers == 0 || world->homes.call.active);
+}
+
+// --- Cuts ---
+
+// Regions are numbered from a random one on.
+static bool is_cut(enum sim_cut kind, uint32_t from, uint32_t to) {
+    if (kind == SIM_CUT_ONE) { return (from == 0) != (to == 0); }
+    if (kind == SIM_CUT_ONE_WAY) { return from < to; }
+    if (kind == SIM_CUT_CHAIN) { return from > to + 1 || to > from + 1; }
+    return from != to;
+}
+
+void sim_homes_cut(struct sim_world *world, enum sim_cut kind, uint64_t for_ns) {
+    const struct sim_plan *plan = &world->plan;
+    const uint32_t shift = (uint32_t)prng_below(&world->homes.prng, plan->region_count);
+    struct sim_partition cut = {0};
+    for (uint32_t a = 0; a < plan->node_count; a++) {
+        for (uint32_t b = 0; b < plan->node_count; b++) {
+            cut.blocks[a][b] = is_cut(kind, (plan->regions[a] + shift) % plan->region_count,
+                                      (plan->regions[b] + shift) % plan->region_count);
+        }
+    }
+    SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "region_cut", kind, shift, for_ns);
+    sim_faults_block(&world->faults, &cut, for_ns);
+}
+
+static void on_cut(struct sim_world *world, struct sim_event *event) {
+    struct prng *prng = &world->homes.prng;
+    if (world->clients_stop) { return; }
+    const uint64_t for_ns = prng_between(prng, 1, world->plan.region_cut_ns);
+    // The nemesis rests during the warm-up, and when --fault-max is reached.
+    if (heap_has(&world->faults.next.heap) && world->homes.numbers != 0) {
+        sim_homes_cut(world, (enum sim_cut)prng_below(prng, SIM_CUT_COUNT), for_ns);
+        world->seen.faults[SIM_FAULT_REGION_CUT] = true;
+    }
+    sim_world_put(world, event, world->now_ns + for_ns + prng_below(prng, 3000 * MS));
+}
+
+// --- The operator ---
+
+// The order varies, so that any region can have the lowest home number.
+static void list_regions(const struct sim_plan *plan, uint32_t regions,
+                         char out[CATALOG_REGIONS_SIZE]) {
+    for (uint32_t i = 0; i < plan->region_count; i++) {
+        const uint32_t region = (uint32_t)((i + hash64_u64(plan->seed) / 2) % plan->region_count);
+        const size_t size = strlen(out);
+        if ((regions >> region & 1) == 0) { continue; }
+        (void)snprintf(out + size, CATALOG_REGIONS_SIZE - size, "%sr%u", size > 0 ? "," : "",
+                       region);
+    }
+}
+
+static void write_creation(struct sim_world *world, struct codec_writer *w) {
+    const struct slice split = SLICE_LITERAL("d");
+    struct catalog_create_keyspace command = {NAME, .splits = &split};
+    command.split_count = prng_chance(&world->homes.prng, 2, 3);
+    command.shard_count = command.split_count + 1;
+    list_regions(&world->plan, UINT32_MAX, command.homes);
+    catalog_create_keyspace_encode(w, &command);
+}
+
+// Toggles a region at random, and drops those whose home has lost a shard.
+static uint32_t wanted_regions(struct sim_world *world, const struct catalog *catalog,
+                               uint32_t regions) {
+    struct sim_homes *self = &world->homes;
+    const uint32_t missing = ~regions & ((1U << world->plan.region_count) - 1);
+    const uint64_t one_of = world->plan.fault_ns / (STEP_MS * MS) / (missing != 0 ? 8 : 2) + 1;
+    if (world->plan.changes_homes && !world->clients_stop && self->changes < CHANGES_MAX &&
+        prng_below(&self->prng, one_of) == 0) {
+        self->changes++;
+        regions ^= missing != 0 ? missing
+                                : 1U << prng_between(&self->prng, 1, world->plan.region_count - 1);
+    }
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
+        if (sim_losses_needs_recovery(world, shard)) {
+            regions &= ~(1U << sim_homes_region(catalog, sim_shard_keyspace(shard)));
+        }
+    }
+    return regions;
+}
+
+static void write_change(struct sim_world *world, const struct catalog *catalog,
+                         struct codec_writer *w) {
+    const struct shard_homes *homes = &world->homes.current;
+    uint32_t regions = 0;
+    for (uint32_t i = 0; i < homes->count; i++) {
+        regions |= 1U << sim_homes_region(catalog, homes->keyspaces[i]);
+    }
+    const uint32_t wanted = wanted_regions(world, catalog, regions);
+    if (wanted == regions) { return; }
+    struct catalog_set_homes command = {
+        homes->keyspaces[0], .version = catalog_siblings_version(catalog, homes->keyspaces[0])};
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct node_id id = catalog_node_at(catalog, i)->id;
+        if (sim_world_node(world, id) == NULL) { command.unfit[command.unfit_count++] = id; }
+    }
+    list_regions(&world->plan, wanted, command.regions);
+    SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "set homes", regions, wanted, 0);
+    catalog_set_homes_encode(w, &command);
+}
+
+static void write_command(struct sim_world *world, const struct catalog *catalog,
+                          struct codec_writer *w) {
+    const struct sim_homes *self = &world->homes;
+    if (self->numbers == 0) { write_creation(world, w); }
+    if (self->current.count == 0) { return; }
+    const struct catalog_keyspace *home =
+        catalog_keyspace_by_id(catalog, self->current.keyspaces[0]);
+    const uint64_t retention_ms = world->plan.home_retention_ms;
+    if (self->deletes) {
+        catalog_retire_encode(
+            w, &(struct catalog_retire){CATALOG_RETIRE_DELETE, home->id,
+                                        .deletion = {catalog_siblings_version(catalog, home->id)}});
+    } else if (retention_ms != 0 && home->retention_ms != retention_ms) {
+        catalog_alter_keyspace_encode(
+            w, &(struct catalog_alter_keyspace){home->id, CATALOG_ALTER_RETENTION,
+                                                .retention_ms = retention_ms});
+    } else {
+        write_change(world, catalog, w);
+    }
+}
+
+static void note_homes(struct sim_homes *self, const struct catalog *catalog) {
+    uint32_t numbers = 0;
+    self->current = catalog_homes_named(catalog, SLICE_LITERAL(NAME));
+    for (uint32_t i = 0; i < self->current.count; i++) {
+        numbers |= 1U << shard_home_number(self->current.keyspaces[i]);
+    }
+    self->numbers |= numbers;
+    self->removed = self->numbers & ~numbers;
+}
+
+static void on_step(struct sim_world *world, struct sim_event *event) {
+    struct sim_homes *self = &world->homes;
+    sim_world_put(world, event, world->now_ns + STEP_MS * MS);
+    const struct catalog *catalog = sim_newest_catalog(world);
+    struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
+    self->is_settled = false;
+    if (catalog == NULL || catalog_cluster_version(catalog) < CLUSTER_VERSION_HOMES) { return; }
+    note_homes(self, catalog);
+    if (gateway == NULL || self->call.active) { return; }
+    struct codec_writer w = sim_call_set(&self->call, COMMAND_CATALOG, SLICE_EMPTY);
+    write_command(world, catalog, &w);
+    self->is_settled = self->call.payload.size == 0;
+    if (!self->is_settled) { sim_call_begin(&self->call, gateway, 0); }
+}
+
+static void call_done(struct sim_call *call, const struct router_result *result) {
+    (void)call, (void)result;
+}
+
+void sim_homes_init(struct sim_world *world) {
+    struct sim_homes *self = &world->homes;
+    *self = (struct sim_homes){.step = {.fire = on_step}, .cut = {.fire = on_cut}};
+    prng_init(&self->prng, hash64(SLICE_LITERAL("home operator"), world->plan.seed));
+    sim_call_init(&self->call, world);
+    self->call.done = call_done;
+    self->call.budget_ns = CALL_MS * MS;
+    sim_home_load_init(world);
+}
+
+void sim_homes_deinit(struct sim_world *world) {
+    sim_home_load_deinit(world);
+    sim_world_cancel(world, &world->homes.step);
+    sim_world_cancel(world, &world->homes.cut);
+    sim_call_deinit(&world->homes.call);
+}
+
+void sim_homes_start(struct sim_world *world) {
+    if (world->plan.region_count == 0) { return; }
+    sim_world_put(world, &world->homes.step, world->now_ns);
+    if (world->plan.region_cut_ns != 0) {
+        sim_world_put(world, &world->homes.cut, world->now_ns + 1500 * MS);
+    }
+    sim_home_load_start(world, TXNS, false);
+}
