@@ -116,6 +116,7 @@ struct change {
     uint32_t count;
     int64_t amount;  // 0 deletes
     bool is_stock;
+    bool reads;  // it has a condition on key 0 that always holds
     bool is_running;
     enum status status;
     uint64_t elsewhere;
@@ -142,7 +143,13 @@ static void start(struct change *self, uint32_t node) {
         writes[i].key = key_of(self->home, self->first + i, keys[i]);
         writes[i].value = self->amount != 0 ? buf_slice(&fleet->payload) : SLICE_EMPTY;
     }
-    struct command_commit commit = {.mutation_count = self->count, .mutations = writes};
+    uint8_t read[KEY_SIZE];
+    const struct command_condition always = {COMMAND_TIMESTAMP_AT_MOST, key_of(self->home, 0, read),
+                                             .ts = HLC_MAX};
+    struct command_commit commit = {.condition_count = self->reads,
+                                    .conditions = &always,
+                                    .mutation_count = self->count,
+                                    .mutations = writes};
     codec_store_u64(commit.txn.v, ++fleet->txn_count);
     buf_init(&self->payload, COMMAND_PAYLOAD_SIZE_MAX);
     w = codec_rewrite(&self->payload);
@@ -325,21 +332,20 @@ static void test_a_receiver_notices_a_rival(void **state) {
     assert_int_equal(mark_count("homes.start_over"), restarts + 1);
 }
 
-// Increments share their locks, so overlapping ones never leave the keys free.
-static void test_a_hot_key_does_not_starve_a_join(void **state) {
-    (void)state;
+// Regression: overlapping transactions with shared locks never left a key free for the join.
+static void join_under_load(uint32_t joined_keys, struct change load) {
     enum { WRITERS = 12, REMOTE = 1000000, STEPS = 600 };
     static struct change writers[WRITERS];
     create(2, 3, tiny);
-    struct change remote = {.home = A, .count = 2, .amount = REMOTE};
-    int64_t local = 0;
+    struct change remote = {.home = A, .count = joined_keys, .amount = REMOTE};
+    int64_t sum = (int64_t)joined_keys * REMOTE;
     for (uint32_t step = 0; step < STEPS; step++) {
         struct change *writer = &writers[step % WRITERS];
         if (!writer->is_running) {
             assert_int_equal(writer->status, STATUS_OK);
-            *writer = (struct change){.home = B, .count = 2, .amount = 1};
+            *writer = load;
             start(writer, node_of(B) + step % 3);
-            local++;
+            sum += load.count;
         }
         if (step == 4 * WRITERS) { start(&remote, node_of(A)); }
         fleet_run(fleet, FLEET_STEP_MS);
@@ -348,9 +354,20 @@ static void test_a_hot_key_does_not_starve_a_join(void **state) {
     for (uint32_t node = node_of(B); node < node_of(C); node++) {
         joined += homes_stats(node_core_homes(fleet->nodes[node].core)).keys;
     }
-    assert_int_equal(joined, 2);
-    await_sum(A, 2 * (REMOTE + local));
-    await_sum(B, 2 * (REMOTE + local));
+    assert_int_equal(joined, joined_keys);
+    await_sum(A, sum);
+    await_sum(B, sum);
+}
+
+static void test_hot_counters_do_not_starve_a_join(void **state) {
+    (void)state;
+    join_under_load(2, (struct change){.home = B, .count = 2, .amount = 1});
+}
+
+static void test_hot_reads_do_not_starve_a_single_shard_join(void **state) {
+    (void)state;
+    join_under_load(1,
+                    (struct change){.home = B, .first = 2, .count = 2, .amount = 1, .reads = true});
 }
 
 // --- Scans ---
@@ -502,7 +519,8 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_lost_page_is_resent, destroy),
         cmocka_unit_test_teardown(test_an_idle_home_restarts_without_a_scan, destroy),
         cmocka_unit_test_teardown(test_a_receiver_notices_a_rival, destroy),
-        cmocka_unit_test_teardown(test_a_hot_key_does_not_starve_a_join, destroy),
+        cmocka_unit_test_teardown(test_hot_counters_do_not_starve_a_join, destroy),
+        cmocka_unit_test_teardown(test_hot_reads_do_not_starve_a_single_shard_join, destroy),
         cmocka_unit_test_teardown(test_a_transaction_too_large_for_a_join_is_scanned, destroy),
         cmocka_unit_test_teardown(test_a_scan_removes_what_the_source_has_deleted, destroy),
         cmocka_unit_test_teardown(test_a_scan_outlasts_the_retention, destroy),

@@ -25,6 +25,7 @@ lightcone_cc_library(
         "participant_propose.c",
         "participant_read.c",
         "participant_records.c",
+        "participant_reserve.c",
         "participant_retain.c",
         "participant_rows.c",
         "participant_serve.c",

@@ -35,6 +35,7 @@ static void free_if_closed(struct participant *self) {
     participant_windows_deinit(&self->windows);
     participant__end_pauses(self);
     participant_claims_deinit(&self->claims);
+    participant__expire_reservations(self, UINT64_MAX);
     participant_latches_deinit(&self->latches);
     buf_deinit(&self->message);
     buf_deinit(&self->descriptors);

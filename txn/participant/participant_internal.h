@@ -53,6 +53,7 @@ struct participant {
     uint32_t pending;  // executions that the table of replicas holds
     struct waitroom *room;
     struct participant_claims claims;
+    struct participant_reservation *reservations;  // by shard
     struct participant_latches latches;
     struct participant_inflight inflight;
     struct participant_pause *pauses;  // of shards that are about to split or merge
@@ -160,6 +161,17 @@ struct participant_blocker;
 enum participant_yield participant__yield_to_starving(struct participant_exec *self,
                                                       const struct command_prepare_view *prepare,
                                                       struct participant_blocker *out);
+
+// --- participant_reserve.c: keys that a home's join waits for ---
+
+// Call it before a request waits for a lock. It does nothing unless the commit is a join.
+void participant__reserve(struct participant_exec *self, struct slice commit);
+void participant__unreserve(struct participant_exec *self, struct txn_id txn);
+void participant__expire_reservations(struct participant *self, uint64_t now_ns);
+// As participant__yield_to_starving, for the keys of an older join.
+enum participant_yield participant__yield_to_join(struct participant_exec *self,
+                                                  const struct command_prepare_view *prepare,
+                                                  struct participant_blocker *out);
 
 // --- participant_read.c ---
 

@@ -335,6 +335,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
         self->waiter.txn = reader.txn;
+        participant__reserve(self, self->payload);
         return participant__park(self, conflict.holder->txn, out);
     }
     const struct slice commit = self->payload;
@@ -353,6 +354,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     ended =
         propose_of(self, replica, &reader.txn, (struct trace_event){.what = TRACE_ONE_PHASE}, out);
     if (!ended) { participant__track_writes(self, merges, commit, NULL); }
+    participant__unreserve(self, reader.txn);
     self->entry = SLICE_EMPTY;  // the log has its own copy
     participant_recycle(self->participant, &entry);
     return ended;
@@ -430,10 +432,14 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
         self->waiter.txn = prepare->txn;
         self->waiter.attempt = prepare->attempt;
         self->begin = prepare->begin;
+        participant__reserve(self, prepare->part);
         return participant__park(self, blocker.txn, out);
     }
-    const enum participant_yield yield =
+    enum participant_yield yield =
         depends ? PARTICIPANT_ABORTS : participant__yield_to_starving(self, prepare, &blocker);
+    if (yield == PARTICIPANT_PROCEEDS) {
+        yield = participant__yield_to_join(self, prepare, &blocker);
+    }
     if (yield == PARTICIPANT_WAITS) { return false; }
     if (yield == PARTICIPANT_ABORTS) {
         return refuse_prepare(self, replica, prepare, &blocker, out);
@@ -446,7 +452,10 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
     const struct trace_event event = {.what = TRACE_PREPARE, .attempt = prepare->attempt.tag};
     if (propose_of(self, replica, &prepare->txn, event, out)) { return true; }
     participant__track_writes(self, merges, prepare->part, prepare);
-    if (!locked) { latch(self, prepare, payload); }
+    if (!locked) {
+        latch(self, prepare, payload);
+        participant__unreserve(self, prepare->txn);
+    }
     return false;
 }
 
