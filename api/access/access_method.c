@@ -51,6 +51,7 @@ static const struct access_method METHODS[] = {
     {ADMIN "ClusterStatus", .level = ACCESS_USER},
     {ADMIN "MapGet", .level = ACCESS_USER},
     {ADMIN "KeyspaceList", .level = ACCESS_USER},
+    {ADMIN "KeyspaceHomes", .level = ACCESS_OPERATOR},
     {ADMIN "TopicList", .level = ACCESS_USER},
     {OUTBOX "Tally", .level = ACCESS_USER},
 

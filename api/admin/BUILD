@@ -17,6 +17,8 @@ lightcone_cc_library(
         "admin_history.c",
         "admin_homes.c",
         "admin_homes.h",
+        "admin_homes_change.c",
+        "admin_homes_status.c",
         "admin_internal.h",
         "admin_keyspace.c",
         "admin_map.c",

@@ -4,6 +4,7 @@
 
 #include "api/admin/admin.h"
 
+#include "api/admin/admin_homes.h"
 #include "api/admin/admin_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -54,6 +55,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      admin__keyspace_fence, false},
     {"/lightcone.v1.Admin/KeyspaceList", &lightcone__v1__keyspace_list_request__descriptor,
      admin__keyspace_list, false},
+    {"/lightcone.v1.Admin/KeyspaceHomes", &lightcone__v1__keyspace_homes_request__descriptor,
+     admin__keyspace_homes, false},
     {"/lightcone.v1.Admin/TopicCreate", &lightcone__v1__topic_create_request__descriptor,
      admin__topic_create, false},
     {"/lightcone.v1.Admin/TopicList", &lightcone__v1__topic_list_request__descriptor,

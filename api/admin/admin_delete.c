@@ -125,7 +125,25 @@ static enum status make_command(struct admin_call *call, struct retiring *self, 
     return catalog_retire_check(node_core_catalog(admin__core(call)), command, err);
 }
 
+static void delete_if_reachable(struct admin_call *call) {
+    const struct retiring *self = call->progress;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct shard_homes homes = catalog_siblings(catalog, self->command.keyspace);
+    for (uint32_t i = 0; i < homes.count; i++) {
+        if (admin__home_responded(call, homes.keyspaces[i])) { continue; }
+        struct err err;
+        (void)err_set(
+            &err, STATUS_FAILED_PRECONDITION,
+            "home %s is unreachable and would accept writes until it reconnects; retry once it is back, or use --force",
+            catalog_keyspace_by_id(catalog, homes.keyspaces[i])->name);
+        admin__fail(call, err.status, NULL, err.message);
+        return;
+    }
+    admin__change(call, reply);
+}
+
 static void retire(struct admin_call *call, enum catalog_retire_step step, const char *event) {
+    const Lightcone__V1__KeyspaceRetireRequest *request = (const void *)call->request;
     struct retiring *self = admin__alloc(call, sizeof(*self));
     struct err err;
     self->event = event;
@@ -137,7 +155,11 @@ static void retire(struct admin_call *call, enum catalog_retire_step step, const
     catalog_retire_encode(&w, &self->command);
     ASSERT(w.status == STATUS_OK);
     call->progress = self;
-    admin__change(call, reply);
+    if (step == CATALOG_RETIRE_DELETE && shard_is_home(self->command.keyspace) && !request->force) {
+        admin__ask_homes(call, shard_keyspace_serial(self->command.keyspace), delete_if_reachable);
+    } else {
+        admin__change(call, reply);
+    }
 }
 
 void admin__keyspace_delete(struct admin_call *call) {

@@ -47,6 +47,43 @@ void admin__fence_run(struct admin_call *call, struct fence_config config, admin
     wake(self);
 }
 
+struct marking {
+    struct shard_homes left;
+    struct fence_result total;
+    admin_fence_fn done;
+    void *progress;  // the caller's
+};
+
+static void mark_next(struct admin_call *call, const struct fence_result *previous) {
+    struct marking *self = call->progress;
+    self->total.skipped += previous->skipped;
+    if (self->left.count == 0) {
+        call->progress = self->progress;
+        self->done(call, &self->total);
+        return;
+    }
+    const struct fence_config job = {.keyspace = self->left.keyspaces[--self->left.count],
+                                     .goal = FENCE_BROADCAST,
+                                     .order = {COMMAND_FENCE_CREATED, .at = call->created}};
+    admin__fence_run(call, job, mark_next);
+}
+
+void admin__mark_created(struct admin_call *call, struct shard_homes keyspaces,
+                         admin_fence_fn done) {
+    struct marking *self = admin__alloc(call, sizeof(*self));
+    *self = (struct marking){keyspaces, .done = done, .progress = call->progress};
+    call->progress = self;
+    mark_next(call, &(struct fence_result){0});
+}
+
+void admin__warn_unmarked(struct admin_call *call, const struct fence_result *marked,
+                          char ***warnings, size_t *count) {
+    if (marked == NULL || marked->skipped == 0) { return; }
+    admin__add_warning(call, warnings, count,
+                       "a shard did not respond, so reads from it at earlier timestamps will "
+                       "return no rows instead of an error");
+}
+
 static void reply(struct admin_call *call, const struct fence_result *result) {
     if (result->err.status != STATUS_OK) {
         admin__fail(call, result->err.status, NULL, result->err.message);

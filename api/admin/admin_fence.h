@@ -12,6 +12,12 @@
 typedef void (*admin_fence_fn)(struct admin_call *call, const struct fence_result *result);
 // Runs the job that `keyspace`, `goal` and `order` describe.
 void admin__fence_run(struct admin_call *call, struct fence_config config, admin_fence_fn done);
+// Makes new keyspaces reject reads from before call->created. Only `skipped` is set in the result.
+void admin__mark_created(struct admin_call *call, struct shard_homes keyspaces,
+                         admin_fence_fn done);
+// Adds a warning if that has missed a shard.
+void admin__warn_unmarked(struct admin_call *call, const struct fence_result *marked,
+                          char ***warnings, size_t *count);
 
 // Proposes a checked command as admin__change does. If it gives a restored keyspace its name, or
 // replaces another, the shards are prepared first. Sets call->progress.

@@ -31,3 +31,14 @@ char **admin__home_warnings(struct admin_call *call, uint32_t keyspace, size_t *
 
 // admin_keyspace.c: lists the nodes that new shards should avoid.
 uint32_t admin__unfit_nodes(struct admin_call *call, struct node_id out[CATALOG_NODES_MAX]);
+
+// admin_homes_status.c
+void admin__keyspace_homes(struct admin_call *call);
+// Calls `next` once each home has responded or counts as unreachable. `selector` is a home's id, the serial number of several, or 0 for all.
+void admin__ask_homes(struct admin_call *call, uint32_t selector,
+                      void (*next)(struct admin_call *call));
+// Returns whether the home has responded since admin__ask_homes.
+bool admin__home_responded(struct admin_call *call, uint32_t keyspace);
+
+// admin_homes_change.c: serves a KeyspaceAlter request that has `homes` or `force`.
+void admin__change_homes(struct admin_call *call, const struct catalog_keyspace *keyspace);

@@ -40,11 +40,7 @@ static void reply_created(struct admin_call *call, const struct fence_result *ma
                             ? admin__home_warnings(call, keyspace->id, &response.n_warnings)
                             : admin__keyspace_warnings(call, keyspace, request->policy != NULL,
                                                        &response.n_warnings);
-    if (marked != NULL && marked->skipped > 0) {
-        admin__add_warning(call, &response.warnings, &response.n_warnings,
-                           "a shard did not respond, so reads from it at earlier timestamps will "
-                           "return no rows instead of an error");
-    }
+    admin__warn_unmarked(call, marked, &response.warnings, &response.n_warnings);
     admin__reply(call, &response.base);
 }
 
@@ -52,16 +48,13 @@ static void reply_created(struct admin_call *call, const struct fence_result *ma
 static void mark_creation(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct catalog_keyspace *keyspace = keyspace_here(call);
-    if (keyspace == NULL || shard_is_home(keyspace->id) ||
-        admin__deleted_last(catalog, keyspace->name) == NULL ||
+    if (keyspace == NULL ||
+        admin__deleted_last(catalog, admin__base_name(call, keyspace)) == NULL ||
         catalog_cluster_version(catalog) < CLUSTER_VERSION_FENCE) {
         reply_created(call, NULL);
         return;
     }
-    const struct fence_config job = {.keyspace = keyspace->id,
-                                     .goal = FENCE_BROADCAST,
-                                     .order = {COMMAND_FENCE_CREATED, .at = call->created}};
-    admin__fence_run(call, job, reply_created);
+    admin__mark_created(call, catalog_siblings(catalog, keyspace->id), reply_created);
 }
 
 struct admin_call *admin__proposed(struct router_call *router, const struct router_result *result) {

@@ -126,6 +126,10 @@ void admin__keyspace_alter(struct admin_call *call) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = admin__keyspace_or_home(call, request->keyspace);
     if (keyspace == NULL) { return; }
+    if (request->homes[0] != '\0' || request->force) {
+        admin__change_homes(call, keyspace);
+        return;
+    }
     struct catalog_alter_keyspace command = {.keyspace = keyspace->id};
     struct err err;
     enum status st = take_rest(call, &command, &err);

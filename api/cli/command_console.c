@@ -36,6 +36,7 @@ static const struct console_source sources[] = {
     {"node", UINT32_MAX, WORDS("node", "show")},
     {"clocks", 0, WORDS("node", "skew")},
     {"keyspaces", 0, WORDS("keyspace", "list", "--sizes")},
+    {"homes", 0, WORDS("keyspace", "list", "--lag")},
     {"shards", 0, WORDS("shard", "list")},
     {"shard", UINT64_MAX - 1, WORDS("shard", "show", "--frontiers")},
     {"worst", 0, WORDS("shard", "list", "--worst", "--limit=100000")},

@@ -20,6 +20,11 @@ static const struct args_option options[] = {
      .help = "restore the keyspace under this name"},
 };
 
+static const struct args_option force_option = {
+    .name = "force",
+    .kind = ARGS_FLAG,
+    .help = "delete an active-active keyspace even if a home is unreachable"};
+
 static void print(struct cli *cli, const Lightcone__V1__Keyspace *keyspace, const char *outcome,
                   bool is_kept) {
     char text[TEXT_SIZE];
@@ -27,12 +32,11 @@ static void print(struct cli *cli, const Lightcone__V1__Keyspace *keyspace, cons
         cli_print_json(cli, admin_json_keyspace(keyspace));
         return;
     }
-    (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %s", keyspace->name, keyspace->id,
-                  outcome);
+    const char *name = keyspace->home != NULL ? keyspace->home->keyspace : keyspace->name;
+    (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %s", name, keyspace->id, outcome);
     if (is_kept && keyspace->deletion != NULL) {
         (void)fprintf(cli->out, "; to undo this within %s, run `lightcone keyspace restore %s`",
-                      units_format_duration(keyspace->deletion->left_ms * 1000000, text),
-                      keyspace->name);
+                      units_format_duration(keyspace->deletion->left_ms * 1000000, text), name);
     }
     (void)fputc('\n', cli->out);
 }
@@ -52,6 +56,7 @@ static enum cli_exit run(struct cli *cli, const struct step *step) {
     request.keyspace_id = step->deletes ? 0 : (uint32_t)args_number(&cli->args, "id");
     request.new_name = step->new_name != NULL ? (char *)step->new_name : request.new_name;
     request.by = by;
+    request.force = step->deletes && args_flag(&cli->args, "force");
     const struct lc_admin_call call = {step->method, .request = &request.base};
     ProtobufCMessage *message = NULL;
     const enum cli_exit exit = session_direct(cli, &call, &message);
@@ -88,6 +93,7 @@ const struct cli_command commands_keyspace_delete = {
     .examples = "  lightcone keyspace delete users\n",
     .operand_min = 1,
     .operand_max = 1,
+    .options = {&force_option, 1},
     .run = run_delete,
 };
 

@@ -2,6 +2,7 @@
 // Both forms are gathered in one pass over the answer.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/homes.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
@@ -114,6 +115,11 @@ static enum cli_exit run_sizes(struct cli *cli) {
 }
 
 static enum cli_exit run(struct cli *cli) {
+    if (args_flag(&cli->args, "lag")) {
+        return args_flag(&cli->args, "sizes") || args_flag(&cli->args, "deleted")
+                   ? cli_usage(cli, "--lag cannot be used with --sizes or --deleted")
+                   : homes_list_lag(cli);
+    }
     if (!args_flag(&cli->args, "sizes")) { return run_list(cli); }
     if (args_flag(&cli->args, "deleted")) {
         return cli_usage(cli, "--sizes cannot be used with --deleted");
@@ -128,6 +134,9 @@ static const struct args_option options[] = {
     {.name = "sizes",
      .kind = ARGS_FLAG,
      .help = "show each keyspace's shard count and size; requires the operator role"},
+    {.name = "lag",
+     .kind = ARGS_FLAG,
+     .help = "show the replication lag of all active-active keyspaces; requires the operator role"},
 };
 
 const struct cli_command commands_keyspace_list = {
@@ -135,7 +144,8 @@ const struct cli_command commands_keyspace_list = {
     .verb = "list",
     .operands = "",
     .summary = "list keyspaces",
-    .details = "The TTL column appears if any keyspace has a default TTL.",
+    .details =
+        "The TTL column appears if any keyspace has a default TTL. An active-active keyspace has one row per home, named NAME@REGION.",
     .examples = "  lightcone keyspace list\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,

@@ -1,35 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// Everything comes from what one node knows, so the command also answers while shards are down.
+// Everything comes from what one node knows or can reach, so the command also answers while shards are down.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/homes.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/shard_walk.h"
+#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 struct overview {
-    Lightcone__V1__KeyspaceListResponse *list;
-    const Lightcone__V1__Keyspace *keyspace;  // in the list
+    const Lightcone__V1__Keyspace *keyspace;
     struct shard_walk_totals totals;
     json_t *topics;    // names
     json_t *problems;  // sentences
 };
-
-static enum status find_keyspace(struct overview *self, const struct session *session,
-                                 struct err *err) {
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    const enum status st = lc_admin_keyspace_list(session->client, 0, &request, &self->list, err);
-    if (st != STATUS_OK) { return st; }
-    for (size_t i = 0; i < self->list->n_keyspaces; i++) {
-        if (self->list->keyspaces[i]->id != session->keyspace) { continue; }
-        self->keyspace = self->list->keyspaces[i];
-        return STATUS_OK;
-    }
-    (void)err_set(err, STATUS_NOT_FOUND, "no such keyspace");
-    return STATUS_NOT_FOUND;
-}
 
 static enum status add_topics(struct overview *self, struct lc_client *client, struct err *err) {
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
@@ -63,6 +51,20 @@ static enum status add_problems(struct overview *self, struct lc_client *client,
     return STATUS_OK;
 }
 
+// overview_deinit is due in every case.
+static enum status overview_init(struct overview *self, struct lc_client *client,
+                                 const Lightcone__V1__Keyspace *keyspace, struct err *err) {
+    *self = (struct overview){keyspace, .topics = json_array(), .problems = json_array()};
+    enum status st = shard_walk_sum(client, keyspace->name, &self->totals, err);
+    if (st == STATUS_OK) { st = add_topics(self, client, err); }
+    return st != STATUS_OK ? st : add_problems(self, client, err);
+}
+
+static void overview_deinit(struct overview *self) {
+    json_decref(self->topics);
+    json_decref(self->problems);
+}
+
 static void print_lines(struct cli *cli, const char *label, const json_t *lines, const char *none) {
     if (json_array_size(lines) == 0) { (void)fprintf(cli->out, "%-10s %s\n", label, none); }
     for (size_t i = 0; i < json_array_size(lines); i++) {
@@ -86,12 +88,80 @@ static void print_text(struct cli *cli, const struct overview *self) {
     print_lines(cli, "placement", self->problems, "ok");
 }
 
-static void print_json(struct cli *cli, const struct overview *self) {
+static json_t *overview_json(const struct overview *self) {
     json_t *object = admin_json_keyspace(self->keyspace);
     shard_walk_totals_json(object, &self->totals);
     (void)json_object_set(object, "topics", self->topics);
     (void)json_object_set(object, "placement_problems", self->problems);
-    cli_print_json(cli, object);
+    return object;
+}
+
+static enum status show_ordinary(struct cli *cli, struct lc_client *client,
+                                 const Lightcone__V1__Keyspace *keyspace, struct err *err) {
+    struct overview self;
+    const enum status st = overview_init(&self, client, keyspace, err);
+    if (st == STATUS_OK && cli->format == CLI_JSON) {
+        cli_print_json(cli, overview_json(&self));
+    } else if (st == STATUS_OK) {
+        print_text(cli, &self);
+    }
+    overview_deinit(&self);
+    return st;
+}
+
+static void print_home(struct cli *cli, const struct overview *self, bool first) {
+    const Lightcone__V1__Keyspace *home = self->keyspace;
+    char text[TEXT_SIZE];
+    if (first) {
+        (void)fprintf(cli->out, "keyspace   %s, active-active\n", home->home->keyspace);
+        (void)fprintf(cli->out, "retention  %s\n", text_format_retention(home->retention_ms, text));
+        print_lines(cli, "topics", self->topics, "none");
+    }
+    (void)fprintf(cli->out,
+                  "home       %s, id %" PRIu32 ", %" PRIu64 " shard%s, %s, %" PRIu32 " voter%s\n",
+                  home->name, home->id, self->totals.shards, plural(self->totals.shards),
+                  text_format_mib(self->totals.size_mib, text), home->policy->voters,
+                  plural(home->policy->voters));
+    if (json_array_size(self->problems) > 0) { print_lines(cli, "", self->problems, ""); }
+}
+
+static enum status show_homes(struct cli *cli, struct lc_client *client, const char *name,
+                              struct err *err) {
+    Lightcone__V1__KeyspaceHomesResponse *list = NULL;
+    json_t *homes = json_array();
+    enum status st = homes_ask(client, name, &list, err);
+    for (size_t i = 0; st == STATUS_OK && i < list->n_homes; i++) {
+        struct overview self;
+        st = overview_init(&self, client, list->homes[i]->keyspace, err);
+        if (st == STATUS_OK && cli->format != CLI_JSON) { print_home(cli, &self, i == 0); }
+        json_t *object = overview_json(&self);
+        homes_add_json(object, list->homes[i]);
+        (void)json_array_append_new(homes, object);
+        overview_deinit(&self);
+    }
+    if (st == STATUS_OK && cli->format == CLI_JSON) {
+        const bool one = strchr(name, '@') != NULL && list->n_homes == 1;
+        cli_print_json(cli, one ? json_incref(json_array_get(homes, 0))
+                                : json_pack("{s:s,s:O}", "name", name, "homes", homes));
+    } else if (st == STATUS_OK) {
+        (void)fputc('\n', cli->out);
+        homes_print_lag(cli, list);
+    }
+    json_decref(homes);
+    lightcone__v1__keyspace_homes_response__free_unpacked(list, NULL);
+    return st;
+}
+
+static enum status show(struct cli *cli, const struct session *session,
+                        const Lightcone__V1__KeyspaceListResponse *list, struct err *err) {
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
+        if (keyspace->id != session->keyspace) { continue; }
+        return keyspace->home != NULL
+                   ? show_homes(cli, session->client, args_operand(&cli->args, 0), err)
+                   : show_ordinary(cli, session->client, keyspace, err);
+    }
+    return err_set(err, STATUS_NOT_FOUND, "no such keyspace");
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -99,21 +169,14 @@ static enum cli_exit run(struct cli *cli) {
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){.keyspace = name}, &session);
     if (exit != CLI_OK) { return exit; }
-    struct overview self = {.topics = json_array(), .problems = json_array()};
+    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    Lightcone__V1__KeyspaceListResponse *list = NULL;
     struct err err = {0};
-    if (find_keyspace(&self, &session, &err) != STATUS_OK ||
-        shard_walk_sum(session.client, name, &self.totals, &err) != STATUS_OK ||
-        add_topics(&self, session.client, &err) != STATUS_OK ||
-        add_problems(&self, session.client, &err) != STATUS_OK) {
+    if (lc_admin_keyspace_list(session.client, 0, &request, &list, &err) != STATUS_OK ||
+        show(cli, &session, list, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
-    } else if (cli->format == CLI_JSON) {
-        print_json(cli, &self);
-    } else {
-        print_text(cli, &self);
     }
-    json_decref(self.topics);
-    json_decref(self.problems);
-    lightcone__v1__keyspace_list_response__free_unpacked(self.list, NULL);
+    lightcone__v1__keyspace_list_response__free_unpacked(list, NULL);
     session_close(&session);
     return exit;
 }
@@ -125,7 +188,7 @@ const struct cli_command commands_keyspace_show = {
     .summary = "show a keyspace's size, settings and placement",
     .details =
         "The size counts the flushed, compressed files of one replica per shard, each rounded down "
-        "to a whole MiB. Placement problems are reported as in `op why keyspace`.",
+        "to a whole MiB. Placement problems are reported as in `op why keyspace`. For an active-active keyspace, the command also shows how far each home lags behind the others.",
     .examples = "  lightcone keyspace show users\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -37,3 +37,94 @@ enum cli_exit homes_report(struct cli *cli, Lightcone__V1__Keyspace *const *home
     cli_print_json(cli, json_pack("{s:s,s:o}", "name", homes[0]->home->keyspace, "homes", array));
     return CLI_OK;
 }
+
+// --- Replication lag
+
+enum status homes_ask(struct lc_client *client, const char *keyspace,
+                      Lightcone__V1__KeyspaceHomesResponse **out, struct err *err) {
+    Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
+    request.keyspace = (char *)keyspace;
+    return lc_admin_keyspace_homes(client, 0, &request, out, err);
+}
+
+static const char *home_state(const Lightcone__V1__HomeStatus *home) {
+    if (!home->reachable) { return "unreachable"; }
+    if (home->keyspace->home->detached) { return "detached"; }
+    return home->catching_up ? "catching up" : "serving";
+}
+
+static const char *link_state(const Lightcone__V1__HomeSource *source) {
+    if (!source->connected) { return "disconnected"; }
+    return source->scanning ? "copying" : "streaming";
+}
+
+void homes_add_json(json_t *object, const Lightcone__V1__HomeStatus *home) {
+    json_t *sources = json_array();
+    for (size_t i = 0; i < home->n_sources; i++) {
+        const Lightcone__V1__HomeSource *source = home->sources[i];
+        json_t *item = json_pack("{s:s,s:s}", "region", source->region, "link", link_state(source));
+        if (source->position != 0) {
+            cli_json_timestamp(item, "position", source->position);
+            cli_json_u64(item, "lag_ms", source->lag_ms);
+        }
+        (void)json_array_append_new(sources, item);
+    }
+    cli_json_string(object, "state", home_state(home));
+    (void)json_object_set_new(object, "sources", sources);
+}
+
+static void add_row(struct table *table, const Lightcone__V1__HomeStatus *home,
+                    const Lightcone__V1__HomeSource *source) {
+    char lag[TEXT_SIZE] = "-";
+    if (source != NULL && source->position != 0) {
+        (void)text_format_duration(source->lag_ms * 1000000, lag);
+    }
+    table_cell(table, "%s", home->keyspace->name);
+    table_cell(table, "%s", home_state(home));
+    table_cell(table, "%s", source != NULL ? source->region : "-");
+    table_cell(table, "%s", source != NULL ? link_state(source) : "-");
+    table_cell(table, "%s", lag);
+}
+
+void homes_print_lag(struct cli *cli, const Lightcone__V1__KeyspaceHomesResponse *list) {
+    static const struct table_column columns[] = {{.title = "HOME", .elastic = true},
+                                                  {.title = "STATE"},
+                                                  {.title = "SOURCE"},
+                                                  {.title = "LINK"},
+                                                  {.title = "LAG", .right = true}};
+    struct table table;
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    for (size_t i = 0; i < list->n_homes; i++) {
+        const Lightcone__V1__HomeStatus *home = list->homes[i];
+        if (home->n_sources == 0) { add_row(&table, home, NULL); }
+        for (size_t k = 0; k < home->n_sources; k++) {
+            add_row(&table, home, home->sources[k]);
+        }
+    }
+    table_print(&table, cli->out, cli_style(cli));
+    table_deinit(&table);
+}
+
+enum cli_exit homes_list_lag(struct cli *cli) {
+    struct session session;
+    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    if (exit != CLI_OK) { return exit; }
+    Lightcone__V1__KeyspaceHomesResponse *list = NULL;
+    struct err err = {0};
+    if (homes_ask(session.client, "", &list, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, NULL);
+    } else if (cli->format == CLI_JSON) {
+        json_t *homes = json_array();
+        for (size_t i = 0; i < list->n_homes; i++) {
+            json_t *object = admin_json_keyspace(list->homes[i]->keyspace);
+            homes_add_json(object, list->homes[i]);
+            (void)json_array_append_new(homes, object);
+        }
+        cli_print_json(cli, json_pack("{s:o}", "homes", homes));
+    } else {
+        homes_print_lag(cli, list);
+    }
+    lightcone__v1__keyspace_homes_response__free_unpacked(list, NULL);
+    session_close(&session);
+    return exit;
+}

@@ -146,7 +146,7 @@ static bool lc_only_reads(const struct lc_admin_call *call) {
            lc_ends_with(method, "Status") || lc_ends_with(method, "Get") ||
            lc_ends_with(method, "History") || lc_ends_with(method, "Why") ||
            lc_ends_with(method, "Trace") || strcmp(method, "WhoAmI") == 0 ||
-           strcmp(method, "NodeSkew") == 0;
+           strcmp(method, "NodeSkew") == 0 || strcmp(method, "KeyspaceHomes") == 0;
 }
 
 // Changes carry no id, and even a node's own UNAVAILABLE may follow one that was applied.

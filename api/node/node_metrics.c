@@ -5,6 +5,7 @@
 #include "api/node/node_internal.h"
 #include "api/node/node_verdict.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_home_status.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/obs/metrics.h"
 
@@ -125,6 +126,7 @@ void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t no
     set_clock(node, now_ns);
     set_core(node);
     set_peers(self, node);
+    node_home_status_publish(node->core);
     const struct rocksdb_engine_blocks blocks = rocksdb_engine_blocks();
     set(METRIC_store_cache_requests_total, "hit",
         blocks.cached * TURNS_A_COUNTED_ONE + node->reads.cached);

@@ -6,8 +6,10 @@
 #include "api/node/node_verdict.h"
 
 #include "api/node/node_internal.h"
+#include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_backlog.h"
+#include "controlplane/node/node_home_status.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/base/plural.h"
@@ -25,6 +27,7 @@ enum {
     // The thresholds of the alerts StuckLock and ReplicaBehind.
     LOCK_US_MAX = 10 * SECOND_US,
     LAG_MAX = 10000,
+    HOME_LAG_US_MAX = 30 * SECOND_US,
 };
 
 static const struct {
@@ -45,6 +48,7 @@ static const struct {
     [NODE_CHECK_LOCKS] = {"locks", "txn list"},
     [NODE_CHECK_RESTORE] = {"restore", "keyspace list"},
     [NODE_CHECK_DEAD_LETTERS] = {"dead_letters", "outbox topics list"},
+    [NODE_CHECK_HOMES] = {"homes", "keyspace list --lag"},
 };
 
 const char *node_check_name(enum node_check check) {
@@ -260,11 +264,45 @@ static void check_fences(struct node_verdict *self, const struct catalog *catalo
                "--abort",
                fenced->name, survey->fenced_by);
     }
-    if (sealed != NULL) {
+    if (sealed != NULL && shard_is_home(sealed->id)) {
+        report(
+            self, NODE_CHECK_HOMES, NODE_CRITICAL,
+            "home %s is being removed; if that was interrupted, run `keyspace alter --homes` again, with or without its region",
+            sealed->name);
+    } else if (sealed != NULL) {
         report(self, NODE_CHECK_RESTORE, NODE_CRITICAL,
                "keyspace %s is being replaced; if that was interrupted, retry it or cancel it with "
                "`keyspace alter %s --name %s`",
                sealed->name, sealed->name, sealed->name);
+    }
+}
+
+// Names one home of each kind, so that the number of findings stays bounded.
+static void check_homes(struct node_verdict *self, struct node_core *core) {
+    const struct catalog *catalog = node_core_catalog(core);
+    const char *lagging = NULL;
+    const char *copying = NULL;
+    const char *detached = NULL;
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *home = catalog_keyspace_at(catalog, i);
+        struct node_home_report found;
+        if (!node_home_status_local(core, home->id, &found)) { continue; }
+        if (found.status.catching_up) { copying = home->name; }
+        if (home->homes.detached) { detached = home->name; }
+        for (uint32_t k = 0; k < found.status.source_count; k++) {
+            if (found.lag_us[k] > HOME_LAG_US_MAX) { lagging = home->name; }
+        }
+    }
+    if (lagging != NULL) {
+        report(self, NODE_CHECK_HOMES, NODE_WARNING, "the replication lag of home %s exceeds %d s",
+               lagging, HOME_LAG_US_MAX / SECOND_US);
+    }
+    if (copying != NULL) {
+        report(self, NODE_CHECK_HOMES, NODE_NOTICE, "home %s is catching up", copying);
+    }
+    if (detached != NULL) {
+        report(self, NODE_CHECK_HOMES, NODE_NOTICE,
+               "home %s no longer replicates after an unsafe recovery", detached);
     }
 }
 
@@ -320,6 +358,7 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     check_quorum(self, node->core);
     check_replicas(self, node, survey);
     check_fences(self, catalog, survey);
+    check_homes(self, node->core);
     check_time(self, node);
     check_certificate(self, node);
 }

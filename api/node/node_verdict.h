@@ -25,6 +25,7 @@ enum node_check {
     NODE_CHECK_LOCKS,
     NODE_CHECK_RESTORE,
     NODE_CHECK_DEAD_LETTERS,
+    NODE_CHECK_HOMES,
     NODE_CHECK_COUNT
 };
 
@@ -32,7 +33,7 @@ enum node_check {
 enum node_severity { NODE_NOTICE, NODE_WARNING, NODE_CRITICAL, NODE_SEVERITY_COUNT };
 
 // Four for each node, and a few for the rest.
-enum { NODE_FINDINGS_MAX = 4 * CATALOG_NODES_MAX + 20 };
+enum { NODE_FINDINGS_MAX = 4 * CATALOG_NODES_MAX + 24 };
 
 struct node_finding {
     const char *check;

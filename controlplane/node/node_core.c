@@ -315,6 +315,7 @@ void node_core_destroy(struct node_core *self) {
     timer_stop(&self->timers, &self->erase.timer);
     timer_stop(&self->timers, &self->status_timer);
     node_core__streams_deinit(self);
+    node_core__home_status_deinit(self);
     if (self->gateway != NULL) { gateway_destroy(self->gateway); }
     self->gateway = NULL;
     router_destroy(self->router);
@@ -405,6 +406,8 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return node_core__on_beat(self, from, body);
     case PEER_RECOVER:
         return node_core__on_recover(self, from, body);
+    case PEER_HOME_STATUS:
+        return node_core__on_home_status(self, from, body);
     case PEER_TAKE:
         return dispatch_on_take(self->dispatch, from, body);
     case PEER_EFFECTS:
@@ -417,7 +420,6 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return watches_on_page(&self->range_watches, from, body);
     case PEER_JOIN:
     case PEER_ADDRESSES:
-    case PEER_HOME_STATUS:
     case PEER_MESSAGE_TYPE_COUNT:
         break;
     }

@@ -184,6 +184,7 @@ struct node_core {
     struct node_status_call *status_head;
     struct timer status_timer;  // the earliest deadline of those calls
     uint64_t status_id;
+    struct node_home_entry *home_entries;
     uint64_t dead_letters;  // in the shards led here, as node_backlog.c last counted them
 };
 
@@ -295,6 +296,11 @@ void node_core__homes_deinit(struct node_core *self);
 void node_core__homes_turn(struct node_core *self);
 struct shard_homes node_core__homes_of(void *ctx, uint32_t keyspace);
 uint64_t node_core__borrow(void *ctx, const struct gateway_loan *loan);
+// node_home_status.c
+NODISCARD enum status node_core__on_home_status(struct node_core *self, struct node_id from,
+                                                struct slice body);
+void node_core__home_status_deinit(struct node_core *self);
+
 // node_reopen.c
 void node_core__reopen_init(struct node_core *self);
 void node_core__reopen_deinit(struct node_core *self);

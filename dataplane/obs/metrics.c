@@ -85,6 +85,7 @@ void metric_add(struct metric *self, uint64_t more) {
 
 void metric_set(struct metric *self, int64_t value) {
     atomic_store_explicit(&self->value, value, memory_order_relaxed);
+    atomic_store_explicit(&self->retired, false, memory_order_relaxed);
 }
 
 void metric_observe(struct metric *self, uint64_t ns) {

@@ -66,6 +66,13 @@ groups:
         annotations:
           summary: "A continuous backup is {{ $value | humanizeDuration }} behind"
           runbook: docs/OPERATIONS.md#backupstalled
+      - alert: HomeBehind
+        expr: max by (home, source) (lightcone_home_lag_seconds) > 30
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Home {{ $labels.home }} is {{ $value | humanizeDuration }} behind region {{ $labels.source }}"
+          runbook: docs/OPERATIONS.md#homebehind
       - alert: ClockOff
         expr: lightcone_clock_synced == 0
         for: 5m

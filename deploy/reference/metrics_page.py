@@ -24,7 +24,9 @@ in `shards_without_leader`, so take its maximum."""),
     "clock_offset_seconds": ("Clocks and peers", "A peer's series are removed when it is decommissioned."),
     "log_sync_duration_seconds": ("Storage", "Cache lookups on the shard loop are estimated by sampling one iteration in 16."),
     "loop_turn_duration_seconds": ("Node", "The `commit` label is `unknown` except in packaged builds."),
-    "backup_lag_seconds": ("Backups and outbox", """
+    "backup_lag_seconds": ("Backups and active-active keyspaces", """
+The leader of a home's first shard exports the home's gauges. `source` is the region of another home."""),
+    "outbox_pending_messages": ("Outbox", """
 Pending messages include those awaiting a retry or not yet due, but not dead letters. Counting is limited to 1% of the
 shard loop's time, so a large backlog is reported with a delay."""),
 }

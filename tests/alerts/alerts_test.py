@@ -175,6 +175,15 @@ class IncidentTest(unittest.TestCase):
         self.addCleanup(follower.kill)
         self.ends("BackupStalled")
 
+    def test_a_home_falls_behind(self) -> None:
+        self.begin()
+        cli("keyspace", "create", "carts", "--everywhere", address=self.cluster.addresses)
+        self.nodes[2].kill()
+        self.fires("HomeBehind")
+        self.shows("HomeBehind", r"carts@region1 +serving +region3 +disconnected", r"carts@region3 +unreachable")
+        self.nodes[2].start()
+        self.ends("HomeBehind")
+
     def test_a_certificate_expires(self):
         self.begin(secure=True)
         node, pki = self.nodes[2], self.cluster.pki
@@ -190,6 +199,8 @@ class IncidentTest(unittest.TestCase):
 
     def test_dashboard_rules_and_docs_name_what_a_scrape_has(self):
         self.begin(secure=True)  # only then a node has the metric of its certificates
+        cli("--certs", str(self.cluster.root), "keyspace", "create", "carts", "--everywhere", address=self.cluster.addresses)
+        wait(lambda: "lightcone_home_lag_seconds" in page(self.nodes[0], "/metrics")[1])
         cli("--certs", str(self.cluster.root), "bench", "--op", "mixed", "--seconds", "2", "--keys", "1000", address=self.cluster.addresses)
         text = page(self.nodes[0], "/metrics")[1]
         promtool("check", "metrics", text=text)

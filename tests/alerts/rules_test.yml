@@ -79,6 +79,14 @@ tests:
     promql_expr_test:
       - {expr: &BackupStalled 'count(ALERTS{alertname="BackupStalled",alertstate="firing"})', eval_time: 6m, exp_samples: []}
       - {expr: *BackupStalled, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
+  - name: HomeBehind
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_home_lag_seconds{instance="a",home="carts@eu",source="us"}', values: '0+30x40'}
+      - {series: 'lightcone_home_lag_seconds{instance="a",home="carts@eu",source="ap"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: &HomeBehind 'count by (source) (ALERTS{alertname="HomeBehind",alertstate="firing"})', eval_time: 2m, exp_samples: []}
+      - {expr: *HomeBehind, eval_time: 4m, exp_samples: [{labels: '{source="us"}', value: 1}]}
   - name: ClockOff
     interval: 30s
     input_series:

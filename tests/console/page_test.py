@@ -41,6 +41,19 @@ class PageCase(unittest.TestCase):
         return requests
 
 
+class HomesTest(PageCase):
+    def test_the_page_shows_replication_lag(self) -> None:
+        cluster = self.enterContext(Cluster(3)).found()
+        cli("keyspace", "create", "carts", "--everywhere", address=cluster.addresses)
+        self.open(cluster.nodes[0].rpc)
+        browser.shows('[data-home="carts@region1"]', r"serving\W+[\d.]+ m?s\W+[\d.]+ m?s")
+        cluster.nodes[2].kill()
+        browser.shows('[data-home="carts@region3"]', "unreachable")
+        browser.shows('[data-home="carts@region1"]', "disconnected")
+        browser.photograph("homes")
+        self.assert_kept_to_itself()
+
+
 class DevelopmentClusterTest(PageCase):
     def lightcone(self, *words, stdin=None):
         done = subprocess.run([LIGHTCONE, "--format", "json", *map(str, words)], env=self.environment, input=stdin, capture_output=True, text=True,

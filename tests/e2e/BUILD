@@ -91,6 +91,11 @@ SLOW = {
     ],
     "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
     "delete_test": ["DeleteTest.test_space_returns_on_every_node_and_no_neighbour_notices"],
+    "homes_admin_test": [
+        "GrantTest",
+        "LossTest",
+        "MembershipTest",
+    ],
     "keyspace_test": [
         "FaultTest",
         "FullDiskTest",
@@ -183,6 +188,7 @@ exports_files(
         "backup_test.py",
         "fence_test.py",
         "homes_data_test.py",
+        "homes_admin_test.py",
         "partial_test.py",
         "queue_test.py",
         "rebuild_test.py",

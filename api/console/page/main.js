@@ -5,6 +5,7 @@ import { askWhatIsDue, beginDrawing, feed, hurry, listener } from './feed.js';
 import { span } from './format.js';
 import { drawHealth } from './health.js';
 import { drawHeatMap } from './heat_map.js';
+import { drawHomes } from './homes.js';
 import { drawNodes } from './nodes.js';
 import { drawRegions } from './regions.js';
 import { drawShards } from './shards.js';
@@ -13,7 +14,7 @@ import { drawTraffic } from './traffic.js';
 import { drawHot, drawOperations, drawOutbox, drawSlow } from './work.js';
 
 const PARTS = [drawHealth, drawNodes, drawTraffic, drawCapacity, drawKeyspaces, drawRegions, drawOperations, drawShards, drawHeatMap,
-  drawSlow, drawHot, drawOutbox];
+  drawHomes, drawSlow, drawHot, drawOutbox];
 const [pause, refresh] = ['pause', 'refresh'].map(id => document.getElementById(id));
 let paused = false;
 let failing = false;

@@ -28,6 +28,7 @@ lightcone_cc_library(
     "catalog_access_test",
     "catalog_command_test",
     "catalog_delta_test",
+    "catalog_homes_test",
     "catalog_keyspace_test",
     "catalog_range_test",
         "catalog_recover_test",

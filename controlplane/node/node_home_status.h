@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_home_status.h - the replication lag of homes, for any node that can reach them.
+// Invariants: only the leader of a home's first shard reports it. No catalog quorum is needed.
+// Ownership:  reports are copied.
+// Thread:     the shard loop.
+// See:        docs/internals/protocols/home-membership.md; tests/e2e/homes_admin_test.py
+#pragma once
+
+#include "controlplane/node/node_core.h"
+#include "txn/homes/homes_status.h"
+
+struct node_home_report {
+    struct homes_status status;
+    // By source: the age of its position, or how long the home has been waiting for a first one.
+    uint64_t lag_us[SHARD_HOMES_MAX];
+};
+
+// Returns false unless this node leads the home's first shard.
+bool node_home_status_local(struct node_core *core, uint32_t keyspace,
+                            struct node_home_report *out);
+// Returns the latest report if it was requested at or after `since_ns`, and requests another at most
+// every 100 ms. Call it in each turn while waiting.
+bool node_home_status_poll(struct node_core *core, uint32_t keyspace, uint64_t since_ns,
+                           struct node_home_report *out);
+// Returns whether this node hears no quorum of the home's first shard.
+bool node_home_is_unreachable(struct node_core *core, uint32_t keyspace);
+// Sets the metrics of the homes that this node reports, and removes those of other homes.
+void node_home_status_publish(struct node_core *core);

@@ -1,0 +1,314 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Operating active-active keyspaces: shared settings, refusals, replication lag, and adding and removing homes."""
+import concurrent.futures
+import itertools
+import json
+import tempfile
+import unittest
+from typing import Any
+
+import grpc
+
+from cluster import Cluster, cli, get, put, wait
+from scrape import page
+from secure import SecureCluster
+from stubs import pb
+
+NUMBERS = itertools.count()
+
+
+class HomesCase(unittest.TestCase):
+    """Unless a test says otherwise, node N is alone in regionN. Commands go to node 1."""
+
+    cluster: Cluster
+    options = ""
+
+    def setUp(self) -> None:
+        self.name = f"carts{next(NUMBERS)}"
+
+    def run_cli(self, line: str, via: int = 1, check: bool = True) -> Any:
+        words = f"{line} {self.options}".replace("NAME", self.name).split()
+        return cli(*words, address=self.node(via).rpc, check=check)
+
+    def ask(self, line: str, via: int = 1) -> Any:
+        return json.loads(self.run_cli(f"--format json {line}", via).stdout)
+
+    def refused(self, line: str, pattern: str, via: int = 1) -> None:
+        done = self.run_cli(line, via, check=False)
+        self.assertNotEqual(done.returncode, 0, line)
+        self.assertRegex(done.stderr, pattern.replace("NAME", self.name))
+
+    def node(self, number: int) -> Any:
+        return self.cluster.nodes[number - 1]
+
+    def node_id(self, number: int) -> int:
+        return int(next(key for key, node in self.cluster.node_ids().items() if node is self.node(number)))
+
+    def home(self, number: int) -> str:
+        return f"{self.name}@region{number}"
+
+    def homes(self, via: int = 1) -> dict[str, Any]:
+        return {home["home"]["region"]: home for home in self.ask("keyspace show NAME", via)["homes"]}
+
+    def create(self, options: str = "") -> None:
+        self.run_cli(f"keyspace create NAME --everywhere --split-at m {options}")
+        self.wait_until_streaming()
+
+    def wait_until_streaming(self) -> None:
+        wait(lambda: all(home["state"] == "serving" and all(it["link"] == "streaming" and "lag_ms" in it for it in home["sources"])
+                         for home in self.homes().values()), 60, "replication")
+
+    def write(self, number: int, key: bytes) -> None:
+        put(self.node(number), self.home(number), key, b"value")
+
+    def arrives(self, number: int, key: bytes) -> None:
+        wait(lambda: get(self.node(number), self.home(number), key) == b"value", 60, f"{key!r} in region {number}")
+
+    def emit(self, number: int) -> None:
+        request = pb.CommitRequest(keyspace=self.home(number), mutations=[pb.Mutation(emit=pb.Effect(topic="mail", key=b"z"))])
+        self.node(number).data_service.Commit(request, timeout=30)
+
+    def block(self, number: int, *others: int) -> None:
+        self.node(number).admin.DevBlock(pb.DevBlockRequest(nodes=[self.node_id(it) for it in others]), timeout=10)
+
+
+class SettingsTest(HomesCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(Cluster(3)).found()
+
+    def test_each_region_gets_a_home(self) -> None:
+        self.create("--wait")
+        for number in (1, 2, 3):
+            shards = self.ask(f"shard list {self.home(number)}")["shards"]
+            self.assertEqual([[it["node"] for it in shard["replicas"]] for shard in shards], [[self.node_id(number)]] * 2)
+        self.assertRegex(self.run_cli("keyspace show NAME").stdout, rf"{self.home(2)} +serving +region3 +streaming +\d")
+        self.assertEqual(len(self.ask("keyspace show NAME@region2")["sources"]), 2)
+        for line in ("keyspace list", "keyspace list --sizes", "keyspace list --lag"):
+            self.assertIn(self.home(3), self.run_cli(line).stdout)
+        self.run_cli("cluster settings disks.low_percent=0 disks.full_percent=0")
+        wait(lambda: self.run_cli("cluster status --check", check=False).returncode == 0, 60, "a healthy cluster")
+
+    def test_unsupported_settings_are_refused(self) -> None:
+        self.run_cli("keyspace create NAME --everywhere")
+        self.run_cli("keyspace create NAME-plain")
+        for command in ("create NAME-new --everywhere", "alter NAME", "alter NAME@region1"):
+            self.refused(f"keyspace {command} --ttl 1h", "cannot expire")
+            for option in ("--regions region2", "--leaders region2", "--read-regions region2", "--survive region"):
+                self.refused(f"keyspace {command} {option}", "stays in its own region.*--homes")
+        shard = self.ask("shard list NAME@region1")["shards"][0]["id"]
+        for line, pattern in (
+                (f"shard place {shard} --voters {self.node_id(2)}", "outside the region"),
+                ("shard list NAME", "one of its homes: NAME@"),
+                ("keyspace create NAME", "already exists"),
+                ("keyspace create NAME-new --homes region1", "requires --everywhere"),
+                ("keyspace create NAME-new --everywhere --homes region1,mars", "mars has too few nodes"),
+                (f"keyspace create {'n' * 56} --everywhere", "longer than 63 bytes"),
+                ("keyspace alter NAME --name NAME-plain --replace", "cannot replace or be replaced"),
+                ("keyspace alter NAME-plain --name NAME --replace", "cannot replace or be replaced"),
+                ("keyspace alter NAME-plain --name NAME@region1 --replace", "cannot replace or be replaced"),
+                ("keyspace alter NAME-plain --homes region1", "not active-active"),
+                ("keyspace alter NAME --homes region1 --retention 1h", "cannot be combined"),
+                ("keyspace alter NAME --homes mars --force", "last home"),
+                ("keyspace alter NAME --force", "--homes"),
+                ("keyspace delete NAME@region1", "deleted and restored together")):
+            self.refused(line, pattern)
+        for line in ("keyspace alter {} --retention 1h", "keyspace alter {} --name other", "keyspace alter {} --homes region1",
+                     "outbox topics create {} mail", "outbox topics delete {} mail", "grant add app reader {}"):
+            self.refused(line.format(self.home(1)), "specify NAME instead of NAME@region1")
+
+    def test_a_home_is_not_restored_in_place(self) -> None:
+        home = self.ask("keyspace create NAME --everywhere --homes region1,region2")["homes"][0]
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        self.run_cli(f"backup create NAME@region1 --to {folder}")
+        self.write(1, b"later")
+        for target in ("NAME", "NAME@region1", "NAME --swap"):
+            self.refused(f"backup restore {folder} --replace --into {target}", "active-active")
+        with self.assertRaisesRegex(grpc.RpcError, "cannot be restored in place"):
+            self.node(1).admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=home["id"], action=pb.FENCE_ACTION_FENCE, restore=1), timeout=30)
+        self.arrives(1, b"later")
+
+    def test_homes_are_renamed_deleted_and_restored_together(self) -> None:
+        self.create()
+        self.write(1, b"before")
+        self.run_cli("keyspace alter NAME --name NAME-new --retention 1h")
+        self.name += "-new"
+        self.assertEqual([home["retention_ms"] for home in self.homes().values()], [3600000] * 3)
+        self.assertIn(f"keyspace restore {self.name}`", self.run_cli("keyspace delete NAME").stdout)
+        self.assertNotIn(self.name, self.run_cli("keyspace list").stdout)
+        self.create()
+        self.write(1, b"successor")
+        self.arrives(2, b"successor")
+        self.refused("keyspace restore NAME", "already exists")
+        self.run_cli("keyspace restore NAME --name NAME-old")
+        self.name += "-old"
+        self.write(2, b"after")
+        for key in (b"before", b"after"):
+            self.arrives(3, key)
+        self.run_cli("keyspace delete NAME")
+        self.run_cli("keyspace erase NAME")
+        self.assertNotIn(self.name, self.run_cli("keyspace list --deleted").stdout)
+
+    def test_topics_are_shared_and_messages_are_not(self) -> None:
+        self.create("--homes region1,region2")
+        for topic in ("mail", "unused"):
+            self.run_cli(f"outbox topics create NAME {topic}")
+        self.emit(2)
+        self.refused("outbox topics delete NAME mail", "1 pending message")
+        self.refused("keyspace alter NAME --homes region1", "outbox has pending messages")
+        self.run_cli("outbox topics delete NAME unused")
+        self.run_cli("outbox topics alter NAME mail --refusals-max 7")
+        self.assertEqual([(it["keyspace"], it["refusals_max"], it["effects"]) for it in self.ask("outbox topics list NAME")["topics"]],
+                         [(self.home(1), 7, 0), (self.home(2), 7, 1)])
+        self.run_cli("outbox topics delete NAME mail --force")
+        self.assertEqual([home["topics"] for home in self.homes().values()], [[], []])
+
+
+class MembershipTest(HomesCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.cluster = self.enterContext(Cluster(3, http=True)).found()
+
+    def write_until_removed(self, writer: int, written: list[bytes]) -> None:
+        for count in itertools.count():
+            key = b"%c%d-%d" % (b"az"[writer % 2], writer, count)
+            try:
+                self.write(2, key)
+            except grpc.RpcError:
+                return
+            written.append(key)
+
+    def test_a_removal_under_load_loses_nothing(self) -> None:
+        self.create("--homes region2")
+        self.write(2, b"early")
+        self.run_cli("keyspace alter NAME --homes region1,region2")
+        self.arrives(1, b"early")
+        written: list[bytes] = []
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        self.addCleanup(self.node(2).kill)  # stops the writers after a failure
+        writers = [pool.submit(self.write_until_removed, writer, written) for writer in range(4)]
+        wait(lambda: len(written) > 100)
+        self.run_cli("keyspace alter NAME --homes region1,region3")
+        for writer in writers:
+            writer.result()
+        self.assertEqual([key for key in written if get(self.node(1), self.home(1), key) is None], [])
+        self.arrives(3, written[-1])
+        self.refused("keyspace restore NAME@region2", "no keyspace")
+        self.run_cli("keyspace alter NAME --homes region1,region2,region3")
+        self.assertEqual(self.homes()["region2"]["home"]["number"], 3)
+        self.arrives(2, written[-1])
+
+    def test_a_home_with_unreplicated_commits_stays(self) -> None:
+        self.create("--homes region2,region3")
+        self.run_cli(f"shard transfer 1 --to {self.node_id(1)}")
+        self.block(2, 3)
+        self.write(2, b"stranded")
+        self.refused("keyspace alter NAME --homes region3", "no remaining home has all its commits")
+        self.write(2, b"reopened")
+        self.block(2)
+        self.arrives(3, b"stranded")
+
+    def test_both_sides_of_a_partition_report_it(self) -> None:
+        self.create()
+        self.block(3, 1, 2)
+        series = f'lightcone_home_lag_seconds{{home="{self.home(3)}",source="region1"}} '
+
+        def exported() -> list[float]:
+            return [float(line.removeprefix(series)) for line in page(self.node(3), "/metrics")[1].splitlines() if line.startswith(series)]
+        wait(lambda: exported() > [5], 60, "growing lag")
+        inside = self.homes(via=3)
+        self.assertEqual([inside[f"region{number}"]["state"] for number in (1, 2, 3)], ["unreachable", "unreachable", "serving"])
+        self.assertGreater(max(it["lag_ms"] for it in inside["region3"]["sources"]), 4000)
+        self.assertRegex(self.run_cli("keyspace show NAME").stdout, rf"{self.home(3)} +unreachable")
+        self.refused("keyspace alter NAME --homes region1,region2", "quorum of the catalog", via=3)
+        self.refused("keyspace alter NAME --homes region1,region2", "region3.*unreachable.*--force")
+        self.refused("keyspace delete NAME", "region3 is unreachable.*--force")
+        wait(lambda: "replication lag of home" in self.run_cli("cluster status", check=False).stdout, 90, "a health finding")
+        self.run_cli("keyspace delete NAME --force")
+        self.write(3, b"unaware")
+        self.block(3)
+        wait(lambda: not exported(), 60, "the end of the series")
+        self.run_cli("keyspace restore NAME")
+        self.arrives(1, b"unaware")
+        wait(exported, 60, "the series")
+
+    def test_a_home_that_was_given_up_never_returns(self) -> None:
+        self.create()
+        self.write(3, b"kept")
+        self.arrives(1, b"kept")
+        self.block(3, 1, 2)
+        self.write(3, b"lost")
+        self.run_cli("keyspace alter NAME --homes region1,region2 --force")
+        self.block(3)
+        wait(lambda: "node.erased" in self.node(3).log_text(), 60, "the erasure")
+        self.run_cli("keyspace alter NAME --homes region1,region2,region3")
+        self.arrives(3, b"kept")
+        self.write(3, b"new")
+        self.arrives(1, b"new")
+        self.assertEqual([get(self.node(number), self.home(number), b"lost") for number in (1, 3)], [None, None])
+
+    def test_a_rebuilt_cluster_detaches_its_homes(self) -> None:
+        self.create()
+        self.write(2, b"kept")
+        self.arrives(1, b"kept")
+        recover = f"cluster unsafe-recover --gone {self.node_id(2)},{self.node_id(3)}"
+        self.node(2).kill()
+        self.node(3).kill()
+        wait(lambda: self.run_cli(recover, check=False).returncode == 0, 60, "a plan")
+        self.run_cli(f"{recover} --confirm {self.ask(recover)['token']} --force --reason fire")
+        self.refused("keyspace alter NAME --homes region1", "unsafe recovery")
+        self.run_cli("keyspace alter NAME --homes region1 --force")
+        self.assertEqual([home["state"] for home in self.homes().values()], ["detached"])
+        self.refused("keyspace alter NAME --homes region1,region2", "copy the data to a new")
+        self.arrives(1, b"kept")
+        self.write(1, b"new")
+
+
+class LossTest(HomesCase):
+    def test_a_lost_region_is_replaced(self) -> None:
+        self.cluster = self.enterContext(Cluster(4)).found()
+        self.create("--homes region2,region1")
+        self.write(2, b"kept")
+        self.arrives(1, b"kept")
+        lost = self.node_id(2)
+        self.node(2).kill()
+        self.refused(f"shard unsafe-recover --gone {lost}", "other homes would delete.*--force")
+        self.run_cli("keyspace alter NAME --homes region1,region4 --force")
+        self.run_cli(f"node decommission {lost} --wait")
+        self.arrives(4, b"kept")
+        self.wait_until_streaming()
+        self.assertEqual(len(self.ask("keyspace create NAME-next --everywhere")["homes"]), 3)
+
+
+class VersionTest(HomesCase):
+    def test_an_older_cluster_creates_nothing(self) -> None:
+        self.cluster = self.enterContext(Cluster(1, extra="dev_max_cluster_version: 10")).found()
+        self.refused("keyspace create NAME --everywhere", "cluster version 11.*cluster upgrade")
+        with self.assertRaisesRegex(grpc.RpcError, "active-active keyspace requires cluster version 11"):
+            self.node(1).admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name=self.name, everywhere=True), timeout=30)
+        self.assertEqual(self.ask("keyspace list")["keyspaces"], [])
+
+
+class GrantTest(HomesCase):
+    def test_a_grant_holds_in_present_and_future_homes(self) -> None:
+        cluster = self.cluster = self.enterContext(SecureCluster(3)).found()
+        root, app = f"--certs {cluster.root}", f"--certs {cluster.pki.client('app')}"
+        self.options = root
+        self.create("--homes region1,region2")
+        self.run_cli("keyspace create NAME-other --everywhere")
+        self.run_cli("grant add app writer NAME --prefix app/")
+        self.run_cli("keyspace alter NAME --homes region2,region3")
+        self.assertEqual([it["keyspace"] for it in self.ask("grant list")["grants"]], [self.name])
+        self.options = app
+        for name in ("NAME", "NAME@region2", "NAME@region3"):
+            self.run_cli(f"kv put {name} app/1 value")
+            self.refused(f"kv put {name} other/1 value", "grant")
+        self.assertEqual([it["name"] for it in self.ask("keyspace list")["keyspaces"]], [self.home(2), self.home(3)])
+        self.options = root
+        self.run_cli("grant remove app")
+        self.options = app
+        self.refused("kv put NAME@region3 app/1 value", "grant")
+
+
+if __name__ == "__main__":
+    unittest.main()
