@@ -11,6 +11,7 @@
 #include "api/node/node_internal.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_operations.h"
+#include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"
@@ -548,7 +549,10 @@ void node_stop(struct node *self) {
 void node_destroy(struct node *self) {
     ASSERT(self->loop == NULL || self->stopping);
     node__sweep_end(self);
-    if (self->core != NULL) { node_core_destroy(self->core); }
+    if (self->core != NULL) {
+        (void)node_stored_catalog_save(self->core);  // closing the store flushes it
+        node_core_destroy(self->core);
+    }
     pool_destroy(self->reads.pool);
     if (self->log != NULL) { raftlog_destroy(self->log); }
     worker_destroy(self->log_writer);

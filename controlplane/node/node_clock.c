@@ -88,11 +88,19 @@ static void release_mark(struct node_core *self) {
     mark->withheld = HLC_ZERO;
 }
 
+static void note_jump(struct node_core *self, uint64_t before_us) {
+    if (self->config.clock_floor.v == 0 || self->time.time_us <= before_us) { return; }
+    self->retain.jump_us += self->time.time_us - before_us;
+    self->retain.jumped_ns = outer_now(self);
+}
+
 void node_core__clock_judge(struct node_core *self) {
     const uint64_t before_us = core_wall(self);  // first, since a step voids the measurements
     const uint64_t now_ns = outer_now(self);
     self->skew_state = hlc_skew_judge(&self->skew, now_ns);
+    const bool lagged = !self->time.was_confirmed;
     hlc_time_judge(&self->time, &self->skew, now_ns);
+    if (lagged) { note_jump(self, before_us); }
     publish_time(self);
     if (self->mark.withheld.v != 0) { release_mark(self); }
     if (self->mark.stored.v != 0 && self->time.time_us > before_us + self->config.clock_doubt_us) {
@@ -109,7 +117,9 @@ struct node_clock_status node_core_clock_status(const struct node_core *self) {
 bool node_core_clock_trust(struct node_core *self) {
     node_core__skew_turn(self, true);
     if (self->skew_state == HLC_SKEW_QUARANTINED) { return false; }
+    const uint64_t before_us = self->time.time_us;
     hlc_time_trust(&self->time);
+    note_jump(self, before_us);
     node_core__skew_turn(self, true);
     return true;
 }

@@ -10,6 +10,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -276,6 +277,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     uint64_t incarnation = 0;
     enum status st = node_core__group_load(self, &incarnation, err);
     if (st != STATUS_OK) { goto fail; }
+    node_stored_catalog_load(self);
     node_core__operations_init(self);
     create_table(self);
     node_core__disk_init(self);
@@ -495,7 +497,8 @@ uint64_t node_core_support_wanted(struct node_core *self) {
 
 bool node_core_flush_begin(struct node_core *self) {
     apply_flush_begin(self->apply);
-    return replica_table_flush_begin(self->table);
+    const bool saved = node_stored_catalog_save(self);
+    return replica_table_flush_begin(self->table) || saved;
 }
 
 void node_core_flush_done(struct node_core *self, bool flushed) {

@@ -3,7 +3,7 @@
 // replica of it lives here.
 //
 // The founders are the group only until the catalogue says otherwise. Whether this node is a member
-// stands in its raft log, since a node that is none keeps no catalogue over a restart.
+// stands in its raft log, since a stored copy of the catalog may be older.
 
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"

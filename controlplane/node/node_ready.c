@@ -5,6 +5,7 @@
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/array.h"
+#include "dataplane/base/mutant.h"
 
 // A shard without a majority cannot catch up, and no restart of another node makes it worse.
 static bool is_back(const struct node_core *core, const struct shard_descriptor *shard) {
@@ -24,12 +25,31 @@ static bool replicas_are_back(struct node_ready *self, const struct node_core *c
     return true;
 }
 
+// A load balancer must keep sending requests to an isolated region.
+static bool serves_isolated_home(struct node_core *core) {
+    const struct shard_descriptor *group = catalog_shard(core->catalog, SHARD_CATALOG);
+    if (group == NULL || !node_health_is_lost(core, group) || MUTANT(ISOLATED_NOT_READY)) {
+        return false;
+    }
+    struct node_hearing hearing;
+    node_health_hearing(core, &hearing);
+    for (uint32_t i = 0; i < catalog_shard_count(core->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, i);
+        if (shard_key_is_in_home(bytes_slice(shard->start)) &&
+            node_health_is_led(core, &hearing, shard)) {
+            return node_core_is_current(core);
+        }
+    }
+    return false;
+}
+
 static bool is_done(struct node_ready *self, struct node_core *core) {
     switch (self->step) {
     case NODE_READY_IDENTITY:
         return core != NULL;
     case NODE_READY_CATALOG:
-        return core->registered && node_core_is_confirmed_current(core);
+        return (core->registered && node_core_is_confirmed_current(core)) ||
+               serves_isolated_home(core);
     case NODE_READY_CLOCK:
         return node_core_may_coordinate(core, NULL);
     case NODE_READY_REPLICAS:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_ready.h - whether a node that has started is back, so that the next one may be stopped.
-// Invariants: once ready, it stays so; a node that reaches no other never becomes ready.
+// Invariants: once ready, it stays so; without a catalog quorum, a node becomes ready only if it
+//             can serve a home.
 // Ownership:  reads the core; the caller owns the struct, which begins zeroed.
 // Thread:     the shard loop.
 // See:        docs/how-to/monitoring.md "Probes"; tests/e2e/probes_test.py

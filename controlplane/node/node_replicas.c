@@ -118,6 +118,31 @@ static void refuse_replica(struct node_core *self, struct shard_id shard) {
     self->refused[self->refused_count++] = shard;
 }
 
+// The routing map is not stored, and without a quorum the catalog cannot record a split or a merge.
+// The right half of a split is already open (place_ranged).
+static void route_unreported(struct node_core *self, const struct shard_descriptor *at) {
+    const struct replica *replica = replica_table_find(self->table, at->id);
+    if (replica == NULL || replica_descriptor(replica)->epoch <= at->epoch ||
+        !env_has_version(self->config.env, CLUSTER_VERSION_STORED_CATALOG) ||
+        MUTANT(UNREPORTED_NOT_ROUTED)) {
+        return;
+    }
+    struct shard_map *map = catalog_shard_map(self->catalog);
+    const struct shard_descriptor *next = shard_map_find(map, bytes_slice(at->end));
+    if (next != NULL && !shard_id_equal(next->id, at->id) &&
+        shard_descriptor_contains(replica_descriptor(replica), bytes_slice(at->end))) {
+        participant_on_absorbed(self->participant, at->id, next->id);
+    }
+    for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
+        const struct shard_descriptor *here = replica_descriptor(replica_table_at(self->table, i));
+        if (here->epoch > at->epoch && here->replica_count > 0 &&
+            !shard_descriptor_is_empty(here) &&
+            shard_descriptor_contains(at, bytes_slice(here->start))) {
+            (void)shard_map_put(map, here);
+        }
+    }
+}
+
 static void open_replica(struct node_core *self, const struct shard_descriptor *at,
                          uint64_t incarnation) {
     if (is_refused(self, at->id) || replica_table_is_retiring(self->table, at->id)) { return; }
@@ -259,6 +284,7 @@ void node_core__place_replicas(struct node_core *self) {
         const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
         if (at->map_version <= seen) { continue; }
         place_replica(self, at);
+        if (seen == 0) { route_unreported(self, at); }
         node_core__recover_here(self, at);
         node_core__watch(self, at->id);
     }

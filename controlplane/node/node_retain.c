@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Proposes FRONTIER for the shards that this node leads. It is the one place where a clock decides
-// what is forgotten, so a node whose clock is in doubt proposes none.
+// what is forgotten, so a node whose time is unconfirmed proposes it only for homes.
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 
 #include <utlist.h>
 
@@ -69,11 +71,22 @@ static void propose(struct node_core *self, struct replica *replica, struct hlc_
     buf_deinit(&payload);
 }
 
+// What a home committed on lagging time is younger than its timestamps say.
+static uint64_t recent_jump_us(const struct node_core *self, uint64_t retention_us) {
+    const uint64_t since_us = (env_now(self->config.env) - self->retain.jumped_ns) / 1000;
+    return since_us < retention_us && !MUTANT(JUMP_AGES_HISTORY) ? self->retain.jump_us : 0;
+}
+
 static void look_at(struct node_core *self, struct replica *replica, uint64_t wall_us) {
     const struct shard_descriptor *shard = replica_descriptor(replica);
     struct hlc_ts want;
     if (!replica_is_ready(replica) || shard_descriptor_is_empty(shard)) { return; }
     const uint64_t retention_us = node_core__retention_us(self, bytes_slice(shard->start));
+    if (shard_key_is_in_home(bytes_slice(shard->start)) && !MUTANT(HOME_KEEPS_GARBAGE)) {
+        wall_us -= min_u64(wall_us, recent_jump_us(self, retention_us));
+    } else if (!self->time.confirmed) {
+        return;
+    }
     if (apply_frontier_due(self->apply, shard->id, wall_us, retention_us, &want) &&
         may_propose(self, shard->id)) {
         // Neither writes nor expiries pull the frontier into the retention period.
@@ -91,8 +104,9 @@ void node_core__retain_on_time(void *ctx) {
     node_core__schedule(self, NODE_TASK_RETAIN, now_ns + LOOK_NS);
     node_core__skew_turn(self, true);  // after a pause, the last check of the clock is stale
     const uint64_t wall_us = node_core_wall_us(self);
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_RETENTION) || !self->time.confirmed ||
-        !node_core_may_coordinate(self, why) || !node_core_is_current(self)) {
+    const uint32_t gate = self->time.confirmed ? CLUSTER_VERSION_RETENTION : CLUSTER_VERSION_HOMES;
+    if (!env_has_version(self->config.env, gate) || !node_core_may_coordinate(self, why) ||
+        !node_core_is_current(self)) {
         return;
     }
     const uint32_t count = replica_table_count(self->table);

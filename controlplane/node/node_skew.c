@@ -17,6 +17,7 @@
 
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
@@ -134,6 +135,29 @@ static void tell(const struct node_core *self, enum hlc_skew_state before) {
              LOG_STR("why", hlc_skew_reason(&self->skew, reason)));
 }
 
+static bool hears_sound_clock(const struct node_core *self) {
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        const struct operations_health health = node_core_health_of(self, self->heard[i].node);
+        if (health.boot != 0 && health.sickness != OPERATIONS_SICK_CLOCK) { return true; }
+    }
+    return false;
+}
+
+static bool hosts_home(const struct node_core *self) {
+    for (uint32_t i = replica_table_count(self->table); i > 0; i--) {
+        const struct replica *replica = replica_table_at(self->table, i - 1);
+        if (shard_key_is_in_home(bytes_slice(replica_descriptor(replica)->start))) { return true; }
+    }
+    return false;
+}
+
+// Where all reachable nodes are in doubt, yielding helps no shard, and interrupts the homes.
+static bool yields_leadership(const struct node_core *self) {
+    if (self->skew_state == HLC_SKEW_QUARANTINED) { return true; }
+    return self->hlc.in_doubt &&
+           (hears_sound_clock(self) || !hosts_home(self) || MUTANT(YIELDS_TO_DOUBT));
+}
+
 void node_core__skew_turn(struct node_core *self, bool due) {
     if (!due && !self->skew_dirty) { return; }
     const uint64_t now_ns = env_now(self->config.env);
@@ -142,7 +166,7 @@ void node_core__skew_turn(struct node_core *self, bool due) {
     const enum hlc_skew_state before = self->skew_state;
     const bool was_in_doubt = node_core_clock_status(self).in_doubt;
     node_core__clock_judge(self);
-    const bool isolated = self->skew_state == HLC_SKEW_QUARANTINED || self->hlc.in_doubt;
+    const bool isolated = yields_leadership(self);
     self->support.reluctant = isolated;
     if (self->skew_state != before && self->skew.peer_count > 0) { tell(self, before); }
     if (node_core_clock_status(self).in_doubt && !was_in_doubt) {

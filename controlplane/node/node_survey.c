@@ -192,7 +192,8 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
             note(deleted ? &self->deleted : &self->leaderless, shard->id);
         }
         const struct replica *replica = replica_table_find(core->table, shard->id);
-        if (in_doubt && wanted > 0 && replica != NULL && replica_is_leader(replica)) {
+        if (in_doubt && !shard_key_is_in_home(bytes_slice(shard->start)) && wanted > 0 &&
+            replica != NULL && replica_is_leader(replica)) {
             note(&self->in_doubt, shard->id);
         }
         if (wanted > 0 && replica != NULL && replica_is_leader(replica)) {

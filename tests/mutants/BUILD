@@ -40,6 +40,7 @@ TABLE = [
     "//tests/libraries:admin_failover_test.py",
     "//tests/libraries:fixtures",
     "//tests/sim:confirmed_time_test",
+    "//tests/sim:isolation_test",
     "//tests/sim:snapshot_slots_test",
     "//tests/sim:fence_test",
     "//tests/sim:fleet_test",

@@ -380,6 +380,19 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "isolation_test",
+    srcs = ["isolation_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
+        "//dataplane/replica",
+    ],
+)
+
+lightcone_cc_test(
     name = "outage_reads_test",
     srcs = ["outage_reads_test.c"],
     visibility = ["//tests/mutants:__pkg__"],

@@ -18,6 +18,8 @@ lightcone_cc_library(
         "apply_fence.h",
         "apply_filter.c",
         "apply_flatten.c",
+        "apply_gaps.c",
+        "apply_gaps.h",
         "apply_garbage.h",
         "apply_home.c",
         "apply_home.h",

@@ -14,6 +14,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
 #include "txn/apply/apply_warm.h"
@@ -52,8 +53,7 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     if (entry->kind == LOG_ENTRY_COMMAND) { apply__command(self, shard, entry, out); }
     // Only now: if evaluating wrote the batch, the store must say that this entry is still to come.
     shard->applied = entry->index;
-    shard->timestamp = hlc_larger(shard->timestamp, entry->timestamp);
-    self->largest = hlc_larger(self->largest, entry->timestamp);
+    apply__advance(self, shard, entry->timestamp);
     apply__journal_expire(self, shard);
     apply__mark_dirty(self, shard);
     if (self->touched.full || engine_batch_size(self->batch) > BATCH_SIZE_MAX) {

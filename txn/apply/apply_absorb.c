@@ -9,6 +9,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_fence.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
 
@@ -150,11 +151,22 @@ static void list_space(struct apply_shard *shard, const struct apply_space *spac
     shard->closed[shard->closed_count++] = *space;
 }
 
+// Returns the shard whose outcomes have aged further. Replicas may have deleted by its clock.
+static const struct apply_shard *further_aged(const struct pair *self) {
+    return hlc_before(apply__aging(self->apply, self->left, self->now),
+                      apply__aging(self->apply, self->right, self->now))
+               ? self->right
+               : self->left;
+}
+
 // The batch holds only ids that were prepared, so the store knows the largest id of each space.
 static void join_spaces(const struct pair *self) {
     apply__space_close(self->apply, self->left);
     apply__space_close(self->apply, self->right);
-    struct bytes *lineage = apply__lineage_join(self->left, self->right, self->now);
+    const struct hlc_ts aging = MUTANT(ABSORB_AGES_OUTCOMES)
+                                    ? self->now
+                                    : apply__aging(self->apply, further_aged(self), self->now);
+    struct bytes *lineage = apply__lineage_join(self->left, self->right, aging);
     bytes_unref(self->left->lineage);
     self->left->lineage = lineage;
     for (uint32_t i = 0; i < self->right->closed_count; i++) {
@@ -168,6 +180,7 @@ static void join_held(const struct pair *self) {
     const struct command_held *right = &self->right->held;
     if (!MUTANT(ABSORB_KEEPS_GC)) { held->gc = hlc_larger(held->gc, right->gc); }
     held->merged = self->now;
+    held->gaps = apply__gaps_at(self->apply, further_aged(self), self->now);
     apply__pins_absorb(held, right);
     apply__journal_absorb(self->apply, self->left, self->right, self->now);
     apply__fence_absorb(&held->fence, &right->fence);
@@ -177,7 +190,7 @@ static void join_held(const struct pair *self) {
 static struct apply_horizon lower_horizon(struct apply_horizon a, struct apply_horizon b) {
     if (MUTANT(ABSORB_KEEPS_HORIZON)) { return a; }
     return (struct apply_horizon){hlc_smaller(a.gc, b.gc), hlc_smaller(a.timestamp, b.timestamp),
-                                  true};
+                                  true, hlc_smaller(a.aging, b.aging)};
 }
 
 // Until the next flush, a crash brings both shards back. A sweep finds the expiry times again.

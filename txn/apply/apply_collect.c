@@ -6,6 +6,7 @@
 // the end of a pass each shard drops the closed spaces from its list in which it needed nothing.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -22,17 +23,18 @@ struct found {
 
 // Returns whether it counts for a later entry of the shard.
 static bool counts(struct apply *self, const struct apply_shard *shard, const struct found *found) {
+    const struct hlc_ts now = apply__aging(self, shard, shard->timestamp);
     struct hlc_ts ended = HLC_MAX;
     if (found->kind == APPLY_LOCAL_TXN) {
         struct apply_record record;
         if (apply__record_decode(found->value, &record) != STATUS_OK) { return true; }
         apply__record_place(shard, &record);
-        if (apply__record_is_dead(self->kept_us, &record, shard->timestamp)) { return false; }
+        if (apply__record_is_dead(self->kept_us, &record, now)) { return false; }
         if (record.state != COMMAND_TXN_PREPARED) { ended = record.ended; }
     } else {
         struct command_outcome outcome;
         if (apply__outcome_decode(found->value, &outcome) != STATUS_OK) { return true; }
-        if (apply__is_old(self->kept_us, outcome.timestamp, shard->timestamp)) { return false; }
+        if (apply__is_old(self->kept_us, outcome.timestamp, now)) { return false; }
         ended = outcome.timestamp;
     }
     if (hlc_before(ended, self->collect_least)) { self->collect_least = ended; }

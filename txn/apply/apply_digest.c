@@ -16,6 +16,7 @@
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_export.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 
 enum {
@@ -58,7 +59,8 @@ static uint64_t fence_digest(const struct command_fence *fence) {
 
 static uint64_t held_digest(const struct command_held *held) {
     uint64_t digest = held->gc.v + held->journal.after.v + held->journal.imported.v +
-                      held->journal.moved.v + held->merged.v + held->ceded;
+                      held->journal.moved.v + held->merged.v + held->ceded + held->gaps.older_us +
+                      held->gaps.newer_us + held->gaps.due.v;
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         digest = hash64_u64(hash64_u64(hash64_u64(digest + pin->id) + pin->at.v) + pin->until.v);
@@ -78,7 +80,7 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     ASSERT(shard->digest == NULL);
     shard->digest = state;
     state->shard = shard;
-    state->age = apply__age_of(self, shard, shard->timestamp);
+    state->age = apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
     (void)bytes_ref(state->age.start);
     (void)bytes_ref(state->age.end);
     apply__span_cursors(self, shard, &state->spans, state->cursors);

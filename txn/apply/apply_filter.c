@@ -10,6 +10,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 
 #include <stdatomic.h>
@@ -180,11 +181,11 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     ASSERT(!hlc_before(shard->held.gc, horizon.gc));
     ASSERT(!hlc_before(shard->timestamp, horizon.timestamp));
     if (MUTANT(FILTER_UNFLUSHED) && horizon.gc.v != 0) { horizon.gc = shard->held.gc; }
-    if (MUTANT(OUTCOMES_UNFLUSHED)) { horizon.timestamp = shard->timestamp; }
-    struct apply__age age = apply__age_of(self, shard, horizon.timestamp);
+    if (MUTANT(OUTCOMES_UNFLUSHED)) { horizon.aging = horizon.timestamp = shard->timestamp; }
+    struct apply__age age = apply__age_of(self, shard, horizon.aging);
     // An outcome that won a merge may expire before the one that lost, which must stay hidden.
     if (shard->lineage != NULL && !MUTANT(FILTER_IGNORES_MERGE) &&
-        !apply__is_old(self->kept_us, apply__lineage_merges(shard->lineage).latest, age.now)) {
+        !apply__is_old(self->kept_us, shard->held.merged, age.now)) {
         age.now = HLC_ZERO;
     }
     for (uint32_t i = 0; i < shard->closed_count; i++) {
@@ -217,7 +218,8 @@ void apply_flush_begin(struct apply *self) {
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!it->hollow) {
             it->garbage.flushing =
-                (struct apply_horizon){it->held.gc, it->timestamp, it->closed_count > 0};
+                (struct apply_horizon){it->held.gc, it->timestamp, it->closed_count > 0,
+                                       apply__aging(self, it, it->timestamp)};
         }
     }
 }

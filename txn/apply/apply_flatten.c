@@ -3,6 +3,7 @@
 // there. Instead the shard copies the results to its open space, as a snapshot would, and then
 // drops all its closed spaces at once. It waits until most have expired, unless merges pile up.
 #include "dataplane/base/mark.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -13,9 +14,9 @@ static const uint8_t kinds[KIND_COUNT] = {APPLY_LOCAL_OUTCOME, APPLY_LOCAL_TXN};
 // A staged snapshot holds only what differs from the open space, which must therefore not change.
 static bool is_due(const struct apply *self, const struct apply_shard *shard) {
     if (shard->lineage == NULL || shard->staged || shard->held.ceded) { return false; }
-    const struct apply_lineage_merges merges = apply__lineage_merges(shard->lineage);
-    return merges.count > MERGES_MAX ||
-           apply__is_old(self->kept_us, merges.latest, shard->timestamp);
+    return apply__lineage_merges(shard->lineage) > MERGES_MAX ||
+           apply__is_old(self->kept_us, shard->held.merged,
+                         apply__aging(self, shard, shard->timestamp));
 }
 
 static bool may_be_closed(const struct apply_shard *shard, struct txn_id txn) {
@@ -29,7 +30,8 @@ static bool may_be_closed(const struct apply_shard *shard, struct txn_id txn) {
 static bool copy_some(struct apply *self, struct apply_shard *shard, uint32_t *budget) {
     struct apply_flattening *progress = &shard->flattening;
     const uint8_t kind = kinds[progress->kinds_done];
-    const struct apply__age age = apply__age_of(self, shard, shard->timestamp);
+    const struct apply__age age =
+        apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
     uint8_t first[APPLY_OUTCOME_KEY_SIZE];
     struct engine_cursor *cursor = apply__space_cursor_with_gaps(self, shard, kind);
     for (engine_cursor_seek(cursor, apply__space_key(kind, shard->space, progress->next, first));

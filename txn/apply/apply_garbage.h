@@ -12,7 +12,8 @@
 struct apply_horizon {
     struct hlc_ts gc;
     struct hlc_ts timestamp;
-    bool has_closed;  // it lists closed spaces
+    bool has_closed;      // it lists closed spaces
+    struct hlc_ts aging;  // see apply_gaps.h
 };
 
 // What this store knows of a shard's garbage. No part of the state: replicas differ in it.

@@ -3,6 +3,7 @@
 // id that has an outcome keeps it.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_journal.h"
 
 #include <string.h>
@@ -22,7 +23,7 @@ static void import_effect(struct apply *self, const struct apply_shard *shard,
 static void import_outcome(struct apply *self, const struct apply_shard *shard,
                            const struct command_fact *fact, struct hlc_ts now) {
     struct apply__lookup lookup = {APPLY_LOCAL_OUTCOME, fact->txn, 0};
-    const struct apply__age age = apply__age_of(self, shard, now);
+    const struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, now));
     if (apply__is_old(self->kept_us, fact->created, now) ||
         (apply__space_get(self, shard, &lookup, &self->scratch) == STATUS_OK &&
          !apply__is_forgotten(&age, APPLY_LOCAL_OUTCOME, buf_slice(&self->scratch)))) {

@@ -269,6 +269,9 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
 void apply__held_load(struct apply *self, struct apply_shard *shard);
 // Adds their record to the batch.
 void apply__held_put(struct apply *self, const struct apply_shard *shard);
+// The same, even if the record is empty, for the entry at `timestamp`.
+void apply__held_store(struct apply *self, const struct apply_shard *shard,
+                       struct hlc_ts timestamp);
 // Gives the right half those of the left one, in the batch.
 void apply__held_split(struct apply *self, const struct apply_shard *left,
                        struct apply_shard *right);

@@ -145,11 +145,10 @@ void apply__lineage_push(struct bytes **lineage, uint64_t space) {
 
 // --- Reading ---
 
-struct apply_lineage_merges apply__lineage_merges(const struct bytes *lineage) {
-    struct apply_lineage_merges merges = {0};
+uint32_t apply__lineage_merges(const struct bytes *lineage) {
+    uint32_t merges = 0;
     for (struct steps it = steps_of(bytes_slice(lineage)); next_step(&it);) {
-        merges.count += it.step.joins;
-        merges.latest = hlc_larger(merges.latest, it.step.join.at);
+        merges += it.step.joins;
     }
     return merges;
 }

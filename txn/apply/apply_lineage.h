@@ -19,11 +19,7 @@ struct bytes *apply__lineage_join(const struct apply_shard *left, const struct a
 // Adds a space that hides all earlier ones.
 void apply__lineage_push(struct bytes **lineage, uint64_t space);
 
-struct apply_lineage_merges {
-    uint32_t count;
-    struct hlc_ts latest;
-};
-struct apply_lineage_merges apply__lineage_merges(const struct bytes *lineage);
+uint32_t apply__lineage_merges(const struct bytes *lineage);
 
 // What one closed space holds of an id.
 struct apply_stored {

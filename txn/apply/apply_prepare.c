@@ -8,6 +8,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_fence.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 
 void apply__answer(struct apply *self, const struct command_txn_answer *answer) {
@@ -181,7 +182,8 @@ void apply__prepare(struct apply *self, struct apply_shard *shard, const struct 
     }
     struct command_txn_answer answer;
     if (!known_already(self, shard, &prepare, entry->timestamp, &answer)) {
-        if (apply__is_old(self->kept_us, prepare.begin, entry->timestamp)) {
+        if (apply__is_old(self->kept_us, prepare.begin,
+                          apply__aging(self, shard, entry->timestamp))) {
             MARK("apply.prepare_below_horizon");
             answer = (struct command_txn_answer){.state = COMMAND_TXN_ABORTED,
                                                  .reason = COMMAND_REASON_HORIZON};

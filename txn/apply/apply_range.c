@@ -16,6 +16,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_merge.h"
 #include "txn/apply/apply_absorb.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -325,8 +326,7 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
     ASSERT(!left->hollow && order->entry->index == left->applied + 1);
     *out = (struct apply_result){.status = judge(left, order)};
     left->applied = order->entry->index;
-    left->timestamp = hlc_larger(left->timestamp, order->entry->timestamp);
-    self->largest = hlc_larger(self->largest, left->timestamp);
+    apply__advance(self, left, order->entry->timestamp);
     apply__mark_dirty(self, left);
     if (out->status != STATUS_OK) { return; }
     ASSERT_SLOW(overlaps_no_other(self, left));

@@ -12,6 +12,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -166,7 +167,8 @@ enum status apply__record_find(struct apply *self, struct apply_shard *shard, st
     if (!touched || !apply_decided_record(&self->decided, txn, &record)) {
         st = record_get(self, shard, txn, &record);
     }
-    if (st == STATUS_OK && apply__record_is_dead(self->kept_us, &record, now)) {
+    if (st == STATUS_OK &&
+        apply__record_is_dead(self->kept_us, &record, apply__aging(self, shard, now))) {
         MARK("apply.record_too_old");
         st = STATUS_NOT_FOUND;
     }

@@ -13,6 +13,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
 
@@ -191,7 +192,8 @@ static void on_abort(struct resolving *self, bool probe) {
     }
     const bool already = self->recorded && self->order == 0;
     const bool below_horizon =
-        !self->recorded && apply__is_old(self->apply->kept_us, self->item->begin, self->now);
+        !self->recorded && apply__is_old(self->apply->kept_us, self->item->begin,
+                                         apply__aging(self->apply, self->shard, self->now));
     const bool skips = probe && MUTANT(TOMBSTONE_SKIPPED);
     if (!already && !below_horizon && !skips) {
         MARK("apply.tombstone");

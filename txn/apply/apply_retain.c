@@ -25,7 +25,8 @@ enum {
 
 // --- The record ---
 
-static void put_held(struct apply *self, const struct apply_shard *shard, struct hlc_ts timestamp) {
+void apply__held_store(struct apply *self, const struct apply_shard *shard,
+                       struct hlc_ts timestamp) {
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     struct buf value;
     struct codec_writer w;
@@ -43,9 +44,9 @@ static void put_held(struct apply *self, const struct apply_shard *shard, struct
 
 void apply__held_put(struct apply *self, const struct apply_shard *shard) {
     if (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.journal.imported.v != 0 ||
-        shard->held.ceded || shard->held.merged.v != 0 ||
+        shard->held.ceded || shard->held.merged.v != 0 || shard->held.gaps.older_us != 0 ||
         command_fence_is_used(&shard->held.fence)) {
-        put_held(self, shard, HLC_ZERO);
+        apply__held_store(self, shard, HLC_ZERO);
     }
 }
 
@@ -80,6 +81,7 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
     apply__fence_split(&left->held.fence, &right->held.fence);
     right->held.gc = left->held.gc;
     right->held.merged = left->held.merged;
+    if (!MUTANT(GAPS_NOT_SPLIT)) { right->held.gaps = left->held.gaps; }
     right->held.journal = left->held.journal;
     right->held.journal.moved = left->held.merged;
     if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
@@ -226,7 +228,7 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
     }
     check_frontier(held, before, entry);
     apply__journal_follow_pins(self, shard, entry->timestamp);
-    put_held(self, shard, entry->timestamp);
+    apply__held_store(self, shard, entry->timestamp);
 }
 
 // --- Looking ---

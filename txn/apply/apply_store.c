@@ -21,6 +21,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 
 #define uthash_malloc(size)  mem_alloc(size)
@@ -291,7 +292,8 @@ enum status apply__outcome_find(struct apply *self, struct shard_id shard, struc
     if (!touched || !apply_decided_outcome(&self->decided, txn, out)) {
         st = outcome_get(self, shard, txn, out);
     }
-    if (st == STATUS_OK && apply__is_old(self->kept_us, out->timestamp, now)) {
+    if (st == STATUS_OK && apply__is_old(self->kept_us, out->timestamp,
+                                         apply__aging(self, apply__shard(self, shard), now))) {
         MARK("apply.outcome_too_old");
         return STATUS_NOT_FOUND;
     }
@@ -326,10 +328,11 @@ void apply__settle_id(struct apply *self, struct shard_id shard, struct txn_id t
 enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_id txn,
                           struct command_outcome *out) {
     apply__write(self);
+    const struct apply_shard *state = apply__shard(self, shard);
     struct command_outcome found;
     const enum status st = outcome_get(self, shard, txn, &found);
-    if (st == STATUS_OK &&
-        apply__is_old(self->kept_us, found.timestamp, apply__shard(self, shard)->timestamp)) {
+    if (st == STATUS_OK && apply__is_old(self->kept_us, found.timestamp,
+                                         apply__aging(self, state, state->timestamp))) {
         return STATUS_NOT_FOUND;
     }
     if (st == STATUS_OK) { *out = found; }

@@ -54,7 +54,7 @@ static bool versions_are_due(const struct apply_shard *shard) {
 static bool outcomes_are_due(const struct apply *self, const struct apply_shard *shard) {
     const struct apply_garbage *garbage = &shard->garbage;
     return garbage->outcomes_due.v != 0 &&
-           apply__is_old(self->kept_us, garbage->outcomes_due, garbage->flushed.timestamp);
+           apply__is_old(self->kept_us, garbage->outcomes_due, garbage->flushed.aging);
 }
 
 // Lists the shards whose sweep a flush has made due. Each has its turn before any has a second.
@@ -81,7 +81,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
     sweep->shard = shard->id;
     sweep->life = shard->hollow ? 0 : apply_life(self, shard->id);
     apply__spans(shard, &sweep->spans);
-    sweep->age = apply__age_of(self, shard, garbage->flushed.timestamp);
+    sweep->age = apply__age_of(self, shard, garbage->flushed.aging);
     (void)bytes_ref(sweep->age.start);
     (void)bytes_ref(sweep->age.end);
     buf_init(&sweep->row, MVCC_KEY_SIZE_MAX);
@@ -96,9 +96,9 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
         sweep->wanted[APPLY_SPAN_OUTCOMES] = true;
         sweep->wanted[APPLY_SPAN_TXNS] = shard->closed_count == 0 && !garbage->flushed.has_closed;
         const uint64_t kept = hlc_add_us(HLC_ZERO, self->kept_us).v;
-        ASSERT(garbage->flushed.timestamp.v > kept);
+        ASSERT(garbage->flushed.aging.v > kept);
         garbage->outcomes_due =
-            next_due(garbage, (struct hlc_ts){garbage->flushed.timestamp.v - kept - 1});
+            next_due(garbage, (struct hlc_ts){garbage->flushed.aging.v - kept - 1});
     }
     return sweep;
 }

@@ -12,6 +12,7 @@
 
 enum { RETAIN_FORMAT = 0x28 };
 enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000, CEDED = 0x2000, MERGED = 0x4000 };
+enum { HAS_GAPS = 0x8000 };
 
 static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) {
     const struct slice text = codec_get_slice(r, COMMAND_PIN_OWNER_SIZE - 1);
@@ -86,7 +87,8 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
     codec_put_u64(w, self->gc.v);
     command_fence_encode(w, &self->fence);
     codec_put_varint(w, self->pin_count | (has_journal(self) ? HAS_JOURNAL : 0) |
-                            (self->ceded ? CEDED : 0) | (self->merged.v != 0 ? MERGED : 0));
+                            (self->ceded ? CEDED : 0) | (self->merged.v != 0 ? MERGED : 0) |
+                            (self->gaps.older_us != 0 ? HAS_GAPS : 0));
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
         codec_put_u64(w, self->pins[i].at.v);
@@ -98,13 +100,18 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
         codec_put_u64(w, self->merged.v);
         codec_put_varint(w, self->journal.moved.v);
     }
+    if (self->gaps.older_us != 0) {
+        codec_put_varint(w, self->gaps.older_us);
+        codec_put_varint(w, self->gaps.newer_us);
+        codec_put_u64(w, self->gaps.due.v);
+    }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
     *out = (struct command_held){.gc = {codec_get_u64(r)}};
     command_fence_decode(r, &out->fence);
     const uint64_t head = codec_get_varint(r);
-    const uint64_t count = head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED);
+    const uint64_t count = head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS);
     out->ceded = (head & CEDED) != 0;
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK) { return; }
@@ -120,6 +127,12 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
     if ((head & MERGED) != 0) {
         out->merged.v = codec_get_u64(r);
         out->journal.moved.v = codec_get_varint(r);
+    }
+    if ((head & HAS_GAPS) != 0) {
+        out->gaps.older_us = codec_get_varint(r);
+        out->gaps.newer_us = codec_get_varint(r);
+        out->gaps.due.v = codec_get_u64(r);
+        if (out->gaps.older_us == 0) { codec_fail(r); }
     }
 }
 

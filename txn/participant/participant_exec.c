@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_merge.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/participant/participant_internal.h"
 
 #define AGAIN_NS UINT64_C(1000000)   // the leader cannot serve yet: look again after this
@@ -149,15 +150,18 @@ static bool clock_leads(const struct participant_exec *self,
 }
 
 // TTLs, outcomes and pins count from their entry's timestamp. If that lags, they expire early.
+// Homes have no TTLs, and protect the rest (docs/internals/protocols/isolated-regions.md).
 static bool needs_confirmed_time(const struct participant_exec *self) {
     if (!self->participant->config.hlc->in_doubt || MUTANT(COMMITS_IN_DOUBT)) { return false; }
     const struct replica *replica = participant__replica(self);
+    if (replica == NULL || !replica_is_leader(replica)) { return false; }
+    const struct slice start = bytes_slice(replica_descriptor(replica)->start);
+    if (shard_key_is_in_home(start) && !MUTANT(HOME_WAITS_FOR_CLOCKS)) { return false; }
     struct command_retain retain;
     const bool pins = self->kind == COMMAND_RETAIN &&
                       command_retain_decode(self->payload, &retain) == STATUS_OK &&
                       retain.action == COMMAND_RETAIN_PIN;
-    return replica != NULL && replica_is_leader(replica) &&
-           (pins || self->kind == COMMAND_COMMIT || self->kind == COMMAND_PREPARE);
+    return pins || self->kind == COMMAND_COMMIT || self->kind == COMMAND_PREPARE;
 }
 
 // When a request gives up waiting. Who asks for an outcome shall hear in time that there is none.

@@ -616,6 +616,51 @@ static void test_sweeps_leave_what_is_alive_in_rocksdb(void **state) {
     setup(NULL);
 }
 
+// --- Gaps in the log of a home
+
+static void pass_minutes(struct fixture *self, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        self->clock = hlc_add_us(self->clock, 60 * SECOND_US);
+        (void)frontier(self, 0);
+    }
+}
+
+static void commit_in_home(uint64_t id) {
+    const struct command_mutation put = {COMMAND_PUT, .key = SLICE_LITERAL("\x10\0\0\x10key")};
+    struct codec_writer w = codec_rewrite(&f.payload);
+    command_commit_encode(
+        &w, &(struct command_commit){fixture_id(id), .mutation_count = 1, .mutations = &put});
+    assert_int_equal(fixture_apply(&f, 1, buf_slice(&f.payload)).status, STATUS_OK);
+}
+
+static bool keeps_outcome(struct fixture *self, uint64_t id) {
+    struct command_outcome outcome;
+    collect(self);
+    return apply_outcome(self->apply, ONE, fixture_id(id), &outcome) == STATUS_OK;
+}
+
+static void test_the_outcomes_of_a_home_outlast_jumps_and_then_expire(void **state) {
+    (void)state;
+    const struct slice start = SLICE_LITERAL("\x10\0\0\x10");
+    const struct slice end = SLICE_LITERAL("\x10\0\0\x11");
+    apply_set_range(f.apply, ONE, start, end);
+    apply_set_range(other.apply, ONE, start, end);
+    for (uint64_t id = 1; id <= 4; id++) {
+        commit_in_home(id);
+        f.clock = hlc_add_us(f.clock, 100 * HOUR_US);
+        pass_minutes(&f, 23 * 60);
+        assert_true(keeps_outcome(&f, id));
+    }
+    assert_false(keeps_outcome(&f, 1));
+    send_in_place();
+    assert_true(keeps_outcome(&other, 4));
+    assert_int_equal(digest(&other), digest(&f));
+    pass_minutes(&f, 26 * 60);
+    commit_in_home(5);
+    pass_minutes(&f, 24 * 60 + 1);
+    assert_false(keeps_outcome(&f, 5));
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -640,6 +685,7 @@ int main(void) {
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
         TEST(test_sweeps_are_behind_when_half_is_dead),
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
+        TEST(test_the_outcomes_of_a_home_outlast_jumps_and_then_expire),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
