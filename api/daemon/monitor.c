@@ -136,6 +136,7 @@ static const struct {
     {METRIC_raft_leader_changes_total, NULL, {"transfer", "lease", "higher_term", "disk", "clock"}},
     {METRIC_raft_elections_total, NULL, {"won", "lost", "timed_out"}},
     {METRIC_writes_slowed_total, NULL, {"small", "large"}},
+    {METRIC_range_merges_total, NULL, {"done", "refused"}},
     {METRIC_range_splits_total, NULL, {"done", "refused"}},
     {METRIC_snapshots_total, "done", {"in", "out"}},
     {METRIC_snapshots_total, "failed", {"in", "out"}},
