@@ -11,6 +11,7 @@ import time
 from typing import Any
 
 from selenium import webdriver
+from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 
 CLONE_NEWNET = 0x40000000
@@ -86,7 +87,14 @@ class Browser:
         return match
 
     def click(self, selector: str) -> None:
-        self.driver.find_element("css selector", selector).click()
+        """Retries if the page redraws between finding the element and clicking it."""
+        for attempts_left in reversed(range(10)):
+            try:
+                self.driver.find_element("css selector", selector).click()
+                return
+            except StaleElementReferenceException:
+                if attempts_left == 0:
+                    raise
 
     def type(self, selector: str, text: str) -> None:
         """Replaces the text of a field."""
