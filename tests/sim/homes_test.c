@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Directed cases for docs/internals/protocols/home-replication.md. Home n is in region n, and has two
-// shards. All keys are counters, so a write that is lost or applied twice shows in a sum.
+// Directed cases for docs/internals/protocols/home-replication.md. Home n is in region n, and has
+// two shards. All keys are counters, so a write that is lost or applied twice shows in a sum.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "dataplane/base/mark.h"

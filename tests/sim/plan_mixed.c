@@ -171,7 +171,7 @@ static void draw_faults(struct sim_plan *self) {
     }
 }
 
-// Region 0 is the largest. With three nodes its home is replicated, and with two its shards can move.
+// Region 0 is the largest. Three nodes replicate a home, and two let its shards move.
 static void draw_homes(struct sim_plan *self) {
     static const char *const layouts[] = {"012",   "010",   "01200", "00012",
                                           "01010", "01201", "01230", "01230"};

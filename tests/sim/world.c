@@ -552,6 +552,12 @@ static bool is_at_rest(struct sim_world *self) {
            sim_effects_are_resolved(self);
 }
 
+// A shard merge waits for the pin of a home's scan, which outlives the scan by over 30 s.
+static bool await_rest(struct sim_world *self) {
+    const bool pins_merges = self->plan.region_count > 0 && self->plan.merge_every_ns != 0;
+    return sim_world_within(self, pins_merges ? 80 : 20, is_at_rest, "all replicas equal");
+}
+
 static void settle(struct sim_world *self) {
     if (self->failed) { return; }
     self->seen.features[SIM_FEATURE_UPGRADE] = self->upgrade.raised > 0;
@@ -566,24 +572,24 @@ static void settle(struct sim_world *self) {
         return;
     }
     start_newer_workloads(self);
-    if (!sim_world_within(self, 20, is_at_rest, "all replicas equal")) { return; }
+    if (!await_rest(self)) { return; }
     if (self->plan.region_count > 0) {
         sim_homes_audit(self);
-        if (!sim_world_within(self, 20, is_at_rest, "all replicas equal")) { return; }
+        if (!await_rest(self)) { return; }
     }
     if (self->plan.grants &&
         (!sim_world_within(self, 20, sim_grants_are_equal, "equal grants on all nodes") ||
-         !sim_world_within(self, 20, is_at_rest, "all replicas equal"))) {
+         !await_rest(self))) {
         return;
     }
     if (self->plan.streams) { sim_deliveries_finish(self); }
     if (sim_plan_collects(&self->plan) && !self->failed) {
         sim_archive_finish(&self->archive);
-        if (!sim_world_within(self, 20, is_at_rest, "all replicas equal")) { return; }
+        if (!await_rest(self)) { return; }
     }
     if (self->plan.streams) {
         sim_watches_finish(self);
-        if (!sim_world_within(self, 20, is_at_rest, "all replicas equal")) { return; }
+        if (!await_rest(self)) { return; }
     }
     sim_archive_give_back(&self->archive);
     sim_checks_equality(&self->checks);
