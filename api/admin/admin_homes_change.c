@@ -96,7 +96,7 @@ static void reply(struct admin_call *call, const struct fence_result *marked) {
     response.catalog_version = call->version;
     response.warnings = admin__home_warnings(call, self->before.id, &response.n_warnings);
     admin__warn_unmarked(call, marked, &response.warnings, &response.n_warnings);
-    if (self->removed.count > 0) {
+    if (self->removed.count > 0 && !self->has_seals) {
         admin__add_warning(
             call, &response.warnings, &response.n_warnings,
             "a removed home's share of each stock is frozen: it still counts, but cannot be taken");
@@ -216,8 +216,9 @@ static bool has_caught_up(const struct change *self, const struct node_home_repo
     return false;
 }
 
+// Also makes the home that has caught up the heir.
 static bool is_replicated(struct admin_call *call) {
-    const struct change *self = call->progress;
+    struct change *self = call->progress;
     const struct shard_homes homes =
         catalog_homes(node_core_catalog(admin__core(call)), leaving(self));
     for (uint32_t i = 0; i < homes.count; i++) {
@@ -227,6 +228,7 @@ static bool is_replicated(struct admin_call *call) {
                 CATALOG_REGIONS_MAX &&
             node_home_status_poll(admin__core(call), homes.keyspaces[i], call->asked_ns, &report) &&
             has_caught_up(self, &report)) {
+            self->command.heirs[shard_home_number(leaving(self))] = homes.keyspaces[i];
             return true;
         }
     }

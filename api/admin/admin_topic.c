@@ -107,7 +107,7 @@ void admin__topic_list(struct admin_call *call) {
         const struct catalog_keyspace *first = admin__keyspace_granted(
             call, named.count > 0 ? "" : request->keyspace, named.keyspaces[0]);
         if (first == NULL) { return; }
-        if (named.count == 0) { named = (struct shard_homes){1, {first->id}}; }
+        if (named.count == 0) { named = (struct shard_homes){1, .keyspaces = {first->id}}; }
     }
     const uint32_t count = all ? catalog_keyspace_count(catalog) : named.count;
     Lightcone__V1__TopicListResponse response = LIGHTCONE__V1__TOPIC_LIST_RESPONSE__INIT;

@@ -109,6 +109,7 @@ struct catalog_home_history {
     uint32_t count;  // home numbers used; 0 = an ordinary keyspace
     bool detached;   // an unsafe recovery may have lost commits, so replication has ended for good
     char regions[SHARD_HOME_NUMBERS][CATALOG_KEYSPACE_NAME_SIZE_MAX];  // by number
+    uint16_t inherited[SHARD_HOME_NUMBERS];                            // as in shard_homes
 };
 
 struct catalog_keyspace {

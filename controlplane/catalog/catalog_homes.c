@@ -10,7 +10,7 @@
 struct shard_homes catalog_siblings(const struct catalog *self, uint32_t keyspace) {
     const uint32_t serial = shard_keyspace_serial(keyspace);
     if (!shard_is_home(keyspace) && catalog_keyspace_by_id(self, keyspace) != NULL) {
-        return (struct shard_homes){1, {keyspace}};
+        return (struct shard_homes){1, .keyspaces = {keyspace}};
     }
     struct shard_homes homes = {0};
     for (uint32_t at = catalog__keyspace_position(self, shard_home_keyspace(serial, 0));
@@ -26,8 +26,10 @@ struct shard_homes catalog_homes(const struct catalog *self, uint32_t keyspace) 
     const struct catalog_keyspace *home =
         shard_is_home(keyspace) ? catalog_keyspace_shown(self, keyspace) : NULL;
     if (home == NULL) { return (struct shard_homes){0}; }
-    return home->homes.detached ? (struct shard_homes){1, {keyspace}}
-                                : catalog_siblings(self, keyspace);
+    struct shard_homes homes = {1, .keyspaces = {keyspace}};
+    if (!home->homes.detached) { homes = catalog_siblings(self, keyspace); }
+    memcpy(homes.inherited, home->homes.inherited, sizeof(homes.inherited));
+    return homes;
 }
 
 struct shard_homes catalog_homes_named(const struct catalog *self, struct slice name) {

@@ -38,6 +38,8 @@ struct catalog_set_homes {
     char regions[CATALOG_REGIONS_SIZE];  // the complete new list
     uint32_t unfit_count;                // as in catalog_create_keyspace
     struct node_id unfit[CATALOG_NODES_MAX];
+    // By the number of a removed home: the id of a remaining one that has all its commits, or 0.
+    uint32_t heirs[SHARD_HOME_NUMBERS];
 };
 void catalog_set_homes_encode(struct codec_writer *w, const struct catalog_set_homes *self);
 // NOT_FOUND, INVALID_ARGUMENT, FAILED_PRECONDITION, RESOURCE_EXHAUSTED.

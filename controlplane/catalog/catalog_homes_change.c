@@ -124,6 +124,9 @@ void catalog_set_homes_encode(struct codec_writer *w, const struct catalog_set_h
     codec_put_varint(w, self->version);
     catalog__put_text(w, self->regions, sizeof(self->regions));
     catalog__put_nodes(w, self->unfit, self->unfit_count);
+    for (uint32_t i = 0; i < SHARD_HOME_NUMBERS; i++) {
+        codec_put_u32(w, self->heirs[i]);
+    }
 }
 
 void catalog__set_homes_decode(struct codec_reader *r, struct catalog_set_homes *out) {
@@ -131,6 +134,9 @@ void catalog__set_homes_decode(struct codec_reader *r, struct catalog_set_homes 
     out->version = codec_get_varint(r);
     catalog__get_text(r, out->regions, sizeof(out->regions));
     out->unfit_count = catalog__get_nodes(r, out->unfit);
+    for (uint32_t i = 0; i < SHARD_HOME_NUMBERS; i++) {
+        out->heirs[i] = codec_get_u32(r);
+    }
 }
 
 static struct shard_homes filter(const struct catalog *catalog,
@@ -224,6 +230,13 @@ enum status catalog_set_homes_check(const struct catalog *catalog,
     return st;
 }
 
+// The home may have spent what it inherited, so its heir must take over those homes too.
+static void pass_on_stock(struct catalog_home_history *history, uint32_t number, uint32_t heir) {
+    if (heir == 0) { return; }
+    const uint32_t earlier = MUTANT(HEIR_SKIPS_EARLIER) ? 0 : history->inherited[number];
+    history->inherited[shard_home_number(heir)] |= (uint16_t)(earlier | 1U << number);
+}
+
 // An unchanged list still gets a new version. That cancels a removal, and unseals its homes.
 enum status catalog__apply_set_homes(struct catalog *self, const struct catalog_set_homes *command,
                                      struct err *err) {
@@ -236,6 +249,8 @@ enum status catalog__apply_set_homes(struct catalog *self, const struct catalog_
         addition.model.version = ++self->version;
         shard_map_note_version(self->map, self->version);
         for (uint32_t i = 0; i < removed.count; i++) {
+            const uint32_t number = shard_home_number(removed.keyspaces[i]);
+            pass_on_stock(&addition.model.homes, number, command->heirs[number]);
             catalog__erase(self, removed.keyspaces[i]);
         }
         add_homes(self, &addition);

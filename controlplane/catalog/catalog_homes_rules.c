@@ -128,10 +128,10 @@ enum status catalog_home_recovery_check(const struct catalog *self,
         MUTANT(HOME_RECOVERED_AMONG_OTHERS)) {
         return STATUS_OK;
     }
-    return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "cannot recover home %s: the other homes would delete whatever it has lost; "
-                   "remove it with `keyspace alter --homes LIST --force`, then add it again",
-                   home->name);
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        "cannot recover home %s: the other homes would delete what it has lost; remove it (or the others, if they lack its data) with `keyspace alter --homes LIST --force`",
+        home->name);
 }
 
 void catalog__detach_homes(struct catalog *self, uint32_t keyspace) {

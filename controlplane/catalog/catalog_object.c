@@ -129,6 +129,7 @@ static void put_history(struct codec_writer *w, const struct catalog_home_histor
     codec_put_u8(w, history->detached);
     for (uint32_t i = 0; i < history->count; i++) {
         catalog__put_text(w, history->regions[i], sizeof(history->regions[i]));
+        codec_put_varint(w, history->inherited[i]);
     }
 }
 
@@ -143,6 +144,9 @@ static void get_history(struct codec_reader *r, struct catalog_keyspace *home) {
     }
     for (uint32_t i = 0; i < history->count && r->status == STATUS_OK; i++) {
         catalog__get_text(r, history->regions[i], sizeof(history->regions[i]));
+        const uint64_t inherited = codec_get_varint(r);
+        if (inherited >> history->count != 0) { codec_fail(r); }
+        history->inherited[i] = (uint16_t)inherited;
     }
 }
 

@@ -27,7 +27,7 @@ static void enter(struct node_topic_deletion *self, enum node_topic_phase phase)
 }
 
 void node_topic_deletion_init(struct node_topic_deletion *self, uint32_t keyspace, uint32_t topic) {
-    node_topic_deletion_init_homes(self, (struct shard_homes){1, {keyspace}}, topic);
+    node_topic_deletion_init_homes(self, (struct shard_homes){1, .keyspaces = {keyspace}}, topic);
 }
 
 void node_topic_deletion_init_homes(struct node_topic_deletion *self, struct shard_homes homes,

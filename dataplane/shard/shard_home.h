@@ -48,4 +48,6 @@ static inline bool shard_key_is_progress(struct slice key) {
 struct shard_homes {
     uint32_t count;
     uint32_t keyspaces[SHARD_HOMES_MAX];
+    // By home number: a bit for each removed home whose stock rights it has taken over.
+    uint16_t inherited[SHARD_HOME_NUMBERS];
 };

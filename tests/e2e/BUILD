@@ -95,6 +95,8 @@ SLOW = {
         "GrantTest",
         "LossTest",
         "MembershipTest",
+        "SettingsTest.test_homes_are_renamed_deleted_and_restored_together",
+        "SettingsTest.test_unsupported_settings_are_refused",
     ],
     "keyspace_test": [
         "FaultTest",

@@ -198,6 +198,23 @@ class MembershipTest(HomesCase):
         self.assertEqual(self.homes()["region2"]["home"]["number"], 3)
         self.arrives(2, written[-1])
 
+    def add_stock(self, number: int, amount: int) -> bool:
+        done = self.run_cli(f"kv incr {self.home(number)} seats --min 0 -- {amount}", via=number, check=False)
+        if done.returncode != 0:
+            self.assertIn("outside its bounds", done.stderr)
+        return bool(done.returncode == 0)
+
+    # Regression: the share of a removed home could never be sold.
+    def test_stock_outlives_its_homes(self) -> None:
+        self.create("--homes region1,region2")
+        self.assertTrue(self.add_stock(1, 100))
+        self.run_cli("keyspace alter NAME --homes region2,region3")
+        self.assertTrue(self.add_stock(2, -70))
+        wait(lambda: self.add_stock(3, -5), 60, "a loan of inherited stock")
+        self.run_cli("keyspace alter NAME --homes region3")
+        self.assertEqual([self.add_stock(3, amount) for amount in (-26, -25, -1)], [False, True, False])
+        self.run_cli("kv delete NAME seats")
+
     def test_a_home_with_unreplicated_commits_stays(self) -> None:
         self.create("--homes region2,region3")
         self.run_cli(f"shard transfer 1 --to {self.node_id(1)}")
@@ -234,11 +251,14 @@ class MembershipTest(HomesCase):
 
     def test_a_home_that_was_given_up_never_returns(self) -> None:
         self.create()
+        self.assertTrue(self.add_stock(3, 30))
         self.write(3, b"kept")
         self.arrives(1, b"kept")
         self.block(3, 1, 2)
         self.write(3, b"lost")
-        self.run_cli("keyspace alter NAME --homes region1,region2 --force")
+        self.assertTrue(self.add_stock(3, -10))
+        self.assertIn("frozen", self.run_cli("keyspace alter NAME --homes region1,region2 --force").stderr)
+        self.assertEqual([self.add_stock(number, -21) for number in (1, 2)], [False, False])
         self.block(3)
         wait(lambda: "node.erased" in self.node(3).log_text(), 60, "the erasure")
         self.run_cli("keyspace alter NAME --homes region1,region2,region3")
@@ -278,6 +298,23 @@ class LossTest(HomesCase):
         self.arrives(4, b"kept")
         self.wait_until_streaming()
         self.assertEqual(len(self.ask("keyspace create NAME-next --everywhere")["homes"]), 3)
+
+    def test_the_only_home_is_recovered_and_stays_alone(self) -> None:
+        cluster = Cluster(5)
+        for node in cluster.nodes[3:]:
+            node.config.write_text(node.config.read_text().replace(f"region{node.number}", "region3"))
+        self.cluster = self.enterContext(cluster).found(replicas=1)
+        self.create("--homes region1,region3")
+        self.assertEqual([home["policy"]["voters"] for home in self.homes().values()], [1, 3])
+        recover = f"shard unsafe-recover --gone {self.node_id(4)},{self.node_id(5)}"
+        self.node(4).kill()
+        self.node(5).kill()
+        self.refused(recover, "other homes would delete")
+        self.run_cli("keyspace alter NAME --homes region3 --force")
+        wait(lambda: self.run_cli(recover, check=False).returncode == 0, 60, "a plan")
+        self.run_cli(f"{recover} --confirm {self.ask(recover)['token']} --reason fire")
+        self.write(3, b"new")
+        self.refused("keyspace alter NAME --homes region1,region3", "copy the data to a new")
 
 
 class VersionTest(HomesCase):

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Counters, sets and registers.
 //   u8 type | u8 flags | u64 amount | [u64 min] | [u64 max] | slice element | [expiry] |
-//   [u8 home operation | u32 homes]
+//   [u8 home operation | u16 homes | u16 inherited]
 //
 // Operations are few bytes and values are whole: a read costs what any read costs, and nothing is
 // folded later. Rejected: deltas that readers fold, whose number has no bound on a hot key.
@@ -131,7 +131,7 @@ void command_merge_encode(struct codec_writer *w, const struct command_merge *se
     command__expiry_encode(w, self->expiry);
     if (self->home_op != COMMAND_HOME_NONE) {
         codec_put_u8(w, (uint8_t)self->home_op);
-        codec_put_u32(w, self->homes);
+        codec_put_u32(w, self->homes | (uint32_t)self->inherited << SHARD_HOME_NUMBERS);
     }
 }
 
@@ -139,11 +139,11 @@ static void get_home_op(struct codec_reader *r, struct command_merge *merge) {
     merge->home_op = command__get_enum(r, COMMAND_HOME_JOIN, COMMAND_HOME_OP_COUNT);
     const uint32_t homes = codec_get_u32(r);
     merge->homes = (uint16_t)homes;
+    merge->inherited = (uint16_t)(homes >> SHARD_HOME_NUMBERS);
     const bool fits = merge->home_op == COMMAND_HOME_JOIN
                           ? merge->type == COMMAND_MERGE_REGISTER
                           : merge->type == COMMAND_MERGE_COUNTER && merge->has_min;
-    if (!fits || homes != merge->homes ||
-        (merge->home_op == COMMAND_HOME_LOAN && homes >= SHARD_HOME_NUMBERS)) {
+    if (!fits || (merge->home_op == COMMAND_HOME_LOAN && merge->homes >= SHARD_HOME_NUMBERS)) {
         codec_fail(r);
     }
 }
@@ -208,7 +208,7 @@ const char *command_rejection_text(uint32_t rejection) {
                "counter needs a minimum of 0 from its first write on to be a stock";
     case COMMAND_REJECTED_STOCK_LEFT:
         return "the key holds a stock that other homes may be selling; take what is left before "
-               "deleting or overwriting it (impossible if a removed home holds a part)";
+               "deleting or overwriting it (impossible if a forcibly removed home holds a part)";
     case COMMAND_REJECTED_HOME_LIMIT:
         return "in an active-active keyspace, each home can write at most 64000 bytes to a key "
                "(counting 12 more per set element), and add or subtract at most 10^17 in total";

@@ -74,6 +74,7 @@ struct command_merge {
     struct command_expiry expiry;  // of a counter that this creates; a time only with `assigns`
     enum command_home_op home_op;
     uint16_t homes;
+    uint16_t inherited;  // of the writer, as in shard_homes
 };
 // Names the field and its limit. INVALID_ARGUMENT.
 NODISCARD enum status command_merge_check(const struct command_merge *self, uint32_t position,

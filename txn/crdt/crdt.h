@@ -95,7 +95,8 @@ int64_t crdt_sum_after(const struct crdt *self, const struct command_merge *merg
 
 // Returns the value of the key's counter of that type.
 int64_t crdt_sum(const struct crdt *self, uint8_t type);
-int64_t crdt_rights(const struct crdt *self, uint32_t home);
+// Includes the rights of the homes whose bits are in `inherited`.
+int64_t crdt_rights(const struct crdt *self, uint32_t home, uint32_t inherited);
 // Returns the stock rights that one home has ever given to another.
 int64_t crdt_given(const struct crdt *self, uint32_t from, uint32_t to);
 

@@ -18,7 +18,7 @@ int64_t crdt_sum(const struct crdt *self, uint8_t type) {
     return sum;
 }
 
-int64_t crdt_rights(const struct crdt *self, uint32_t home) {
+static int64_t own_rights(const struct crdt *self, uint32_t home) {
     int64_t rights = 0;
     for (uint32_t i = 0; i < self->share_count; i++) {
         const struct crdt_share *share = &self->shares[i];
@@ -27,6 +27,14 @@ int64_t crdt_rights(const struct crdt *self, uint32_t home) {
         for (uint32_t to = 0; share->home == home && to < SHARD_HOME_NUMBERS; to++) {
             if (to != home) { rights -= share->amounts[to] - share->base[to]; }
         }
+    }
+    return rights;
+}
+
+int64_t crdt_rights(const struct crdt *self, uint32_t home, uint32_t inherited) {
+    int64_t rights = 0;
+    for (uint32_t rest = inherited | 1U << home; rest != 0; rest &= rest - 1) {
+        rights += own_rights(self, (uint32_t)__builtin_ctz(rest));
     }
     return rights;
 }

@@ -33,7 +33,7 @@ static struct crdt_share own_share(const struct crdt *self, const struct crdt_wr
 }
 
 static int64_t loan_size(const struct crdt *self, const struct crdt_write *write) {
-    const int64_t rights = crdt_rights(self, write->home);
+    const int64_t rights = crdt_rights(self, write->home, write->merge.inherited);
     const int64_t wanted = write->merge.amount > rights / 2 ? write->merge.amount : rights / 2;
     return wanted < rights || MUTANT(HOME_LENDS_TOO_MUCH) ? wanted : rights;
 }
@@ -136,7 +136,7 @@ static enum status check_type(const struct crdt *self, const struct crdt_write *
 
 static enum status check_rights(const struct crdt *self, const struct crdt_write *write) {
     const struct command_merge *merge = &write->merge;
-    const int64_t rights = crdt_rights(self, write->home);
+    const int64_t rights = crdt_rights(self, write->home, write->merge.inherited);
     if (merge->home_op == COMMAND_HOME_LOAN) {
         const bool is_repeat =
             crdt_given(self, write->home, merge->homes) != merge->min && !MUTANT(HOME_LENDS_TWICE);
@@ -144,7 +144,10 @@ static enum status check_rights(const struct crdt *self, const struct crdt_write
                                                                        : STATUS_CONDITION_FAILED;
     }
     if (crdt_sum_after(self, merge) < 0) { return STATUS_CONDITION_FAILED; }
-    if (rights + merge->amount >= 0 || MUTANT(HOME_SELLS_ALL)) { return STATUS_OK; }
+    // An heir's rights can look negative to a gateway with an old catalog.
+    if (merge->amount >= 0 || rights + merge->amount >= 0 || MUTANT(HOME_SELLS_ALL)) {
+        return STATUS_OK;
+    }
     return merge->home_op == COMMAND_HOME_STOCK ? STATUS_ABORTED_RETRY : STATUS_CONDITION_FAILED;
 }
 

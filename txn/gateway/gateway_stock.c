@@ -110,23 +110,24 @@ static bool ask_lenders(struct gateway_sale *self, const struct crdt *stock, uin
     const uint64_t now_ns = gateway__now(self->gateway);
     if (now_ns < self->ask_ns) { return true; }
     const struct shard_homes homes = homes_of(self);
-    const int64_t needed = self->wanted - crdt_rights(stock, own);
+    const int64_t needed = self->wanted - crdt_rights(stock, own, homes.inherited[own]);
     int64_t reachable = 0;
     for (uint32_t i = 0; i < homes.count; i++) {
         const uint32_t lender = shard_home_number(homes.keyspaces[i]);
-        if (lender == own || crdt_rights(stock, lender) == 0) { continue; }
+        const int64_t rights = crdt_rights(stock, lender, homes.inherited[lender]);
+        if (lender == own || rights <= 0) { continue; }
         const uint64_t round_trip_ns = config->borrow(
             config->ctx, &(struct gateway_loan){self->key, homes.keyspaces[i], needed,
                                                 crdt_given(stock, lender, own)});
         self->round_trip_ns = max_u64(self->round_trip_ns, round_trip_ns);
-        if (round_trip_ns > 0) { reachable += crdt_rights(stock, lender); }
+        if (round_trip_ns > 0) { reachable += rights; }
     }
     self->ask_ns = now_ns + ASK_AGAIN_NS;
     return reachable >= needed;
 }
 
 static void on_stock(struct gateway_sale *self, const struct crdt *stock, uint32_t own) {
-    const int64_t rights = crdt_rights(stock, own);
+    const int64_t rights = crdt_rights(stock, own, homes_of(self).inherited[own]);
     const int64_t total = crdt_sum(stock, CRDT_STOCK);
     if (self->step == SALE_REPORT) {
         report(self, total - rights);
@@ -208,6 +209,7 @@ static enum status encode_commit(struct gateway_sale *self) {
         struct command_merge merge;
         if (!command_merge_of(&mutation, &merge) || !merge.has_min) { continue; }
         merge.home_op = self->is_final ? COMMAND_HOME_STOCK_FINAL : COMMAND_HOME_STOCK;
+        merge.inherited = homes.inherited[shard_home_number(shard_keyspace_of(mutation.key))];
         for (uint32_t i = 0; i < homes.count; i++) {
             merge.homes |= (uint16_t)(1U << shard_home_number(homes.keyspaces[i]));
         }

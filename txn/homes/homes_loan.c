@@ -46,6 +46,7 @@ static bool may_start(const struct homes *self, struct slice key, uint32_t borro
 
 void homes__on_borrow(struct homes *self, const struct homes_message *message) {
     uint8_t key[SHARD_KEY_SIZE_MAX];
+    const struct shard_homes homes = self->config.homes_of(self->config.ctx, message->source);
     struct codec_writer w = codec_rewrite(&self->scratch);
     command_merge_encode(&w, &(struct command_merge){
                                  .type = COMMAND_MERGE_COUNTER,
@@ -54,6 +55,7 @@ void homes__on_borrow(struct homes *self, const struct homes_message *message) {
                                  .min = message->borrow.received,
                                  .home_op = COMMAND_HOME_LOAN,
                                  .homes = (uint16_t)shard_home_number(message->target),
+                                 .inherited = homes.inherited[shard_home_number(message->source)],
                              });
     const struct command_mutation mutation = {
         COMMAND_MERGE, homes__full_key(message->source, message->borrow.key, key),

@@ -158,7 +158,7 @@ static const char *converge(void) {
 
 static int64_t rights(uint32_t home) {
     struct crdt state = load(home);
-    const int64_t result = crdt_rights(&state, home);
+    const int64_t result = crdt_rights(&state, home, 0);
     crdt_deinit(&state);
     return result;
 }
