@@ -108,7 +108,8 @@ static enum status make_command(struct admin_call *call, struct retiring *self, 
         !slice_equal(catalog_base_name(keyspace), slice_from_string(request->keyspace))) {
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
-            "homes are deleted and restored together: specify %s, or remove one home with `keyspace alter --homes`",
+            "homes are deleted and restored together: specify %s, or remove one home with "
+            "`keyspace alter --homes`",
             admin__base_name(call, keyspace));
     }
     self->before = admin__keyspace(call, keyspace);
@@ -134,7 +135,8 @@ static void delete_if_reachable(struct admin_call *call) {
         struct err err;
         (void)err_set(
             &err, STATUS_FAILED_PRECONDITION,
-            "home %s is unreachable and would accept writes until it reconnects; retry once it is back, or use --force",
+            "home %s is unreachable and would accept writes until it reconnects; retry once it "
+            "is back, or use --force",
             catalog_keyspace_by_id(catalog, homes.keyspaces[i])->name);
         admin__fail(call, err.status, NULL, err.message);
         return;

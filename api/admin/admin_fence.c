@@ -124,7 +124,8 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
     if (out->goal != FENCE_LOOK && shard_is_home(out->keyspace)) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
-            "an active-active keyspace cannot be restored in place, because its other homes keep accepting writes; restore into a new keyspace");
+            "an active-active keyspace cannot be restored in place, because its other homes "
+            "keep accepting writes; restore into a new keyspace");
     }
     if (out->goal == FENCE_LOOK || out->goal == FENCE_FLOOR) { return STATUS_OK; }
     // An id from the future would supersede every later restore.

@@ -34,7 +34,8 @@ uint32_t admin__unfit_nodes(struct admin_call *call, struct node_id out[CATALOG_
 
 // admin_homes_status.c
 void admin__keyspace_homes(struct admin_call *call);
-// Calls `next` once each home has responded or counts as unreachable. `selector` is a home's id, the serial number of several, or 0 for all.
+// Calls `next` once each home has responded or counts as unreachable. `selector` is a home's id,
+// the serial number of several, or 0 for all.
 void admin__ask_homes(struct admin_call *call, uint32_t selector,
                       void (*next)(struct admin_call *call));
 // Returns whether the home has responded since admin__ask_homes.

@@ -33,12 +33,12 @@ static const struct args_option options[] = {
     {.name = "homes",
      .kind = ARGS_TEXT,
      .placeholder = "A,B",
-     .help =
-         "the complete new list of regions of an active-active keyspace; homes are added and removed to match"},
+     .help = "the complete new list of regions of an active-active keyspace; homes are added and "
+             "removed to match"},
     {.name = "force",
      .kind = ARGS_FLAG,
-     .help =
-         "with --homes: remove homes at once, losing their unreplicated commits and outbox messages"},
+     .help = "with --homes: remove homes at once, losing their unreplicated commits and outbox "
+             "messages"},
 };
 
 // A node of a former release passes over the fields that it does not know.

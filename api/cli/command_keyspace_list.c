@@ -145,7 +145,8 @@ const struct cli_command commands_keyspace_list = {
     .operands = "",
     .summary = "list keyspaces",
     .details =
-        "The TTL column appears if any keyspace has a default TTL. An active-active keyspace has one row per home, named NAME@REGION.",
+        "The TTL column appears if any keyspace has a default TTL. An active-active keyspace "
+        "has one row per home, named NAME@REGION.",
     .examples = "  lightcone keyspace list\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Everything comes from what one node knows or can reach, so the command also answers while shards are down.
+// Everything comes from what one node knows or can reach, so this works while shards are down.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/homes.h"
@@ -188,7 +188,9 @@ const struct cli_command commands_keyspace_show = {
     .summary = "show a keyspace's size, settings and placement",
     .details =
         "The size counts the flushed, compressed files of one replica per shard, each rounded down "
-        "to a whole MiB. Placement problems are reported as in `op why keyspace`. For an active-active keyspace, the command also shows how far each home lags behind the others.",
+        "to a whole MiB. Placement problems are reported as in `op why keyspace`. For an "
+        "active-active keyspace, the command also shows how far each home lags behind the "
+        "others.",
     .examples = "  lightcone keyspace show users\n",
     .operand_min = 1,
     .operand_max = 1,

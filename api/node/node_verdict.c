@@ -265,10 +265,10 @@ static void check_fences(struct node_verdict *self, const struct catalog *catalo
                fenced->name, survey->fenced_by);
     }
     if (sealed != NULL && shard_is_home(sealed->id)) {
-        report(
-            self, NODE_CHECK_HOMES, NODE_CRITICAL,
-            "home %s is being removed; if that was interrupted, run `keyspace alter --homes` again, with or without its region",
-            sealed->name);
+        report(self, NODE_CHECK_HOMES, NODE_CRITICAL,
+               "home %s is being removed; if that was interrupted, run `keyspace alter --homes` "
+               "again, with or without its region",
+               sealed->name);
     } else if (sealed != NULL) {
         report(self, NODE_CHECK_RESTORE, NODE_CRITICAL,
                "keyspace %s is being replaced; if that was interrupted, retry it or cancel it with "

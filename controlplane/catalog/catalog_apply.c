@@ -165,8 +165,9 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
 }
 
 // The detail is the receipt when there is one.
-static void catalog_put_result(struct buf *out, struct catalog_result result,
+static void catalog_put_result(struct buf *out, uint64_t id, const char *detail,
                                const struct catalog_receipt *receipt) {
+    struct catalog_result result = {id, slice_from_string(detail)};
     struct buf encoded;
     struct codec_writer w;
     buf_init(&encoded, RECEIPT_SIZE_MAX);
@@ -249,7 +250,6 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
         }
     }
     catalog__command_deinit(&decoded);
-    const struct slice detail = st == STATUS_OK ? SLICE_EMPTY : slice_from_string(err.message);
-    catalog_put_result(out_result, (struct catalog_result){id, detail}, &receipt);
+    catalog_put_result(out_result, id, st == STATUS_OK ? "" : err.message, &receipt);
     return st;
 }

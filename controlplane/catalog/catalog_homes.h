@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// catalog_homes.h - active-active keyspaces. Each is a set of keyspaces named NAME@REGION, its homes.
+// catalog_homes.h - active-active keyspaces. Each consists of homes named NAME@REGION.
 // Invariants: homes share their serial number, base name, retention, topics and deletion, so a
 //             command that changes those for one changes them for all. A removed home is erased at
 //             once. No ordinary keyspace has the base name. All needs CLUSTER_VERSION_HOMES.

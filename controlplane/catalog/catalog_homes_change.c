@@ -157,7 +157,7 @@ struct shard_homes catalog_set_homes_removed(const struct catalog *catalog,
     return filter(catalog, self, false);
 }
 
-// Copies only the initial boundaries, because the boundaries of a new home never merge by themselves.
+// Copies only the initial boundaries, because those of a new home never merge automatically.
 static void copy_splits(const struct catalog *catalog, struct addition *self,
                         struct slice *splits) {
     struct catalog_create_keyspace *layout = &self->layout;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// How the commands for ordinary keyspaces treat homes: what they copy to all siblings, and what they
-// refuse.
+// How the commands for ordinary keyspaces treat homes: what they copy to all siblings, and what
+// they refuse.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
@@ -130,7 +130,8 @@ enum status catalog_home_recovery_check(const struct catalog *self,
     }
     return err_set(
         err, STATUS_FAILED_PRECONDITION,
-        "cannot recover home %s: the other homes would delete what it has lost; remove it (or the others, if they lack its data) with `keyspace alter --homes LIST --force`",
+        "cannot recover home %s: the other homes would delete what it has lost; remove it (or "
+        "the others, if they lack its data) with `keyspace alter --homes LIST --force`",
         home->name);
 }
 

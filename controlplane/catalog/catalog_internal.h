@@ -335,7 +335,8 @@ void catalog__set_homes_decode(struct codec_reader *r, struct catalog_set_homes 
 NODISCARD enum status catalog__apply_set_homes(struct catalog *self,
                                                const struct catalog_set_homes *command,
                                                struct err *err);
-// Replaces a keyspace, and copies everything but its placement to its siblings. A home's name may lack the region.
+// Replaces a keyspace, and copies everything but its placement to its siblings. A home's name may
+// lack the region.
 NODISCARD enum status catalog__put_shared(struct catalog *self,
                                           const struct catalog_keyspace *keyspace);
 // `base` may point into the home's own name.

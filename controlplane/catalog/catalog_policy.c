@@ -248,7 +248,8 @@ static enum status check_name(const struct catalog *catalog,
     if (holder != NULL && (shard_is_home(holder->id) || shard_is_home(self->keyspace))) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
-            "an active-active keyspace cannot replace or be replaced, because its regions cannot switch atomically; delete the old keyspace, then rename the new one");
+            "an active-active keyspace cannot replace or be replaced, because its regions "
+            "cannot switch atomically; delete the old keyspace, then rename the new one");
     }
     if (holder != NULL && self->replaced_version != 0 &&
         holder->version != self->replaced_version && !MUTANT(SWAP_AFTER_UNDO)) {

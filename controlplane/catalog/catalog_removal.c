@@ -35,7 +35,8 @@ bool catalog_keyspace_is_erased(const struct catalog *self, uint32_t id) {
     return sibling == NULL || !shard_is_home(sibling->id) || id < next_home(sibling);
 }
 
-// The first range continues the numbering of the earlier keyspace. The second has the homes of later serial numbers.
+// The first range continues the numbering of the earlier keyspace. The second has the homes of
+// later serial numbers.
 struct catalog_gap catalog_erased_before(const struct catalog *self, uint32_t position) {
     const struct catalog_keyspace *earlier = position > 0 ? &self->keyspaces[position - 1] : NULL;
     const uint32_t end =

@@ -18,8 +18,8 @@ struct node_home_report {
 // Returns false unless this node leads the home's first shard.
 bool node_home_status_local(struct node_core *core, uint32_t keyspace,
                             struct node_home_report *out);
-// Returns the latest report if it was requested at or after `since_ns`, and requests another at most
-// every 100 ms. Call it in each turn while waiting.
+// Returns the latest report if it was requested at or after `since_ns`, and requests another at
+// most every 100 ms. Call it in each turn while waiting.
 bool node_home_status_poll(struct node_core *core, uint32_t keyspace, uint64_t since_ns,
                            struct node_home_report *out);
 // Returns whether this node hears no quorum of the home's first shard.
