@@ -255,7 +255,8 @@ static enum cli_exit run(struct cli *cli) {
     self->cli = cli;
     enum cli_exit exit = open_sink(cli, &self->sink);
     if (exit == CLI_OK) {
-        const struct session_options how = {.keyspace = cli->args.operands[0], .patient = true};
+        const struct session_options how = {
+            .keyspace = cli->args.operands[0], .patient = true, .needs_full_name = true};
         exit = session_open(cli, &how, &self->session);
     }
     if (exit == CLI_OK) {

@@ -201,7 +201,7 @@ class FeaturesTest(ActiveCase):
         token = written["session_token"]
         self.assertEqual((written["home"], self.cli("kv", "get", written["home"], "k", "--session", token)), (self.in_us, "v"))
         for line in (f"kv incr % n --txn-id {TXN}", f"txn run % - --txn-id {TXN}", f"txn status % k {TXN}", f"kv get % k --session {token}",
-                     f"kv scan % --at-least {token}", f"watch % --after {token}"):
+                     f"kv scan % --at-least {token}", f"watch % --after {token}", "outbox send % mails --file /dev/null"):
             self.assertIn(f"{self.name}@REGION", self.cli(*line.replace("%", self.name).split(), stdin="put n 1", code=1), line)
         self.assertIsNone(self.eu.get("n"))
 
@@ -268,20 +268,23 @@ class FeaturesTest(ActiveCase):
 
 
 class PageTest(ActiveCase):
-    """The long name of the third home makes rows much larger on the wire than in a shard's response."""
+    """Long region names make rows much larger on the wire than in a shard's response."""
 
-    REGIONS = ("eu", "us", "x" * 60)
+    REGIONS = ("eu", "us", "x" * 60, "y" * 60)
 
     def test_pages_fit_into_the_default_message_size(self) -> None:
-        far = self.REGIONS[2]
-        self.cli("keyspace", "create", "p", "--everywhere", "--homes", f"eu,{far}", "--shards", 1)
-        wait(lambda: self.cluster.shards("p@eu", self.nodes[far]))
-        self.eu, self.us = self.connect("eu", "p"), self.connect(far, "p")
+        regions = (*self.REGIONS[2:], "eu")
+        self.cli("keyspace", "create", "p", "--everywhere", "--homes", ",".join(regions), "--shards", 1)
+        wait(lambda: all(self.cluster.shards("p@eu", node) for node in self.cluster.nodes))
         keys = [b"%05d" % number for number in range(10000)]
         with self.partitioned():
-            for db, value in ((self.us, bytes(315)), (self.eu, b"")):
+            for region in regions:
+                db = self.connect(region, "p")
                 for start in range(0, len(keys), 1000):
-                    db.commit(*(lightcone.put(key, value) for key in keys[start:start + 1000]))
+                    db.commit(*(lightcone.put(key, b"" if region == "eu" else bytes(150)) for key in keys[start:start + 1000]))
+        wait(lambda: len(next(db.scan(keys[-1])).others) == 2, 120)
+        row = self.json("kv", "get", "p", "00000")
+        self.assertEqual((row["value"], [it["home"][0] for it in row["others"]]), ("", ["y", "x"]))
         data = self.nodes["eu"].data_service
         for reverse in (False, True):
             pages = list(data.Scan(pb.ScanRequest(keyspace="p@eu", page_rows=10000, reverse=reverse)))

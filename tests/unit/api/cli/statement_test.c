@@ -77,6 +77,8 @@ static void test_statement_numbers(void **state) {
     } rows[] = {{"incr a", 1, 0},
                 {"incr a -9223372036854775808", INT64_MIN, 0},
                 {"incr a +5", 5, 0},
+                {"incr a min 0", 1, 0},
+                {"incr a -2 ttl 1m min 0", -2, 0},
                 {"scan a limit 10k", 0, 10000}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct statement statement;
@@ -109,6 +111,7 @@ static void test_statement_refusals_say_what_is_wrong(void **state) {
         {"put a \\q", "\\q"},
         {"incr a 1.5", "64-bit integer, not \"1.5\""},
         {"incr a 9223372036854775808", "64-bit integer"},
+        {"incr a 1 min x", "min expects a 64-bit integer"},
         {"scan limit 0", "limit expects 1 to 10000, not \"0\""},
         {"scan a b c", "scan expects [START [END]] [limit N]"},
     };

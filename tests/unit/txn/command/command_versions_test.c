@@ -148,6 +148,20 @@ static void test_versions_rows_that_cannot_be_are_corrupt(void **state) {
     assert_int_equal(command_version_row_decode(&r, &row, &end, &more), STATUS_CORRUPT);
 }
 
+static void test_versions_rows_keep_valid_writers(void **state) {
+    (void)state;
+    struct command_version_row row;
+    struct codec_reader r;
+    bool end = false;
+    bool more = false;
+    command_version_row_encode(&w, &(struct command_version_row){.writers = 0x8001});
+    command_version_row_encode(&w, &(struct command_version_row){.writers = 0x10000});
+    codec_reader_init(&r, buf_slice(&buf));
+    assert_int_equal(command_version_row_decode(&r, &row, &end, &more), STATUS_OK);
+    assert_int_equal(row.writers, 0x8001);
+    assert_int_equal(command_version_row_decode(&r, &row, &end, &more), STATUS_CORRUPT);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -155,6 +169,7 @@ int main(void) {
         TEST(test_versions_limits_are_held),
         TEST(test_versions_request_comes_back),
         TEST(test_versions_rows_come_back_in_order),
+        TEST(test_versions_rows_keep_valid_writers),
         TEST(test_versions_rows_that_cannot_be_are_corrupt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
