@@ -17,10 +17,10 @@ struct lc_home {
     char name[];
 };
 
-// Returns NULL unless `full` names a home of `bare`.
-static const char *region_of(const char *full, const char *bare) {
-    const size_t size = strlen(bare);
-    return strncmp(full, bare, size) == 0 && full[size] == '@' ? full + size + 1 : NULL;
+// Returns whether `full` is a home of the keyspace that a bare or full name refers to.
+static bool is_home_of(const char *full, const char *name) {
+    const size_t size = strcspn(name, "@");
+    return strncmp(full, name, size) == 0 && full[size] == '@';
 }
 
 // The mutex is held.
@@ -68,11 +68,12 @@ const char *lc_keyspace_home(struct lc_client *self, uint32_t keyspace) {
 // --- Choosing
 
 uint32_t lc__home_cached(struct lc_client *self, const char *name) {
+    if (strchr(name, '@') != NULL) { return 0; }
     uint32_t id = 0;
     (void)pthread_mutex_lock(&self->mu);
     for (uint32_t i = 0; i < self->keyspace_count && id == 0; i++) {
         const struct lc_keyspace_entry *it = &self->keyspaces[i];
-        const struct lc_home *home = region_of(it->name, name) != NULL ? find(self, it->id) : NULL;
+        const struct lc_home *home = is_home_of(it->name, name) ? find(self, it->id) : NULL;
         if (home != NULL && home->is_chosen) { id = remember(self, it->id, it->name)->id; }
     }
     (void)pthread_mutex_unlock(&self->mu);
@@ -83,7 +84,8 @@ uint32_t lc__home_cached(struct lc_client *self, const char *name) {
 static enum status ask_nearest(struct lc_client *self, const char *name, uint32_t *out_id,
                                struct err *err) {
     Lightcone__V1__ReadRequest request = LIGHTCONE__V1__READ_REQUEST__INIT;
-    request.keyspace = (char *)(uintptr_t)name;
+    request.keyspace = (char *)name;
+    *out_id = 0;
     const struct lc_admin_call call = {.method = "Data/Read",
                                        .request = &request.base,
                                        .response = &lightcone__v1__read_response__descriptor,
@@ -115,6 +117,20 @@ static enum status decide(struct lc_client *self, const Lightcone__V1__MapGetRes
                : err_set(err, STATUS_UNAVAILABLE, "the homes of the keyspace have just changed");
 }
 
+static enum status no_such_home(const char *name, const Lightcone__V1__MapGetResponse *map,
+                                struct err *err) {
+    struct err text;
+    const char *separator = ":";
+    (void)err_set(&text, STATUS_NOT_FOUND, "no home '%s'; the keyspace's homes are", name);
+    for (size_t i = 0; i < map->n_keyspaces; i++) {
+        if (!is_home_of(map->keyspaces[i]->name, name)) { continue; }
+        (void)err_set(&text, text.status, "%s%s %s", text.message, separator,
+                      map->keyspaces[i]->name);
+        separator = ",";
+    }
+    return err_set(err, text.status, "%s", text.message);
+}
+
 enum status lc__home_choose(struct lc_client *self, const char *name,
                             const Lightcone__V1__MapGetResponse *map, uint32_t *out_id,
                             struct err *err) {
@@ -122,11 +138,13 @@ enum status lc__home_choose(struct lc_client *self, const char *name,
     bool has_homes = false;
     *out_id = 0;
     for (size_t i = 0; i < map->n_keyspaces; i++) {
-        const char *region = region_of(map->keyspaces[i]->name, name);
-        has_homes |= region != NULL;
-        if (region != NULL && strcmp(region, self->region) == 0) { id = map->keyspaces[i]->id; }
+        const Lightcone__V1__Keyspace *it = map->keyspaces[i];
+        if (it->home == NULL || !is_home_of(it->name, name)) { continue; }
+        has_homes = true;
+        if (strcmp(it->home->region, self->region) == 0) { id = it->id; }
     }
     if (!has_homes) { return STATUS_OK; }
+    if (strchr(name, '@') != NULL) { return no_such_home(name, map, err); }
     enum status st = id != 0 ? STATUS_OK : ask_nearest(self, name, &id, err);
     if (st != STATUS_OK) { return st; }
     (void)pthread_mutex_lock(&self->mu);

@@ -95,6 +95,12 @@ enum status data__check_snapshot(struct command_snapshot *snapshot, struct data_
                         at ? 0 : COMMAND_STALENESS_US_MAX, "%s", message);
 }
 
+static const struct home_list *data_homes(const struct directory *directory, struct slice name,
+                                          uint32_t id) {
+    return name.size > 0 ? directory_homes_named(directory, home_wire_bare_name(name))
+                         : directory_homes_of(directory, id);
+}
+
 enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint32_t id,
                            uint32_t *out_id, struct data_refusal *refusal) {
     if ((name.size == 0) == (id == 0)) {
@@ -108,28 +114,24 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
     const char *field = name.size > 0 ? "keyspace" : "keyspace_id";
     const uint32_t found = name.size > 0 ? directory_find(scratch->directory, name) : id;
     struct err err;
-    const struct home_list *bare =
-        found == 0 ? directory_homes_named(scratch->directory, name) : NULL;
-    if (access_need_keyspace(&scratch->access, bare != NULL ? bare->homes.keyspaces[0] : found,
+    const bool exists = name.size > 0 ? found != 0 : directory_has(scratch->directory, id);
+    const struct home_list *homes = exists ? NULL : data_homes(scratch->directory, name, id);
+    if (access_need_keyspace(&scratch->access, homes != NULL ? homes->homes.keyspaces[0] : found,
                              &err) != STATUS_OK) {
         return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
-    if (bare != NULL) {
-        (void)home_wire_refuse(bare, &refusal->homes, &err);
+    if (homes != NULL && slice_equal(name, slice_from_string(homes->name))) {
+        (void)home_wire_refuse(homes, &refusal->homes, &err);
         return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
-    if (found == 0 || (name.size == 0 && !directory_has(scratch->directory, id))) {
+    if (!exists) {
         if (directory_is_stale(scratch->directory)) {
             return data__refuse(
                 refusal, STATUS_UNAVAILABLE, NULL, 0,
                 "this node does not know the keyspace, but its catalog may be out of date");
         }
-        if (directory_homes_of(scratch->directory, id) != NULL) {
-            return data__refuse(
-                refusal, STATUS_NOT_FOUND, field, 0,
-                "the keyspace no longer has this home; connect again to use another");
-        }
-        (void)err_not_found(&err, "keyspace", name);
+        (void)(homes != NULL ? home_wire_not_found(homes, &err)
+                             : err_not_found(&err, "keyspace", name));
         return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
     *out_id = found;

@@ -59,6 +59,10 @@ void home_lookup(struct node *node, uint32_t keyspace, struct home_list *out) {
                        catalog_home_region(catalog, keyspace, number));
     }
     sort(node, out);
+    for (uint32_t i = 0; i < out->homes.count; i++) {
+        (void)snprintf(out->full_names[i], HOME_NAME_SIZE, "%.63s",
+                       catalog_keyspace_by_id(catalog, out->homes.keyspaces[i])->name);
+    }
 }
 
 uint64_t home_lookup_distances(struct node *node) {
@@ -78,4 +82,15 @@ void home_lookup_refuse(struct node *node, uint32_t keyspace, struct rpc_call *c
     const enum status st = home_wire_refuse(&list, &refs, &err);
     rpc_fail(call, &(struct rpc_error){st, "keyspace", .message = slice_from_string(err.message),
                                        .homes = slice_make(refs.bytes, refs.size)});
+}
+
+enum status home_lookup_not_found(struct node *node, struct slice name, struct err *err) {
+    struct node_core *core = node_core_get(node);
+    const struct shard_homes homes =
+        catalog_homes_named(node_core_catalog(core), home_wire_bare_name(name));
+    const enum status st = node_core_not_found(core, "keyspace", name, err);
+    if (st != STATUS_NOT_FOUND || homes.count == 0) { return st; }
+    struct home_list list;
+    home_lookup(node, homes.keyspaces[0], &list);
+    return home_wire_not_found(&list, err);
 }

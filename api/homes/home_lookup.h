@@ -16,3 +16,5 @@ void home_lookup(struct node *node, uint32_t keyspace, struct home_list *out);
 uint64_t home_lookup_distances(struct node *node);
 // Fails a call that used the bare name of that keyspace. The caller has checked its grants.
 void home_lookup_refuse(struct node *node, uint32_t keyspace, struct rpc_call *call);
+// Like node_core_not_found, but lists the homes if the name has the form of one of them.
+enum status home_lookup_not_found(struct node *node, struct slice name, struct err *err);

@@ -3,34 +3,44 @@
 
 #include "dataplane/base/assert.h"
 
-#include <stdio.h>
 #include <string.h>
 
 enum { FIELD_OTHERS = 9, FIELD_HOMES = 12, OTHER_OVERHEAD = 24 };
+
+static enum status describe(const struct home_list *list, enum status st, const char *text,
+                            struct err *err) {
+    (void)err_set(err, st, "keyspace '%s' %s:", list->name, text);
+    for (uint32_t i = 0; i < list->homes.count; i++) {
+        (void)err_set(err, st, "%s%s %s", err->message, i > 0 ? "," : "", list->full_names[i]);
+    }
+    return st;
+}
 
 enum status home_wire_refuse(const struct home_list *list, struct home_refs *out, struct err *err) {
     struct buf encoded;
     struct proto_writer w;
     buf_init(&encoded, 2 * sizeof(out->bytes));
     proto_writer_init(&w, &encoded);
-    (void)err_set(err, STATUS_INVALID_ARGUMENT,
-                  "keyspace '%s' is active-active; name one of its homes:", list->name);
     for (uint32_t i = 0; i < list->homes.count; i++) {
-        const uint32_t id = list->homes.keyspaces[i];
-        char name[2 * HOME_NAME_SIZE];
-        (void)snprintf(name, sizeof(name), "%s@%s", list->name,
-                       list->regions[shard_home_number(id)]);
         const size_t mark = proto_open(&w, FIELD_HOMES, HOME_NAME_SIZE);
-        proto_put_bytes(&w, 1, slice_from_string(name));
-        proto_put_uint(&w, 2, id);
+        proto_put_bytes(&w, 1, slice_from_string(list->full_names[i]));
+        proto_put_uint(&w, 2, list->homes.keyspaces[i]);
         proto_close(&w, mark);
-        (void)err_set(err, err->status, "%s%s %s", err->message, i > 0 ? "," : "", name);
     }
     ASSERT(encoded.size <= sizeof(out->bytes));
     out->size = w.status == STATUS_OK ? (uint32_t)encoded.size : 0;
     if (out->size > 0) { memcpy(out->bytes, encoded.data, out->size); }
     buf_deinit(&encoded);
-    return STATUS_INVALID_ARGUMENT;
+    return describe(list, STATUS_INVALID_ARGUMENT, "is active-active; name one of its homes", err);
+}
+
+enum status home_wire_not_found(const struct home_list *list, struct err *err) {
+    return describe(list, STATUS_NOT_FOUND, "has no such home; its homes are", err);
+}
+
+struct slice home_wire_bare_name(struct slice name) {
+    const uint8_t *at = name.size > 0 ? memchr(name.data, '@', name.size) : NULL;
+    return at != NULL ? slice_make(name.data, (size_t)(at - name.data)) : name;
 }
 
 void home_wire_put_other(struct proto_writer *w, const struct crdt_value *other,

@@ -16,6 +16,7 @@ enum { HOME_NAME_SIZE = 64 };  // holds NAME@REGION
 struct home_list {
     char name[HOME_NAME_SIZE];
     struct shard_homes homes;                          // the nearest first
+    char full_names[SHARD_HOMES_MAX][HOME_NAME_SIZE];  // in that order
     char regions[SHARD_HOME_NUMBERS][HOME_NAME_SIZE];  // by number, including removed homes
 };
 
@@ -27,6 +28,11 @@ struct home_refs {
 
 // Describes why a request cannot use the bare name, and returns INVALID_ARGUMENT.
 enum status home_wire_refuse(const struct home_list *list, struct home_refs *out, struct err *err);
+// Describes a home that does not exist, and returns NOT_FOUND. The error must not have `homes`,
+// which would tell a client to choose one.
+enum status home_wire_not_found(const struct home_list *list, struct err *err);
+// Returns the name without any "@REGION".
+struct slice home_wire_bare_name(struct slice name);
 // Appends one element of `others` to a ReadRow, ScanRow or Change.
 void home_wire_put_other(struct proto_writer *w, const struct crdt_value *other,
                          const char *region);

@@ -124,13 +124,16 @@ enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id
     const struct catalog *catalog = node_core_catalog(self->core);
     *out = name.size > 0 ? catalog_keyspace_or_home(catalog, name)
                          : catalog_keyspace_shown(catalog, id);
-    if (name.size > 0) { id = *out != NULL ? (*out)->id : 0; }
+    if (name.size > 0) {
+        id = *out != NULL ? (*out)->id
+                          : catalog_homes_named(catalog, home_wire_bare_name(name)).keyspaces[0];
+    }
     struct access_view view;
     access_view_open(&view, rpc_call_of(self));
     const enum status st = access_need_keyspace(&view, id, err);
     access_view_close(&view);
     if (st != STATUS_OK) { return st; }
-    if (*out == NULL) { return node_core_not_found(self->core, "keyspace", name, err); }
+    if (*out == NULL) { return home_lookup_not_found(self->streams->node, name, err); }
     self->keyspace = id;
     self->is_bare = name.size > 0 && !slice_equal(name, slice_from_string((*out)->name));
     return self->is_bare ? err_set(err, STATUS_INVALID_ARGUMENT, "name a home") : STATUS_OK;

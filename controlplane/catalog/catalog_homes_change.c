@@ -35,8 +35,8 @@ static enum status assign_numbers(struct addition *self, struct err *err) {
     for (const char *rest = self->layout.homes; rest != NULL;) {
         const struct slice region = catalog__next_region(&rest);
         if (has_home_in(self, region)) { continue; }
-        const enum status st =
-            catalog__check_home_name(catalog_base_name(&self->model), region, err);
+        const enum status st = catalog__check_home_name(catalog_base_name(&self->model), region,
+                                                        history, history->count, err);
         if (st != STATUS_OK) { return st; }
         if (history->detached) {
             return err_set(err, STATUS_FAILED_PRECONDITION,

@@ -5,7 +5,10 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 
+#include <stdio.h>
 #include <string.h>
+
+enum { GENERATION_SIZE = 12 };
 
 // --- Shared fields
 
@@ -13,13 +16,27 @@ static const char *region_of(const struct catalog_keyspace *home) {
     return home->homes.regions[shard_home_number(home->id)];
 }
 
+// Returns "", or "~2" for the second home of a region, and so on. A full name is never reused: the
+// transaction ids and watch positions that clients stored with it would be wrong in the new home.
+static const char *generation_of(const struct catalog_home_history *history, uint32_t number,
+                                 struct slice region, char out[GENERATION_SIZE]) {
+    uint32_t generation = 1;
+    for (uint32_t i = 0; i < number; i++) {
+        generation += slice_equal(slice_from_string(history->regions[i]), region);
+    }
+    (void)snprintf(out, GENERATION_SIZE, "~%u", generation);
+    return generation > 1 && !MUTANT(HOME_NAME_REUSED) ? out : "";
+}
+
 void catalog__name_home(struct catalog_keyspace *home, struct slice base) {
-    const size_t size = strlen(region_of(home));
-    ASSERT(base.size + 1 + size <= CATALOG_KEYSPACE_NAME_SIZE_MAX);
-    memmove(home->name, base.data, base.size);
-    memset(home->name + base.size, 0, sizeof(home->name) - base.size);
-    home->name[base.size] = '@';
-    memcpy(home->name + base.size + 1, region_of(home), size);
+    char name[sizeof(home->name)] = "";
+    char text[GENERATION_SIZE];
+    const char *generation = generation_of(&home->homes, shard_home_number(home->id),
+                                           slice_from_string(region_of(home)), text);
+    const int size = snprintf(name, sizeof(name), "%.*s@%s%s", (int)base.size,
+                              (const char *)base.data, region_of(home), generation);
+    ASSERT(size <= CATALOG_KEYSPACE_NAME_SIZE_MAX);
+    memcpy(home->name, name, sizeof(name));
 }
 
 enum status catalog__put_shared(struct catalog *self, const struct catalog_keyspace *keyspace) {
@@ -49,7 +66,9 @@ static bool is_name_character(uint8_t c) {
 }
 
 // A home's name appears in URLs and metric labels, and must fit the buffers of released clients.
-enum status catalog__check_home_name(struct slice base, struct slice region, struct err *err) {
+enum status catalog__check_home_name(struct slice base, struct slice region,
+                                     const struct catalog_home_history *history, uint32_t number,
+                                     struct err *err) {
     for (size_t i = 0; i < region.size; i++) {
         if (is_name_character(region.data[i])) { continue; }
         return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -57,10 +76,15 @@ enum status catalog__check_home_name(struct slice base, struct slice region, str
                        "got %.*s",
                        (int)region.size, (const char *)region.data);
     }
-    if (base.size + 1 + region.size <= CATALOG_KEYSPACE_NAME_SIZE_MAX) { return STATUS_OK; }
-    return err_set(err, STATUS_INVALID_ARGUMENT,
-                   "name: longer than %d bytes with the suffix @%.*s; use a shorter keyspace name",
-                   CATALOG_KEYSPACE_NAME_SIZE_MAX, (int)region.size, (const char *)region.data);
+    char text[GENERATION_SIZE];
+    const char *generation = generation_of(history, number, region, text);
+    if (base.size + 1 + region.size + strlen(generation) <= CATALOG_KEYSPACE_NAME_SIZE_MAX) {
+        return STATUS_OK;
+    }
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT,
+        "name: longer than %d bytes with the suffix @%.*s%s; use a shorter keyspace name",
+        CATALOG_KEYSPACE_NAME_SIZE_MAX, (int)region.size, (const char *)region.data, generation);
 }
 
 enum status catalog__check_base_name(const struct catalog *self, uint32_t keyspace,
@@ -68,8 +92,9 @@ enum status catalog__check_base_name(const struct catalog *self, uint32_t keyspa
     const struct shard_homes homes = catalog_siblings(self, keyspace);
     enum status st = catalog__check_name(slice_from_string(name), err);
     for (uint32_t i = 0; shard_is_home(keyspace) && i < homes.count && st == STATUS_OK; i++) {
-        const char *region = region_of(catalog_keyspace_by_id(self, homes.keyspaces[i]));
-        st = catalog__check_home_name(slice_from_string(name), slice_from_string(region), err);
+        const struct catalog_keyspace *home = catalog_keyspace_by_id(self, homes.keyspaces[i]);
+        st = catalog__check_home_name(slice_from_string(name), slice_from_string(region_of(home)),
+                                      &home->homes, shard_home_number(home->id), err);
     }
     return st;
 }

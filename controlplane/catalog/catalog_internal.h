@@ -342,7 +342,8 @@ NODISCARD enum status catalog__put_shared(struct catalog *self,
 // `base` may point into the home's own name.
 void catalog__name_home(struct catalog_keyspace *home, struct slice base);
 NODISCARD enum status catalog__check_home_name(struct slice base, struct slice region,
-                                               struct err *err);
+                                               const struct catalog_home_history *history,
+                                               uint32_t number, struct err *err);
 // Checks the form of a new name for a keyspace and its siblings.
 NODISCARD enum status catalog__check_base_name(const struct catalog *self, uint32_t keyspace,
                                                const char *name, struct err *err);

@@ -564,4 +564,5 @@ X(STARVING_CLAIM_BRIEF, 64, "the wait for a claim ignores how slow its transacti
 X(CLAIM_WAIT_FIXED, 64, "the wait of a prepare for a claim ignores round trips")
 X(TAKE_TIMEOUT_FIXED, 64, "the timeout of a subscription ignores round trips")
 X(WAITS_FOR_OLDER, 44, "a younger transaction waits for an older one's locks")
+X(HOME_NAME_REUSED, 64, "a new home gets the full name of a removed one")
 X(CLIENT_CHANGES_HOME, 64, "liblightcone chooses a home each time that it resolves a bare name")

@@ -25,6 +25,7 @@ class HomesCase(unittest.TestCase):
 
     def setUp(self) -> None:
         self.name = f"carts{next(NUMBERS)}"
+        self.replaced: set[int] = set()  # the regions that have their second home
 
     def run_cli(self, line: str, via: int = 1, check: bool = True) -> Any:
         words = f"{line} {self.options}".replace("NAME", self.name).split()
@@ -45,7 +46,7 @@ class HomesCase(unittest.TestCase):
         return int(next(key for key, node in self.cluster.node_ids().items() if node is self.node(number)))
 
     def home(self, number: int) -> str:
-        return f"{self.name}@region{number}"
+        return f"{self.name}@region{number}" + ("~2" if number in self.replaced else "")
 
     def homes(self, via: int = 1) -> dict[str, Any]:
         return {home["home"]["region"]: home for home in self.ask("keyspace show NAME", via)["homes"]}
@@ -196,6 +197,7 @@ class MembershipTest(HomesCase):
         self.refused("keyspace restore NAME@region2", "no keyspace")
         self.run_cli("keyspace alter NAME --homes region1,region2,region3")
         self.assertEqual(self.homes()["region2"]["home"]["number"], 3)
+        self.replaced.add(2)
         self.arrives(2, written[-1])
 
     def add_stock(self, number: int, amount: int) -> bool:
@@ -262,6 +264,7 @@ class MembershipTest(HomesCase):
         self.block(3)
         wait(lambda: "node.erased" in self.node(3).log_text(), 60, "the erasure")
         self.run_cli("keyspace alter NAME --homes region1,region2,region3")
+        self.replaced.add(3)
         self.arrives(3, b"kept")
         self.write(3, b"new")
         self.arrives(1, b"new")

@@ -126,5 +126,10 @@ class HomesTest(ActiveCase):
     def test_a_client_does_not_follow_a_home_that_was_replaced(self) -> None:
         self.cli("keyspace", "alter", self.name, "--homes", "eu", "--force", region="us")
         self.cli("keyspace", "alter", self.name, "--homes", "eu,us", region="us")
-        self.assertRaisesRegex(lightcone.NotFound, "no longer has this home", self.us.add, "n", 1)
-        self.assertEqual(self.connect("us").increment("n"), 1)
+        named, successor = self.connect("us", self.in_us), f"{self.in_us}~2"
+        for call in (lambda: self.us.add("n", 1), lambda: named.settle(os.urandom(16), "n"), named.watch(after=1).start):
+            self.assertRaisesRegex(lightcone.NotFound, f"no such home.*{successor}", call)
+        self.assertIn(successor, self.cli("kv", "incr", self.in_us, "n", region="us", code=1))
+        self.assertEqual(self.json("kv", "incr", self.name, "n", region="us")["home"], successor)
+        self.assertEqual([self.javascript("add", self.url("us", name)) for name in (self.name, successor)], [successor] * 2)
+        self.assertEqual(self.connect("us", successor).increment("n"), 4)

@@ -38,11 +38,15 @@ uint32_t sim_homes_region(const struct catalog *catalog, uint32_t keyspace) {
 }
 
 uint32_t sim_homes_of_node(const struct sim_node *node) {
-    char name[CATALOG_NAME_SIZE_MAX];
-    (void)snprintf(name, sizeof(name), NAME "@r%u", node->world->plan.regions[node->position]);
-    const struct catalog_keyspace *home =
-        catalog_keyspace_by_name(node_core_catalog(node->core), slice_from_string(name));
-    return home != NULL ? home->id : 0;
+    const struct catalog *catalog = node_core_catalog(node->core);
+    const struct shard_homes homes = catalog_homes_named(catalog, SLICE_LITERAL(NAME));
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const uint32_t id = homes.keyspaces[i];
+        if (sim_homes_region(catalog, id) == node->world->plan.regions[node->position]) {
+            return id;
+        }
+    }
+    return 0;
 }
 
 uint32_t sim_shard_keyspace(const struct shard_descriptor *shard) {

@@ -97,7 +97,7 @@ void home_warn_of_omitted(struct cli *cli, const char *keyspace, uint64_t rows) 
 void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const char *keyspace) {
     if (keyspace == NULL || strchr(keyspace, '@') == NULL) { return; }
     Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
-    request.keyspace = (char *)(uintptr_t)keyspace;
+    request.keyspace = (char *)keyspace;
     const struct lc_admin_call call = {"KeyspaceHomes", &request.base, .only_reads = true};
     ProtobufCMessage *message = NULL;
     if (lc_admin(client, &call, &message, &(struct err){0}) != STATUS_OK) { return; }

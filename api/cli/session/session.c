@@ -161,7 +161,9 @@ static enum cli_exit connect_failed(struct cli *cli, const struct session_addres
 
 static enum cli_exit keyspace_failed(struct cli *cli, const struct session *session,
                                      const char *name, struct err *err) {
-    if (err->status != STATUS_NOT_FOUND) { return cli_fail_err(cli, err, NULL); }
+    if (err->status != STATUS_NOT_FOUND || strchr(name, '@') != NULL) {
+        return cli_fail_err(cli, err, NULL);
+    }
     const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
     Lightcone__V1__KeyspaceListResponse *list = NULL;
     struct suggest suggest = {.typed = name};

@@ -23,7 +23,7 @@ function parse(url) {
   const [, hosts, keyspace, query] = parts;
   const options = query.split('&').filter(Boolean);
   const unknown = options.map((option) => option.split('=')[0]).filter((option) => option !== 'tls');
-  const isHome = /^[a-z0-9_-]{1,63}@[A-Za-z0-9._-]+$/.test(keyspace) && hosts.split(',').every((host) => ADDRESS.test(host));
+  const isHome = /^[a-z0-9_-]{1,63}@[A-Za-z0-9._~-]+$/.test(keyspace) && hosts.split(',').every((host) => ADDRESS.test(host));
   const name = isHome ? keyspace.split('@')[0] : keyspace;
   if ((hosts + name + (unknown.length > 0 ? query : '')).includes('@')) throw wrong('the URL must not contain a user; use a certificate or a token');
   if (unknown.length > 0) throw wrong(`the URL has an unknown option "${unknown[0]}"`);

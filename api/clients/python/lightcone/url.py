@@ -30,7 +30,7 @@ def parse(url: str) -> tuple[list[str], str, str]:
     options = [option.partition("=") for option in query.split("&") if option]
     unknown = [name for name, _, _ in options if name != "tls"]
     hosts, _, keyspace = place.partition("/")
-    is_home = re.fullmatch(r"[a-z0-9_-]{1,63}@[A-Za-z0-9._-]+", keyspace) and all(map(_ADDRESS.fullmatch, hosts.split(",")))
+    is_home = re.fullmatch(r"[a-z0-9_-]{1,63}@[A-Za-z0-9._~-]+", keyspace) and all(map(_ADDRESS.fullmatch, hosts.split(",")))
     if ("@" in place and not is_home) or (unknown and "@" in query):
         raise _wrong("the URL must not contain a user; use a certificate or a token")
     if unknown:

@@ -175,6 +175,20 @@ static void test_base_names_are_unique_and_leave_room(void **state) {
     assert_int_equal(create("carts", "us,eu"), STATUS_OK);
 }
 
+static void test_a_full_name_is_never_reused(void **state) {
+    (void)state;
+    struct catalog_alter_keyspace longest = {EU, .sets = CATALOG_ALTER_NAME};
+    memset(longest.name, 'n', CATALOG_KEYSPACE_NAME_SIZE_MAX - strlen("@us"));
+    assert_int_equal(alter(longest), STATUS_OK);
+    assert_int_equal(set_homes("eu"), STATUS_OK);
+    assert_int_equal(set_homes("eu,us"), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(ALTER(EU, CATALOG_ALTER_NAME, .name = "carts"), STATUS_OK);
+    assert_int_equal(set_homes("eu,us"), STATUS_OK);
+    assert_string_equal(held(THIRD)->name, "carts@us~2");
+    assert_null(catalog_keyspace_or_home(catalog, SLICE_LITERAL("carts@us")));
+    assert_int_equal(alter(longest), STATUS_INVALID_ARGUMENT);
+}
+
 static void test_homes_share_all_but_their_placement(void **state) {
     (void)state;
     assert_int_equal(create_topic(), STATUS_OK);
@@ -224,7 +238,9 @@ static void test_home_numbers_are_never_reused(void **state) {
     for (uint32_t number = 2; number < SHARD_HOME_NUMBERS; number++) {
         assert_int_equal(set_homes("eu"), STATUS_OK);
         assert_int_equal(set_homes("eu,us"), STATUS_OK);
-        assert_int_equal(catalog_keyspace_by_name(catalog, SLICE_LITERAL("carts@us"))->id,
+        char name[CATALOG_NAME_SIZE_MAX];
+        (void)snprintf(name, sizeof(name), "carts@us~%u", number);
+        assert_int_equal(catalog_keyspace_by_name(catalog, slice_from_string(name))->id,
                          EU + number);
     }
     assert_int_equal(set_homes("eu,ap"), STATUS_RESOURCE_EXHAUSTED);
@@ -318,6 +334,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_homes_stay_in_their_regions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_creation_is_all_or_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_base_names_are_unique_and_leave_room, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_full_name_is_never_reused, setup, teardown),
         cmocka_unit_test_setup_teardown(test_homes_share_all_but_their_placement, setup, teardown),
         cmocka_unit_test_setup_teardown(test_grants_outlive_the_first_home, setup, teardown),
         cmocka_unit_test_setup_teardown(test_home_numbers_are_never_reused, setup, teardown),
