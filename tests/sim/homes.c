@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The operator only changes the catalog, and reads each outcome from there. It gives up homes as
-// --force does, without waiting for their commits to leave.
+// The operator only changes the catalog, and reads each outcome from there. Under faults it gives
+// up homes as --force does, without waiting for their commits to leave.
 #include "tests/sim/homes.h"
 
 #include "controlplane/catalog/catalog_homes.h"
@@ -117,11 +117,26 @@ static void write_creation(struct sim_world *world, struct codec_writer *w) {
     catalog_create_keyspace_encode(w, &command);
 }
 
+// Lost nodes count until they are decommissioned, so a new home there would get three voters in a
+// region that can never hold them (seed 244).
+static uint32_t overcounted_regions(const struct catalog *catalog) {
+    uint32_t counts[SIM_REGIONS_MAX] = {0};
+    uint32_t regions = 0;
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(catalog, i);
+        const uint32_t region = (uint32_t)(node->region[1] - '0');
+        if (node->state == CATALOG_NODE_DECOMMISSIONED || region >= SIM_REGIONS_MAX) { continue; }
+        if (++counts[region] == 3) { regions |= 1U << region; }
+    }
+    return regions;
+}
+
 // Toggles a region at random, and drops those whose home has lost a shard.
 static uint32_t wanted_regions(struct sim_world *world, const struct catalog *catalog,
                                uint32_t regions) {
     struct sim_homes *self = &world->homes;
-    const uint32_t missing = ~regions & ((1U << world->plan.region_count) - 1);
+    const uint32_t barred = ~regions & overcounted_regions(catalog);
+    const uint32_t missing = ~regions & ~barred & ((1U << world->plan.region_count) - 1);
     const uint64_t one_of = world->plan.fault_ns / (STEP_MS * MS) / (missing != 0 ? 8 : 2) + 1;
     if (world->plan.changes_homes && !world->clients_stop && self->changes < CHANGES_MAX &&
         prng_below(&self->prng, one_of) == 0) {
@@ -135,7 +150,7 @@ static uint32_t wanted_regions(struct sim_world *world, const struct catalog *ca
             regions &= ~(1U << sim_homes_region(catalog, sim_shard_keyspace(shard)));
         }
     }
-    return regions;
+    return regions & ~barred & ~(1U << sim_homes_region(catalog, self->leaving));
 }
 
 static void write_change(struct sim_world *world, const struct catalog *catalog,
@@ -153,6 +168,7 @@ static void write_change(struct sim_world *world, const struct catalog *catalog,
         const struct node_id id = catalog_node_at(catalog, i)->id;
         if (sim_world_node(world, id) == NULL) { command.unfit[command.unfit_count++] = id; }
     }
+    command.heirs[shard_home_number(world->homes.leaving)] = world->homes.heir;
     list_regions(&world->plan, wanted, command.regions);
     SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "set homes", regions, wanted, 0);
     catalog_set_homes_encode(w, &command);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // homes.h - an active-active keyspace: its operator, cuts between its regions, and its audit.
-// Invariants: the home in region 0 is never lost or given up.
+// Invariants: the home in region 0 outlasts the faults.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.
 // See:        tests/sim/homes.md
@@ -18,8 +18,10 @@ struct sim_homes {
     uint32_t numbers;            // a bit for each home there ever was
     uint32_t removed;            // and for those given up
     uint32_t changes;            // of the homes, requested at random
-    bool is_settled;             // the operator has nothing to do
-    bool deletes;                // the keyspace is to be deleted
+    uint32_t leaving;            // the home to remove in favor of `heir`; 0 = none
+    uint32_t heir;
+    bool is_settled;  // the operator has nothing to do
+    bool deletes;     // the keyspace is to be deleted
 };
 
 void sim_homes_init(struct sim_world *world);

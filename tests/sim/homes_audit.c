@@ -200,6 +200,25 @@ static void sell_out(struct audit *self, uint32_t group) {
     }
 }
 
+// --- Phases ---
+
+static void find_regions(struct audit *self) {
+    const struct shard_homes *homes = &self->world->homes.current;
+    for (uint32_t h = 0; h < homes->count && !self->world->failed; h++) {
+        self->regions[h] = sim_homes_region(sim_newest_catalog(self->world), homes->keyspaces[h]);
+    }
+}
+
+// Nobody writes, so the heir has all commits without a seal.
+static void remove_with_heir(struct audit *self) {
+    struct sim_homes *homes = &self->world->homes;
+    homes->leaving = homes->current.keyspaces[0];
+    homes->heir = homes->current.keyspaces[1];
+    homes->is_settled = false;
+    (void)sim_world_within(self->world, 30, is_ready, "a home removed");
+    find_regions(self);
+}
+
 static void check_end(struct audit *self) {
     struct sim_world *world = self->world;
     // The first round delivers the deletes, and the second the removals of their dead shares.
@@ -211,8 +230,13 @@ static void check_end(struct audit *self) {
     }
     await_replication(world);
     if (joined_keys(world) > keys) { sim_fail(world, "homes: joins go on without writes"); }
-    // A removed home takes its rights with it.
-    uint32_t left = world->homes.removed == 0 ? SELLOUTS : 0;
+    // A home that was removed by force has taken its rights with it.
+    if (world->homes.removed != 0) { return; }
+    while (world->homes.current.count > 1 && !world->failed &&
+           prng_chance(&world->homes.prng, 1, 3)) {
+        remove_with_heir(self);
+    }
+    uint32_t left = SELLOUTS;
     for (uint32_t group = 0; group < SIM_HOME_GROUPS && left > 0; group++) {
         if (self->stocks[group] == 0) { continue; }
         sell_out(self, group);
@@ -221,14 +245,13 @@ static void check_end(struct audit *self) {
 }
 
 void sim_homes_audit(struct sim_world *world) {
+    // A replayed commit or loan request would be a write between two reads of the audit.
+    world->net.expired_ns = world->now_ns - SECOND;
     if (!sim_world_within(world, 30, is_ready, "homes known everywhere")) { return; }
     if (world->plan.isolates_homes) { isolate(world); }
     if (world->failed) { return; }
     struct audit self = {.world = world};
-    for (uint32_t h = 0; h < world->homes.current.count; h++) {
-        self.regions[h] =
-            sim_homes_region(sim_newest_catalog(world), world->homes.current.keyspaces[h]);
-    }
+    find_regions(&self);
     sim_call_init(&self.call, world);
     self.call.done = on_done;
     self.call.budget_ns = 5 * SECOND;

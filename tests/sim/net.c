@@ -17,6 +17,7 @@ struct message {
     struct sim_node *from;
     struct node_id from_id;  // which it had then
     uint32_t to_boot;
+    uint64_t sent_ns;
     struct hlc_ts causal;  // of the sender when it was sent
     enum peer_message_type type;
     struct bytes *body;
@@ -104,7 +105,8 @@ static void fire(struct sim_world *world, struct sim_event *event) {
     struct sim_node *to = event->node;
     uint32_t link = self->from->position;
     bool old = to->boot != self->to_boot && world->plan.mutant != SIM_MUTANT_OLD_BOOT;
-    bool lost = !to->up || old || world->net.blocked[link][to->position] > 0 ||
+    bool lost = !to->up || old || self->sent_ns < world->net.expired_ns ||
+                world->net.blocked[link][to->position] > 0 ||
                 !sim_upgrade_may_talk(self->from, to, self->type);
     uint64_t hash = hash64(bytes_slice(self->body), self->type);
     if (!lost) { to->causal = hlc_larger(to->causal, self->causal); }
@@ -154,6 +156,7 @@ static void put(struct sim_net *self, struct sim_node *to, const struct message 
                 uint64_t at) {
     struct message *message = mem_alloc(sizeof(*message));
     *message = *what;
+    message->sent_ns = self->world->now_ns;
     message->event = (struct sim_event){.fire = fire, .node = to};
     (void)bytes_ref(message->body);
     sim_world_put(self->world, &message->event, at);

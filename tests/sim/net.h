@@ -24,7 +24,8 @@ struct sim_net {
     uint64_t slower_ns[SIM_NODES_MAX][SIM_NODES_MAX];  // of a slow link
     uint64_t slower_until_ns[SIM_NODES_MAX][SIM_NODES_MAX];  // that ends then
     uint64_t drained_ns[SIM_NODES_MAX][SIM_NODES_MAX];  // when the queue of a narrow link is empty
-    bool calm;  // after healing: nothing is lost, late or out of order
+    bool calm;            // after healing: nothing is lost, late or out of order
+    uint64_t expired_ns;  // messages sent before this are lost, even those replayed minutes later
     uint64_t sent;
     uint64_t lost;
 };
