@@ -22,7 +22,7 @@ static enum status join_pair(struct data_scratch *scratch, struct command_mutati
     struct command_merge addition;
     const bool decoded = command_merge_of(first, &sum) && command_merge_of(next, &addition);
     ASSERT(decoded);
-    const char *why = command_merge_join(&sum, &addition);
+    const char *why = command_merge_join(&sum, &addition, first->key);
     if (why != NULL) {
         char field[DATA_FIELD_SIZE];
         (void)snprintf(field, sizeof(field), "mutations[%td]", next - scratch->mutations);

@@ -189,6 +189,25 @@ class FeaturesTest(ActiveCase):
         self.assertEqual(self.eu.increment("seats", -5, min=0), 0)
         self.assertNotIn("stock_elsewhere", self.json("kv", "incr", self.name, "seats", -1, "--min", 0, code=1)["error"])
 
+    def test_a_sale_that_has_claimed_its_stock_can_borrow(self) -> None:
+        def sell(txn: lightcone.Transaction) -> None:
+            txn.get("a", for_update=True)
+            txn.add("a", -8, min=0)
+
+        self.eu.add("a", 10, min=0)
+        self.converge()
+        self.us.transact(sell)
+        self.assertEqual(self.us.get("a"), b"2")
+
+    def test_several_changes_to_one_counter_follow_the_rules(self) -> None:
+        self.eu.commit(lightcone.add("seats", 5, min=0), lightcone.add("seats", 3, min=0), lightcone.add("seats", -1, min=0))
+        self.eu.transact(lambda txn: (txn.add("seats", 1, min=0), txn.add("seats", 2, min=0)))
+        with self.assertRaisesRegex(lightcone.InvalidArgument, "before it takes"):
+            self.eu.commit(lightcone.add("seats", -20, min=0), lightcone.add("seats", 20, min=0))
+        with self.assertRaisesRegex(lightcone.InvalidArgument, "assigning a counter"):
+            self.eu.transact(lambda txn: (txn.set_counter("n", 100), txn.add("n", 1)))
+        self.assertEqual(list(self.eu.scan()), [(b"seats", b"10")])
+
     def test_a_repeat_through_another_region_counts_once(self) -> None:
         for region in ("eu", "us", "ap"):
             self.assertEqual(self.cli("kv", "incr", self.in_eu, "n", "--txn-id", TXN, region=region), "1\n")

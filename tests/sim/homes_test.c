@@ -8,6 +8,7 @@
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_merge.h"
+#include "txn/crdt/crdt.h"
 #include "txn/homes/homes_wire.h"
 
 #include <setjmp.h>
@@ -274,6 +275,9 @@ static void test_a_large_transaction_arrives_whole(void **state) {
     (void)state;
     enum { KEYS = COMMAND_OPS_MAX - 2 };
     create(2, 3, (struct homes_limits){0});
+    struct change too_large = {.home = A, .count = KEYS + 1, .amount = 1};
+    start(&too_large, node_of(A));
+    assert_int_equal(finish(&too_large), STATUS_INVALID_ARGUMENT);
     add(A, 0, KEYS, 1);
     int64_t first = 0;
     for (uint32_t i = 0; i < 1000 && first == 0; i++) {
@@ -374,13 +378,14 @@ static void test_hot_reads_do_not_starve_a_single_shard_join(void **state) {
 
 static void test_a_transaction_too_large_for_a_join_is_scanned(void **state) {
     (void)state;
-    create(2, 1, (struct homes_limits){0});
+    enum { KEYS = 2000 };
+    create(2, 1, (struct homes_limits){.join_keys = KEYS - 1});
     const uint64_t refusals = mark_count("homes.timestamp_too_large");
-    add(A, 0, COMMAND_OPS_MAX, 1);
-    await_sum(B, COMMAND_OPS_MAX);
+    add(A, 0, KEYS, 1);
+    await_sum(B, KEYS);
     assert_int_equal(mark_count("homes.timestamp_too_large"), refusals + 1);
     add(A, 0, 1, 1);
-    await_sum(B, COMMAND_OPS_MAX + 1);
+    await_sum(B, KEYS + 1);
     assert_int_equal(stats_of(B).scans, 1);
     assert_false(is_catching_up(B));
 }
@@ -429,6 +434,34 @@ static void test_an_interrupted_scan_starts_again(void **state) {
     await_sum(B, 97);
     await_sum(A, 97);
     assert_false(is_catching_up(B));
+}
+
+static void test_a_scan_finishes_despite_repeated_interruptions(void **state) {
+    (void)state;
+    create(2, 1, tiny);
+    interrupt_scan();
+    for (uint32_t round = 0; round < 10 && sum_of(B) < 100; round++) {
+        restart(B);
+        cut[A][B] = false;
+        for (uint32_t ms = 0; ms < SETTLE_MS && stats_of(B).joins < 6; ms += FLEET_STEP_MS) {
+            fleet_run(fleet, FLEET_STEP_MS);
+        }
+        cut[A][B] = true;
+    }
+    assert_int_equal(sum_of(B), 100);
+}
+
+// The other transaction is undecided, and then aborts, because key 1 is a stock.
+static void test_a_limit_waits_for_undecided_merges(void **state) {
+    (void)state;
+    create(2, 3, tiny);
+    struct change stock = {.home = A, .first = 1, .count = 1, .amount = 1, .is_stock = true};
+    start(&stock, node_of(A));
+    assert_int_equal(finish(&stock), STATUS_OK);
+    static struct change doomed = {.home = A, .count = 2, .amount = CRDT_AMOUNT_MAX};
+    start(&doomed, node_of(A));
+    add(A, 0, 1, 1);
+    assert_int_equal(finish(&doomed), STATUS_FAILED_PRECONDITION);
 }
 
 static void test_homes_agree_if_a_source_is_removed_during_a_scan(void **state) {
@@ -525,6 +558,8 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_scan_removes_what_the_source_has_deleted, destroy),
         cmocka_unit_test_teardown(test_a_scan_outlasts_the_retention, destroy),
         cmocka_unit_test_teardown(test_an_interrupted_scan_starts_again, destroy),
+        cmocka_unit_test_teardown(test_a_scan_finishes_despite_repeated_interruptions, destroy),
+        cmocka_unit_test_teardown(test_a_limit_waits_for_undecided_merges, destroy),
         cmocka_unit_test_teardown(test_homes_agree_if_a_source_is_removed_during_a_scan, destroy),
         cmocka_unit_test_teardown(test_a_removal_passes_a_scan, destroy),
         cmocka_unit_test_teardown(test_five_homes_scan_each_other_at_most_once, destroy),

@@ -237,13 +237,23 @@ static bool join_bounds(struct command_merge *self, const struct command_merge *
     return !self->has_min || !self->has_max || self->min <= self->max;
 }
 
-const char *command_merge_join(struct command_merge *self, const struct command_merge *next) {
+const char *command_merge_join(struct command_merge *self, const struct command_merge *next,
+                               struct slice key) {
     ASSERT(is_counter(next->type) && !command_merge_replaces(next));
     if (self->type != next->type) {
         return "the transaction already has a merge of another type for the key";
     }
     if (self->expiry.kind == COMMAND_EXPIRES_AT) {
         return "the transaction has already assigned the key with an expiry time";
+    }
+    const bool in_home = shard_key_is_in_home(key);
+    if (in_home && self->assigns) {
+        return "an active-active keyspace does not support assigning a counter";
+    }
+    // A stock's only bound is a minimum of 0 after the whole commit. A deposit cannot violate it.
+    if (in_home && self->has_min && self->min == 0 && next->has_min && next->amount > 0) {
+        if (self->amount < 0) { return "a commit must add to a stock before it takes from it"; }
+        self->has_min = false;
     }
     if (self->assigns) {
         const enum status st = command_merge_number(self->element, true, &self->amount);

@@ -94,7 +94,8 @@ bool command_merge_is_increment(const struct command_merge *self);
 bool command_merge_shares(const struct command_merge *self);
 // Makes `self` equivalent to itself followed by `next`, an addition to the same counter. Returns
 // why that is impossible, or NULL.
-const char *command_merge_join(struct command_merge *self, const struct command_merge *next);
+const char *command_merge_join(struct command_merge *self, const struct command_merge *next,
+                               struct slice key);
 
 // The value after the operation, appended to out. `before` is empty with `exists` false for a key
 // that holds nothing. Counters are decimal text; a set is its elements in order, each behind its

@@ -14,8 +14,9 @@ enum {
     // An entry's type is a command_merge_type or one of these. By value on disk.
     CRDT_PLAIN = 0,
     CRDT_STOCK = 7,
-    CRDT_HOME_SIZE_MAX = 64000,  // of one home's items in a key
-    CRDT_ITEM_OVERHEAD = 12,     // counted for each item but the first
+    CRDT_HOME_SIZE_MAX = 64000,                  // of one home's items in a key
+    CRDT_ITEM_OVERHEAD = 12,                     // counted for each item but the first
+    CRDT_COMMIT_KEYS_MAX = COMMAND_OPS_MAX - 2,  // a join also checks and stores the progress
 };
 #define CRDT_AMOUNT_MAX INT64_C(100000000000000000)
 

@@ -39,6 +39,7 @@ static const char *refusal_of(const struct command_mutation *mutation,
 
 void gateway__home_start(struct gateway *self, struct router_call *call) {
     bool changes_stock = false;
+    uint32_t keys = 0;
     struct command_commit_reader reader = command_commit_mutations(call->payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         struct command_merge merge = {0};
@@ -48,6 +49,11 @@ void gateway__home_start(struct gateway *self, struct router_call *call) {
             break;  // a node has made this commit
         }
         const char *refusal = refusal_of(&mutation, &merge);
+        keys += !command_is_of_effect(mutation.kind);
+        if (keys > CRDT_COMMIT_KEYS_MAX) {
+            refusal = UNSUPPORTED "commits of more than 9998 keys, because other homes could not "
+                                  "apply them in one transaction";
+        }
         if (refusal != NULL) {
             gateway__end_call(call, STATUS_INVALID_ARGUMENT, refusal);
             return;

@@ -11,7 +11,6 @@
 enum {
     // Such a page fits into a transaction even if each key is in another shard.
     PAGE_KEYS = COMMAND_PARTICIPANTS_MAX - 1,
-    JOIN_KEYS = COMMAND_OPS_MAX - 2,  // the progress takes a condition and a put
     WINDOW = 64,
 };
 
@@ -20,7 +19,7 @@ struct homes *homes_create(const struct homes_config *config) {
     *self = (struct homes){*config, .timers = config->watches->timers};
     struct homes_limits *limits = &self->config.limits;
     if (limits->page_keys == 0) { limits->page_keys = PAGE_KEYS; }
-    if (limits->join_keys == 0) { limits->join_keys = JOIN_KEYS; }
+    if (limits->join_keys == 0) { limits->join_keys = CRDT_COMMIT_KEYS_MAX; }
     if (limits->window == 0) { limits->window = WINDOW; }
     buf_init(&self->scratch, SHARD_VALUE_SIZE_MAX + 3 * CRDT_VECTOR_SIZE_MAX);
     return self;

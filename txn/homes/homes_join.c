@@ -46,7 +46,7 @@ static bool has_room(const struct homes_receiver *self, const struct homes_page 
 
 static bool is_usable(struct homes_receiver *self, const struct homes_queued *queued) {
     struct homes_join *join = &self->join;
-    // A sender that restarted the session may have left a gap.
+    // A resumed scan leaves the earlier keys behind. A restarted sender may leave a gap too.
     if (hlc_before(crdt_progress_min(&join->progress).of[queued->progress.home],
                    queued->page.after)) {
         join->link->state = HOMES_LINK_LOST;

@@ -3,6 +3,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "txn/homes/homes_receiver.h"
 
@@ -116,14 +117,27 @@ static void open_session(struct homes_receiver *self, struct homes_link *link) {
     }
 }
 
+// Returns the start of the span that is furthest behind, so that an interrupted scan continues.
+static struct slice scan_start(const struct crdt_progress *progress,
+                               const struct homes_link *link) {
+    const uint32_t home = shard_home_number(link->source);
+    const struct hlc_ts lowest = crdt_progress_min(progress).of[home];
+    struct slice start = SLICE_EMPTY;
+    for (const struct crdt_span *span = progress->spans; hlc_before(lowest, span->vector.of[home]);
+         span++) {
+        start = span->end;
+    }
+    return link->scans && !MUTANT(HOME_SCAN_RESTARTS) ? start : SLICE_EMPTY;
+}
+
 static void subscribe(struct homes_receiver *self, struct homes_link *link) {
     link->subscribe_ns = homes__now(self->homes) + HOMES_HEARTBEAT_NS;
     if (link->session == 0) { open_session(self, link); }
     if (link->session == 0) { return; }
-    const struct homes_message message = {HOMES_SUBSCRIBE, link->source, self->keyspace,
-                                          link->session,
-                                          .subscribe = {link->scans, link->received, link->joined,
-                                                        crdt_progress_min(&self->progress)}};
+    const struct homes_message message = {
+        HOMES_SUBSCRIBE, link->source, self->keyspace, link->session,
+        .subscribe = {link->scans, link->received, link->joined, crdt_progress_min(&self->progress),
+                      scan_start(&self->progress, link)}};
     homes__send(self->homes, link->node, &message);
 }
 

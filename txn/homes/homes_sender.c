@@ -190,6 +190,8 @@ static struct homes_sender *create(struct homes *homes, struct node_id node,
                                   .node = node,
                                   .request = *request,
                                   .started_ns = homes__now(homes)};
+    homes__set_bytes(&self->cursor, request->start);
+    self->request.start = SLICE_EMPTY;  // a view into the message
     if (!request->scan) {
         self->phase = HOMES_READING_PROGRESS;
         self->position = request->vector.of[shard_home_number(self->source)];

@@ -30,6 +30,7 @@ void homes_message_encode(struct codec_writer *w, const struct homes_message *se
         codec_put_varint(w, self->subscribe.received);
         codec_put_varint(w, self->subscribe.joined);
         crdt_vector_encode(w, &self->subscribe.vector);
+        codec_put_slice(w, self->subscribe.start);
     } else if (self->kind == HOMES_PAGE) {
         codec_put_varint(w, self->page.number);
         codec_put_u8(w, self->page.scan);
@@ -93,6 +94,7 @@ enum status homes_message_decode(struct slice encoded, struct homes_message *out
         out->subscribe.received = codec_get_varint(&r);
         out->subscribe.joined = codec_get_varint(&r);
         crdt_vector_decode(&r, &out->subscribe.vector);
+        out->subscribe.start = codec_get_slice(&r, SHARD_USER_KEY_SIZE_MAX);
     } else if (out->kind == HOMES_PAGE) {
         get_page(&r, &out->page);
     } else if (out->kind == HOMES_BORROW) {

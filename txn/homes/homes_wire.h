@@ -23,6 +23,7 @@ struct homes_subscribe {
     uint64_t received;  // pages
     uint64_t joined;
     struct crdt_vector vector;  // that all of the receiver's spans have reached
+    struct slice start;         // the user key at which a scan begins
 };
 
 struct homes_page {

@@ -269,8 +269,9 @@ static enum status refuse_merge(struct interactive_refusal *out, const char *why
 }
 
 // Makes `first` stand for both merges. Returns why that is impossible, or NULL.
-static const char *join(struct command_merge *first, const struct command_merge *second) {
-    if (command_merge_is_counter(second)) { return command_merge_join(first, second); }
+static const char *join(struct command_merge *first, const struct command_merge *second,
+                        struct slice key) {
+    if (command_merge_is_counter(second)) { return command_merge_join(first, second, key); }
     if (first->assigns) { return "the transaction has already assigned the key"; }
     if (first->type != second->type) {
         return "the transaction already has a merge of another type for the key";
@@ -310,7 +311,7 @@ static enum status write_merge(struct interactive *self, const struct command_mu
     ASSERT(st == STATUS_OK);
     if (entry == NULL || command_merge_replaces(&second)) { return write_key(self, mutation, out); }
     if (command_merge_of(&entry->mutation, &first)) {
-        const char *why = join(&first, &second);
+        const char *why = join(&first, &second, mutation->key);
         return why == NULL ? write_joined(self, mutation->key, &first, out)
                            : refuse_merge(out, why);
     }

@@ -18,7 +18,7 @@ struct lock_escrow_share {
 };
 struct lock_escrow_share lock_escrow_share_of(const struct command_merge *merge);
 
-// The other merges of one key, each of which may or may not take effect. All fields are private.
+// The other merges of one key, each of which may or may not take effect. Callers only read it.
 struct lock_escrow {
     uint32_t types;      // a bit for each
     __int128_t down;     // the sum of the negative amounts

@@ -14,7 +14,9 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/command/command_claim.h"
+#include "txn/command/command_merge.h"
 #include "txn/participant/participant_internal.h"
 
 #include <string.h>
@@ -129,6 +131,18 @@ static const struct participant_claim *next_claim(struct participant_exec *self,
     return NULL;
 }
 
+// A claim may delay a join or loan only briefly: all replication waits behind it, and the claimant
+// itself may be waiting for the stock rights that it brings.
+static bool is_replication(struct slice commit) {
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    struct command_mutation first;
+    struct command_merge merge;
+    if (!command_commit_each(&reader, &first) || MUTANT(HOME_JOIN_AWAITS_CLAIM)) { return false; }
+    return shard_key_is_progress(first.key) ||
+           (command_merge_of(&first, &merge) &&
+            (merge.home_op == COMMAND_HOME_JOIN || merge.home_op == COMMAND_HOME_LOAN));
+}
+
 // The holder needs two round trips to learn that it has the key, read it and send its commit.
 static uint64_t prepare_wait_ns(const struct participant_exec *self) {
     if (MUTANT(CLAIM_WAIT_FIXED)) { return PREPARE_WAIT_NS; }
@@ -165,7 +179,8 @@ static bool outranks(const struct participant_exec *self, const struct participa
 enum participant_yield participant__yield_to_starving(struct participant_exec *self,
                                                       const struct command_prepare_view *prepare,
                                                       struct participant_blocker *out) {
-    if (self->participant->claims.count == 0 || MUTANT(STARVING_CLAIM_PASSED)) {
+    if (self->participant->claims.count == 0 || is_replication(prepare->part) ||
+        MUTANT(STARVING_CLAIM_PASSED)) {
         return PARTICIPANT_PROCEEDS;
     }
     struct command_commit_reader reader = command_commit_mutations(prepare->part);
@@ -212,7 +227,7 @@ bool participant__waits_for_claim(struct participant_exec *self, struct txn_id t
     const struct participant_claim *claim = next_claim(self, txn, &reader);
     *out_ended = false;
     if (claim == NULL) { return false; }
-    const uint64_t until = self->kind == COMMAND_PREPARE
+    const uint64_t until = self->kind == COMMAND_PREPARE || is_replication(commit)
                                ? before_deadline(self, self->arrived_ns + prepare_wait_ns(self))
                                : protected_until(self, claim);
     if (participant__now(self->participant) >= until) {

@@ -10,6 +10,7 @@
 // the same entry differently.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "txn/crdt/crdt.h"
 #include "txn/participant/participant_internal.h"
 
 // The merges of one key by other transactions. An id commits at most once, so its other attempts
@@ -53,6 +54,23 @@ static void find_undecided(const struct participant_exec *self, struct slice key
     }
 }
 
+// A home has tighter limits, and apply counts all prepared merges against them.
+static bool may_exceed_home(struct slice key, const struct command_merge *merge,
+                            const struct mvcc_version *newest, const struct lock_escrow *escrow) {
+    if (!shard_key_is_in_home(key) || MUTANT(HOME_LIMIT_ASSUMES_WORST)) { return false; }
+    const struct crdt_write write = {shard_home_number(shard_keyspace_of(key)), HLC_MAX,
+                                     COMMAND_MERGE, .merge = *merge};
+    // An element counts at most twice as much in a home as in the escrow.
+    const struct crdt_pending pending = {escrow->up, escrow->down, (uint64_t)(2 * escrow->up)};
+    const struct command_row row = {.value = newest->value, .meta = newest->meta};
+    struct crdt state;
+    enum command_rejection why;
+    const bool fits = crdt_from_row(&row, write.home, &state) == STATUS_OK &&
+                      crdt_check(&state, &write, &pending, &why) == STATUS_OK;
+    crdt_deinit(&state);
+    return !fits;
+}
+
 static enum lock_escrow_verdict decide(const struct participant *self, struct slice key,
                                        const struct command_merge *merge,
                                        struct lock_escrow *escrow) {
@@ -66,6 +84,7 @@ static enum lock_escrow_verdict decide(const struct participant *self, struct sl
     const enum status st =
         mvcc_read_stored(apply_reader(self->config.apply), key, HLC_MAX, &newest);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return LOCK_ESCROW_DEPENDS; }
+    if (may_exceed_home(key, merge, &newest, escrow)) { return LOCK_ESCROW_DEPENDS; }
     const enum lock_escrow_verdict if_absent =
         lock_escrow_decide(escrow, merge, SLICE_EMPTY, false);
     if (st == STATUS_NOT_FOUND) { return if_absent; }
