@@ -26,8 +26,17 @@ filegroup(
     ],
 ) for file in glob(
     ["*_test.py"],
-    exclude = ["all_workload_test.py"],
+    exclude = [
+        "active_active_test.py",
+        "all_workload_test.py",
+    ],
 )]
+
+cluster_test(
+    name = "active_active_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
 
 cluster_test(
     name = "all_workload_test",

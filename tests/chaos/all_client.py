@@ -78,6 +78,8 @@ class Recorder:
                 self.history.append(Retry(first, commit))
 
     async def _commit(self, call: Any, request: Any, may_settle: bool) -> Any:
+        if "@" in request.keyspace:  # Homes are not part of the model.
+            return await send_commit(call, request, may_settle)
         commit = Commit(request.txn_id, [_op_of(part) for part in (*request.conditions, *request.mutations)], time.time())
         try:
             with self._recording(commit, self._firsts.setdefault(commit.txn_id, commit)):

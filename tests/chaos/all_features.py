@@ -13,6 +13,7 @@ import lightcone
 from all_checkers import FENCED
 from all_client import Part, rows_of
 from all_history import Change, Commit, Consume, Delivery, Done, Emit, Hold, Read, Restore, Row, View, WatchBatch
+from all_homes import Homes
 from all_workload import DEADLINE, GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload
 from cluster import LIGHTCONE, Node, cli, wait
 from stubs import pb
@@ -422,4 +423,4 @@ class PointsInTime(Feature):
 
 # Features finish in this order.
 ALL = (Registers, Counters, Sets, Ttls, Commits, Transactions, Retries, Locks, Settling, Outbox, Watches, Replays, Reads, PartialReads,
-       ReadReplicas, Splits, Merges, Moves, Backups, PointsInTime)
+       ReadReplicas, Splits, Merges, Moves, Backups, PointsInTime, Homes)
