@@ -15,7 +15,7 @@
 
 // A member that was restarted holds what its store had flushed, which may be far behind what it
 // helped to commit: until it has caught up with a leader its version is no witness. Nor is that of
-// a former member, which starts without a catalogue while others may still take it for a founder.
+// a former member, which starts with an old catalog while others may still take it for a founder.
 static bool is_settled(const struct node_core *self) {
     const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
     return replica != NULL ? replica_is_caught_up(replica) : !node_core__may_regroup(self);

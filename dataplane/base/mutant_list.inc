@@ -203,6 +203,7 @@ X(CATALOG_NOT_STORED, 29, "a node outside the catalog group keeps its copy only 
 X(HOME_WAITS_FOR_CLOCKS, 29, "a home rejects commits while its leader is in doubt")
 X(ISOLATED_NOT_READY, 29, "a node that serves a home is not ready without the catalog")
 X(YIELDS_TO_DOUBT, 29, "a node in doubt leaves its homes to nodes that are in doubt too")
+X(HOME_OFFERED_TO_UNFIT, 29, "a leader keeps offering a home to voters that ignore it")
 X(HOME_KEEPS_GARBAGE, 29, "a home collects no garbage while its time is unconfirmed")
 X(JUMP_AGES_HISTORY, 29, "a jump of the time removes the recent history of a home")
 X(JUMP_AGES_OUTCOMES, 29, "a jump of the time expires the recent outcomes of a home")

@@ -18,6 +18,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/raft/raft_patience.h"
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/shard/shard_home.h"
 
 // A target may be so many entries behind when there is time to wait for it.
 enum { RESIGN_LAG_MAX = 1024 };
@@ -147,10 +148,19 @@ bool replica_table_give_away(struct replica_table *self, enum raft_reason reason
     return stays;
 }
 
+// A transfer pauses writes, and a voter with a bad clock ignores it. A home commits without one.
+static bool offer_again(struct replica *self) {
+    if (shard_key_is_in_home(bytes_slice(self->descriptor.start)) &&
+        !MUTANT(HOME_OFFERED_TO_UNFIT)) {
+        return offer_up_to(self, REPLICA_FIT, 0, false);
+    }
+    return offer(self, 0, false);
+}
+
 void replica_table_offer(struct replica_table *self, enum raft_reason reason) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
-        if (can_leave(replica) && offer(replica, 0, false)) { replica->events.leave = reason; }
+        if (can_leave(replica) && offer_again(replica)) { replica->events.leave = reason; }
     }
 }
 

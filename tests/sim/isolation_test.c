@@ -251,6 +251,22 @@ static void test_doubt_does_not_delay_a_failover(void **state) {
     assert_int_not_equal(leader(), 0);
 }
 
+static void test_a_sound_clock_outside_the_home_does_not_pause_it(void **state) {
+    (void)state;
+    isolate();
+    outage(WEEK_US);
+    assert_true(node_core_clock_trust(core(GATEWAY)));
+    fleet_run(fleet, 10 * SECOND);
+    expect_service();
+    for (uint32_t i = 0; i < 200; i++) {
+        const uint64_t begun_ns = fleet->now_ns;
+        assert_int_equal(fleet_put(fleet, leader(), LOW, i), STATUS_OK);
+        assert_in_range((fleet->now_ns - begun_ns) / 1000000, 0, 10 * FLEET_STEP_MS);
+        fleet_run(fleet, 50);
+    }
+    assert_int_not_equal(fleet_put(fleet, GATEWAY, ORDINARY, 2), STATUS_OK);
+}
+
 static void expect_retries_to_change_nothing(void) {
     commit(GATEWAY, 1, MIDDLE, false);
     commit(GATEWAY, 2, MIDDLE, true);
@@ -381,6 +397,7 @@ int main(void) {
         TEST(test_the_clocks_of_a_region_do_not_raise_its_time),
         TEST(test_nodes_that_lag_differently_work_together),
         TEST(test_doubt_does_not_delay_a_failover),
+        TEST(test_a_sound_clock_outside_the_home_does_not_pause_it),
         TEST(test_a_retry_counts_once_after_time_jumps),
         TEST(test_history_lasts_one_retention_period),
         TEST(test_an_unreported_split_survives_a_restart),
