@@ -178,8 +178,9 @@ void mvcc_delete(struct engine_batch *batch, struct slice key, struct hlc_ts ts,
 enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
                                 struct mvcc_version *out_version) {
     struct codec_reader r;
-    codec_reader_init(&r, stored);
-    const uint8_t first = codec_get_u8(&r);
+    if (stored.size == 0) { return STATUS_CORRUPT; }
+    const uint8_t first = stored.data[0];
+    codec_reader_init(&r, slice_make(stored.data + 1, stored.size - 1));
     const uint8_t kind = first & VALUE_KIND_MASK;
     const uint64_t delta = (first & VALUE_HAS_DELTA) != 0 ? codec_get_varint(&r) : 0;
     const bool expires = (first & VALUE_EXPIRES) != 0;
@@ -195,9 +196,10 @@ enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
             codec_fail(&r);
         }
     }
-    const struct slice value = codec_get_raw(&r, codec_remaining(&r));
-    if (codec_finish(&r) != STATUS_OK || delta > ts.v || kind < MVCC_PUT ||
-        kind >= MVCC_KIND_COUNT || (kind == MVCC_DELETE && value.size > 0)) {
+    const size_t size = codec_remaining(&r);
+    const struct slice value = slice_make(stored.data + stored.size - size, size);
+    if (r.status != STATUS_OK || delta > ts.v || kind < MVCC_PUT || kind >= MVCC_KIND_COUNT ||
+        (kind == MVCC_DELETE && value.size > 0)) {
         return STATUS_CORRUPT;
     }
     *out_version = (struct mvcc_version){
