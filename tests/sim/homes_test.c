@@ -78,6 +78,14 @@ static void set_retention(uint64_t ms) {
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
 }
 
+static void remove_first_home(void) {
+    const uint64_t version = catalog_siblings_version(fleet_catalog(fleet, 1), homes.keyspaces[B]);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_homes_encode(
+        &w, &(struct catalog_set_homes){homes.keyspaces[B], version, .regions = "r1,r2"});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
 static uint32_t node_of(uint32_t home) {
     return 2 + home * fleet->region_size;
 }
@@ -470,11 +478,7 @@ static void test_homes_agree_if_a_source_is_removed_during_a_scan(void **state) 
     cut[A][C] = true;
     interrupt_scan();
     const int64_t rescued = sum_of(B);
-    const uint64_t version = catalog_siblings_version(fleet_catalog(fleet, 1), homes.keyspaces[B]);
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_set_homes_encode(
-        &w, &(struct catalog_set_homes){homes.keyspaces[B], version, .regions = "r1,r2"});
-    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    remove_first_home();
     add(C, 0, 2, 1);
     await_sum(C, rescued + 2);
     await_sum(B, rescued + 2);
@@ -542,6 +546,31 @@ static void test_a_home_sells_its_part_alone_and_borrows_the_rest(void **state) 
     await_sum(A, 0);
 }
 
+static void test_a_sale_borrows_for_many_stocks_at_once(void **state) {
+    (void)state;
+    enum { STOCKS = 600 };
+    create(2, 1, (struct homes_limits){0});
+    struct change change = {.home = A, .count = STOCKS, .amount = 2, .is_stock = true};
+    start(&change, node_of(A));
+    assert_int_equal(finish(&change), STATUS_OK);
+    await_sum(B, INT64_C(2) * STOCKS);
+    change.amount = -2;
+    start(&change, node_of(A));
+    assert_int_equal(finish(&change), STATUS_OK);
+    await_sum(B, 0);
+}
+
+static void test_a_frozen_share_does_not_count_as_elsewhere(void **state) {
+    (void)state;
+    create(3, 1, tiny);
+    assert_int_equal(change_stock(B, 30).status, STATUS_OK);
+    remove_first_home();
+    await_sum(C, 30);
+    const struct change refused = change_stock(B, -31);
+    assert_int_equal(refused.status, STATUS_CONDITION_FAILED);
+    assert_int_equal(refused.elsewhere, 10);
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -564,6 +593,8 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_removal_passes_a_scan, destroy),
         cmocka_unit_test_teardown(test_five_homes_scan_each_other_at_most_once, destroy),
         cmocka_unit_test_teardown(test_a_home_sells_its_part_alone_and_borrows_the_rest, destroy),
+        cmocka_unit_test_teardown(test_a_sale_borrows_for_many_stocks_at_once, destroy),
+        cmocka_unit_test_teardown(test_a_frozen_share_does_not_count_as_elsewhere, destroy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A sale is a commit that changes stocks. If its home lacks the rights, it alternates between
-// reading the stock and asking other homes, until the rights arrive or its patience ends.
+// reading the stocks and asking other homes, until the rights arrive or its patience ends.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
@@ -11,10 +12,17 @@
 #include "txn/gateway/gateway_internal.h"
 
 enum { POLL_NS = 20000000, ASK_AGAIN_NS = 100000000, PATIENCE_NS = 1000000000, ROUND_TRIPS = 3 };
+enum { STOCKS_MAX = 256 };  // that a sale borrows for at once
+
+// A withdrawal; the key is in the client's payload.
+struct sale_item {
+    struct slice key;
+    int64_t wanted;
+};
 
 enum sale_step {
     SALE_COMMIT,
-    SALE_BORROW,  // reads the stock that is short
+    SALE_BORROW,  // reads the stocks that it takes from
     SALE_REPORT,  // reads the stock whose bound has failed
 };
 
@@ -29,8 +37,9 @@ struct gateway_sale {
     bool is_calling;
     bool is_canceled;
     bool is_final;
-    struct slice key;  // of that stock, in the client's payload
-    int64_t wanted;
+    struct sale_item *items;  // that the step reads
+    uint32_t item_count;
+    uint32_t item_capacity;
     uint64_t short_ns;  // since when it has lacked rights; 0 = never
     uint64_t ask_ns;
     uint64_t round_trip_ns;  // to the farthest lender
@@ -45,6 +54,7 @@ static void finish(struct gateway_sale *self, const struct router_result *result
     self->call->done(self->call, result);
     buf_deinit(&self->payload);
     bytes_unref(self->outcome);
+    mem_free(self->items);
     mem_free(self);
 }
 
@@ -78,21 +88,40 @@ static struct shard_homes homes_of(const struct gateway_sale *self) {
     return config->homes_of(config->ctx, shard_keyspace_of(self->call->key));
 }
 
-// Selects the withdrawal with this key, or at this position among the conditions and mutations.
-static bool select_stock(struct gateway_sale *self, struct slice key, uint32_t position) {
+static void add_item(struct gateway_sale *self, const struct command_mutation *mutation) {
+    struct command_merge merge;
+    if (command_merge_of(mutation, &merge) && merge.has_min && merge.amount < 0 &&
+        merge.amount >= -CRDT_AMOUNT_MAX && self->item_count < STOCKS_MAX) {
+        ARRAY_RESERVE(self->items, self->item_count, self->item_capacity, 1);
+        self->items[self->item_count++] = (struct sale_item){mutation->key, -merge.amount};
+    }
+}
+
+// Selects the withdrawal at this position among the conditions and mutations, if there is one.
+static bool select_failed(struct gateway_sale *self, uint32_t position) {
     struct command_commit_reader reader = command_commit_mutations(self->call->payload);
     struct command_mutation mutation;
-    struct command_merge merge;
+    self->item_count = 0;
     for (uint32_t i = reader.condition_count; command_commit_each(&reader, &mutation); i++) {
-        if ((i == position || slice_equal(key, mutation.key)) &&
-            command_merge_of(&mutation, &merge) && merge.has_min &&
-            merge.amount >= -CRDT_AMOUNT_MAX) {
-            self->key = mutation.key;
-            self->wanted = -merge.amount;
-            return true;
+        if (i == position) { add_item(self, &mutation); }
+    }
+    return self->item_count > 0;
+}
+
+// Selects the withdrawals from the one with this key on, and then the earlier ones. Borrowing for
+// one after the other would take a round trip each.
+static bool select_all(struct gateway_sale *self, struct slice first) {
+    self->item_count = 0;
+    for (int pass = 0; pass < 2; pass++) {
+        struct command_commit_reader reader = command_commit_mutations(self->call->payload);
+        bool has_reached = false;
+        for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+            has_reached |= mutation.kind == COMMAND_MERGE && slice_equal(mutation.key, first);
+            if (has_reached == (pass == 0)) { add_item(self, &mutation); }
         }
     }
-    return false;
+    if (MUTANT(HOME_BORROWS_IN_TURN) && self->item_count > 1) { self->item_count = 1; }
+    return self->item_count > 0;
 }
 
 // --- Borrowing ---
@@ -104,71 +133,99 @@ static bool is_out_of_time(const struct gateway_sale *self) {
     return gateway__now(self->gateway) - self->short_ns >= min_u64(patience_ns, left_ns / 2);
 }
 
-// Returns false if the reachable homes hold too little.
-static bool ask_lenders(struct gateway_sale *self, const struct crdt *stock, uint32_t own) {
+// Returns the rights of the other homes. If some are needed, it asks for them, and counts only the
+// reachable homes.
+static int64_t ask_lenders(struct gateway_sale *self, const struct crdt *stock, struct slice key,
+                           int64_t needed) {
     const struct gateway_config *config = &self->gateway->config;
-    const uint64_t now_ns = gateway__now(self->gateway);
-    if (now_ns < self->ask_ns) { return true; }
+    const uint32_t own = shard_home_number(shard_keyspace_of(key));
     const struct shard_homes homes = homes_of(self);
-    const int64_t needed = self->wanted - crdt_rights(stock, own, homes.inherited[own]);
-    int64_t reachable = 0;
+    int64_t sum = 0;
     for (uint32_t i = 0; i < homes.count; i++) {
         const uint32_t lender = shard_home_number(homes.keyspaces[i]);
         const int64_t rights = crdt_rights(stock, lender, homes.inherited[lender]);
         if (lender == own || rights <= 0) { continue; }
-        const uint64_t round_trip_ns = config->borrow(
-            config->ctx, &(struct gateway_loan){self->key, homes.keyspaces[i], needed,
-                                                crdt_given(stock, lender, own)});
-        self->round_trip_ns = max_u64(self->round_trip_ns, round_trip_ns);
-        if (round_trip_ns > 0) { reachable += rights; }
+        if (needed > 0) {
+            const struct gateway_loan loan = {key, homes.keyspaces[i], needed,
+                                              crdt_given(stock, lender, own)};
+            const uint64_t round_trip_ns = config->borrow(config->ctx, &loan);
+            self->round_trip_ns = max_u64(self->round_trip_ns, round_trip_ns);
+            if (round_trip_ns == 0) { continue; }
+        }
+        sum += rights;
     }
-    self->ask_ns = now_ns + ASK_AGAIN_NS;
-    return reachable >= needed;
+    return sum;
 }
 
-static void on_stock(struct gateway_sale *self, const struct crdt *stock, uint32_t own) {
-    const int64_t rights = crdt_rights(stock, own, homes_of(self).inherited[own]);
-    const int64_t total = crdt_sum(stock, CRDT_STOCK);
-    if (self->step == SALE_REPORT) {
-        report(self, total - rights);
-    } else if (rights >= self->wanted || total < self->wanted || is_out_of_time(self)) {
-        schedule(self, SALE_COMMIT, 0);
-    } else if (!MUTANT(HOME_NEVER_BORROWS) && ask_lenders(self, stock, own)) {
-        schedule(self, SALE_BORROW, POLL_NS);
-    } else {
-        self->is_final = true;
-        schedule(self, SALE_COMMIT, 0);
+// The caller ends *out.
+static bool next_stock(const struct gateway_sale *self, struct codec_reader *rows,
+                       struct crdt *out) {
+    struct command_row row;
+    *out = (struct crdt){0};
+    return command_read_row_decode(rows, &row) == STATUS_OK &&
+           crdt_from_row(&row, shard_home_number(shard_keyspace_of(self->call->key)), out) ==
+               STATUS_OK;
+}
+
+static void borrow(struct gateway_sale *self, struct codec_reader *rows) {
+    const uint32_t own = shard_home_number(shard_keyspace_of(self->call->key));
+    const uint64_t now_ns = gateway__now(self->gateway);
+    const bool asks = now_ns >= self->ask_ns;
+    bool waits = false;
+    self->is_final = is_out_of_time(self) || MUTANT(HOME_NEVER_BORROWS);
+    for (uint32_t i = 0; i < self->item_count && !self->is_final; i++) {
+        const struct sale_item *item = &self->items[i];
+        struct crdt stock;
+        const bool is_known = next_stock(self, rows, &stock);
+        const int64_t needed =
+            item->wanted - crdt_rights(&stock, own, homes_of(self).inherited[own]);
+        waits |= needed > 0;
+        if (is_known && needed > 0 && asks) {
+            self->ask_ns = now_ns + ASK_AGAIN_NS;
+            self->is_final = crdt_sum(&stock, CRDT_STOCK) < item->wanted ||
+                             ask_lenders(self, &stock, item->key, needed) < needed;
+        }
+        crdt_deinit(&stock);
     }
+    if (waits && !self->is_final) {
+        schedule(self, SALE_BORROW, POLL_NS);
+        return;
+    }
+    if (self->item_count == STOCKS_MAX) { self->short_ns = now_ns; }  // more may follow
+    schedule(self, SALE_COMMIT, 0);
 }
 
 static void on_read(struct router_call *call, const struct router_result *result) {
     struct gateway_sale *self = (struct gateway_sale *)call;
-    const uint32_t own = shard_home_number(shard_keyspace_of(self->key));
-    struct codec_reader r;
-    struct command_row row;
-    struct crdt stock = {0};
+    struct codec_reader rows;
     self->is_calling = false;
-    codec_reader_init(&r, result->payload);
-    if (result->status == STATUS_OK && command_read_row_decode(&r, &row) == STATUS_OK &&
-        crdt_from_row(&row, own, &stock) == STATUS_OK) {
-        on_stock(self, &stock, own);
-    } else if (self->step == SALE_REPORT) {
-        report(self, 0);
-    } else {
-        schedule(self, SALE_COMMIT, POLL_NS);
+    codec_reader_init(&rows, result->status == STATUS_OK ? result->payload : SLICE_EMPTY);
+    if (self->step == SALE_BORROW) {
+        borrow(self, &rows);
+        return;
     }
+    struct crdt stock;
+    report(self,
+           next_stock(self, &rows, &stock) ? ask_lenders(self, &stock, self->items[0].key, 0) : 0);
     crdt_deinit(&stock);
 }
 
 static void start_read(struct gateway_sale *self) {
+    struct router_call *read = &self->inner;
+    struct slice keys[STOCKS_MAX];
+    *read = (struct router_call){COMMAND_READ, self->items[0].key,
+                                 .deadline_ns = self->call->deadline_ns, .done = on_read};
+    for (uint32_t i = 0; i < self->item_count; i++) {
+        keys[i] = self->items[i].key;
+        if (slice_compare(keys[i], read->key) < 0) { read->key = keys[i]; }
+        if (slice_compare(keys[i], read->key_high) > 0) { read->key_high = keys[i]; }
+    }
     struct codec_writer w = codec_rewrite(&self->payload);
-    command_read_encode(&w, &(struct command_read){.key_count = 1, .keys = &self->key});
+    command_read_encode(&w, &(struct command_read){.key_count = self->item_count, .keys = keys});
     ASSERT(w.status == STATUS_OK);  // the commit was larger
-    self->inner =
-        (struct router_call){COMMAND_READ, self->key, .payload = buf_slice(&self->payload),
-                             .deadline_ns = self->call->deadline_ns, .done = on_read};
+    read->payload = buf_slice(&self->payload);
     self->is_calling = true;
-    gateway_start(self->gateway, &self->inner);
+    gateway_start(self->gateway, read);
 }
 
 // --- Committing ---
@@ -185,11 +242,10 @@ static void on_committed(struct router_call *call, const struct router_result *r
         answer.reason == COMMAND_REASON_READ && answer.timestamp.v == 0) {
         MARK("gateway.lacks_rights");
         if (self->short_ns == 0) { self->short_ns = gateway__now(self->gateway); }
-        // The reply to a resent prepare names no key.
-        schedule(self, select_stock(self, answer.key, UINT32_MAX) ? SALE_BORROW : SALE_COMMIT, 0);
+        schedule(self, select_all(self, answer.key) ? SALE_BORROW : SALE_COMMIT, 0);
     } else if (result->status == STATUS_CONDITION_FAILED &&
                command_outcome_decode(&r, &outcome) == STATUS_OK &&
-               select_stock(self, SLICE_EMPTY, outcome.failed_condition)) {
+               select_failed(self, outcome.failed_condition)) {
         self->certificate = result->certificate;
         self->outcome = bytes_copy(result->payload);
         schedule(self, SALE_REPORT, 0);

@@ -6,7 +6,8 @@
 #include "dataplane/base/mutant.h"
 
 enum { ATTEMPTS_MAX = 30 };
-#define STORE_INTERVAL_NS UINT64_C(60000000000)
+// After a restart, the reported lag starts from the stored progress.
+#define STORE_INTERVAL_NS UINT64_C(15000000000)
 
 static void start_over(struct homes_receiver *self) {
     homes__join_clear(&self->join);
