@@ -18,3 +18,8 @@ cluster_test(
     shard_count = 2,
     tags = ["full"],
 )
+
+exports_files(
+    ["browser.py"],
+    visibility = ["//tests/examples:__pkg__"],
+)
