@@ -220,7 +220,7 @@ class FeaturesTest(ActiveCase):
         token = written["session_token"]
         self.assertEqual((written["home"], self.cli("kv", "get", written["home"], "k", "--session", token)), (self.in_us, "v"))
         for line in (f"kv incr % n --txn-id {TXN}", f"txn run % - --txn-id {TXN}", f"txn status % k {TXN}", f"kv get % k --session {token}",
-                     f"kv scan % --at-least {token}", f"watch % --after {token}", "outbox send % mails --file /dev/null"):
+                     f"kv scan % --at-least {token}", f"watch % --after {token}", f"outbox send % mails --file {self.cluster.directory.name}/mails"):
             self.assertIn(f"{self.name}@REGION", self.cli(*line.replace("%", self.name).split(), stdin="put n 1", code=1), line)
         self.assertIsNone(self.eu.get("n"))
 

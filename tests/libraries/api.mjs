@@ -16,6 +16,7 @@ const settle = async (result) => (result?.[Symbol.asyncIterator] ? take(result) 
 
 // The positional arguments of each call.
 const CALLS = {
+  home: [], addElement: ['k', 'e'], removeElement: ['k', 'e'], elements: [Buffer.alloc(0)],
   getPartial: [['k']], scanPartial: [''],
   get: ['k'], getMany: [['k']], getRow: ['k'], getRows: [['k']], scan: ['k'], count: ['k'], put: ['k', 'v'], delete: ['k'], deleteRange: ['k', 'l'],
   deletePrefix: ['k'], add: ['k', 1], increment: ['k', 1], setCounter: ['k', 1], commit: [[put('k', 'v')]], transact: [assert.fail],

@@ -77,7 +77,7 @@ class Call {
     return this.nodes.homes.get(this.keyspace)?.keyspace ?? this.keyspace;
   }
 
-  // Points a data request at the chosen home. It uses the ID, because a home that replaces this one has the same name.
+  // Points a data request at the chosen home. Unlike its name, its ID survives a rename.
   addressed(request) {
     const home = !this.noBareName && this.nodes.homes.get(this.keyspace);
     return home ? { ...request, keyspace: '', keyspaceId: home.keyspaceId } : request;

@@ -3,6 +3,7 @@
 'use strict';
 const { InvalidArgument } = require('./errors.js');
 const { othersOf } = require('./homes.js');
+const { optionsOf } = require('./options.js');
 const { toBytes } = require('./values.js');
 
 // Adds fields that are not enumerable, so they do not affect how the object compares or prints.
@@ -21,7 +22,8 @@ function pairOf({ key, value, expiresAt, version, others }) {
   return withHidden([key, value], { key, value, expiresAt: BigInt(expiresAt), version: BigInt(version), others: othersOf(others) });
 }
 
-function elements(value = '') {
+function elements(value = '', ...surplus) {
+  optionsOf('elements', surplus);
   const found = [];
   for (let rest = toBytes(value, 'value'); rest.length > 0;) {
     // An element has at most 4096 bytes, so its length has at most two.

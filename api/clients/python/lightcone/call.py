@@ -75,7 +75,7 @@ class Call:
         return self.keyspace if home is None else home.keyspace
 
     def addressed(self, request: Any) -> Any:
-        """Points a data request at the chosen home. It uses the ID, because a home that replaces this one has the same name."""
+        """Points a data request at the chosen home. Unlike its name, its ID survives a rename."""
         if not self._no_bare_name and (home := self.nodes.homes.get(self.keyspace)) is not None:
             request.keyspace, request.keyspace_id = "", home.keyspace_id
         return request
