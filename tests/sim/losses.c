@@ -6,6 +6,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/replica/replica_merge.h"
 #include "dataplane/replica/replica_recover.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/store_writer.h"
@@ -85,6 +86,10 @@ static bool outlives(const struct sim_world *world, const struct shard_descripto
         const struct replica *replica =
             replica_table_find(node_core_table(world->nodes[i].core), shard->id);
         if (replica == NULL) { continue; }
+        // Its node may lack committed entries of the absorbed shard (seed 2030).
+        if (world->plan.id >= SIM_PLAN_V11_HOMES && replica_has_merge_ahead(replica)) {
+            return false;
+        }
         replica_frontiers(replica, &all[i]);
         last_terms[i] = replica_last_term(replica);
         if (all[i].config_epoch != shard->config_epoch || all[i].health != RAFT_WHOLE ||
