@@ -272,8 +272,9 @@ static void on_loop(struct loop_task *task) {
                     "this node has not joined a cluster yet: run `lightcone cluster init` once");
         return;
     }
-    // A catalogue that may be old would deny what exists.
-    if (!call->method->without_core && !is_current(call)) {
+    // A catalogue that may be old would deny what exists. DevBlock reads none, and must be able to
+    // heal the partition that keeps it old.
+    if (!call->method->without_core && call->method->run != admin__dev_block && !is_current(call)) {
         admin__wait(call, is_current, call->method->run);
         return;
     }

@@ -4,6 +4,7 @@
 #include "api/admin/admin_permit.h"
 #include "api/node/node_metrics.h"
 #include "api/node/node_verdict.h"
+#include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
@@ -170,7 +171,10 @@ static void fill_state(struct admin_call *call, Lightcone__V1__ClusterStatusResp
     add_spoken(call, catalog, out);
     out->catalog_leader = group != NULL && group->term != 0 ? group->leader.v : 0;
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
-        out->keyspace_count += !catalog_keyspace_is_deleted(catalog_keyspace_at(catalog, i));
+        const struct catalog_keyspace *it = catalog_keyspace_at(catalog, i);
+        const bool is_first =
+            !shard_is_home(it->id) || catalog_siblings(catalog, it->id).keyspaces[0] == it->id;
+        out->keyspace_count += is_first && !catalog_keyspace_is_deleted(it);
     }
     out->shard_count = catalog_shard_count(catalog);
     fill_liveness(call, catalog, out);

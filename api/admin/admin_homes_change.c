@@ -39,6 +39,12 @@ static uint32_t leaving(const struct change *self) {
     return self->removed.keyspaces[self->drained];
 }
 
+static bool remains(const struct change *self, uint32_t home) {
+    const char *region = self->before.homes.regions[shard_home_number(home)];
+    return catalog_region_place(self->command.regions, slice_from_string(region)) <
+           CATALOG_REGIONS_MAX;
+}
+
 static void propose(struct change *self, uint64_t deadline_ns,
                     void (*done)(struct router_call *, const struct router_result *)) {
     struct codec_writer w = codec_rewrite(&self->call->payload);
@@ -222,10 +228,8 @@ static bool is_replicated(struct admin_call *call) {
     const struct shard_homes homes =
         catalog_homes(node_core_catalog(admin__core(call)), leaving(self));
     for (uint32_t i = 0; i < homes.count; i++) {
-        const char *region = self->before.homes.regions[shard_home_number(homes.keyspaces[i])];
         struct node_home_report report;
-        if (catalog_region_place(self->command.regions, slice_from_string(region)) <
-                CATALOG_REGIONS_MAX &&
+        if (remains(self, homes.keyspaces[i]) &&
             node_home_status_poll(admin__core(call), homes.keyspaces[i], call->asked_ns, &report) &&
             has_caught_up(self, &report)) {
             self->command.heirs[shard_home_number(leaving(self))] = homes.keyspaces[i];
@@ -270,6 +274,46 @@ static void start_draining(struct admin_call *call) {
     }
 }
 
+// --- Forced removal
+
+// False for an unreachable home: its unsafe recovery requires removing the others first.
+static bool lacks_data(struct admin_call *call, uint32_t home) {
+    struct node_home_report report;
+    if (!node_home_status_poll(admin__core(call), home, call->asked_ns, &report)) { return false; }
+    for (uint32_t i = 0; i < report.status.source_count; i++) {
+        const struct homes_source_status *source = &report.status.sources[i];
+        const bool is_older = shard_home_number(source->keyspace) < shard_home_number(home);
+        if (is_older && source->position.v == 0) { return true; }
+    }
+    return report.status.catching_up;
+}
+
+static void force_removal(struct admin_call *call) {
+    struct change *self = call->progress;
+    const struct shard_homes homes =
+        catalog_siblings(node_core_catalog(admin__core(call)), self->before.id);
+    const char *reachable = NULL;
+    bool keeps_data = false;
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const uint32_t home = homes.keyspaces[i];
+        if (remains(self, home)) {
+            keeps_data |= !lacks_data(call, home);
+        } else if (admin__home_responded(call, home)) {
+            reachable = self->before.homes.regions[shard_home_number(home)];
+        }
+    }
+    if (keeps_data || reachable == NULL) {
+        change_catalog(self);
+        return;
+    }
+    (void)err_set(
+        &self->failure, STATUS_FAILED_PRECONDITION,
+        "cannot remove the home in %s: it is reachable, and every remaining home is new or "
+        "still catching up; keep it until `keyspace show` reports that one has caught up",
+        reachable);
+    report_failure(&self->router, NULL);
+}
+
 // --- The request
 
 static enum status make_command(struct change *self, struct err *err) {
@@ -300,8 +344,10 @@ void admin__change_homes(struct admin_call *call, const struct catalog_keyspace 
     *self = (struct change){.call = call, .before = *keyspace};
     if (admin__failed(call, make_command(self, &self->failure), &self->failure)) { return; }
     self->removed = catalog_set_homes_removed(node_core_catalog(admin__core(call)), &self->command);
-    if (self->removed.count == 0 || request->force) {
+    if (self->removed.count == 0) {
         change_catalog(self);
+    } else if (request->force) {
+        admin__ask_homes(call, shard_keyspace_serial(keyspace->id), force_removal);
     } else if (keyspace->homes.detached) {
         refuse(self, "an unsafe recovery has stopped replication; keep the home");
     } else {

@@ -131,11 +131,30 @@ static void add_current_value(const struct session *session, struct slice key, s
     lc_reply_free(&reply);
 }
 
+// Explains a failed sale from a stock whose value was sufficient. Otherwise returns NULL.
+static const char *shortage(struct cli *cli, const struct session *session,
+                            const struct write *write, const struct lc_result *result) {
+    const int64_t amount = write->mutation.merge.amount;
+    struct lc_counter stock = {0};
+    if (session->home == NULL || !write->mutation.merge.has_min || amount >= 0 ||
+        !get_counter(cli, session, write, result, &stock) || stock.value < 0 ||
+        stock.value + amount < 0) {
+        return NULL;
+    }
+    // The part that no other home holds would cover the sale, so not all of it is this home's.
+    if ((uint64_t)(stock.value + amount) >= lc_result_stock_elsewhere(result)) {
+        return "this home's share of the stock is too small, and a removed home's share is frozen";
+    }
+    return "this home's share of the stock is too small, and it could not borrow enough";
+}
+
 static enum cli_exit refused(struct cli *cli, const struct session *session,
-                             const struct write *write, uint64_t elsewhere) {
+                             const struct write *write, const struct lc_result *result) {
+    const uint64_t elsewhere = lc_result_stock_elsewhere(result);
+    const char *cause = shortage(cli, session, write, result);
     struct buf message;
     buf_init(&message, TEXT_BUF_MAX);
-    text_add_string(&message, refusal(write));
+    text_add_string(&message, cause != NULL ? cause : refusal(write));
     if (write->shows_value) { add_current_value(session, write->mutation.key, &message); }
     if (elsewhere != 0) { text_addf(&message, "; other homes hold %" PRIu64, elsewhere); }
     const enum cli_exit exit =
@@ -176,7 +195,7 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
     } else if (reply.result.outcome == LC_UNKNOWN) {
         exit = unknown(cli, &session, write, &reply.result, txn_text);
     } else if (st == STATUS_CONDITION_FAILED) {
-        exit = refused(cli, &session, write, lc_result_stock_elsewhere(&reply.result));
+        exit = refused(cli, &session, write, &reply.result);
     } else {
         exit = session_fail(cli, &reply.result, NULL);
     }

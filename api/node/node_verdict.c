@@ -277,32 +277,53 @@ static void check_fences(struct node_verdict *self, const struct catalog *catalo
     }
 }
 
+struct home_tally {
+    uint32_t count;
+    const char *first;
+    char more[32];  // " (and 2 more)", or empty
+};
+
+static void tally_home(struct home_tally *self, const char *name) {
+    if (self->count == 0) {
+        self->first = name;
+    } else {
+        (void)snprintf(self->more, sizeof(self->more), " (and %" PRIu32 " more)", self->count);
+    }
+    self->count++;
+}
+
 // Names one home of each kind, so that the number of findings stays bounded.
 static void check_homes(struct node_verdict *self, struct node_core *core) {
     const struct catalog *catalog = node_core_catalog(core);
-    const char *lagging = NULL;
-    const char *copying = NULL;
-    const char *detached = NULL;
+    struct home_tally lagging = {0};
+    struct home_tally copying = {0};
+    struct home_tally detached = {0};
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *home = catalog_keyspace_at(catalog, i);
         struct node_home_report found;
         if (!node_home_status_local(core, home->id, &found)) { continue; }
-        if (found.status.catching_up) { copying = home->name; }
-        if (home->homes.detached) { detached = home->name; }
+        if (found.status.catching_up) { tally_home(&copying, home->name); }
+        if (home->homes.detached) { tally_home(&detached, home->name); }
         for (uint32_t k = 0; k < found.status.source_count; k++) {
-            if (found.lag_us[k] > HOME_LAG_US_MAX) { lagging = home->name; }
+            if (found.lag_us[k] > HOME_LAG_US_MAX) {
+                tally_home(&lagging, home->name);
+                break;
+            }
         }
     }
-    if (lagging != NULL) {
-        report(self, NODE_CHECK_HOMES, NODE_WARNING, "the replication lag of home %s exceeds %d s",
-               lagging, HOME_LAG_US_MAX / SECOND_US);
+    if (lagging.count > 0) {
+        report(self, NODE_CHECK_HOMES, NODE_WARNING,
+               "the replication lag of home %s%s exceeds %d s", lagging.first, lagging.more,
+               HOME_LAG_US_MAX / SECOND_US);
     }
-    if (copying != NULL) {
-        report(self, NODE_CHECK_HOMES, NODE_NOTICE, "home %s is catching up", copying);
+    if (copying.count > 0) {
+        report(self, NODE_CHECK_HOMES, NODE_NOTICE, "home %s%s is catching up", copying.first,
+               copying.more);
     }
-    if (detached != NULL) {
+    if (detached.count > 0) {
         report(self, NODE_CHECK_HOMES, NODE_NOTICE,
-               "home %s no longer replicates after an unsafe recovery", detached);
+               "home %s%s no longer replicates after an unsafe recovery", detached.first,
+               detached.more);
     }
 }
 

@@ -122,7 +122,8 @@ enum status catalog__apply_recover(struct catalog *self, const struct catalog_re
         changed.targets_epoch = 0;
         changed.map_version = ++self->version;
         fence(self, command);
-        catalog__detach_homes(self, shard_keyspace_of(bytes_slice(shard->start)));
+        const struct slice start = bytes_slice(shard->start);
+        if (shard_key_is_in_home(start)) { catalog__detach_homes(self, shard_keyspace_of(start)); }
         // The lost nodes must never form a second majority beside the survivor.
         for (uint32_t i = 0; i < command->gone.count; i++) {
             ASSERT(catalog_node_is_gone(self, command->gone.nodes[i]));

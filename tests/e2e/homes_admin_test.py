@@ -203,7 +203,7 @@ class MembershipTest(HomesCase):
     def add_stock(self, number: int, amount: int) -> bool:
         done = self.run_cli(f"kv incr {self.home(number)} seats --min 0 -- {amount}", via=number, check=False)
         if done.returncode != 0:
-            self.assertIn("outside its bounds", done.stderr)
+            self.assertRegex(done.stderr, "outside its bounds|share of the stock is too small")
         return bool(done.returncode == 0)
 
     # Regression: the share of a removed home could never be sold.
@@ -227,8 +227,32 @@ class MembershipTest(HomesCase):
         self.block(2)
         self.arrives(3, b"stranded")
 
+    def test_force_keeps_the_only_complete_home(self) -> None:
+        self.create("--homes region2")
+        self.write(2, b"only")
+        self.run_cli(f"shard transfer 1 --to {self.node_id(1)}")
+        self.block(2, 3)
+        self.run_cli("keyspace alter NAME --homes region2,region3")
+        self.refused("keyspace alter NAME --homes region3 --force", "region2: it is reachable.*still catching up")
+        self.block(2)
+        self.wait_until_streaming()
+        self.run_cli("keyspace alter NAME --homes region3 --force")
+        self.arrives(3, b"only")
+
+    # Regression: DevBlock waited for a current catalog, for longer than `dev partition` and `dev heal` do.
+    def test_a_node_restarted_in_a_partition_can_be_partitioned(self) -> None:
+        for number in (1, 2):
+            self.block(number, 3)
+        node = self.node(3)
+        node.kill()
+        node.start()
+        node.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=30, wait_for_ready=True)
+        node.admin.DevBlock(pb.DevBlockRequest(), timeout=1)
+
     def test_both_sides_of_a_partition_report_it(self) -> None:
+        self.run_cli("keyspace create other --everywhere")
         self.create()
+        self.assertRegex(self.run_cli("cluster status").stdout, r"keyspaces +2\n")
         self.block(3, 1, 2)
         series = f'lightcone_home_lag_seconds{{home="{self.home(3)}",source="region1"}} '
 
@@ -242,7 +266,7 @@ class MembershipTest(HomesCase):
         self.refused("keyspace alter NAME --homes region1,region2", "quorum of the catalog", via=3)
         self.refused("keyspace alter NAME --homes region1,region2", "region3.*unreachable.*--force")
         self.refused("keyspace delete NAME", "region3 is unreachable.*--force")
-        wait(lambda: "replication lag of home" in self.run_cli("cluster status", check=False).stdout, 90, "a health finding")
+        wait(lambda: "(and 1 more) exceeds 30 s" in self.run_cli("cluster status", check=False).stdout, 90, "a health finding")
         self.run_cli("keyspace delete NAME --force")
         self.write(3, b"unaware")
         self.block(3)
@@ -291,12 +315,14 @@ class LossTest(HomesCase):
     def test_a_lost_region_is_replaced(self) -> None:
         self.cluster = self.enterContext(Cluster(4)).found()
         self.create("--homes region2,region1")
+        self.run_cli("kv incr NAME@region2 seats 10 --min 0")
         self.write(2, b"kept")
         self.arrives(1, b"kept")
         lost = self.node_id(2)
         self.node(2).kill()
         self.refused(f"shard unsafe-recover --gone {lost}", "other homes would delete.*--force")
         self.run_cli("keyspace alter NAME --homes region1,region4 --force")
+        self.refused("kv incr NAME@region1 seats -8 --min 0", "a removed home.s share is frozen")
         self.run_cli(f"node decommission {lost} --wait")
         self.arrives(4, b"kept")
         self.wait_until_streaming()

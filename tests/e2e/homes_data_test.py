@@ -185,7 +185,10 @@ class FeaturesTest(ActiveCase):
             self.assertEqual(self.cli("kv", "incr", self.name, "seats", -5, "--min", 0), "5\n")
             error = self.json("kv", "incr", self.name, "seats", -1, "--min", 0, code=1)["error"]
             self.assertEqual((error["status"], error["stock_elsewhere"]), ("CONDITION_FAILED", 5))
-            self.assertIn("other homes hold 5", self.cli("txn", "run", self.name, "-", stdin="put a 1\nincr seats -1 min 0\n", code=1))
+            self.assertRegex(error["message"], "share of the stock is too small, and it could not borrow")
+            self.assertIn("outside its bounds", self.cli("kv", "incr", self.name, "seats", -6, "--min", 0, code=1))
+            self.assertRegex(self.cli("txn", "run", self.name, "-", stdin="put a 1\nincr seats -1 min 0\n", code=1),
+                             "(?s)other homes hold 5.*could not borrow")
         self.assertEqual(self.eu.increment("seats", -5, min=0), 0)
         self.assertNotIn("stock_elsewhere", self.json("kv", "incr", self.name, "seats", -1, "--min", 0, code=1)["error"])
 
@@ -277,6 +280,10 @@ class FeaturesTest(ActiveCase):
             self.assertIn("2 keys deleted", self.cli("kv", "delete", self.name, "--prefix", "a"))
             self.us.add("a2", 1)
         self.assertEqual(list(self.us.scan()), [(b"a2", b"1"), (b"b", b"")])
+
+    def test_a_bulk_delete_names_the_stock_that_stops_it(self) -> None:
+        self.eu.commit(lightcone.put("s1", ""), lightcone.add("s2", 5, min=0), lightcone.put("s3", ""))
+        self.assertRegex(self.cli("kv", "delete", self.name, "--prefix", "s", code=1), "(?s)key 's2'.*stock.*fix the cause")
 
     def test_names_resolve_without_a_catalog_quorum(self) -> None:
         with self.partitioned():

@@ -109,7 +109,7 @@ class HomesTest(ActiveCase):
         self.converge()
         with self.partitioned():
             for sell in (lambda: self.us.increment("seats", -6, min=0), lambda: self.us.transact(lambda txn: txn.add("seats", -6, min=0))):
-                with self.assertRaisesRegex(lightcone.ConditionFailed, "other homes hold 5") as caught:
+                with self.assertRaisesRegex(lightcone.ConditionFailed, "could not borrow enough; other homes hold 5") as caught:
                     sell()
                 self.assertEqual(caught.exception.stock_elsewhere, 5)
             self.assertEqual(self.javascript("sell"), ["5", "5"])

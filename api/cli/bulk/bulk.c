@@ -62,10 +62,11 @@ enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipe
     if (failure.tag != 0) { err_wrap(&failure.err, "row on line %" PRIu64, failure.tag); }
     (void)snprintf(message, sizeof(message), "%s; %" PRIu64 " other rows were committed",
                    failure.err.message, out->rows);
-    const enum cli_exit exit = cli_fail(
-        cli, &(struct cli_error){
-                 failure.err.status, .message = message,
-                 .hint = "run it again: it is safe to repeat rows that were already committed"});
+    const char *hint = failure.err.status == STATUS_FAILED_PRECONDITION
+                           ? "fix the cause first; it is then safe to repeat the command"
+                           : "run it again: it is safe to repeat rows that were already committed";
+    const enum cli_exit exit =
+        cli_fail(cli, &(struct cli_error){failure.err.status, .message = message, .hint = hint});
     return failure.outcome == LC_UNKNOWN ? CLI_UNKNOWN : exit;
 }
 

@@ -8,6 +8,7 @@
 #include "api/cli/bulk/pipeline.h"
 
 #include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/bulk/batch.h"
 #include "api/cli/formats/keyset.h"
 #include "dataplane/base/assert.h"
@@ -154,6 +155,19 @@ static void count_committed(struct pipeline *self, const struct batch *batch, ui
     }
 }
 
+// For example, of a stock that is not empty.
+static bool is_refused_delete(const struct pipeline *self, const struct lc_result *result) {
+    return self->options.deletes && result->status == STATUS_FAILED_PRECONDITION;
+}
+
+static void name_key(struct err *err, struct slice key) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_escape(&text, key, TEXT_LINE);
+    err_wrap(err, "key '%.80s'", text_string(&text));
+    buf_deinit(&text);
+}
+
 static void fail(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
     if (!self->stats.failed) {
         const struct slice text = result->message.size > 0
@@ -163,6 +177,9 @@ static void fail(struct pipeline *self, struct commit *commit, const struct lc_r
             (struct pipeline_failure){LC_ABORTED, .tag = batch_row(&commit->batch, 0).tag};
         (void)err_set(&self->failure.err, result->status, "%.*s", (int)text.size,
                       (const char *)text.data);
+        if (is_refused_delete(self, result) && commit->batch.count == 1) {
+            name_key(&self->failure.err, batch_row(&commit->batch, 0).key);
+        }
     }
     self->stats.failed = true;
     if (commit->maybe_applied) { self->failure.outcome = LC_UNKNOWN; }
@@ -185,8 +202,8 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
     } else if (passes &&
                commit->due_ns < commit->begin_ns + self->options.retry_ms * UINT64_C(1000000)) {
         self->stats.retries++;
-    } else if (result->status == STATUS_INVALID_ARGUMENT && commit->batch.count > 1 &&
-               !commit->maybe_applied) {
+    } else if ((result->status == STATUS_INVALID_ARGUMENT || is_refused_delete(self, result)) &&
+               commit->batch.count > 1 && !commit->maybe_applied) {
         halve(self, commit);
     } else {
         fail(self, commit, result);

@@ -45,8 +45,8 @@ function withoutDoubt(error) {
 }
 
 function conditionFailed({ failedCondition: position, failedKey, stockElsewhere = '0' }, { conditions = [], mutations = [] } = {}) {
-  const hint = stockElsewhere === '0' ? '' : `; other homes hold ${stockElsewhere}`;
-  const failed = (key, what) => new ConditionFailed(`"${key}": ${what}${hint}`, { key, stockElsewhere: BigInt(stockElsewhere) });
+  const shortage = stockElsewhere === '0' ? '' : `this home's share of the stock is too small, and it could not borrow enough; other homes hold ${stockElsewhere}`;
+  const failed = (key, what) => new ConditionFailed(`"${key}": ${shortage || what}`, { key, stockElsewhere: BigInt(stockElsewhere) });
   if (position < conditions.length) return failed(conditions[position].key, 'the condition does not hold');
   const mutation = mutations[position - conditions.length];
   if (mutation) return failed(keyOf(mutation), mutation.consume ? 'the outbox message was already consumed' : 'the counter would go out of bounds');

@@ -62,7 +62,7 @@ def without_doubt(error: LightconeError) -> LightconeError:
     return error
 
 
-def _condition_failed(position: int, key: bytes, request: pb.CommitRequest | None) -> ConditionFailed:
+def _condition_failed(position: int, key: bytes, request: pb.CommitRequest | None, elsewhere: int) -> ConditionFailed:
     if request is None or position >= len(request.conditions) + len(request.mutations):
         what = "a counter would go out of bounds, or an outbox message was already consumed"
     elif position < len(request.conditions):
@@ -71,7 +71,11 @@ def _condition_failed(position: int, key: bytes, request: pb.CommitRequest | Non
         mutation = request.mutations[position - len(request.conditions)]
         key = key_of(mutation)
         what = "the outbox message was already consumed" if mutation.HasField("consume") else "the counter would go out of bounds"
-    return ConditionFailed(f'"{key.decode(errors="backslashreplace")}": {what}' if key else what, key=key)
+    if elsewhere:
+        what = f"this home's share of the stock is too small, and it could not borrow enough; other homes hold {elsewhere}"
+    error = ConditionFailed(f'"{key.decode(errors="backslashreplace")}": {what}' if key else what, key=key)
+    error.stock_elsewhere = elsewhere
+    return error
 
 
 def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None = None) -> int:
@@ -80,11 +84,7 @@ def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None 
     if outcome.result == pb.COMMIT_RESULT_COMMITTED:
         return outcome.timestamp
     if outcome.result == pb.COMMIT_RESULT_CONDITION_FAILED:
-        error = _condition_failed(outcome.failed_condition, getattr(outcome, "failed_key", b""), request)
-        if elsewhere := getattr(outcome, "stock_elsewhere", 0):
-            error.stock_elsewhere = elsewhere
-            error.message += f"; other homes hold {elsewhere}"
-        raise error
+        raise _condition_failed(outcome.failed_condition, getattr(outcome, "failed_key", b""), request, getattr(outcome, "stock_elsewhere", 0))
     raise FailedPrecondition("the commit was rejected: a key holds a value of another type, or a range deletion covers too many keys")
 
 
