@@ -364,7 +364,8 @@ enum status statement_run(const struct statement *self, struct lc_txn *txn,
 const char *statement_hint(const struct lc_result *result) {
     if (result->status != STATUS_CONDITION_FAILED) { return NULL; }
     if (lc_result_stock_elsewhere(result) != 0) {
-        return "nothing was changed: this home's share of the stock is too small, and it could not borrow enough";
+        return "nothing was changed: this home's share of the stock is too small, and it could not "
+               "borrow enough";
     }
     return "nothing was changed: an outbox message to consume is missing, or a counter "
            "would overflow or fall below its minimum";
