@@ -171,7 +171,7 @@ static enum status log_memberships(void *ctx, struct shard_id shard, struct log_
                                    uint32_t *out_count) {
     const struct world_log_image *image = &((struct world_log *)ctx)->now;
     (void)shard;
-    ASSERT(image->config_count <= LOG_MEMBERSHIPS_MAX);
+    if (image->config_count > LOG_MEMBERSHIPS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
     for (uint32_t i = 0; i < image->config_count; i++) {
         struct bytes *owner = bytes_ref(image->configs[i].encoded);
         out[i] = (struct log_membership){image->configs[i].index, bytes_slice(owner), owner};

@@ -363,7 +363,7 @@ static void test_mvcc_scan_shows_each_visible_key_once(void **state) {
     scan.reverse = true;
     assert_scan(f, &scan, 9, "e=e5 b=b20 a=a10 ");
     assert_scan(f, &scan, 1, "e=e5 ");
-    scan = (struct mvcc_scan){SLICE_LITERAL("b"), SLICE_LITERAL("e"), at(19), false, NULL, NULL};
+    scan = (struct mvcc_scan){SLICE_LITERAL("b"), SLICE_LITERAL("e"), at(19), .reverse = false};
     assert_scan(f, &scan, 9, "b=b10 d=d10 ");
     scan.reverse = true;
     assert_scan(f, &scan, 9, "d=d10 b=b10 ");
@@ -537,7 +537,7 @@ static void random_write(struct fixture *f, struct model *m, struct prng *prng) 
         m->expiries[k][t] = ts.v + prng_between(prng, 1, 8);
         mvcc_put_version(f->batch, model_key(m, k),
                          &(struct mvcc_version){slice_make(&value, 1), ts, prepared, MVCC_PUT,
-                                                at(m->expiries[k][t])});
+                                                .expires = at(m->expiries[k][t])});
     } else {
         mvcc_put(f->batch, model_key(m, k), ts, prepared, slice_make(&value, 1));
     }

@@ -149,7 +149,8 @@ static void test_an_expiry_needs_version_10(void **state) {
 
 // Encodes a row of version 7 in each form; all must decode alike.
 static void assert_rows(uint64_t expires, enum status expected) {
-    const struct command_row row = {true, KEY("a"), SLICE_LITERAL("v"), {7}, 2, {expires}};
+    const struct command_row row = {true, KEY("a"), SLICE_LITERAL("v"),
+                                    {7},  2,        .expires = {expires}};
     struct command_row read = {0};
     struct command_row scanned = {0};
     struct command_version_row version = {0};

@@ -36,9 +36,9 @@ static void wake(void *ctx) {
 }
 
 static void open_at(uint32_t node, uint64_t after) {
-    watch = watch_open(&world_node(world, node)->watches,
-                       &(struct watch_config){
-                           KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, wake, NULL, false});
+    watch = watch_open(
+        &world_node(world, node)->watches,
+        &(struct watch_config){KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, .wake = wake});
     for (int ms = 0; (resolved = watch_origin(watch)).v == 0; ms++) {
         assert_true(ms < 100);
         world_run(world, 1);
@@ -192,9 +192,9 @@ static void test_a_watch_from_now_has_the_next_commit_of_a_leader_whose_clock_is
 // Opens a watch on a node whose clock is three hours ahead, and then corrects that clock.
 static void expect_recovery_from_a_wrong_clock(uint64_t after) {
     world_node(world, 4)->wall_offset_us = INT64_C(10800000000);
-    watch = watch_open(&world_node(world, 4)->watches,
-                       &(struct watch_config){
-                           KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, wake, NULL, false});
+    watch = watch_open(
+        &world_node(world, 4)->watches,
+        &(struct watch_config){KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, .wake = wake});
     assert_string_equal(within(100), "");
     world_node(world, 4)->wall_offset_us = 0;
     assert_string_equal(within(5000), "");
