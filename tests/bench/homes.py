@@ -32,7 +32,7 @@ def pids(world: Regions, *names: str) -> list[int]:
 
 
 def commits(world: Regions, scale: int) -> None:
-    """Stays below saturation, where the other regions' joins would take the writer's CPU. At a fixed rate, latency includes any backlog."""
+    """Stays below saturation, where the other regions' joins would take the writer's CPU. At a fixed rate, latency would include the pacing."""
     before = cpu_seconds(pids(world, HERE))
     time.sleep(2)
     idle = (cpu_seconds(pids(world, HERE)) - before) / 2
@@ -46,6 +46,8 @@ def commits(world: Regions, scale: int) -> None:
                 runs[keyspace].append((result["p50_us"], result["p99_us"], cpu / result["ops"] * 1e6, result["ops"]))
         print(f"{title}; medians of {5 * scale} runs")
         for column, name in enumerate(("p50, us", "p99, us", "CPU of the region per put, us", "puts per run")):
+            if rate and column < 2:
+                continue
             plain, home = (statistics.median(run[column] for run in rows) for rows in runs.values())
             print(f"  {name}: ordinary {plain:.0f}, home {home:.0f}, ratio {home / plain:.2f}", flush=True)
 

@@ -21,6 +21,7 @@ struct homes_stream {
     struct homes_batch group;             // changes at `group_ts`, of which more may come
     struct hlc_ts group_ts;               // zero = there is no group
     struct crdt_progress group_progress;  // if the group changes it
+    uint64_t rest_until_ns;
 };
 
 enum homes_sender_phase {

@@ -7,7 +7,9 @@
 
 enum {
     IDLE_INTERVAL_NS = 1000000000,
-    PAGE_INTERVAL_NS = 10000000,  // between pages that are not full
+    PAGE_INTERVAL_NS = 40000000,  // between pages that are not full
+    // For this part of it the watch rests, and then fetches its changes in one batch.
+    REST_NS = 37000000,
 };
 
 static void wake(void *ctx) {
@@ -109,11 +111,16 @@ static void send_when_due(struct homes_sender *self) {
     if (homes__now(self->homes) < due_ns) {
         timer_by(self->homes->timers, &self->timer, due_ns);
     } else if (hlc_before(self->position, resolved) || !watch_is_stalled(stream->watch)) {
+        if (stream->page.count > 0) { stream->rest_until_ns = homes__now(self->homes) + REST_NS; }
         send_page(self, resolved);
     }
 }
 
 void homes__stream_step(struct homes_sender *self) {
+    if (homes__now(self->homes) < self->stream.rest_until_ns) {
+        timer_by(self->homes->timers, &self->timer, self->stream.rest_until_ns);
+        return;
+    }
     if (self->stream.watch == NULL) { open_watch(self); }
     if (watch_is_too_old(self->stream.watch)) { homes__sender_fail(self); }
     while (self->phase == HOMES_STREAMING && homes__sender_has_room(self)) {
