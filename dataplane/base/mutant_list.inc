@@ -558,6 +558,8 @@ X(HOME_JOIN_AWAITS_CLAIM, 0, "a join waits for claims as long as a client's comm
 X(HOME_LIMIT_ASSUMES_WORST, 0, "an undecided merge makes another fail a home's limit")
 X(HOME_SCAN_RESTARTS, 0, "an interrupted scan starts again at the first key")
 X(HOME_BORROWS_IN_TURN, 0, "a sale borrows for one stock at a time")
+X(HOME_SHARES_FORGOTTEN, 0, "a restarted replica assumes that its shard has no counters")
+X(HOME_SWEEP_MISSES_SHARES, 0, "a sweep reports that its shard has no counters")
 X(HOME_ECHOES, 0, "a home sends every join on as its own write")
 X(HOME_PAGE_STALE_STATE, 0, "a page ignores a later change that has no news")
 X(HOME_PAGE_CUT, 0, "a page ends at a timestamp that is not closed")

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Connects the CRDT of a key to its versions. Even a put reads the key, because it has to record
-// which counter shares it replaces.
+// Connects the CRDT of a key to its versions. A put or delete has to record which counter shares it
+// replaces, so it reads the key too, unless the replica knows that its shard has none.
 #include "txn/apply/apply_home.h"
 
 #include "dataplane/base/assert.h"
@@ -26,6 +26,31 @@ static struct crdt state_of(const struct mvcc_version *version, uint32_t home) {
     struct crdt state;
     if (crdt_from_row(&row, home, &state) != STATUS_OK) { FATAL("cannot decode a home's value"); }
     return state;
+}
+
+bool apply__has_shares(struct slice encoded_key, const struct mvcc_version *version) {
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    size_t size = 0;
+    struct hlc_ts ts;
+    if (mvcc_key_decode(encoded_key, key, &size, &ts) != STATUS_OK) { return true; }
+    if (shard_key_is_progress(slice_make(key, size))) { return false; }
+    const struct command_row row = {.value = version->value, .meta = version->meta};
+    struct crdt state;
+    const bool has_shares = crdt_from_row(&row, 0, &state) != STATUS_OK || state.share_count > 0;
+    crdt_deinit(&state);
+    return has_shares;
+}
+
+// Returns the version that a write builds on, or an equivalent one.
+static struct mvcc_version version_before(struct apply *self, struct slice key,
+                                          const struct crdt_write *write) {
+    const struct apply_shard *shard = apply__shard(self, self->applying);
+    const bool is_known = shard->expiry_bound_known || MUTANT(HOME_SHARES_FORGOTTEN);
+    struct mvcc_version version = {.kind = MVCC_DELETE};
+    if (write->kind == COMMAND_MERGE || shard->has_shares || !is_known) {
+        (void)apply__value_at(self, key, write->ts, HLC_ZERO, &version);
+    }
+    return version;
 }
 
 // --- Evaluation ---
@@ -54,8 +79,7 @@ enum status apply__home_check(struct apply *self, const struct apply_shard *shar
     if (write.merge.home_op == COMMAND_HOME_JOIN) {
         return is_valid_join(&write) ? STATUS_OK : STATUS_FAILED_PRECONDITION;
     }
-    struct mvcc_version newest;
-    (void)apply__value_at(self, mutation->key, HLC_MAX, HLC_ZERO, &newest);
+    const struct mvcc_version newest = version_before(self, mutation->key, &write);
     struct crdt state = state_of(&newest, write.home);
     struct crdt_pending pending = {0};
     lock_table_each_merge(shard->locks, mutation->key, add_pending, &pending);
@@ -86,6 +110,7 @@ static void fold(struct apply *self, struct slice key, const struct crdt_write *
     } else {
         crdt_apply(&state, write);
     }
+    if (state.share_count > 0) { apply__shard(self, self->applying)->has_shares = true; }
     struct buf scratch;
     buf_init(&scratch, (size_t)2 * SHARD_VALUE_SIZE_MAX);
     const struct command_row row = crdt_to_row(&state, write->home, out.ts, &scratch);
@@ -111,8 +136,7 @@ void apply__home_write(struct apply *self, const struct command_mutation *mutati
         return;
     }
     const struct crdt_write write = write_of(mutation, ts);
-    struct mvcc_version version;
-    (void)apply__value_at(self, key, ts, ts, &version);
+    struct mvcc_version version = version_before(self, key, &write);
     if (hlc_equal(version.ts, ts)) { own.prepared = hlc_smaller(prepared, version.prepared); }
     fold(self, key, &write, &version, own);
     if (write.kind != COMMAND_MERGE || !command_merge_shares(&write.merge) ||

@@ -19,6 +19,8 @@ enum status apply__home_check(struct apply *self, const struct apply_shard *shar
                               struct apply__verdict *commit);
 void apply__home_write(struct apply *self, const struct command_mutation *mutation,
                        struct hlc_ts ts, struct hlc_ts prepared);
+// Returns whether a stored version has counter shares. Any thread may call it.
+bool apply__has_shares(struct slice encoded_key, const struct mvcc_version *version);
 
 // apply_merge.c
 // Finds the newest version at or below ts, stored or gathered. Returns false if there is none, or

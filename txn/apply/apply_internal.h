@@ -115,7 +115,8 @@ struct apply_shard {
     struct command_held held;  // of a sealed shard: that of its snapshot
     struct apply_garbage garbage;
     struct hlc_ts expiry_bound;  // the largest expiry time that was written or swept
-    bool expiry_bound_known;     // it covers all stored versions
+    bool has_shares;             // a version that was written or swept has counter shares
+    bool expiry_bound_known;     // both cover all stored versions
     bool recording;              // its writes are noted in `recent`
     struct hlc_ts unrecorded;    // at or above the versions from before that
     struct bytes *range_start;   // NULL = not told

@@ -312,6 +312,7 @@ static void make_right(struct apply *self, const struct apply_shard *left,
     apply__put_base(self, right->id, order->base);
     apply__mark_dirty(self, right);
     right->expiry_bound = left->expiry_bound;
+    right->has_shares = left->has_shares;
     right->expiry_bound_known = left->expiry_bound_known;
     if (self->observer.split != NULL) {
         self->observer.split(self->observer.ctx, left->id, order->split->key, right->id);

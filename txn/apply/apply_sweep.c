@@ -8,8 +8,9 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
-#include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_home.h"
 
 enum {
     SWEEPS_PER_PERIOD = 4,
@@ -35,7 +36,8 @@ struct apply_sweep {
     struct hlc_ts expiry_first;
     struct hlc_ts expiry_last;
     struct hlc_ts expiry_bound;  // of all versions; HLC_MAX after a read error
-    uint64_t life;               // of the shard; 0 = it had no state
+    bool has_shares;
+    uint64_t life;  // of the shard; 0 = it had no state
     struct command_census census;
 };
 
@@ -149,6 +151,7 @@ void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     if (whole && sweep->life == apply_life(self, shard->id) &&
         !hlc_equal(sweep->expiry_bound, HLC_MAX)) {
         shard->expiry_bound = hlc_larger(shard->expiry_bound, sweep->expiry_bound);
+        shard->has_shares |= sweep->has_shares && !MUTANT(HOME_SWEEP_MISSES_SHARES);
         shard->expiry_bound_known = true;
     }
     bytes_unref(sweep->age.start);
@@ -183,6 +186,9 @@ static bool version_counts(struct apply_sweep *self, struct stretch *stretch, st
     const bool deletes = mvcc_version_decode(value, mvcc_key_ts(key), &version) == STATUS_OK &&
                          version.kind == MVCC_DELETE && !version.retained;
     self->expiry_bound = hlc_larger(self->expiry_bound, version.expires);
+    if (version.meta.size > 0 && !self->has_shares) {
+        self->has_shares = apply__has_shares(key, &version);
+    }
     if (newest) {
         keep_key(&self->row, row);
         self->row_expired = false;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes in a home, where they meet prepared transactions, retries and garbage collection.
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/apply/apply_sweep.h"
 #include "txn/command/command_txn.h"
 #include "txn/crdt/crdt.h"
 
@@ -146,18 +147,62 @@ static void test_only_the_final_attempt_records_a_lack_of_rights(void **state) {
     assert_value(HLC_MAX, "21");
 }
 
-static void test_a_deleted_counter_outlives_garbage_collection(void **state) {
-    (void)state;
+static void set_range(void) {
     apply_set_range(f.apply, (struct shard_id){1}, SLICE_LITERAL("\x10\0\0\x10"),
                     SLICE_LITERAL("\x10\0\0\x11"));
-    join(1, 0, 100);
-    assert_int_equal(run(2, (struct command_merge){0}), STATUS_OK);
+}
+
+static void raise_gc(void) {
     struct codec_writer w = codec_rewrite(&message);
     f.closed = f.clock;
     command_retain_encode(&w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = f.clock});
     assert_int_equal(fixture_apply(&f, 1, buf_slice(&message)).status, STATUS_OK);
     f.machine->end(f.machine->ctx);
     fixture_flush(&f);
+}
+
+// Leaves a counter that only the store knows of.
+static void join_and_restart(void) {
+    join(1, 0, 100);
+    f.machine->end(f.machine->ctx);
+    const struct hlc_ts clock = f.clock;
+    fixture_close(&f);
+    fixture_open(&f, f.engine);
+    f.clock = clock;
+    set_range();
+}
+
+static void assert_delete_records_the_share(void) {
+    assert_int_equal(run(2, (struct command_merge){0}), STATUS_OK);
+    join(3, 100, 101);
+    assert_value(HLC_MAX, "1");
+}
+
+static void test_a_delete_finds_shares_after_a_restart(void **state) {
+    (void)state;
+    join_and_restart();
+    assert_delete_records_the_share();
+}
+
+static void test_a_delete_finds_shares_after_a_sweep(void **state) {
+    (void)state;
+    join_and_restart();
+    raise_gc();
+    struct apply_sweep *sweep = apply_sweep_begin(f.apply);
+    assert_non_null(sweep);
+    while (!apply_sweep_is_over(sweep)) {
+        (void)apply_sweep_step(sweep);
+    }
+    apply_sweep_end(f.apply, sweep);
+    assert_delete_records_the_share();
+}
+
+static void test_a_deleted_counter_outlives_garbage_collection(void **state) {
+    (void)state;
+    set_range();
+    join(1, 0, 100);
+    assert_int_equal(run(2, (struct command_merge){0}), STATUS_OK);
+    raise_gc();
     assert_int_equal(fixture_compact(&f), 1);
     (void)fixture_compact(&f);
     join(3, 100, 101);
@@ -174,6 +219,9 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_deleted_counter_outlives_garbage_collection, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_a_delete_finds_shares_after_a_restart, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_delete_finds_shares_after_a_sweep, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
