@@ -284,13 +284,14 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seeds", type=int, default=200)
     seeds = parser.parse_args().seeds
-    failed = False
+    failed = 0
     for mutant in ["", *MUTANTS]:
         violation = first_violation(mutant, MUTANT_SEEDS if mutant else seeds)
         wrong = bool(violation) != bool(mutant)
         print("FAIL" if wrong else "ok  ", mutant or "protocol", violation or "no violation")
-        failed |= wrong
-    return int(failed)
+        failed += wrong
+    print(f"{len(MUTANTS) + 1 - failed} passed, {failed} failed")
+    return int(failed > 0)
 
 
 if __name__ == "__main__":
