@@ -126,7 +126,7 @@ static void test_homes_stay_in_their_regions(void **state) {
     assert_int_equal(catalog_shard_count(catalog), 1 + 3 * 2);
     for (uint32_t i = 1; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
-        const uint32_t id = shard_keyspace_of(bytes_slice(shard->start));
+        const uint32_t id = shard_keyspace_of(slice_make(shard->start->data, shard->start->size));
         assert_int_equal(shard->replica_count, id == EU ? 3 : 1);
         assert_int_equal(catalog_keyspace_voters(held(id)), shard->replica_count);
         for (uint32_t k = 0; k < shard->replica_count; k++) {
