@@ -36,7 +36,7 @@ class HomesCase(unittest.TestCase):
 
     def refused(self, line: str, pattern: str, via: int = 1) -> None:
         done = self.run_cli(line, via, check=False)
-        self.assertNotEqual(done.returncode, 0, line)
+        self.assertEqual("refused" if done.returncode else "accepted", "refused", line)
         self.assertRegex(done.stderr, pattern.replace("NAME", self.name))
 
     def node(self, number: int) -> Any:

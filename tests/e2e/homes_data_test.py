@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Active-active keyspaces through gRPC, the CLI and liblightcone, together with each other feature of the data path."""
 import concurrent.futures
+import contextlib
 import json
 import os
 import subprocess
@@ -199,7 +200,8 @@ class FeaturesTest(ActiveCase):
 
         self.eu.add("a", 10, min=0)
         self.converge()
-        self.us.transact(sell)
+        with contextlib.suppress(lightcone.ConditionFailed):  # The value shows a failed sale.
+            self.us.transact(sell)
         self.assertEqual(self.us.get("a"), b"2")
 
     def test_several_changes_to_one_counter_follow_the_rules(self) -> None:

@@ -315,6 +315,11 @@ static void test_deleted_keyspace_is_kept_for_its_time(void **state) {
 static void test_erasure_reaches_every_node(void **state) {
     (void)state;
     fleet_stop(fleet, 4);
+    // Without its stored catalog, it never opens the replica.
+    struct engine_batch *batch = engine_batch_create(fleet->nodes[4].data_engine);
+    engine_remove(batch, ENGINE_LOCAL, SLICE_LITERAL("\xC4"));
+    assert_int_equal(engine_write(fleet->nodes[4].data_engine, batch, false), STATUS_OK);
+    engine_batch_destroy(batch);
     fleet->nodes[5].flushes = false;
     assert_int_equal(retire(CATALOG_RETIRE_DELETE), STATUS_OK);
     assert_int_equal(retire(CATALOG_RETIRE_ERASE), STATUS_OK);
