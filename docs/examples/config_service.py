@@ -35,7 +35,8 @@ def follow(db: Database, path: pathlib.Path) -> None:
             timestamp = mirror.timestamp  # Read first: the snapshot is at least this recent.
             settings = {key.removeprefix(PREFIX).decode(errors="backslashreplace"): value.decode(errors="backslashreplace")
                         for key, value in mirror.snapshot().items()}
-            save(path, json.dumps({"as_of": time_of(timestamp).isoformat(), "settings": settings}) + "\n")
+            as_of = time_of(timestamp)
+            save(path, json.dumps({"as_of": as_of and as_of.isoformat(), "settings": settings}) + "\n")
             mirror.wait_for(timestamp + 1)
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 import lightcone
 
-import shop
+import active_shop as shop
 from all_run import ALARMS
 from cluster import ROOT, cli, wait
 from nemeses import build_shim

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An active-active keyspace beside the other features. It has no single order of commits, so shop.py checks it instead of the model."""
+"""An active-active keyspace beside the other features. It has no single order of commits, so active_shop.py checks it, not the model."""
 import random
 
 import lightcone
 
-import shop
+import active_shop as shop
 from all_workload import DEADLINE, Feature, Workload
 from cluster import cli, wait
 
@@ -22,7 +22,7 @@ class Homes(Feature):
             with lightcone.connect(f"lightcone://{node.rpc}/shop", timeout=DEADLINE) as local:
                 chance = random.Random(f"{load.seed}/till/{node.number}")
                 db = load.cleanups.enter_context(load.connect(chance))  # Any region's node can be its gateway.
-                db.keyspace = local.home()
+                db.keyspace = str(local.home())
             self.tills.append(shop.Till(db, chance))
         db.commit(*(lightcone.add(b"stock/" + item, amount, min=0) for item, amount in STOCKS.items()), timeout=DEADLINE)
         wait(lambda: all(shop.read(till.db) == shop.expected(STOCKS, []) for till in self.tills), DEADLINE, "stock in every home")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures an active-active keyspace over three regions, with the delays of `dev up --distance`.
 
-usage: tests/harness/run tests/bench/homes.py [--scale N] [commits] [visibility] [memory]
+usage: tests/harness/run tests/bench/active_active.py [--scale N] [commits] [visibility] [memory]
 """
 import argparse
 import concurrent.futures
