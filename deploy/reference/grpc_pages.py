@@ -22,6 +22,7 @@ TOPICS = {
     "topics": ("Outbox topics", "Admin.Topic*"),
     "cluster": ("Cluster management", "Admin.ClusterInit Admin.ClusterStatus Admin.ClusterUpgrade Admin.ClusterSettings Admin.OpList"),
     "nodes": ("Nodes", "Admin.NodeList Admin.NodeShow Admin.NodeChange"),
+    "node-diagnostics": ("Node diagnostics", "Admin.NodeLog Admin.NodeInspect"),
     "clocks": ("Clocks and fault injection", "Admin.NodeSkew Admin.NodeTrustClock Admin.Dev* SkewState"),
     "homes": ("Active-active keyspaces", "Admin.KeyspaceHomes"),
     "keyspaces": ("Keyspaces", "Admin.KeyspaceCreate Admin.KeyspaceList Admin.KeyspaceAlter Admin.KeyspaceDelete "

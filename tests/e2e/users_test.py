@@ -162,6 +162,7 @@ ROWS = [
     *((ADMIN + name, USERS, b"") for name in ("WhoAmI", "ClusterStatus", "MapGet", "KeyspaceList", "TopicList")),
     *((ADMIN + name, OPERATORS, b"") for name in (
         "NodeList", "NodeShow", "NodeSkew", "OpList", "ShardList", "ShardShow", "ShardHeat", "ShardTroubles", "TxnList", "TxnWhy", "TxnTrace",
+        "NodeLog", "NodeInspect",
         "KeyspaceHomes", "GrantList", "TokenList", "ClusterSettings", "ShardRetain", "ShardUnsafeRecover", "ClusterUnsafeRecover")),
     (ADMIN + "NodeChange", OPERATORS, pb.NodeChangeRequest(nodes=[NONE], action=pb.NODE_ACTION_DRAIN, plan=True)),
     (ADMIN + "ShardPlace", OPERATORS, pb.ShardPlaceRequest(shard=NONE, plan=True)),

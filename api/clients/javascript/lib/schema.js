@@ -526,6 +526,8 @@ service Admin {
   rpc NodeList(NodeListRequest) returns (NodeListResponse);
   rpc NodeShow(NodeShowRequest) returns (NodeShowResponse);
   rpc NodeSkew(NodeSkewRequest) returns (NodeSkewResponse);
+  rpc NodeLog(NodeLogRequest) returns (NodeLogResponse);
+  rpc NodeInspect(NodeInspectRequest) returns (NodeInspectResponse);
   rpc NodeTrustClock(NodeTrustClockRequest) returns (NodeTrustClockResponse);
   rpc NodeChange(NodeChangeRequest) returns (NodeChangeResponse);
   rpc OpList(OpListRequest) returns (OpListResponse);
@@ -919,6 +921,27 @@ message NodeTrustClockRequest {
   uint32 node = 1;
 }
 message NodeTrustClockResponse {}
+message NodeLogRequest {
+  uint64 cursor = 1;
+}
+message NodeLogResponse {
+  uint32 node = 1;
+  bytes lines = 2;
+  uint64 next_cursor = 3;
+  bool skipped = 4;
+  string disk_error = 5;
+}
+message NodeInspectRequest {}
+message NodeSetting {
+  string name = 1;
+  string value = 2;
+}
+message NodeInspectResponse {
+  uint32 node = 1;
+  string version = 2;
+  repeated NodeSetting settings = 3;
+  string metrics = 4;
+}
 enum LockMode {
   LOCK_MODE_UNSPECIFIED = 0;
   LOCK_MODE_READ = 1;

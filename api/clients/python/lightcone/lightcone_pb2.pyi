@@ -1194,6 +1194,22 @@ class NodeChangeResponse(_message.Message):
     steps: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, steps: _Optional[_Iterable[str]] = ..., blockers: _Optional[_Iterable[str]] = ..., catalog_version: _Optional[int] = ...) -> None: ...
 
+class NodeInspectRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class NodeInspectResponse(_message.Message):
+    __slots__ = ["metrics", "node", "settings", "version"]
+    METRICS_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    metrics: str
+    node: int
+    settings: _containers.RepeatedCompositeFieldContainer[NodeSetting]
+    version: str
+    def __init__(self, node: _Optional[int] = ..., version: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[NodeSetting, _Mapping]]] = ..., metrics: _Optional[str] = ...) -> None: ...
+
 class NodeListRequest(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
@@ -1203,6 +1219,34 @@ class NodeListResponse(_message.Message):
     NODES_FIELD_NUMBER: _ClassVar[int]
     nodes: _containers.RepeatedCompositeFieldContainer[Node]
     def __init__(self, nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ...) -> None: ...
+
+class NodeLogRequest(_message.Message):
+    __slots__ = ["cursor"]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    cursor: int
+    def __init__(self, cursor: _Optional[int] = ...) -> None: ...
+
+class NodeLogResponse(_message.Message):
+    __slots__ = ["disk_error", "lines", "next_cursor", "node", "skipped"]
+    DISK_ERROR_FIELD_NUMBER: _ClassVar[int]
+    LINES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    disk_error: str
+    lines: bytes
+    next_cursor: int
+    node: int
+    skipped: bool
+    def __init__(self, node: _Optional[int] = ..., lines: _Optional[bytes] = ..., next_cursor: _Optional[int] = ..., skipped: bool = ..., disk_error: _Optional[str] = ...) -> None: ...
+
+class NodeSetting(_message.Message):
+    __slots__ = ["name", "value"]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    value: str
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
 
 class NodeShowRequest(_message.Message):
     __slots__ = ["node"]
