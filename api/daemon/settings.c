@@ -73,7 +73,7 @@ void settings_reload(const struct settings *self, const struct daemon *daemon,
         return;
     }
     // The operator has asked for this, so even `log.level: error` must not hide the result.
-    const bool was_quiet = !log_is_enabled(LOG_LEVEL_WARN);
+    const bool was_quiet = log_get_level() > LOG_LEVEL_WARN;
     if (was_quiet) { log_set_level(LOG_LEVEL_WARN); }
     struct node_config *config = mem_alloc(sizeof(*config));
     struct err err = {0};

@@ -13,6 +13,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/civil.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/obs/log_limit.h"
 #include "dataplane/obs/log_output.h"
 
@@ -33,7 +34,8 @@ enum {
     COUNTER_BITS = 12,  // of a timestamp, as in dataplane/hlc
 };
 
-_Atomic(enum log_level) log__level = LOG_LEVEL_INFO;
+_Atomic(enum log_level) log__level = LOG_LEVEL_INFO;  // the lowest that has a destination
+static _Atomic(enum log_level) log_output_level = LOG_LEVEL_INFO;
 
 // Set before threads start, read by all.
 static log_sink_fn log_sink;
@@ -44,6 +46,11 @@ static void *log_clock_ctx;
 // Relaxed: counts order nothing.
 static atomic_uint_fast64_t log_lines[LOG_LEVEL_COUNT];
 static atomic_uint_fast64_t log_lost;
+static atomic_uint_fast64_t log_sequenced;
+
+// Relaxed: each stands alone.
+static atomic_int_fast64_t log_shift_us;
+static atomic_int_fast64_t log_cluster_epoch_us;  // 0 = unknown
 
 // The node's clock, on the thread that has it.
 static _Thread_local log_hlc_fn log_hlc;
@@ -57,13 +64,36 @@ static pthread_mutex_t log_mu = PTHREAD_MUTEX_INITIALIZER;
 static struct log_output log_output = {.fd = STDERR_FILENO};  // guarded by log_mu
 static struct log_limit log_limit;                            // guarded by log_mu
 static uint64_t log_lost_untold;  // lost, and told by no line yet; guarded by log_mu
+static log_sink_fn log_copy;      // guarded by log_mu
+static void *log_copy_ctx;        // guarded by log_mu
 
 static const char *const level_names[] = {"debug", "info", "warn", "error"};
 static_assert(sizeof(level_names) / sizeof(level_names[0]) == LOG_LEVEL_COUNT, "a name a level");
 
+enum log_level log_get_level(void) {
+    return atomic_load_explicit(&log_output_level, memory_order_relaxed);
+}
+
+static void publish_level(void) {
+    const bool for_copy = log_copy != NULL && log_get_level() > LOG_LEVEL_INFO;
+    atomic_store_explicit(&log__level, for_copy ? LOG_LEVEL_INFO : log_get_level(),
+                          memory_order_relaxed);
+}
+
 void log_set_level(enum log_level level) {
     ASSERT((unsigned)level < LOG_LEVEL_COUNT);
-    atomic_store_explicit(&log__level, level, memory_order_relaxed);
+    (void)pthread_mutex_lock(&log_mu);
+    atomic_store_explicit(&log_output_level, level, memory_order_relaxed);
+    publish_level();
+    (void)pthread_mutex_unlock(&log_mu);
+}
+
+void log_set_copy(log_sink_fn copy, void *ctx) {
+    (void)pthread_mutex_lock(&log_mu);
+    log_copy = copy;
+    log_copy_ctx = ctx;
+    publish_level();
+    (void)pthread_mutex_unlock(&log_mu);
 }
 
 const char *log_level_name(enum log_level level) {
@@ -110,6 +140,14 @@ void log_set_clock(log_clock_fn clock, void *ctx) {
     atomic_store_explicit(&log_stamp, 0, memory_order_relaxed);
 }
 
+void log_shift_clock(int64_t offset_us) {
+    atomic_store_explicit(&log_shift_us, offset_us, memory_order_relaxed);
+}
+
+void log_set_cluster_epoch(int64_t epoch_us) {
+    atomic_store_explicit(&log_cluster_epoch_us, epoch_us, memory_order_relaxed);
+}
+
 // Tells the clock of the last stamp, and notes where it stands.
 static void ask_hlc(void) {
     if (log_hlc == NULL) { return; }
@@ -144,6 +182,10 @@ uint64_t log_lost_count(void) {
     return atomic_load_explicit(&log_lost, memory_order_relaxed);
 }
 
+uint64_t log_sequence(void) {
+    return atomic_load_explicit(&log_sequenced, memory_order_relaxed);
+}
+
 void log_reset_counts(void) {
     for (unsigned i = 0; i < LOG_LEVEL_COUNT; i++) {
         atomic_store_explicit(&log_lines[i], 0, memory_order_relaxed);
@@ -158,6 +200,7 @@ void log_reset_counts(void) {
 struct line {
     char text[LOG_LINE_SIZE_MAX];
     size_t size;
+    size_t prefix_size;  // for the journal
     bool full;
 };
 
@@ -269,13 +312,26 @@ static void put_field(struct line *self, const struct log_field *field) {
     if (self->full) { self->size = size_before; }
 }
 
-static uint64_t now_us(void) {
-    if (log_clock != NULL) { return log_clock(log_clock_ctx); }
+static int64_t clock_us(clockid_t clock) {
     struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    // A clock before 1970 or after 2112 must not stop the log.
-    const int64_t us = (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
-    return us < 0 ? 0 : (uint64_t)us;
+    (void)clock_gettime(clock, &now);
+    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+}
+
+// A clock before 1970 or after 2112 must not stop the log.
+static uint64_t now_us(void) {
+    if (log_clock != NULL) { return min_u64(log_clock(log_clock_ctx), CIVIL_US_MAX); }
+    const int64_t us =
+        clock_us(CLOCK_REALTIME) + atomic_load_explicit(&log_shift_us, memory_order_relaxed);
+    return us < 0 ? 0 : min_u64((uint64_t)us, CIVIL_US_MAX);
+}
+
+// Measured for each line, so it is right even before the node has noticed a clock step.
+static void put_skew(struct line *self, uint64_t wall_us) {
+    const int64_t epoch_us = atomic_load_explicit(&log_cluster_epoch_us, memory_order_relaxed);
+    if (epoch_us == 0) { return; }
+    const int64_t skew_ms = ((int64_t)wall_us - epoch_us - clock_us(CLOCK_BOOTTIME)) / 1000;
+    if (llabs(skew_ms) >= LOG_SKEW_MS_MIN) { put_field(self, &LOG_I64("skew_ms", skew_ms)); }
 }
 
 static uint64_t next_stamp(uint64_t wall_us) {
@@ -288,9 +344,7 @@ static uint64_t next_stamp(uint64_t wall_us) {
     return stamp;
 }
 
-static void put_head(struct line *self, enum log_level level, const char *event) {
-    const uint64_t now = now_us();
-    const uint64_t us = now < CIVIL_US_MAX ? now : CIVIL_US_MAX;
+static void put_head(struct line *self, uint64_t us, enum log_level level, const char *event) {
     char when[CIVIL_TEXT_SIZE];
     put_text(self, "ts=");
     put_text(self, civil_format(us, when));
@@ -306,10 +360,13 @@ static void build_line(struct line *out, enum log_level level, const char *event
     out->size = 0;
     out->full = false;
     if (log_sink == NULL) { put_text(out, log_journal_prefix(level)); }
-    put_head(out, level, event);
+    out->prefix_size = out->size;
+    const uint64_t wall_us = now_us();
+    put_head(out, wall_us, level, event);
     for (const struct log_field *at = fields; at->type != LOG_FIELD_END; at++) {
         put_field(out, at);
     }
+    put_skew(out, wall_us);
     const char *end = out->full ? line_end : "\n";
     memcpy(out->text + out->size, end, strlen(end));
     out->size += strlen(end);
@@ -327,12 +384,33 @@ static bool tell_lost(void) {
     return true;
 }
 
+// The audit must be whole, and bounds its floods by itself.
+static bool is_audit(const char *event) {
+    return strncmp(event, "audit.", strlen("audit.")) == 0;
+}
+
+// A partition affects many peers at once, but each at most once a second.
+static bool is_unlimited(const char *event) {
+    return is_audit(event) || strncmp(event, "peer.", strlen("peer.")) == 0;
+}
+
+static bool is_output(enum log_level level, const char *event) {
+    return level >= log_get_level() || is_audit(event);
+}
+
+static void copy_line(enum log_level level, const struct line *line) {
+    atomic_fetch_add_explicit(&log_sequenced, 1, memory_order_relaxed);
+    if (log_copy == NULL) { return; }
+    log_copy(log_copy_ctx, level, line->text + line->prefix_size, line->size - line->prefix_size);
+}
+
 static void write_line(enum log_level level, const char *event, const struct log_field *fields) {
-    if (tell_lost()) {
-        struct line line;
-        build_line(&line, level, event, fields);
-        if (log_output_write(&log_output, line.text, line.size)) { return; }
-    }
+    const bool has_room = tell_lost();
+    struct line line;
+    build_line(&line, level, event, fields);
+    if (level >= LOG_LEVEL_INFO && !is_audit(event)) { copy_line(level, &line); }
+    if (!is_output(level, event)) { return; }
+    if (has_room && log_output_write(&log_output, line.text, line.size)) { return; }
     atomic_fetch_add_explicit(&log_lost, 1, memory_order_relaxed);
     log_lost_untold++;
 }
@@ -344,19 +422,17 @@ static void tell_suppressed(enum log_level level, const char *event, uint64_t su
 
 // The time that the limit goes by. A step of the wall clock does not move it.
 static uint64_t steady_us(void) {
-    if (log_clock != NULL) { return log_clock(log_clock_ctx); }
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    return log_clock != NULL ? log_clock(log_clock_ctx) : (uint64_t)clock_us(CLOCK_MONOTONIC);
 }
 
 void log_write(enum log_level level, const char *event, const struct log_field *fields) {
     ASSERT((unsigned)level < LOG_LEVEL_COUNT);
     ASSERT(name_is_sound(event));
-    // The audit must be whole, and bounds its floods by itself.
-    const bool is_audit = strncmp(event, "audit.", strlen("audit.")) == 0;
-    if (!is_audit && !log_is_enabled(level)) { return; }
-    atomic_fetch_add_explicit(&log_lines[level], 1, memory_order_relaxed);
+    if (is_output(level, event)) {
+        atomic_fetch_add_explicit(&log_lines[level], 1, memory_order_relaxed);
+    } else if (!log_is_enabled(level)) {
+        return;
+    }
     const int errno_before = errno;  // logging must not disturb the error being logged
     // The clock is asked outside the mutex: reading it may log.
     ask_hlc();
@@ -367,7 +443,7 @@ void log_write(enum log_level level, const char *event, const struct log_field *
     } else {
         const uint64_t now = steady_us();
         log_limit_expire(&log_limit, now, tell_suppressed);
-        if (is_audit || log_limit_admit(&log_limit, now, level, event)) {
+        if (is_unlimited(event) || log_limit_admit(&log_limit, now, level, event)) {
             write_line(level, event, fields);
         }
     }

@@ -78,6 +78,7 @@ struct log_field {
 
 // Lines below the level are dropped; LOG_LEVEL_INFO at first.
 void log_set_level(enum log_level level);
+enum log_level log_get_level(void);
 // STATUS_INVALID_ARGUMENT for a word that is no level ("debug", "info", "warn", "error").
 NODISCARD enum status log_level_parse(struct slice text, enum log_level *out_level);
 const char *log_level_name(enum log_level level);
@@ -92,10 +93,20 @@ const char *log_journal_prefix(enum log_level level);
 // lines back to the descriptor.
 typedef void (*log_sink_fn)(void *ctx, enum log_level level, const char *line, size_t size);
 void log_set_sink(log_sink_fn sink, void *ctx);
+// Also passes lines at info or above to `copy`, whatever the level, except audit lines and those
+// that the rate limit drops. It runs under the log's mutex, so it must not block or log. NULL stops
+// the copying.
+void log_set_copy(log_sink_fn copy, void *ctx);
 // The wall clock in microseconds that stamps lines; NULL = the system's.
 // Stamps and limits begin anew.
 typedef uint64_t (*log_clock_fn)(void *ctx);
 void log_set_clock(log_clock_fn clock, void *ctx);
+// Adds a simulated error to the system's wall clock (`dev skew`).
+void log_shift_clock(int64_t offset_us);
+// Sets the cluster's time at which CLOCK_BOOTTIME was zero. While the wall clock is at least
+// LOG_SKEW_MS_MIN away from the cluster's time, lines end with the difference, `skew_ms`.
+void log_set_cluster_epoch(int64_t epoch_us);
+enum { LOG_SKEW_MS_MIN = 100 };
 
 // Returns the present of a node's hybrid logical clock, not 0, and sees to it that messages carry
 // at least `stamped` from now on.
@@ -116,10 +127,12 @@ uint64_t log_line_count(enum log_level level);
 uint64_t log_error_count(void);
 // Lines for which the descriptor had no room.
 uint64_t log_lost_count(void);
+// Lines of the kind that log_set_copy passes on, with or without a copy. Never reset.
+uint64_t log_sequence(void);
 void log_reset_counts(void);
 
 // Behind the macros: fields end with LOG_FIELD_END. Here, neither the level nor the limit holds
-// back an event that begins with "audit.".
+// back an event that begins with "audit.". The limit also spares those that begin with "peer.".
 void log_write(enum log_level level, const char *event, const struct log_field *fields);
 
 extern _Atomic(enum log_level) log__level;

@@ -281,11 +281,43 @@ static void test_log_stamps_follow_the_clock_of_the_node(void **state) {
     assert_int_equal(clock, 901);
 }
 
+static void count_copy(void *ctx, enum log_level level, const char *line, size_t size) {
+    assert_true(level >= LOG_LEVEL_INFO);
+    assert_int_equal(line[size - 1], '\n');
+    ++*(uint64_t *)ctx;
+}
+
+static void test_log_copy_ignores_the_level_and_omits_the_audit(void **state) {
+    uint64_t copied = 0;
+    const uint64_t before = log_sequence();
+    log_set_copy(count_copy, &copied);
+    log_set_level(LOG_LEVEL_ERROR);
+    LOG_INFO("test.hidden");
+    LOG_INFO("audit.admin");
+    log_set_level(LOG_LEVEL_DEBUG);
+    LOG_DEBUG("test.detail");
+    log_set_level(LOG_LEVEL_INFO);
+    log_set_copy(NULL, NULL);
+    assert_int_equal(copied, 1);
+    assert_int_equal(log_sequence() - before, 1);
+    assert_int_equal(count(*state, "test.hidden"), 0);
+    assert_int_equal(count(*state, "event="), 2);
+}
+
+static void test_log_names_every_silent_peer(void **state) {
+    for (uint32_t peer = 1; peer <= 63; peer++) {
+        LOG_INFO("peer.silent", LOG_U64("peer", peer));
+    }
+    assert_int_equal(count(*state, "peer.silent"), 63);
+}
+
 int main(void) {
 #define FLOW_TEST(name, setup) \
     { #name " (" #setup ")", name, setup, teardown, NULL }
     const struct CMUnitTest tests[] = {
         FLOW_TEST(test_log_flood_is_cut_and_told_without_a_further_line, setup_pipe),
+        FLOW_TEST(test_log_copy_ignores_the_level_and_omits_the_audit, setup_pipe),
+        FLOW_TEST(test_log_names_every_silent_peer, setup_pipe),
         FLOW_TEST(test_log_twenty_lines_a_second_all_pass, setup_pipe),
         FLOW_TEST(test_log_long_flood_gets_fewer_lines_until_it_ends, setup_pipe),
         FLOW_TEST(test_log_full_descriptor_drops_and_tells, setup_pipe),
