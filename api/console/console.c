@@ -4,7 +4,7 @@
 // while the others answer.
 #include "api/console/console.h"
 
-#include "api/console/console_internal.h"
+#include "api/console/console_files.embed.h"
 #include "api/http/listen.h"
 #include "dataplane/base/mem.h"
 
@@ -89,7 +89,7 @@ static const char *type_of(const char *name) {
 }
 
 static enum MHD_Result serve_file(struct MHD_Connection *connection, const char *name) {
-    for (const struct console__file *file = console__files; file->name != NULL; file++) {
+    for (const struct console_files *file = console_files; file->name != NULL; file++) {
         if (strcmp(file->name, name) == 0) {
             return respond(connection, MHD_HTTP_OK, type_of(name),
                            slice_make(file->data, file->size));
