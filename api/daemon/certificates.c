@@ -95,13 +95,15 @@ void certificates_close(struct certificates *self) {
     self->keeper = NULL;
 }
 
-void certificates_set_dir(struct certificates *self, const char *dir) {
-    if (self->keeper == NULL || dir[0] == '\0') { return; }
+bool certificates_set_dir(struct certificates *self, const char *dir) {
+    if (self->keeper == NULL || dir[0] == '\0') { return false; }
     struct err err = {0};
     if (tls_keeper_set_dir(self->keeper, dir, now_s(), &err) != STATUS_OK) {
         LOG_WARN("tls.reload.refused", LOG_STR("reason", err.message),
                  LOG_STR("setting", "tls.dir"));
+        return false;
     }
+    return true;
 }
 
 void certificates_look(struct certificates *self, bool asked) {

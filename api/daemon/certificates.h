@@ -25,6 +25,7 @@ NODISCARD enum status certificates_open(struct certificates *self, const char *d
                                         bool plain_peers, struct err *err);
 void certificates_close(struct certificates *self);
 // Switches to another directory if its files are valid. Does not turn TLS on or off.
-void certificates_set_dir(struct certificates *self, const char *dir);
+// Returns whether the directory is now in use.
+bool certificates_set_dir(struct certificates *self, const char *dir);
 // Looks at the files once a minute, and at once when the operator has asked.
 void certificates_look(struct certificates *self, bool asked);

@@ -11,6 +11,7 @@
 #include "api/daemon/listeners.h"
 #include "api/daemon/monitor.h"
 #include "api/data/data.h"
+#include "api/diagnostics/diagnostics.h"
 #include "api/homes/home_lookup.h"
 #include "api/proto/services.descriptor.h"
 #include "api/stream/stream.h"
@@ -49,6 +50,8 @@ struct daemon {
     struct access *access;
     struct data *data;
     struct admin *admin;
+    struct diagnostics *diagnostics;
+    struct retained_log *retained_log;
     struct streams streams;
     struct listeners listeners;
     // Whether the node stands in the catalogue, for daemon_wait_usable.
@@ -123,6 +126,7 @@ static void on_ready(void *ctx) {
     struct node_core *core = node_core_get(self->node);
     data_set_node(self->data, node_core_gateway(core), node_core_hlc(core),
                   node_self(self->node)->id);
+    diagnostics_set_node(self->diagnostics, node_self(self->node)->id.v);
     tell_usable(self);
 }
 
@@ -184,6 +188,11 @@ static void on_turn(void *ctx) {
 
 // --- start and stop
 
+static void on_locked(void *ctx, const char *data_dir) {
+    const struct daemon *self = ctx;
+    if (self->retained_log != NULL) { retained_log_start(self->retained_log, data_dir); }
+}
+
 // Every address that the name stands for, since the server listens on all of them.
 static bool is_loopback_name(const char *host) {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
@@ -238,6 +247,9 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     self->data = data_create(&data);
     self->admin = admin_create(self->node, options->dev);
     admin_register(self->admin, self->server);
+    const struct diagnostics_options diagnostics = {options->retained_log, options->config,
+                                                    monitor_write_metrics, self->monitor};
+    self->diagnostics = diagnostics_create(&diagnostics, self->server);
     streams_register(&self->streams, self->node, self->server);
     rpc_health_set(self->server, DAEMON_READS, false);
     return STATUS_OK;
@@ -265,6 +277,8 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
                          struct err *err) {
     struct daemon *self = daemon_new();
     struct node_options node = options->node;
+    self->retained_log = options->retained_log;
+    node.locked = on_locked;
     node.ready = on_ready;
     node.catalog_changed = on_catalog_changed;
     node.turn = on_turn;
@@ -298,6 +312,7 @@ void daemon_stop(struct daemon *self) {
     if (self->monitor != NULL) { monitor_stopping(self->monitor); }
     if (self->server != NULL) { rpc_stop(self->server, DAEMON_DRAIN_MS); }
     if (self->node != NULL) { node_stop(self->node); }
+    diagnostics_destroy(self->diagnostics);
     monitor_destroy(self->monitor);
     if (self->admin != NULL) { admin_destroy(self->admin); }
     if (self->data != NULL) { data_destroy(self->data); }
@@ -324,6 +339,9 @@ bool daemon_wait_usable(struct daemon *self, uint32_t timeout_ms) {
 
 void daemon_set_slow_ms(const struct daemon *self, uint64_t ms) {
     data_set_slow_ms(self->data, ms);
+}
+void daemon_show_config(const struct daemon *self, const struct node_config *config) {
+    diagnostics_set_config(self->diagnostics, config);
 }
 void daemon_reopen_audit(const struct daemon *self) {
     access_reopen_audit(self->access);

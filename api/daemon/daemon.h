@@ -10,6 +10,8 @@
 #include "api/node/node.h"
 
 struct daemon;
+struct node_config;
+struct retained_log;
 
 struct daemon_options {
     struct node_options node;
@@ -21,6 +23,8 @@ struct daemon_options {
     uint64_t requests_size_max;  // in flight, and separately in transactions; 0 = the default
     uint32_t poller_count;
     bool dev;
+    struct retained_log *retained_log;  // NULL = none; borrowed until daemon_stop
+    const struct node_config *config;   // for Admin.NodeInspect; optional
 };
 
 // Everything up and serving, or an error that says why not.
@@ -37,5 +41,7 @@ const char *daemon_rpc_address(const struct daemon *self);
 uint64_t daemon_connections_refused(const struct daemon *self);
 // Any thread: the setting log.slow_ms.
 void daemon_set_slow_ms(const struct daemon *self, uint64_t ms);
+// Any thread: replaces the configuration that Admin.NodeInspect reports.
+void daemon_show_config(const struct daemon *self, const struct node_config *config);
 // Any thread: opens audit.file anew, after it was rotated.
 void daemon_reopen_audit(const struct daemon *self);

@@ -9,8 +9,10 @@
 #include "api/daemon/process.h"
 #include "api/daemon/settings.h"
 #include "api/daemon/watch.h"
+#include "api/diagnostics/retained_log.h"
 #include "api/node/config.h"
 #include "api/rpc/rpc.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/release.h"
 #include "dataplane/obs/log.h"
@@ -209,8 +211,27 @@ static void warn_if_given(const char *value, const char *option, const char *set
              LOG_STR("why", "it applies only to `lightconed dev`"), LOG_STR("set", setting));
 }
 
+// Returns NULL if the retained log is disabled.
+static struct retained_log *open_retained_log(const struct node_config *config) {
+    if (config->log_retain_mb == 0) { return NULL; }
+    struct retained_log *log = retained_log_create(config->log_retain_mb << 20);
+    log_set_copy(retained_log_add, log);
+    stop_set_hook(retained_log_fatal, log);
+    return log;
+}
+
+// `failure` is why the node did not start, or NULL.
+static void close_retained_log(struct retained_log *log, const char *failure) {
+    if (log == NULL) { return; }
+    if (failure != NULL) { retained_log_fatal(log, failure); }
+    stop_set_hook(NULL, NULL);
+    log_set_copy(NULL, NULL);
+    retained_log_destroy(log);
+}
+
 static int run(const struct arguments *arguments, struct node_config *config, bool temporary) {
     watch_block_signals();
+    struct retained_log *retained_log = open_retained_log(config);
     if (!arguments->dev) {
         warn_if_given(arguments->data, "--data", "data_dir");
         warn_if_given(arguments->rpc, "--rpc", "listen.rpc");
@@ -229,6 +250,9 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     options.node.alone = arguments->dev;
     options.poller_count =
         arguments->pollers > 0 ? (uint32_t)arguments->pollers : settings_pollers(&settings);
+    settings.effective->pollers = options.poller_count;
+    options.config = settings.effective;
+    options.retained_log = retained_log;
     struct daemon *daemon = NULL;
     struct err err = {0};
     struct certificates certificates;
@@ -236,10 +260,7 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
         certificates_open(&certificates, config->tls_dir, config->tls_plain_peers, &err);
     options.node.tls = certificates.keeper;
     if (st == STATUS_OK) { st = daemon_start(&options, &daemon, &err); }
-    if (st != STATUS_OK) {
-        certificates_close(&certificates);
-        return fail(&err);
-    }
+    if (st != STATUS_OK) { goto out; }
     settings_log_memory(&settings);
     daemon_set_slow_ms(daemon, config->log_slow_ms);
     if (arguments->dev && daemon_wait_usable(daemon, DEV_START_MS)) {
@@ -250,8 +271,11 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     watch_until_stopped(daemon, &settings, &certificates);
     (void)notify_manager("STOPPING=1");
     daemon_stop(daemon);
+out:
     certificates_close(&certificates);
-    return EXIT_SUCCESS;
+    settings_deinit(&settings);
+    close_retained_log(retained_log, st == STATUS_OK ? NULL : err.message);
+    return st == STATUS_OK ? EXIT_SUCCESS : fail(&err);
 }
 
 static int remove_entry(const char *path, const struct stat *info, int kind, struct FTW *walk) {

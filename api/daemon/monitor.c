@@ -103,7 +103,7 @@ static void set_calls(const struct monitor *self) {
     metrics_set(METRIC_rpc_refused_total, "tls", (int64_t)rpc_core_handshakes_failed());
 }
 
-static bool write_metrics(void *ctx, struct buf *body) {
+bool monitor_write_metrics(void *ctx, struct buf *body) {
     const struct monitor *self = ctx;
     struct node *node = self->node;
     set_process();
@@ -115,7 +115,7 @@ static bool write_metrics(void *ctx, struct buf *body) {
 }
 
 static const struct http_page PAGES[] = {
-    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", write_metrics},
+    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", monitor_write_metrics},
     {"/healthz", "text/plain; charset=utf-8", write_health},
     {"/readyz", "text/plain; charset=utf-8", write_readiness},
 };

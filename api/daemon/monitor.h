@@ -20,6 +20,8 @@ void monitor_attach(struct monitor *self, struct node *node, struct rpc_server *
 // Call it once the node has started: a start that fails writes one line, its cause.
 void monitor_log_address(const struct monitor *self);
 void monitor_turn(struct monitor *self);
+// Any thread: appends the contents of /metrics. `ctx` is the monitor.
+bool monitor_write_metrics(void *ctx, struct buf *body);
 // Makes /readyz fail from now on.
 void monitor_stopping(struct monitor *self);
 // After the loop has ended. NULL is allowed.

@@ -8,6 +8,7 @@
 #include "dataplane/obs/log.h"
 
 #include <sched.h>
+#include <string.h>
 
 enum { CORES_PER_POLLER = 4, OFFLOAD_CORES_MIN = 3 };
 enum { DATA_MEMTABLES = 5, LOG_MEMTABLES = 4 };  // in memory under heavy writes
@@ -27,6 +28,13 @@ void settings_init(struct settings *self, struct node_config_source source,
         .source = source, .initial = config, .cgroup_limit = cgroup_memory_limit("/proc/self")};
     self->memory = node_config_fit_memory(config, self->cgroup_limit);
     node_config_each_suspicious(config, log_suspicious);
+    self->effective = mem_alloc(sizeof(*config));
+    *self->effective = *config;
+    self->effective->memory_mb = self->memory.limit_mb;
+}
+
+void settings_deinit(struct settings *self) {
+    mem_free(self->effective);
 }
 
 static uint64_t usable_cores(void) {
@@ -78,13 +86,18 @@ void settings_reload(const struct settings *self, const struct daemon *daemon,
     struct node_config *config = mem_alloc(sizeof(*config));
     struct err err = {0};
     const bool is_valid = node_config_gather(&self->source, config, &err) == STATUS_OK;
-    if (is_valid) { certificates_set_dir(certificates, config->tls_dir); }
+    if (is_valid && certificates_set_dir(certificates, config->tls_dir)) {
+        memcpy(self->effective->tls_dir, config->tls_dir, sizeof(config->tls_dir));
+    }
     certificates_look(certificates, true);
     if (is_valid) {
         (void)node_config_fit_memory(config, self->cgroup_limit);
         node_config_each_suspicious(config, log_suspicious);
         node_config_each_pending(self->initial, config, log_pending);
         daemon_set_slow_ms(daemon, config->log_slow_ms);
+        self->effective->log_slow_ms = config->log_slow_ms;
+        self->effective->log_level = config->log_level;
+        daemon_show_config(daemon, self->effective);
         if (config->log_level <= LOG_LEVEL_WARN) { log_set_level(config->log_level); }
         LOG_WARN("daemon.reloaded", LOG_STR("log_level", log_level_name(config->log_level)));
     } else {

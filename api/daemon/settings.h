@@ -13,6 +13,7 @@
 struct settings {
     struct node_config_source source;
     const struct node_config *initial;
+    struct node_config *effective;  // with command-line overrides and reloaded values
     uint64_t cgroup_limit;
     struct node_config_memory memory;
 };
@@ -20,6 +21,7 @@ struct settings {
 // Fits `config` to the memory limit, and warns about suspicious values.
 void settings_init(struct settings *self, struct node_config_source source,
                    struct node_config *config);
+void settings_deinit(struct settings *self);
 // Returns limits.pollers, or its default for the available cores.
 uint32_t settings_pollers(const struct settings *self);
 // Returns read.offload_min, or 0 if reads are not offloaded.

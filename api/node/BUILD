@@ -150,6 +150,7 @@ lightcone_cc_library(
         "config_memory.c",
         "config_reload.c",
         "config_schema.c",
+        "config_values.c",
     ],
     hdrs = ["config.h"],
     visibility = ["//visibility:public"],

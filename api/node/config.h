@@ -70,6 +70,7 @@ struct node_config {
     uint64_t admission_stop_percent;
     enum log_level log_level;
     uint64_t log_slow_ms;
+    uint64_t log_retain_mb;
     // Indexed like the table of settings.
     bool is_explicit[NODE_CONFIG_SETTINGS_MAX];
     bool is_quoted[NODE_CONFIG_SETTINGS_MAX];
@@ -112,3 +113,7 @@ void node_config_each_suspicious(const struct node_config *self,
 // Reports each setting that differs in `wanted` and that a running node cannot change.
 void node_config_each_pending(const struct node_config *running, const struct node_config *wanted,
                               void (*report)(const char *setting));
+
+// Visits every setting. `name` is static; `value` is valid during the call, and empty if unset.
+typedef void (*node_config_value_fn)(void *ctx, const char *name, const char *value);
+void node_config_each_value(const struct node_config *self, node_config_value_fn visit, void *ctx);

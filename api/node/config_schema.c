@@ -137,6 +137,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "Minimum level of the events logged to stderr."},
     {NUMBER("log.slow_ms", log_slow_ms, 0, 3600000), .reloadable = true,
      .help = "Requests slower than this are logged as `rpc.slow`; 0 disables this."},
+    {NUMBER("log.retain_mb", log_retain_mb, 0, 4096),
+     .help = "Size of the [retained log](../how-to/debug-bundle.md#the-retained-log) in the data "
+             "directory; 0 disables it."},
 };
 const uint32_t CONFIG__SETTING_COUNT = sizeof(CONFIG__SETTINGS) / sizeof(CONFIG__SETTINGS[0]);
 static_assert(sizeof(CONFIG__SETTINGS) <= NODE_CONFIG_SETTINGS_MAX * sizeof(CONFIG__SETTINGS[0]),
@@ -165,6 +168,7 @@ void node_config_defaults(struct node_config *self) {
                                  .admission_slow_percent = 50,
                                  .admission_stop_percent = 90,
                                  .log_slow_ms = 1000,
+                                 .log_retain_mb = 32,
                                  .log_level = LOG_LEVEL_INFO};
 }
 

@@ -488,6 +488,9 @@ enum status node_create(const struct node_options *options, struct node **out_no
     if (st == STATUS_OK) {
         st = identity_check_version(self->identity, node_spoken_version(self), err);
     }
+    if (st == STATUS_OK && options->locked != NULL) {
+        options->locked(options->ctx, self->data_dir);
+    }
     if (st == STATUS_OK) { st = node_mark_open(&self->mark, self->data_dir, err); }
     log_stamp_above(self->mark.mark.v);
     if (self->mark.damaged) { LOG_WARN("node.clock.mark_damaged"); }

@@ -54,6 +54,8 @@ struct node_options {
     void (*catalog_changed)(void *ctx);
     void (*turn)(void *ctx);
     void *ctx;
+    // Optional, called by node_create: the data directory is locked, and this release may use it.
+    void (*locked)(void *ctx, const char *data_dir);
 };
 
 struct node;

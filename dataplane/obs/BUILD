@@ -15,6 +15,7 @@ lightcone_cc_library(
     hdrs = [
         "histogram.h",
         "log.h",
+        "log_format.h",
         "metrics.h",
         "metrics_list.h",
     ],

@@ -14,6 +14,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/civil.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/obs/log_format.h"
 #include "dataplane/obs/log_limit.h"
 #include "dataplane/obs/log_output.h"
 
@@ -371,6 +372,14 @@ static void build_line(struct line *out, enum log_level level, const char *event
     memcpy(out->text + out->size, end, strlen(end));
     out->size += strlen(end);
     ASSERT(out->size <= LOG_LINE_SIZE_MAX);
+}
+
+size_t log_format(enum log_level level, const char *event, const struct log_field *fields,
+                  char out[LOG_LINE_SIZE_MAX]) {
+    struct line line;
+    build_line(&line, level, event, fields);
+    memcpy(out, line.text + line.prefix_size, line.size - line.prefix_size);
+    return line.size - line.prefix_size;
 }
 
 // Where the reader slept, the first line that gets through is one that says how many did not.

@@ -129,7 +129,7 @@ class ProcessTest(unittest.TestCase):
             self.assertEqual(os.readlink(f"/proc/{closed.pid}/fd/{number}"), "/dev/null")
         self.end(closed)
         for file in (self.path / "data").rglob("*"):
-            if file.is_file():
+            if file.is_file() and file.parent.name != "events":  # the retained log
                 self.assertNotRegex(file.read_bytes(), rb"ts=\S+ hlc=\d+ level=[a-z]+ event=", str(file))
         process = self.start()
         wait(lambda: self.holds(b"k", b"v"), what="the value after a restart")

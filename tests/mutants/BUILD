@@ -53,6 +53,7 @@ TABLE = [
     "//tests/unit/api/cli:backup_format_test",
     "//tests/unit/api/cli:breaker_test",
     "//tests/unit/api/client:liveness_test",
+    "//tests/unit/api/diagnostics:retained_log_test",
     "//tests/unit/api/node:identity_test",
     "//tests/unit/api/node:node_origin_test",
     "//tests/unit/controlplane/node:node_load_test",

@@ -9,9 +9,11 @@ lightcone_cc_library(
         "interrupt.c",
         "json_text.c",
         "moment.c",
+        "parallel.c",
         "progress.c",
         "suggest.c",
         "table.c",
+        "temp_file.c",
         "text.c",
     ],
     hdrs = [
@@ -20,9 +22,11 @@ lightcone_cc_library(
         "interrupt.h",
         "json_text.h",
         "moment.h",
+        "parallel.h",
         "progress.h",
         "suggest.h",
         "table.h",
+        "temp_file.h",
         "text.h",
     ],
     visibility = ["//api/cli:__subpackages__"],
@@ -30,6 +34,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/hlc",
         "//deploy/bazel/sys:jansson",
+        "//deploy/bazel/sys:pthread",
     ],
 )
 

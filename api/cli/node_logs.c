@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/node_logs.h"
+
+#include "api/cli/base/parallel.h"
+#include "api/cli/base/temp_file.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+
+static void drop_file(struct node_log *self) {
+    if (self->file != NULL) { (void)fclose(self->file); }
+    self->file = NULL;
+}
+
+static enum status add_page(struct node_log *self, const Lightcone__V1__NodeLogResponse *page,
+                            struct err *err) {
+    if (page->node != self->node) {
+        return err_set(err, STATUS_UNAVAILABLE,
+                       "another node responds at the address of node %" PRIu32, self->node);
+    }
+    if (page->disk_error[0] != '\0') {
+        (void)snprintf(self->error, sizeof(self->error), "older lines are missing: %.200s",
+                       page->disk_error);
+    }
+    // A gap would look like a period in which nothing happened.
+    if (page->skipped) { drop_file(self); }
+    const enum status st = self->file == NULL ? temp_file_open(&self->file, err) : STATUS_OK;
+    if (st == STATUS_OK && page->lines.len > 0) {
+        (void)fwrite(page->lines.data, 1, page->lines.len, self->file);
+    }
+    return st;
+}
+
+static enum status download(struct node_log *self, struct lc_client *client, struct err *err) {
+    Lightcone__V1__NodeLogRequest request = LIGHTCONE__V1__NODE_LOG_REQUEST__INIT;
+    const struct lc_admin_call call = {"NodeLog", &request.base, .node = self->node,
+                                       .only_reads = true};
+    do {
+        ProtobufCMessage *response = NULL;
+        enum status st = lc_admin(client, &call, &response, err);
+        if (st == STATUS_NOT_SUPPORTED) {
+            return err_set(err, st, "the node runs an older release, which retains no log");
+        }
+        if (st != STATUS_OK) { return st; }
+        const Lightcone__V1__NodeLogResponse *page = (const void *)response;
+        st = add_page(self, page, err);
+        request.cursor = page->next_cursor;
+        protobuf_c_message_free_unpacked(response, NULL);
+        if (st != STATUS_OK) { return st; }
+    } while (request.cursor != 0);
+    return temp_file_rewind(self->file, err);
+}
+
+void node_log_fetch(struct lc_client *client, uint32_t node, struct node_log *out) {
+    struct err err = {0};
+    *out = (struct node_log){.node = node};
+    out->status = download(out, client, &err);
+    if (out->status == STATUS_OK) { return; }
+    drop_file(out);
+    (void)snprintf(out->error, sizeof(out->error), "%s", err.message);
+}
+
+struct fetch {
+    struct lc_client *client;
+    struct node_log *items;
+};
+
+static void fetch_one(void *ctx, size_t index) {
+    const struct fetch *fetch = ctx;
+    node_log_fetch(fetch->client, fetch->items[index].node, &fetch->items[index]);
+}
+
+enum cli_exit node_logs_fetch(struct cli *cli, struct session *session, struct node_logs *out) {
+    const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
+    Lightcone__V1__NodeListResponse *list = NULL;
+    struct err err = {0};
+    *out = (struct node_logs){0};
+    if (lc_admin_node_list(session->client, 0, &request, &list, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, NULL);
+    }
+    out->items = mem_alloc_array(list->n_nodes + 1, sizeof(out->items[0]));
+    for (size_t i = 0; i < list->n_nodes; i++) {
+        if (list->nodes[i]->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_DECOMMISSIONED) {
+            out->items[out->count++].node = list->nodes[i]->id;
+        }
+    }
+    lightcone__v1__node_list_response__free_unpacked(list, NULL);
+    parallel_for(out->count, fetch_one, &(struct fetch){session->client, out->items});
+    return CLI_OK;
+}
+
+void node_logs_deinit(struct node_logs *self) {
+    for (size_t i = 0; i < self->count; i++) {
+        drop_file(&self->items[i]);
+    }
+    mem_free(self->items);
+    *self = (struct node_logs){0};
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_logs.h - downloads the retained logs of running nodes into temporary files.
+// Invariants: a file reaches up to the time of the download, and has no unmarked gap. Nodes are
+//             queried concurrently, so unresponsive ones cost at most one timeout in total.
+// Ownership:  the files stay open until node_logs_deinit.
+// Thread:     one; node_log_fetch may run on several.
+// See:        docs/how-to/debug-bundle.md; tests/e2e/debug_bundle_test.py
+#pragma once
+
+#include "api/cli/session/session.h"
+
+struct node_log {
+    uint32_t node;
+    FILE *file;  // rewound, oldest line first; NULL if the log is unavailable
+    enum status status;
+    // Why `file` is NULL. With a file: why older lines are missing from it, or empty.
+    char error[ERR_MESSAGE_SIZE];
+};
+
+struct node_logs {
+    struct node_log *items;  // ordered by node, without decommissioned nodes
+    size_t count;
+};
+
+// Fails, and reports why, only if the nodes cannot be listed.
+NODISCARD enum cli_exit node_logs_fetch(struct cli *cli, struct session *session,
+                                        struct node_logs *out);
+void node_logs_deinit(struct node_logs *self);
+
+// Downloads one node's log. The caller closes the file.
+void node_log_fetch(struct lc_client *client, uint32_t node, struct node_log *out);
