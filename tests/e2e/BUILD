@@ -84,6 +84,11 @@ TAGS = {
 
 # The cases of the other files that only --full runs.
 SLOW = {
+    "debug_bundle_test": [
+        "OutageTest",
+        "PrivacyTest",
+    ],
+    "node_log_test": ["FaultTest"],
     "backup_follow_test": [
         "ChainTest",
         "ClockTest",
