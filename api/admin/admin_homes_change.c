@@ -27,7 +27,7 @@ struct change {
     struct shard_homes removed;
     uint32_t drained;      // how many of those are ready for removal
     struct hlc_ts sealed;  // at or after the next one's last commit; zero = not sealed yet
-    bool has_seals;
+    bool may_have_seals;  // from this removal, or from an interrupted one
     struct err failure;
     struct command_outbox page;
     uint8_t key[SHARD_KEY_SIZE_MAX];
@@ -65,7 +65,7 @@ static void report_failure(struct router_call *router, const struct router_resul
 
 static void undo(struct admin_call *call) {
     struct change *self = call->progress;
-    if (!self->has_seals) {
+    if (!self->may_have_seals) {
         report_failure(&self->router, NULL);
         return;
     }
@@ -102,7 +102,7 @@ static void reply(struct admin_call *call, const struct fence_result *marked) {
     response.catalog_version = call->version;
     response.warnings = admin__home_warnings(call, self->before.id, &response.n_warnings);
     admin__warn_unmarked(call, marked, &response.warnings, &response.n_warnings);
-    if (self->removed.count > 0 && !self->has_seals) {
+    if (self->removed.count > 0 && !self->may_have_seals) {
         admin__add_warning(
             call, &response.warnings, &response.n_warnings,
             "a removed home's share of each stock is frozen: it still counts, but cannot be taken");
@@ -170,7 +170,6 @@ static void on_outbox_empty(struct admin_call *call) {
             .keyspace = leaving(self),
             .goal = FENCE_BROADCAST,
             .order = {COMMAND_FENCE_SEAL, .version = self->command.version}};
-        self->has_seals = true;
         admin__fence_run(call, job, on_sealed);
     } else if (++self->drained < self->removed.count) {
         self->sealed = HLC_ZERO;
@@ -265,11 +264,13 @@ static void await_replication(struct admin_call *call) {
 
 // Without a catalog quorum, a seal could be neither completed nor undone.
 static void start_draining(struct admin_call *call) {
+    struct change *self = call->progress;
     struct node_core *core = admin__core(call);
     if (node_health_is_lost(core, catalog_shard(node_core_catalog(core), SHARD_CATALOG))) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL,
                     "cannot change the homes: this node cannot reach a quorum of the catalog");
     } else {
+        self->may_have_seals = true;
         await_replication(call);
     }
 }

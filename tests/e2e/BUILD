@@ -97,6 +97,7 @@ SLOW = {
     "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
     "delete_test": ["DeleteTest.test_space_returns_on_every_node_and_no_neighbour_notices"],
     "homes_admin_test": [
+        "CrashTest",
         "GrantTest",
         "LossTest",
         "MembershipTest",

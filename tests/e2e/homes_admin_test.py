@@ -311,6 +311,73 @@ class MembershipTest(HomesCase):
         self.write(1, b"new")
 
 
+class CrashTest(HomesCase):
+    """Node 1 is removing the home in region2. That home is sealed, and has commits that the heir in region3 lacks."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.create("--homes region2,region3")
+        self.run_cli("kv incr NAME@region2 seats 10 --min 0")
+        self.run_cli(f"shard transfer 1 --to {self.node_id(1)}")
+        self.block(2, 3)
+        self.write(2, b"stranded")
+        request = pb.KeyspaceAlterRequest(keyspace=self.name, homes="region3")
+        self.removal = self.node(1).admin.KeyspaceAlter.future(request, timeout=60)
+        wait(self.is_sealed, 30, "the seal")
+
+    def is_sealed(self) -> bool:
+        return f"{self.home(2)} is being removed" in self.run_cli("cluster status", via=2, check=False).stdout
+
+    def crash(self, *numbers: int) -> None:
+        for number in numbers:
+            self.node(number).kill()
+        self.assertIsNotNone(self.removal.exception())
+        for number in numbers:
+            self.node(number).start()
+        self.cluster.wait_until_whole()
+
+    def finish_removal(self) -> None:
+        self.arrives(3, b"stranded")
+        self.run_cli("keyspace alter NAME --homes region3")
+        self.assertEqual(list(self.homes()), ["region3"])
+        self.refused("kv incr NAME@region3 seats -11 --min 0", "outside its bounds")
+        self.run_cli("kv incr NAME@region3 seats -10 --min 0")
+
+    def assert_reopened(self) -> None:
+        self.block(2)
+        wait(lambda: not self.is_sealed(), 30, "the home to reopen")
+        self.write(2, b"reopened")
+        for number, key in ((3, b"stranded"), (3, b"reopened"), (2, b"meanwhile")):
+            self.arrives(number, key)
+
+    def test_a_removal_is_canceled_after_its_node_crashes(self) -> None:
+        self.crash(1)
+        self.assertTrue(self.is_sealed())
+        self.write(3, b"meanwhile")
+        self.run_cli("keyspace alter NAME --homes region2,region3")
+        self.assert_reopened()
+
+    # Regression: a removal that failed before its own seal left the earlier one in place.
+    def test_a_failed_repeat_reopens_the_home(self) -> None:
+        self.crash(1)
+        self.write(3, b"meanwhile")
+        wait(lambda: any(it.get("lag_ms", 0) > 3000 for it in self.homes(via=3)["region3"]["sources"]), 60, "too much lag for a removal")
+        self.refused("keyspace alter NAME --homes region3", "no remaining home has all its commits")
+        self.assert_reopened()
+
+    def test_a_removal_is_repeated_after_all_nodes_crash(self) -> None:
+        self.crash(1, 2, 3)
+        wait(self.is_sealed, 30, "the seal")
+        self.finish_removal()
+
+    def test_a_home_that_crashes_while_sealed_reopens(self) -> None:
+        self.write(3, b"meanwhile")
+        self.crash(2)
+        self.assert_reopened()
+        self.finish_removal()
+
+
 class LossTest(HomesCase):
     def test_a_lost_region_is_replaced(self) -> None:
         self.cluster = self.enterContext(Cluster(4)).found()
