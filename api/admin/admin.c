@@ -172,13 +172,29 @@ void admin__propose(struct admin_call *call,
                     void (*done)(struct router_call *, const struct router_result *)) {
     uint64_t deadline = rpc_call_deadline_ns(call->call);
     uint64_t latest = loop_monotonic_ns() + ADMIN_CATALOG_NS;
-    call->router = (struct router_call){
-        .kind = COMMAND_CATALOG,
-        .payload = buf_slice(&call->payload),
-        .deadline_ns = deadline < latest ? deadline : latest,
-        .done = done,
-    };
-    router_start(node_core_router(admin__core(call)), &call->router);
+    admin__propose_with(call, &call->router, deadline < latest ? deadline : latest, done);
+}
+
+void admin__propose_with(struct admin_call *call, struct router_call *router, uint64_t deadline_ns,
+                         void (*done)(struct router_call *, const struct router_result *)) {
+    *router = (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&call->payload),
+                                   .deadline_ns = deadline_ns, .done = done};
+    router_start(node_core_router(admin__core(call)), router);
+}
+
+bool admin__take_version(struct admin_call *call, const struct router_result *result,
+                         const char *fallback, struct err *err) {
+    struct catalog_result decoded = {0};
+    if (catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
+        decoded.detail = result->detail;
+    }
+    if (result->status == STATUS_OK) {
+        call->version = decoded.id;
+        return true;
+    }
+    const struct slice why = decoded.detail.size > 0 ? decoded.detail : slice_from_string(fallback);
+    (void)err_set(err, result->status, "%.*s", (int)why.size, (const char *)why.data);
+    return false;
 }
 
 uint64_t admin__deadline_ns(const struct admin_call *call) {

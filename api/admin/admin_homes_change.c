@@ -27,7 +27,7 @@ struct change {
     struct shard_homes removed;
     uint32_t drained;      // how many of those are ready for removal
     struct hlc_ts sealed;  // at or after the next one's last commit; zero = not sealed yet
-    bool may_have_seals;  // from this removal, or from an interrupted one
+    bool may_have_seals;   // from this removal, or from an interrupted one
     struct err failure;
     struct command_outbox page;
     uint8_t key[SHARD_KEY_SIZE_MAX];
@@ -50,9 +50,7 @@ static void propose(struct change *self, uint64_t deadline_ns,
     struct codec_writer w = codec_rewrite(&self->call->payload);
     catalog_set_homes_encode(&w, &self->command);
     ASSERT(w.status == STATUS_OK);
-    self->router = (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->call->payload),
-                                        .deadline_ns = deadline_ns, .done = done};
-    router_start(node_core_router(admin__core(self->call)), &self->router);
+    admin__propose_with(self->call, &self->router, deadline_ns, done);
 }
 
 // --- Failure
@@ -125,20 +123,12 @@ static void mark_new_homes(struct admin_call *call) {
 static void on_changed(struct router_call *router, const struct router_result *result) {
     struct change *self = (struct change *)router;
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)self->call->request;
-    struct catalog_result decoded = {0};
-    if (catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
-        decoded.detail = result->detail;
-    }
-    if (result->status == STATUS_OK) {
+    if (admin__take_version(self->call, result, status_text(result->status), &self->failure)) {
         LOG_INFO("keyspace.homes_changed", LOG_STR("keyspace", request->keyspace),
                  LOG_STR("homes", self->command.regions), LOG_U64("forced", request->force != 0));
-        self->call->version = decoded.id;
         admin__wait(self->call, admin__all_hold, mark_new_homes);
         return;
     }
-    const struct slice why =
-        decoded.detail.size > 0 ? decoded.detail : slice_from_string(status_text(result->status));
-    (void)err_set(&self->failure, result->status, "%.*s", (int)why.size, (const char *)why.data);
     admin__go_on(self->call, undo);
 }
 

@@ -67,6 +67,13 @@ void admin__not_found(struct admin_call *call, const char *field, const char *wh
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
                     void (*done)(struct router_call *, const struct router_result *));
+// The same, with the caller's own router call and deadline.
+void admin__propose_with(struct admin_call *call, struct router_call *router, uint64_t deadline_ns,
+                         void (*done)(struct router_call *, const struct router_result *));
+// Sets call->version from the catalog's answer. After a failure, returns false and sets `err` to
+// the answer's message or `fallback`, without ending the call.
+bool admin__take_version(struct admin_call *call, const struct router_result *result,
+                         const char *fallback, struct err *err);
 // Returns until when the call may wait for a shard.
 uint64_t admin__deadline_ns(const struct admin_call *call);
 // Sends the request that call->payload holds to the shard of the key.

@@ -50,11 +50,7 @@ static void propose(struct swap *self, const struct catalog_alter_keyspace *comm
     struct codec_writer w = codec_rewrite(&self->call->payload);
     catalog_alter_keyspace_encode(&w, command);
     ASSERT(w.status == STATUS_OK);
-    self->router = (struct router_call){.kind = COMMAND_CATALOG,
-                                        .payload = buf_slice(&self->call->payload),
-                                        .deadline_ns = deadline_ns,
-                                        .done = done};
-    router_start(node_core_router(admin__core(self->call)), &self->router);
+    admin__propose_with(self->call, &self->router, deadline_ns, done);
 }
 
 // --- Failure
@@ -81,18 +77,10 @@ static void undo(struct admin_call *call) {
 
 static void on_renamed(struct router_call *router, const struct router_result *result) {
     struct swap *self = (struct swap *)router;
-    struct catalog_result decoded = {0};
-    if (catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
-        decoded.detail = result->detail;
-    }
-    if (result->status == STATUS_OK) {
-        self->call->version = decoded.id;
+    if (admin__take_version(self->call, result, "the rename failed", &self->failure)) {
         admin__wait(self->call, admin__all_hold, self->reply);
         return;
     }
-    const struct slice why =
-        decoded.detail.size > 0 ? decoded.detail : SLICE_LITERAL("the rename failed");
-    (void)err_set(&self->failure, result->status, "%.*s", (int)why.size, (const char *)why.data);
     admin__go_on(self->call, undo);
 }
 

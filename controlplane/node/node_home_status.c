@@ -50,14 +50,15 @@ void node_core__home_status_deinit(struct node_core *self) {
     }
 }
 
-static const struct shard_descriptor *first_shard(struct node_core *core, uint32_t keyspace) {
+const struct shard_descriptor *node_home_first_shard(const struct node_core *core,
+                                                     uint32_t keyspace) {
     uint8_t start[SHARD_KEYSPACE_PREFIX_SIZE];
     shard_keyspace_prefix(keyspace, start);
     return shard_map_find(catalog_shard_map(core->catalog), slice_make(start, sizeof(start)));
 }
 
 bool node_home_is_unreachable(struct node_core *core, uint32_t keyspace) {
-    const struct shard_descriptor *shard = first_shard(core, keyspace);
+    const struct shard_descriptor *shard = node_home_first_shard(core, keyspace);
     return shard == NULL || node_health_is_lost(core, shard);
 }
 
@@ -84,7 +85,7 @@ static void measure_lag(struct node_core *core, struct node_home_entry *entry,
 bool node_home_status_local(struct node_core *core, uint32_t keyspace,
                             struct node_home_report *out) {
     const uint32_t count = catalog_homes(core->catalog, keyspace).count;
-    const struct shard_descriptor *shard = count > 0 ? first_shard(core, keyspace) : NULL;
+    const struct shard_descriptor *shard = count > 0 ? node_home_first_shard(core, keyspace) : NULL;
     const struct replica *replica =
         shard != NULL ? replica_table_find(core->table, shard->id) : NULL;
     if (replica == NULL || !replica_is_ready(replica)) { return false; }
@@ -159,7 +160,7 @@ enum status node_core__on_home_status(struct node_core *self, struct node_id fro
 bool node_home_status_poll(struct node_core *core, uint32_t keyspace, uint64_t since_ns,
                            struct node_home_report *out) {
     if (node_home_status_local(core, keyspace, out)) { return true; }
-    const struct shard_descriptor *shard = first_shard(core, keyspace);
+    const struct shard_descriptor *shard = node_home_first_shard(core, keyspace);
     if (shard == NULL) { return false; }
     struct node_home_entry *entry = entry_of(core, keyspace);
     const uint64_t now_ns = env_now(core->config.env);

@@ -15,6 +15,9 @@ struct node_home_report {
     uint64_t lag_us[SHARD_HOMES_MAX];
 };
 
+// Returns NULL if the catalog has none.
+const struct shard_descriptor *node_home_first_shard(const struct node_core *core,
+                                                     uint32_t keyspace);
 // Returns false unless this node leads the home's first shard.
 bool node_home_status_local(struct node_core *core, uint32_t keyspace,
                             struct node_home_report *out);

@@ -3,6 +3,7 @@
 // runs no timer for it.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_home_status.h"
 #include "dataplane/base/mem.h"
 
 enum { CHECK_NS = 100000000 };
@@ -24,10 +25,7 @@ uint64_t node_core__borrow(void *ctx, const struct gateway_loan *loan) {
 
 static bool leads(void *ctx, uint32_t keyspace) {
     const struct node_core *self = ctx;
-    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
-    shard_keyspace_prefix(keyspace, prefix);
-    const struct shard_descriptor *first =
-        shard_map_find(catalog_shard_map(self->catalog), slice_make(prefix, sizeof(prefix)));
+    const struct shard_descriptor *first = node_home_first_shard(self, keyspace);
     const struct replica *replica =
         first != NULL ? replica_table_find(self->table, first->id) : NULL;
     return replica != NULL && replica_is_leader(replica);
