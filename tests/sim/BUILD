@@ -503,6 +503,18 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "starvation_test",
+    srcs = ["starvation_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//dataplane/obs",
+        "//txn/command",
+    ],
+)
+
 # Figures of 64 nodes, in some minutes.
 lightcone_cc_binary(
     name = "scale",

@@ -38,6 +38,15 @@ struct participant_union {
 };
 enum { PARTICIPANT_UNIONS_MAX = 32 };
 
+enum { PARTICIPANT_TIMED_WAITS = 256 };
+
+// A commit that waits for locks. Another one may take its slot after `until_ns`.
+struct participant_wait {
+    struct txn_id txn;
+    uint64_t since_ns;
+    uint64_t until_ns;
+};
+
 struct participant {
     struct participant_config config;
     uint8_t retry_after[sizeof(uint32_t)];  // payload of the latest OVERLOADED
@@ -53,7 +62,8 @@ struct participant {
     uint32_t pending;  // executions that the table of replicas holds
     struct waitroom *room;
     struct participant_claims claims;
-    struct participant_reservation *reservations;  // by shard
+    struct participant_reservation *reservations;            // by shard
+    struct participant_wait waits[PARTICIPANT_TIMED_WAITS];  // by a hash of shard and id
     struct participant_latches latches;
     struct participant_inflight inflight;
     struct participant_pause *pauses;  // of shards that are about to split or merge
@@ -162,16 +172,16 @@ enum participant_yield participant__yield_to_starving(struct participant_exec *s
                                                       const struct command_prepare_view *prepare,
                                                       struct participant_blocker *out);
 
-// --- participant_reserve.c: keys that a home's join waits for ---
+// --- participant_reserve.c: keys that a join or a starving commit waits for ---
 
-// Call it before a request waits for a lock. It does nothing unless the commit is a join.
+// Call it before a request waits for a lock.
 void participant__reserve(struct participant_exec *self, struct slice commit);
 void participant__unreserve(struct participant_exec *self, struct txn_id txn);
 void participant__expire_reservations(struct participant *self, uint64_t now_ns);
-// As participant__yield_to_starving, for the keys of an older join.
-enum participant_yield participant__yield_to_join(struct participant_exec *self,
-                                                  const struct command_prepare_view *prepare,
-                                                  struct participant_blocker *out);
+// As participant__yield_to_starving, for the keys that an older commit has reserved.
+enum participant_yield participant__yield_to_reservation(struct participant_exec *self,
+                                                         const struct command_prepare_view *prepare,
+                                                         struct participant_blocker *out);
 
 // --- participant_read.c ---
 

@@ -438,7 +438,7 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
     enum participant_yield yield =
         depends ? PARTICIPANT_ABORTS : participant__yield_to_starving(self, prepare, &blocker);
     if (yield == PARTICIPANT_PROCEEDS) {
-        yield = participant__yield_to_join(self, prepare, &blocker);
+        yield = participant__yield_to_reservation(self, prepare, &blocker);
     }
     if (yield == PARTICIPANT_WAITS) { return false; }
     if (yield == PARTICIPANT_ABORTS) {

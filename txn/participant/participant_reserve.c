@@ -1,31 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
-// A join that waits for a lock reserves its keys at the leader. Merges and reads share their locks,
-// so overlapping ones would otherwise keep it out forever, and with it all replication into the
-// home.
+// Merges and reads share their locks, so overlapping ones could keep a conflicting commit out
+// forever. A waiting commit therefore reserves its keys at the leader: a home's join at once,
+// because all replication waits for it, and any other commit once it is starving.
 //
-// Only younger prepares yield, so joins cannot starve them in turn. They wait only if they hold no
-// locks, so there is no cycle.
+// Only younger prepares yield, so reservations cannot starve them in turn. They wait only if they
+// hold no locks, so there is no cycle.
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_merge.h"
 #include "txn/participant/participant_internal.h"
 
-enum { LEASE_NS = 500000000 };  // each wakeup of the join renews it
+enum {
+    LEASE_NS = 500000000,  // each wakeup of the commit renews it
+    STARVING_NS = 1000000000,
+    LOCK_ROUND_TRIPS = 4,  // how long a healthy transaction may hold its locks
+};
 
-// A shard has at most one, since a home runs one join at a time.
+// A shard has at most one. Other commits try again at their next wakeup.
 struct participant_reservation {
     struct shard_id shard;
     struct txn_id txn;
-    struct lock_table *locks;  // those that the join will take
+    struct lock_table *locks;  // those that the commit will take
     uint64_t until_ns;
     UT_hash_handle hh;
 };
 
-// The join's own id names the line for its locks.
-static struct txn_id line_of(struct txn_id join) {
-    join.v[0] ^= UINT8_MAX;
-    return join;
+// The commit's own id names the line for its locks.
+static struct txn_id line_of(struct txn_id txn) {
+    txn.v[0] ^= UINT8_MAX;
+    return txn;
 }
 
 static void drop(struct participant *self, struct participant_reservation *reservation) {
@@ -47,24 +52,60 @@ static struct participant_reservation *find(const struct participant_exec *self)
     return found;
 }
 
-static bool first_joined_key(struct slice commit, struct slice *out) {
+static bool is_join(struct slice commit) {
     struct command_commit_reader reader = command_commit_mutations(commit);
     struct command_merge merge;
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (shard_key_is_progress(mutation.key)) { continue; }
-        *out = mutation.key;
         return command_merge_of(&mutation, &merge) && merge.home_op == COMMAND_HOME_JOIN;
     }
     return false;
 }
 
-// A lock table takes only prepares, so this wraps the join in one. Without memory it stays empty.
-static struct lock_table *locks_of(const struct participant_exec *self, struct slice commit,
-                                   struct slice anchor) {
+static struct participant_wait *wait_of(const struct participant_exec *self, struct txn_id txn) {
+    const uint64_t hash = hash64(slice_make(txn.v, sizeof(txn.v)), self->shard.v);
+    return &self->participant->waits[hash % PARTICIPANT_TIMED_WAITS];
+}
+
+// Times the wait across retries, since a remote request returns before it could starve. On a hash
+// collision, the earlier waiter keeps the slot.
+static uint64_t note_wait(const struct participant_exec *self, uint64_t lease_ns) {
+    const uint64_t now_ns = participant__now(self->participant);
+    struct participant_wait *wait = wait_of(self, self->waiter.txn);
+    if (!txn_id_equal(wait->txn, self->waiter.txn)) {
+        if (now_ns < wait->until_ns) { return 0; }
+        *wait = (struct participant_wait){self->waiter.txn, .since_ns = now_ns};
+    }
+    wait->until_ns = now_ns + lease_ns;
+    return now_ns - wait->since_ns;
+}
+
+static bool has_lock_older_than(const struct participant_exec *self, uint64_t age_ns) {
+    const struct hlc_ts oldest = lock_table_min_prepared(participant__locks(self));
+    return hlc_wall_us(oldest) + age_ns / 1000 < hlc_wall_us(self->participant->config.hlc->last);
+}
+
+// Returns how long a waiting commit may reserve its keys, or 0. Behind a stuck lock, a reservation
+// would only block others too.
+static uint64_t request_lease_ns(const struct participant_exec *self, struct slice commit) {
+    if (is_join(commit)) { return MUTANT(HOME_JOIN_OVERTAKEN) ? 0 : LEASE_NS; }
+    if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS)) {
+        return 0;
+    }
+    const uint64_t held_ns =
+        LOCK_ROUND_TRIPS * participant__farthest_ns(self->participant, self->shard);
+    const uint64_t lease_ns = LEASE_NS + held_ns;
+    if (note_wait(self, lease_ns) < STARVING_NS + held_ns) { return 0; }
+    return has_lock_older_than(self, lease_ns) ? 0 : lease_ns;
+}
+
+// A lock table takes only prepares, so this wraps the commit in one. Without memory it stays empty.
+static struct lock_table *locks_of(const struct participant_exec *self, struct slice commit) {
+    const struct slice anchor = SLICE_LITERAL("unused");
     const struct hlc_ts begin =
         self->kind == COMMAND_PREPARE ? self->begin : self->participant->config.hlc->last;
     const struct command_prepare prepare = {.txn = self->waiter.txn,
-                                            .attempt = {.number = begin.v},
+                                            .attempt = {.number = 1},
                                             .begin = begin,
                                             .participant_count = 1,
                                             .participants = &anchor,
@@ -83,42 +124,45 @@ static struct lock_table *locks_of(const struct participant_exec *self, struct s
 
 void participant__reserve(struct participant_exec *self, struct slice commit) {
     struct participant *participant = self->participant;
-    struct slice key;
-    if (!first_joined_key(commit, &key) || MUTANT(HOME_JOIN_OVERTAKEN)) { return; }
+    const uint64_t lease_ns = request_lease_ns(self, commit);
+    if (lease_ns == 0) { return; }
     const uint64_t now_ns = participant__now(participant);
     participant__expire_reservations(participant, now_ns);
     struct participant_reservation *reservation = find(self);
     if (reservation == NULL) {
         reservation = mem_alloc(sizeof(*reservation));
         *reservation = (struct participant_reservation){self->shard, self->waiter.txn,
-                                                        .locks = locks_of(self, commit, key)};
+                                                        .locks = locks_of(self, commit)};
         HASH_ADD(hh, participant->reservations, shard, sizeof(self->shard), reservation);
     }
     if (txn_id_equal(reservation->txn, self->waiter.txn)) {
-        reservation->until_ns = now_ns + LEASE_NS;
+        reservation->until_ns = now_ns + lease_ns;
     }
 }
 
 void participant__unreserve(struct participant_exec *self, struct txn_id txn) {
+    struct participant_wait *wait = wait_of(self, txn);
+    if (txn_id_equal(wait->txn, txn)) { *wait = (struct participant_wait){0}; }
     struct participant_reservation *reservation = find(self);
     if (reservation == NULL || !txn_id_equal(reservation->txn, txn)) { return; }
     drop(self->participant, reservation);
     waitroom_pass(self->participant->room, self->shard, line_of(txn));
 }
 
-enum participant_yield participant__yield_to_join(struct participant_exec *self,
-                                                  const struct command_prepare_view *prepare,
-                                                  struct participant_blocker *out) {
-    const struct participant_reservation *join = find(self);
+enum participant_yield participant__yield_to_reservation(struct participant_exec *self,
+                                                         const struct command_prepare_view *prepare,
+                                                         struct participant_blocker *out) {
+    const struct participant_reservation *reserved = find(self);
     struct lock_conflict conflict;
-    if (join == NULL || join->until_ns <= participant__now(self->participant) ||
+    if (reserved == NULL || reserved->until_ns <= participant__now(self->participant) ||
         lock_table_find(participant__locks(self), prepare->txn) != NULL ||
-        !lock_table_conflicts(join->locks, prepare->txn, prepare->part, &conflict) ||
-        !txn_is_older(conflict.holder->begin, join->txn, prepare->begin, prepare->txn)) {
+        !lock_table_conflicts(reserved->locks, prepare->txn, prepare->part, &conflict) ||
+        !txn_is_older(conflict.holder->begin, reserved->txn, prepare->begin, prepare->txn)) {
         return PARTICIPANT_PROCEEDS;
     }
-    *out = (struct participant_blocker){join->txn, conflict.holder->begin, conflict.key};
-    const bool waits = self->alone && participant__park_in_line(self, WAITROOM_PASSES_BY,
-                                                                line_of(join->txn), join->until_ns);
+    *out = (struct participant_blocker){reserved->txn, conflict.holder->begin, conflict.key};
+    const bool waits =
+        self->alone && participant__park_in_line(self, WAITROOM_PASSES_BY, line_of(reserved->txn),
+                                                 reserved->until_ns);
     return waits ? PARTICIPANT_WAITS : PARTICIPANT_ABORTS;
 }

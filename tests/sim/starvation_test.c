@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+// A writer against overlapping cross-shard transactions that share their locks
+// (docs/internals/protocols/commit-queue.md). Each key is on its own shard.
+#include "controlplane/catalog/catalog.h"
+#include "dataplane/obs/log.h"
+#include "tests/sim/fleet.h"
+#include "txn/command/command_merge.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define KEY(name)  SLICE_LITERAL("\0\0\0\1" name)
+#define TIMEOUT_NS UINT64_C(10000000000)
+enum { NODES = 3, SHARERS = 12, WARMUP_STEPS = 50 };
+
+struct client {
+    struct router_call call;  // first
+    struct buf payload;
+    bool is_running;
+    enum status status;
+};
+
+static struct fleet *fleet;
+static struct client sharers[SHARERS];
+static struct client writer;
+static uint32_t steps;
+
+static int setup(void **state) {
+    (void)state;
+    const struct slice splits[] = {SLICE_LITERAL("b"), SLICE_LITERAL("c")};
+    fleet = fleet_create(NODES);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_create_keyspace_encode(&w, &(struct catalog_create_keyspace){"t", .shard_count = 3,
+                                                                         .split_count = 2,
+                                                                         .splits = splits});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 4000);
+    memset(sharers, 0, sizeof(sharers));
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fleet_destroy(fleet);
+    return 0;
+}
+
+static void on_done(struct router_call *call, const struct router_result *result) {
+    struct client *self = (struct client *)call;
+    self->is_running = false;
+    self->status = result->status;
+    buf_deinit(&self->payload);
+}
+
+static void start(struct client *self, uint32_t node, struct command_commit commit) {
+    codec_store_u64(commit.txn.v, ++fleet->txn_count);
+    buf_init(&self->payload, COMMAND_PAYLOAD_SIZE_MAX);
+    struct codec_writer w = codec_rewrite(&self->payload);
+    command_commit_encode(&w, &commit);
+    self->call = (struct router_call){COMMAND_COMMIT, .payload = buf_slice(&self->payload),
+                                      .deadline_ns = fleet->now_ns + TIMEOUT_NS, .done = on_done};
+    assert_int_equal(command_commit_span(self->call.payload, &self->call.key, &self->call.key_high),
+                     STATUS_OK);
+    self->is_running = fleet->nodes[node].touched = true;
+    gateway_start(node_core_gateway(fleet->nodes[node].core), &self->call);
+}
+
+// Takes a read lock on "a", and a merge lock on `counter`.
+static void start_sharer(struct client *self, uint32_t node, struct slice counter) {
+    struct codec_writer w = fleet_writer(fleet);
+    command_merge_encode(&w, &(struct command_merge){COMMAND_MERGE_COUNTER, .amount = 1});
+    const struct command_mutation add = {COMMAND_MERGE, counter,
+                                         .value = buf_slice(&fleet->payload)};
+    const struct command_condition always = {COMMAND_TIMESTAMP_AT_MOST, KEY("a"), .ts = HLC_MAX};
+    start(self, node,
+          (struct command_commit){
+              .condition_count = 1, .conditions = &always, .mutation_count = 1, .mutations = &add});
+}
+
+// Returns false if the sharer whose turn it is has not finished yet.
+static bool step(void) {
+    struct client *sharer = &sharers[++steps % SHARERS];
+    const bool is_idle = !sharer->is_running;
+    if (is_idle) {
+        assert_int_equal(sharer->status, STATUS_OK);
+        start_sharer(sharer, 1 + steps % NODES, KEY("b"));
+    }
+    fleet_run(fleet, FLEET_STEP_MS);
+    return is_idle;
+}
+
+static void start_writer(uint32_t node, const struct command_mutation *writes, uint32_t count) {
+    for (uint32_t i = 0; i < WARMUP_STEPS; i++) {
+        (void)step();
+    }
+    start(&writer, node, (struct command_commit){.mutation_count = count, .mutations = writes});
+}
+
+// The leader's own request keeps waiting, while those of other gateways return and are retried.
+static void write_through_each_node(const struct command_mutation *writes, uint32_t count) {
+    for (uint32_t node = 1; node <= NODES; node++) {
+        start_writer(node, writes, count);
+        while (writer.is_running) {
+            (void)step();
+        }
+        assert_int_equal(writer.status, STATUS_OK);
+    }
+}
+
+static void test_read_locks_do_not_starve_a_put(void **state) {
+    (void)state;
+    write_through_each_node(&(struct command_mutation){COMMAND_PUT, .key = KEY("a")}, 1);
+}
+
+static void test_merge_locks_do_not_starve_a_range_deletion(void **state) {
+    (void)state;
+    write_through_each_node(
+        &(struct command_mutation){COMMAND_DELETE_RANGE, KEY("b"), .value = KEY("bz")}, 1);
+}
+
+static void test_shared_locks_do_not_starve_a_cross_shard_commit(void **state) {
+    (void)state;
+    const struct command_mutation writes[] = {{COMMAND_PUT, .key = KEY("a")},
+                                              {COMMAND_DELETE, .key = KEY("b")}};
+    write_through_each_node(writes, 2);
+}
+
+// The shard of "c" is unavailable, so one read lock on "a" stays. Yielding would help nobody.
+static void test_a_writer_behind_a_stuck_lock_blocks_nobody(void **state) {
+    (void)state;
+    static struct client stuck;
+    const struct shard_id lost =
+        shard_map_find(catalog_shard_map(fleet_catalog(fleet, 1)), KEY("c"))->id;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        fleet->nodes[node].deaf_to_shard = lost.v;
+    }
+    start_sharer(&stuck, 1, KEY("c"));
+    start_writer(1, &(struct command_mutation){COMMAND_PUT, .key = KEY("a")}, 1);
+    for (uint32_t ms = 0; ms < 3000; ms += FLEET_STEP_MS) {
+        assert_true(step());
+    }
+    assert_true(writer.is_running);
+}
+
+int main(void) {
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(test_read_locks_do_not_starve_a_put),
+        TEST(test_merge_locks_do_not_starve_a_range_deletion),
+        TEST(test_shared_locks_do_not_starve_a_cross_shard_commit),
+        TEST(test_a_writer_behind_a_stuck_lock_blocks_nobody),
+    };
+    log_set_level(LOG_LEVEL_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
