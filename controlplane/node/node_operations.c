@@ -126,6 +126,10 @@ static struct operations_health own_health(const struct node_operations *self, u
     return health;
 }
 
+bool node_core_exchanges_health(const struct node_core *self) {
+    return is_running(self);
+}
+
 struct operations_health node_core_health_of(const struct node_core *self, struct node_id node) {
     if (node_id_equal(node, self->config.self.id)) {
         return own_health(self->operations, env_now(self->config.env));

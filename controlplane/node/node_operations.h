@@ -19,6 +19,8 @@ bool node_core_has_beats(const struct node_core *self);
 // Returns the sickness and free space of this node, or what another has last reported; all zero
 // when that is unknown.
 struct operations_health node_core_health_of(const struct node_core *self, struct node_id node);
+// Returns false if nodes send no health reports, as below cluster version 6.
+bool node_core_exchanges_health(const struct node_core *self);
 // Returns "quarantined" or "unconfirmed"; NULL if no fault of that node's clock is known.
 const char *node_core_clock_fault(struct node_core *self, struct node_id node);
 // Takes how much of the fuller disk is free; 100 until it is told.

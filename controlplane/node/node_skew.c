@@ -143,19 +143,12 @@ static bool hears_sound_clock(const struct node_core *self) {
     return false;
 }
 
-static bool hosts_home(const struct node_core *self) {
-    for (uint32_t i = replica_table_count(self->table); i > 0; i--) {
-        const struct replica *replica = replica_table_at(self->table, i - 1);
-        if (shard_key_is_in_home(bytes_slice(replica_descriptor(replica)->start))) { return true; }
-    }
-    return false;
-}
-
-// Where all reachable nodes are in doubt, yielding helps no shard, and interrupts the homes.
+// Where all reachable nodes are in doubt, yielding helps no shard. It delays reads, the homes, and
+// the catalog changes that can restore a majority of clocks.
 static bool yields_leadership(const struct node_core *self) {
     if (self->skew_state == HLC_SKEW_QUARANTINED) { return true; }
-    return self->hlc.in_doubt &&
-           (hears_sound_clock(self) || !hosts_home(self) || MUTANT(YIELDS_TO_DOUBT));
+    if (!self->hlc.in_doubt) { return false; }
+    return !node_core_exchanges_health(self) || hears_sound_clock(self) || MUTANT(YIELDS_TO_DOUBT);
 }
 
 void node_core__skew_turn(struct node_core *self, bool due) {

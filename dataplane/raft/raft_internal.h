@@ -344,6 +344,8 @@ enum status raft__on_vote(struct raft_core *core, const struct raft_message *mes
 enum status raft__on_vote_reply(struct raft_core *core, const struct raft_message *message);
 enum status raft__on_timeout_now(struct raft_core *core, const struct raft_message *message);
 enum status raft__on_tick(struct raft_core *core);
+// A candidate's log is behind this one, so the others may be unable to elect a leader.
+void raft__note_stale_candidate(struct raft_core *core);
 enum status raft__on_propose(struct raft_core *core, const struct raft_event *event);
 enum status raft__on_read(struct raft_core *core, uint64_t token);
 enum status raft__on_persisted(struct raft_core *core, uint64_t sequence);

@@ -98,6 +98,7 @@ static void raft_on_prevote_request(struct raft_core *core, const struct raft_me
     bool granted = m->term > core->term && raft_log_up_to_date(core, m);
     bool duel = granted && core->role == RAFT_PRECANDIDATE && !core->duel.yields;
     if (duel && !MUTANT(DUEL_IGNORED)) { granted = raft_gives_way(core, m); }
+    if (!raft_log_up_to_date(core, m)) { raft__note_stale_candidate(core); }
     // Else nothing changes here: a pre-vote is an opinion.
     raft_vote_answer(core, m, granted, 0);
 }

@@ -127,10 +127,17 @@ uint64_t raft__leader_deadline(struct raft_core *core) {
     return max_u64(deadline_ns, core->now_ns);
 }
 
+// Election timeouts without a leader, and how many of them remain once a candidate lacks entries.
+enum { RELUCTANCE = 16, RELUCTANCE_IF_NEEDED = 4 };
+
+void raft__note_stale_candidate(struct raft_core *core) {
+    if (!core->config.support->reluctant) { return; }
+    core->held_back = (uint32_t)max_u64(core->held_back, RELUCTANCE - RELUCTANCE_IF_NEEDED);
+}
+
 // A reluctant replica campaigns only after the others have failed for many time-outs: their logs
 // may lack a committed entry.
 static bool raft_holds_back(struct raft_core *core) {
-    enum { RELUCTANCE = 16 };  // election timeouts without a leader
     if (!core->config.support->reluctant || raft__is_alone(core)) { return false; }
     core->held_back++;
     if (core->held_back < RELUCTANCE) { return true; }

@@ -59,6 +59,14 @@ static void assert_true_time(uint32_t node) {
     assert_in_range(hlc_wall_us(now), true_us - 5 * SECOND_US, true_us + 2 * SECOND_US);
 }
 
+// Allows for the 3 s in which a restarted node compares clocks, and for one election.
+static void await_leader(void) {
+    const uint64_t shard = shard_map_find(catalog_shard_map(fleet_catalog(fleet, 1)), KEY)->id.v;
+    fleet_run(fleet, 3700);
+    assert_true(replica_is_leader(fleet_replica(fleet, 1, shard)) ||
+                replica_is_leader(fleet_replica(fleet, 3, shard)));
+}
+
 static void test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp(void **state) {
     (void)state;
     power_cut(0);
@@ -106,6 +114,38 @@ static void test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted(void **
     fleet_run(fleet, SETTLE_MS);
     assert_int_equal(fleet_put(fleet, 1, KEY, 3), STATUS_OK);
     assert_true_time(1);
+}
+
+// Regression (v11-shard-merges seed 1612): the node in doubt left 16 elections to a voter that
+// could not win them.
+static void test_a_node_in_doubt_campaigns_if_its_log_is_needed(void **state) {
+    (void)state;
+    fleet->nodes[1].side = 1;
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 3, KEY, 2), STATUS_OK);
+    fleet_stop(fleet, 2);
+    fleet_stop(fleet, 3);
+    boot(3, -DAY_US);
+    fleet->nodes[1].side = 0;
+    await_leader();
+    assert_true(node_core_clock_status(core(3)).in_doubt);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 3), STATUS_OK);
+}
+
+// Node 4 was to replace node 2, so two correct clocks are a Raft quorum but not a majority.
+static void test_nodes_that_are_all_in_doubt_elect_leaders(void **state) {
+    (void)state;
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    fleet_run(fleet, 2000);
+    power_cut(1);
+    boot(1, 0);
+    boot(3, 0);
+    await_leader();
+    assert_true(node_core_clock_status(core(1)).in_doubt);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 1);
+    boot(4, 0);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
 }
 
 static void test_clocks_that_disagree_take_the_median_after_an_outage(void **state) {
@@ -195,6 +235,8 @@ int main(void) {
         CLOCK_TEST(test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp),
         CLOCK_TEST(test_the_confirmed_one_of_two_nodes_leads),
         CLOCK_TEST(test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted),
+        CLOCK_TEST(test_a_node_in_doubt_campaigns_if_its_log_is_needed),
+        CLOCK_TEST(test_nodes_that_are_all_in_doubt_elect_leaders),
         CLOCK_TEST(test_clocks_that_disagree_take_the_median_after_an_outage),
         cmocka_unit_test_teardown(test_a_sole_founder_waits_for_the_nodes_that_joined, teardown),
         CLOCK_TEST(test_a_crash_loop_does_not_push_timestamps_ahead),

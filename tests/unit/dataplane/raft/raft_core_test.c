@@ -437,11 +437,13 @@ static void test_raft_reluctant_node_campaigns_last(void **state) {
     assert_int_equal(world_propose(world_at(w, 1), 1, 16), STATUS_OK);
     assert_true(world_settle(w));
     world_crash(world_at(w, 1));
-    memset(w->cut, 0, sizeof(w->cut));
+    w->cut[3][2] = true;
     mark_reset_all();
-    for (int i = 0; i < 15; i++) {
+    for (int i = 0; i < 18; i++) {
+        // Even once it hears a candidate that lacks the entry, the others get time to elect it.
+        if (i == 15) { memset(w->cut, 0, sizeof(w->cut)); }
         pass_100_ms(w);
-        assert_false(raft_is_leader(world_at(w, 2)->core));
+        assert_int_equal(raft_role(world_at(w, 2)->core), RAFT_FOLLOWER);
     }
     for (int i = 0; i < 150 && !raft_is_leader(world_at(w, 2)->core); i++) {
         pass_100_ms(w);
