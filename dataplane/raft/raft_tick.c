@@ -131,7 +131,7 @@ uint64_t raft__leader_deadline(struct raft_core *core) {
 enum { RELUCTANCE = 16, RELUCTANCE_IF_NEEDED = 4 };
 
 void raft__note_stale_candidate(struct raft_core *core) {
-    if (!core->config.support->reluctant) { return; }
+    if (!core->config.support->reluctant || MUTANT(RELUCTANT_THOUGH_NEEDED)) { return; }
     core->held_back = (uint32_t)max_u64(core->held_back, RELUCTANCE - RELUCTANCE_IF_NEEDED);
 }
 

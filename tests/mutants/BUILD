@@ -42,6 +42,7 @@ TABLE = [
     "//tests/sim:confirmed_time_test",
     "//tests/sim:isolation_test",
     "//tests/sim:snapshot_slots_test",
+    "//tests/sim:starvation_test",
     "//tests/sim:fence_test",
     "//tests/sim:fleet_test",
     "//tests/sim:homes_test",

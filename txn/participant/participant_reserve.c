@@ -89,14 +89,15 @@ static bool has_lock_older_than(const struct participant_exec *self, uint64_t ag
 // would only block others too.
 static uint64_t request_lease_ns(const struct participant_exec *self, struct slice commit) {
     if (is_join(commit)) { return MUTANT(HOME_JOIN_OVERTAKEN) ? 0 : LEASE_NS; }
-    if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS)) {
+    if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS) ||
+        MUTANT(WRITER_OVERTAKEN)) {
         return 0;
     }
     const uint64_t held_ns =
         LOCK_ROUND_TRIPS * participant__farthest_ns(self->participant, self->shard);
     const uint64_t lease_ns = LEASE_NS + held_ns;
     if (note_wait(self, lease_ns) < STARVING_NS + held_ns) { return 0; }
-    return has_lock_older_than(self, lease_ns) ? 0 : lease_ns;
+    return has_lock_older_than(self, lease_ns) && !MUTANT(RESERVES_BEHIND_STUCK) ? 0 : lease_ns;
 }
 
 // A lock table takes only prepares, so this wraps the commit in one. Without memory it stays empty.
