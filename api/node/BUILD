@@ -98,6 +98,8 @@ lightcone_cc_library(
         "node.c",
         "node_bootstrap.c",
         "node_buffer.c",
+        "node_events.c",
+        "node_events.h",
         "node_flush.c",
         "node_found.c",
         "node_internal.h",

@@ -115,7 +115,9 @@ static void watch_disk(struct node *self) {
     LOG_WARN("node.disk.changed", LOG_STR("from", node_disk_state_text(self->disk)),
              LOG_STR("to", node_disk_state_text(disk.state)),
              LOG_U64("pending_ms", disk.pending_ns / 1000000),
-             LOG_U64("last_sync_ms", disk.last_ns / 1000000));
+             LOG_U64("last_sync_ms", disk.last_ns / 1000000),
+             LOG_U64("recover_ms", self->options.disk.recover_ns / 1000000),
+             LOG_U64("node", self->self.id.v));
     self->disk = disk.state;
     if (disk.state == NODE_DISK_FAILED) {
         FATAL("the disk under %s/log has not finished a sync for %llu ms (disk.stop_ms)",
@@ -207,6 +209,7 @@ static void on_turn(void *ctx) {
     if (self->core != NULL) {
         const uint64_t now = loop_monotonic_ns();
         heat_note_busy(node_core_heat(self->core), now, now - loop_work_began_ns(self->loop));
+        node_events_turn(&self->events, self, now);
     }
     schedule(self);
 }
@@ -571,6 +574,7 @@ void node_destroy(struct node *self) {
         buf_deinit(&self->joiners[i].payload);
     }
     buf_deinit(&self->peers.job.bytes);
+    node_events_deinit(&self->events);
     node_mark_close(&self->mark);
     if (self->identity != NULL) { identity_close(self->identity); }
     mem_free(self);
@@ -584,6 +588,7 @@ const struct env *node_env(const struct node *self) {
 }
 void node_set_dev_clock(struct node *self, int64_t offset_ms) {
     self->dev_clock_ms = offset_ms;
+    log_shift_clock(offset_ms * 1000);
 }
 int64_t node_dev_clock(const struct node *self) {
     return self->dev_clock_ms;

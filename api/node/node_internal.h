@@ -8,6 +8,7 @@
 
 #include "api/node/identity.h"
 #include "api/node/node.h"
+#include "api/node/node_events.h"
 #include "api/node/node_mark.h"
 #include "api/node/node_origin.h"
 #include "api/node/node_room.h"
@@ -210,6 +211,7 @@ struct node {
     enum node_seed join_ended[NODE_JOIN_MAX];  // as the end of its latest connection has shown
     struct node_peers peers;
     struct node_roster roster;
+    struct node_events events;
     struct node_joiner joiners[NODE_JOINERS_MAX];
     uint32_t joiner_count;
     bool loop_started;

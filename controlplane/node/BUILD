@@ -9,6 +9,7 @@ lightcone_cc_library(
         "node_absorb.h",
         "node_backlog.c",
         "node_clock.c",
+        "node_convergence.c",
         "node_core.c",
         "node_core_internal.h",
         "node_disk.c",
@@ -47,6 +48,7 @@ lightcone_cc_library(
     hdrs = [
         "node_backlog.h",
         "node_clock.h",
+        "node_convergence.h",
         "node_core.h",
         "node_health.h",
         "node_home_status.h",

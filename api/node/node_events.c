@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+// All durations come from the monotonic clock, so they hold across a step of the wall clock.
+#include "api/node/node_events.h"
+
+#include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_health.h"
+#include "controlplane/node/node_skew.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/loop/clock.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/transport/transport.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define MS_NS    UINT64_C(1000000)
+#define CHECK_NS (90 * MS_NS)
+// As long as a lease. A pause is logged sooner, so that it accounts for any silence it causes.
+#define SILENT_NS     (1000 * MS_NS)
+#define PAUSE_NS      (800 * MS_NS)
+#define CONNECT_NS    (5000 * MS_NS)  // for a peer that has not been heard yet
+#define DEGRADED_NS   (300 * MS_NS)   // two passes
+#define DISPUTED_NS   (3000 * MS_NS)
+#define ALIVE_NS      (60000 * MS_NS)
+#define REMINDER_NS   (600000 * MS_NS)
+#define CLOCK_READ_NS (10 * MS_NS)
+enum { SKEWED_MS = LOG_SKEW_MS_MIN * 3 / 2 };  // with hysteresis
+
+// What to log about a condition; nothing if `state` is NULL.
+struct change {
+    const char *state;
+    uint64_t for_ms;
+};
+#define LOG_NODE(node) LOG_U64("node", node_self(node)->id.v)
+#define LOG_CHANGE(node, change) \
+    LOG_NODE(node), LOG_STR("state", (change).state), LOG_U64("for_ms", (change).for_ms)
+
+// A condition is logged once it has held for `delay_ns`.
+static struct change update(struct node_condition *self, bool holds, uint64_t now_ns,
+                            uint64_t delay_ns) {
+    if (self->since_ns == 0) { self->since_ns = now_ns; }
+    struct change change = {.for_ms = (now_ns - self->since_ns) / MS_NS};
+    const bool logged = self->logged_ns != 0;
+    if (!holds) {
+        change.state = logged ? "ended" : NULL;
+        *self = (struct node_condition){0};
+    } else if (now_ns >= (logged ? self->logged_ns + REMINDER_NS : self->since_ns + delay_ns)) {
+        change.state = logged ? "continues" : "began";
+        self->logged_ns = now_ns;
+    }
+    return change;
+}
+
+// `correction_ms` is the skew that earlier lines of this process should have stated.
+static void log_alive(struct node_events *self, struct node *node, int64_t correction_ms) {
+    char peers[CATALOG_NODES_MAX * sizeof("4294967295,")] = "";
+    size_t size = 0;
+    for (uint32_t i = 0; i < self->peer_count; i++) {
+        size += (size_t)snprintf(peers + size, sizeof(peers) - size, "%s%u", i > 0 ? "," : "",
+                                 self->peers[i].node.v);
+    }
+    LOG_INFO("node.alive", LOG_NODE(node), LOG_STR("peers", peers),
+             LOG_U64("lines", log_sequence()),
+             correction_ms != 0 ? LOG_I64("correction_ms", correction_ms) : LOG__END);
+    self->alive_ns = self->now_ns + ALIVE_NS;
+}
+
+// --- Peers
+
+static bool is_expected(const struct catalog_node *peer) {
+    return peer != NULL && peer->state != CATALOG_NODE_DECOMMISSIONED;
+}
+
+static void add_peer(struct node_events *self, struct node_id node) {
+    for (uint32_t i = 0; i < self->peer_count; i++) {
+        if (node_id_equal(self->peers[i].node, node)) { return; }
+    }
+    self->peers[self->peer_count++] =
+        (struct node_events_peer){.node = node, .heard_ns = self->now_ns};
+    self->alive_ns = self->now_ns;
+}
+
+// Returns whether the peer still belongs to the cluster.
+static bool check_peer(const struct node_events *self, struct node *node,
+                       struct node_events_peer *peer) {
+    struct node_core *core = node_core_get(node);
+    const bool expected = is_expected(catalog_node(node_core_catalog(core), peer->node));
+    const bool heard = node_health_heard_since(core, peer->node, 0);
+    const uint64_t silence_ns =
+        heard ? node_health_silence_ns(core, peer->node) : self->now_ns - peer->heard_ns;
+    // After a pause of this node, the peer's messages may still be waiting in the socket.
+    const uint64_t awake_ns =
+        peer->silent.logged_ns != 0 ? UINT64_MAX : self->now_ns - self->awake_ns;
+    const bool silent =
+        expected && min_u64(silence_ns, awake_ns) >= (heard ? SILENT_NS : CONNECT_NS);
+    struct transport_peer_stats stats;
+    const bool known = transport_peer_stats(node_transport(node), peer->node, &stats) == STATUS_OK;
+    const uint32_t boot = known && !silent ? stats.boot : peer->boot;
+    const bool restarted = peer->boot != 0 && boot != peer->boot;
+
+    if (peer->silent.since_ns == 0) { peer->silent.since_ns = peer->heard_ns; }
+    struct change change = update(&peer->silent, silent, self->now_ns, 0);
+    if (restarted) { change.state = "ended"; }  // however briefly it was down
+    if (change.state != NULL) {
+        const char *reason = !expected         ? "removed"
+                             : restarted       ? "restarted"
+                             : peer->boot == 0 ? "never_heard"
+                                               : "no_messages";
+        LOG_INFO("peer.silent", LOG_CHANGE(node, change), LOG_U64("peer", peer->node.v),
+                 LOG_STR("reason", reason));
+    }
+    peer->boot = boot;
+    peer->heard_ns = self->now_ns - silence_ns;
+    return expected;
+}
+
+// Returns whether any peer is silent.
+static bool check_peers(struct node_events *self, struct node *node) {
+    uint32_t kept = 0;
+    bool any_silent = false;
+    for (uint32_t i = 0; i < self->peer_count; i++) {
+        if (!check_peer(self, node, &self->peers[i])) { continue; }
+        any_silent |= self->peers[i].silent.logged_ns != 0;
+        self->peers[kept++] = self->peers[i];
+    }
+    if (kept < self->peer_count) { self->alive_ns = self->now_ns; }
+    self->peer_count = kept;
+    const struct catalog *catalog = node_core_catalog(node_core_get(node));
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *peer = catalog_node_at(catalog, i);
+        if (is_expected(peer) && !node_id_equal(peer->id, node_self(node)->id)) {
+            add_peer(self, peer->id);
+        }
+    }
+    return any_silent;
+}
+
+// --- The clock
+
+// Without a majority, the cluster's time runs on by the monotonic clock.
+static void align(struct node_events *self, struct node *node,
+                  const struct hlc_skew_verdict *verdict) {
+    const int64_t before_us = self->cluster_epoch_us;
+    self->cluster_epoch_us =
+        self->machine_epoch_us +
+        (verdict->outside_us > 0 ? verdict->low_us / 2 + verdict->high_us / 2 : 0);
+    log_set_cluster_epoch(self->cluster_epoch_us);
+    if (self->aligned) { return; }
+    self->aligned = true;
+    const int64_t correction_ms = (before_us - self->cluster_epoch_us) / 1000;
+    if (llabs(correction_ms) >= LOG_SKEW_MS_MIN) { log_alive(self, node, correction_ms); }
+}
+
+static void check_skew(struct node_events *self, struct node *node) {
+    const int64_t skew_ms = (self->machine_epoch_us - self->cluster_epoch_us) / 1000;
+    const bool was_skewed = self->skewed.since_ns != 0;
+    if (!was_skewed || llabs(skew_ms) > llabs(self->worst_skew_ms)) {
+        self->worst_skew_ms = skew_ms;
+    }
+    const bool skewed = llabs(skew_ms) >= (was_skewed ? LOG_SKEW_MS_MIN : SKEWED_MS);
+    const struct change change = update(&self->skewed, skewed, self->now_ns, 0);
+    if (change.state == NULL) { return; }
+    LOG_INFO("node.clock.skewed", LOG_CHANGE(node, change), LOG_I64("by_ms", self->worst_skew_ms));
+}
+
+static void check_clock(struct node_events *self, struct node *node) {
+    const struct node_core *core = node_core_get(node);
+    const int64_t epoch_us =
+        (int64_t)node_core_machine_time_us(core) - (int64_t)(self->now_ns / 1000);
+    // A preemption between the two readings would look like a step.
+    if (loop_monotonic_ns() - self->now_ns > CLOCK_READ_NS) { return; }
+    if (self->machine_epoch_us == 0) {
+        self->machine_epoch_us = self->cluster_epoch_us = epoch_us;
+        log_set_cluster_epoch(epoch_us);
+    }
+    const int64_t step_ms = (epoch_us - self->machine_epoch_us) / 1000;
+    self->machine_epoch_us = epoch_us;
+    if (llabs(step_ms) >= LOG_SKEW_MS_MIN) {
+        LOG_INFO("node.clock.stepped", LOG_NODE(node), LOG_I64("by_ms", step_ms));
+        return;  // the verdict may predate the step
+    }
+    const struct hlc_skew_verdict *verdict = &node_core_skew(core)->verdict;
+    if (verdict->majority) { align(self, node, verdict); }
+    check_skew(self, node);
+    const bool disputed = !verdict->majority && verdict->measured_count > verdict->node_count / 2 &&
+                          verdict->agreeing_count < verdict->measured_count;
+    const struct change change = update(&self->disputed, disputed, self->now_ns, DISPUTED_NS);
+    if (change.state != NULL) { LOG_INFO("node.clock.disputed", LOG_CHANGE(node, change)); }
+}
+
+// --- Replicas
+
+static void check_replicas(struct node_events *self, struct node *node, bool any_silent) {
+    const struct node_convergence *found = &self->convergence;
+    const bool urgent =
+        any_silent || self->degraded.since_ns != 0 || self->now_ns < self->awake_ns + ALIVE_NS;
+    if (!node_convergence_step(&self->convergence, node_core_get(node), urgent)) { return; }
+    const bool degraded = found->leaderless + found->behind + found->homes > 0;
+    const struct change change = update(&self->degraded, degraded, self->now_ns, DEGRADED_NS);
+    if (change.state == NULL) { return; }
+    LOG_INFO("replicas.degraded", LOG_CHANGE(node, change),
+             LOG_U64("leaderless", found->leaderless), LOG_U64("behind", found->behind),
+             LOG_U64("lagging_homes", found->homes));
+}
+
+void node_events_turn(struct node_events *self, struct node *node, uint64_t now_ns) {
+    const uint64_t gap_ns = now_ns - self->now_ns;
+    if (gap_ns < CHECK_NS) { return; }
+    const bool first = self->now_ns == 0;
+    self->now_ns = now_ns;
+    check_clock(self, node);
+    if (first || gap_ns >= PAUSE_NS) { self->awake_ns = now_ns; }
+    if (!first && gap_ns >= PAUSE_NS) {
+        LOG_INFO("node.paused", LOG_NODE(node), LOG_U64("for_ms", gap_ns / MS_NS));
+    }
+    check_replicas(self, node, check_peers(self, node));
+    if (now_ns >= self->alive_ns) { log_alive(self, node, 0); }
+}
+
+void node_events_deinit(struct node_events *self) {
+    node_convergence_deinit(&self->convergence);
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+// Under load, no follower ever has the latest entry. So a replica counts as caught up if it has
+// everything that was committed at the previous pass, at least a round trip ago.
+#include "controlplane/node/node_convergence.h"
+
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_health.h"
+#include "controlplane/node/node_home_status.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+
+#define PASS_NS UINT64_C(400000000)
+// A shard takes about 2 us, so passes use 0.5% of a core when urgent, and otherwise 0.05%.
+#define URGENT_SHARD_NS UINT64_C(400000)
+#define CALM_SHARD_NS   UINT64_C(4000000)
+// An idle home reports its position once per second.
+#define HOME_LAG_US UINT64_C(3000000)
+enum { STEP_SHARDS = 1000 };
+
+struct node_convergence_target {
+    struct shard_id shard;
+    uint64_t commit;
+};
+
+void node_convergence_deinit(struct node_convergence *self) {
+    mem_free(self->targets);
+}
+
+static bool has_member_behind(const struct replica *leader, const struct node_hearing *hearing,
+                              uint64_t commit) {
+    const struct raft_membership *members = replica_members(leader);
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct node_id node = members->members[i].node;
+        if (node_id_equal(node, hearing->self)) { continue; }
+        if (!node_hearing_has(hearing, node) || replica_match(leader, node) < commit) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_behind(const struct replica *replica, const struct node_hearing *hearing,
+                      struct node_convergence_target *target) {
+    struct replica_frontiers at;
+    replica_frontiers(replica, &at);
+    const struct shard_id shard = replica_shard(replica);
+    const uint64_t commit = shard_id_equal(target->shard, shard) ? target->commit : at.commit;
+    *target = (struct node_convergence_target){shard, at.commit};
+    return at.health != RAFT_WHOLE || at.applied < commit ||
+           (at.role == RAFT_LEADER && has_member_behind(replica, hearing, commit));
+}
+
+static bool is_in_use(const struct catalog *catalog, const struct shard_descriptor *shard) {
+    return shard_id_equal(shard->id, SHARD_CATALOG) ||
+           catalog_keyspace_shown(catalog, shard_keyspace_of(bytes_slice(shard->start))) != NULL;
+}
+
+static uint64_t round_trip_ns(const struct node_core *core) {
+    uint64_t longest = 0;
+    for (uint32_t i = 0; i < core->support.peer_count; i++) {
+        longest =
+            max_u64(longest, support_distance_ns(&core->support, core->support.peers[i].node));
+    }
+    return longest;
+}
+
+static bool home_lags(struct node_core *core, uint32_t keyspace) {
+    struct node_home_report report;
+    if (!shard_is_home(keyspace) || !node_home_status_local(core, keyspace, &report)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < report.status.source_count; i++) {
+        if (report.lag_us[i] > HOME_LAG_US + round_trip_ns(core) / 1000) { return true; }
+    }
+    return report.status.catching_up;
+}
+
+static void reserve_targets(struct node_convergence *self, uint32_t count) {
+    if (count <= self->target_count) { return; }
+    self->targets = mem_realloc(self->targets, count * sizeof(*self->targets));
+    while (self->target_count < count) {
+        self->targets[self->target_count++] = (struct node_convergence_target){0};
+    }
+}
+
+bool node_convergence_step(struct node_convergence *self, struct node_core *core, bool urgent) {
+    const uint32_t count = catalog_shard_count(core->catalog);
+    const uint64_t now_ns = env_now(core->config.env);
+    if (self->position == 0) {
+        const uint64_t rest_ns = max_u64(PASS_NS + round_trip_ns(core),
+                                         count * (urgent ? URGENT_SHARD_NS : CALM_SHARD_NS));
+        if (count == 0 || now_ns < self->finished_ns + rest_ns) { return false; }
+        self->leaderless = self->behind = self->homes = 0;
+    }
+    reserve_targets(self, count);
+    struct node_hearing hearing;
+    node_health_hearing(core, &hearing);
+    for (const uint64_t end = min_u64(count, self->position + STEP_SHARDS); self->position < end;
+         self->position++) {
+        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position);
+        const struct replica *replica = replica_table_find(core->table, shard->id);
+        if (!is_in_use(core->catalog, shard)) { continue; }
+        self->leaderless += !node_health_is_led(core, &hearing, shard);
+        self->behind +=
+            replica != NULL && is_behind(replica, &hearing, &self->targets[self->position]);
+    }
+    if (self->position < count) { return false; }
+    for (uint32_t i = 0; i < catalog_keyspace_count(core->catalog); i++) {
+        self->homes += home_lags(core, catalog_keyspace_at(core->catalog, i)->id);
+    }
+    self->position = 0;
+    self->finished_ns = now_ns;
+    return true;
+}
