@@ -75,6 +75,7 @@ const struct commands_noun commands_nouns[] = {
     {"shell", "run statements and commands interactively"},
     {"trace", "trace a transaction across nodes"},
     {"console", "serve a read-only web console"},
+    {"report", "explain an incident from node logs"},
     {"logs", "work with node logs"},
     {"bench", "measure latency and throughput"},
     {"completion", "generate shell completion scripts"},

@@ -146,6 +146,7 @@ bool commands_stands_alone(const char *noun);
     X(trace)                 \
     X(shell)                 \
     X(console)               \
+    X(report)                \
     X(logs_merge)            \
     X(bench)                 \
     X(completion_bash)       \

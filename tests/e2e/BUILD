@@ -52,6 +52,7 @@ DATA = {
     "outbox_test": ["//tests/bench:load"],
     "partial_test": [":partial_get"],
     "queue_test": [":visit"],
+    "report_test": ["//tests/upgrade:clock_shim.so"],
     "survivor_test": ["//tests/upgrade:clock_shim.so"],
     "tls_client_test": [":visit"],
     "tutorial_test": [
@@ -122,6 +123,11 @@ SLOW = {
         "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
     ],
     "partial_test": ["FaultTest"],
+    "report_test": [
+        "CalmTest",
+        "FaultTest",
+        "RegionsTest",
+    ],
     "homes_data_test": [
         "CLibraryTest",
         "FeaturesTest",

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// The list of faults. Outages are found first, because they explain most silence between nodes.
+#include "api/cli/base/cli.h"
+#include "api/cli/report/report_internal.h"
+#include "dataplane/base/array.h"
+
+enum { LISTED_MAX = 3000 };
+
+struct report_fault *report__add_fault(struct report *self, enum report_fault_kind kind,
+                                       const struct report_fact *fact) {
+    ARRAY_RESERVE(self->faults.items, self->faults.count, self->faults.capacity, 16);
+    struct report_fault *fault = &self->faults.items[self->faults.count++];
+    *fault = (struct report_fault){.kind = kind,
+                                   .from = fact->from,
+                                   .to = fact->to,
+                                   .open = fact->open,
+                                   .nodes = {1, {fact->node}}};
+    report__add_evidence(fault, fact->line);
+    report__add_evidence(fault, fact->end_line);
+    return fault;
+}
+
+void report__add_evidence(struct report_fault *fault, const char *line) {
+    for (size_t i = 0; i < REPORT_EVIDENCE_MAX; i++) {
+        if (fault->evidence[i] == NULL) { fault->evidence[i] = line; }
+        if (fault->evidence[i] == line) { return; }
+    }
+}
+
+static int by_time(const void *left, const void *right) {
+    const struct report_fault *a = left;
+    const struct report_fault *b = right;
+    return a->from != b->from ? report__compare(a->from, b->from)
+                              : report__compare(a->nodes.nodes[0], b->nodes.nodes[0]);
+}
+
+void report__sort_faults(struct report *self) {
+    REPORT_SORT(self->faults, by_time);
+}
+
+bool report__is_outage(const struct report_fault *fault, uint32_t node) {
+    return fault->kind <= REPORT_FROZEN && fault->nodes.nodes[0] == node;
+}
+
+bool report__involves(const struct report_fault *fault, uint32_t node) {
+    return node != 0 && (report__set_has(&fault->nodes, node) ||
+                         (fault->kind == REPORT_PARTITION && report__set_has(&fault->peers, node)));
+}
+
+static void add_entry(json_t *list, struct report_fault *fault) {
+    static const char *const kinds[REPORT_FAULT_KIND_COUNT] = {
+        [REPORT_DOWN] = "down",           [REPORT_STOPPED] = "stopped",
+        [REPORT_FROZEN] = "frozen",       [REPORT_UNREACHABLE] = "unreachable",
+        [REPORT_PARTITION] = "partition", [REPORT_CLOCK] = "clock",
+        [REPORT_DISK] = "disk",
+    };
+    const struct report_fact period = {.from = fault->from, .to = fault->to, .open = fault->open};
+    json_t *entry = report__add_entry(list, 'F', kinds[fault->kind], &period);
+    fault->number = (uint32_t)json_array_size(list);
+    (void)json_object_set(entry, "text", fault->text);
+    (void)json_object_set_new(entry, "nodes", report__set_json(&fault->nodes));
+    (void)json_object_set_new(entry, "peers", report__set_json(&fault->peers));
+    cli_json_bool(entry, "uncertain", fault->uncertain);
+    if (fault->offset_ms != 0) {
+        (void)json_object_set_new(entry, "offset_ms", json_integer(fault->offset_ms));
+    }
+    for (size_t i = 0; i < REPORT_EVIDENCE_MAX && fault->evidence[i] != NULL; i++) {
+        (void)json_array_append_new(json_object_get(entry, "evidence"),
+                                    json_string(fault->evidence[i]));
+    }
+}
+
+json_t *report__faults(struct report *self) {
+    report__find_outages(self);
+    report__sort_faults(self);
+    report__explain_silences(self);
+    report__find_clock_and_disk_faults(self);
+    report__sort_faults(self);
+    json_t *list = json_array();
+    REPORT_EACH (fault, self->faults) {
+        // A saved log may end up to a minute before it was copied.
+        if (!report__in_window(self, fault->from, fault->to + (fault->open ? REPORT_QUIET : 0))) {
+            continue;
+        }
+        if (json_array_size(list) == LISTED_MAX) {
+            self->known_until = MIN(self->known_until, fault->from);
+        }
+        if (fault->from < self->known_until) { add_entry(list, fault); }
+    }
+    return list;
+}

@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+// Splits a file into the streams of its nodes. Tools that combine logs put a prefix before each
+// line, so each prefix is a channel. A channel holds lines back until the next line that names its
+// node and, after a start, until it is known whether that node's clock was wrong.
+#include "api/cli/formats/input.h"
+#include "api/cli/report/report_internal.h"
+#include "dataplane/base/checksum.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+
+enum {
+    CHANNELS_MAX = 128,
+    HELD_SIZE_MAX = 256 << 10,
+    LINE_SIZE_MAX = 64 << 10,
+    TAR_MAGIC_OFFSET = 257
+};
+
+struct channel {
+    uint64_t key;
+    struct report_stream stream;
+    int64_t time;  // of the previous line
+    bool identified;
+    bool starting;
+    bool interleaved;  // the lines of several nodes alternate without a prefix
+    struct buf held;
+};
+
+struct reader {
+    struct report *report;
+    const struct report_source *source;
+    uint64_t parsed;
+    uint64_t skipped;
+    uint64_t anonymous;
+    struct {
+        struct channel items[CHANNELS_MAX];
+        size_t count;
+    } channels;
+};
+
+static void restart_stream(struct reader *self, struct channel *channel, uint32_t node) {
+    channel->stream = (struct report_stream){.id = ++self->report->stream_count, .node = node};
+}
+
+static void pass_on(struct reader *self, struct channel *channel, const struct report_line *line) {
+    if (channel->interleaved) { restart_stream(self, channel, report__author(line)); }
+    self->anonymous += channel->stream.node == 0;
+    report__collect(self->report, &channel->stream, line);
+}
+
+static void release(struct reader *self, struct channel *channel, int64_t correction_us) {
+    for (size_t at = 0; at < channel->held.size;) {
+        const uint8_t *start = channel->held.data + at;
+        const size_t size = (size_t)((const uint8_t *)rawmemchr(start, '\n') - start);
+        struct report_line line;
+        if (report_line_parse(slice_make(start, size), &line)) {
+            line.time_us -= correction_us;
+            pass_on(self, channel, &line);
+        }
+        at += size + 1;
+    }
+    buf_reset(&channel->held);
+    channel->starting = false;
+}
+
+static void close_channels(struct reader *self) {
+    REPORT_EACH (channel, self->channels) {
+        release(self, channel, 0);
+        buf_deinit(&channel->held);
+    }
+    self->channels.count = 0;
+}
+
+static struct channel *find_channel(struct reader *self, uint64_t key) {
+    REPORT_EACH (channel, self->channels) {
+        if (channel->key == key) { return channel; }
+    }
+    if (self->channels.count == CHANNELS_MAX) { close_channels(self); }
+    struct channel *channel = &self->channels.items[self->channels.count++];
+    *channel = (struct channel){.key = key};
+    restart_stream(self, channel, self->source->node);
+    buf_init(&channel->held, TEXT_BUF_MAX);
+    return channel;
+}
+
+// Returns whether this line settles the skew of the lines since the start.
+static bool ends_start(const struct report_line *line, int64_t *out_correction_us) {
+    *out_correction_us = report_line_number(line->fields, "correction_ms") * 1000;
+    return *out_correction_us != 0 || slice_equal(line->event, SLICE_LITERAL("node.ready"));
+}
+
+static void add_line(struct reader *self, struct channel *channel, const struct report_line *line) {
+    const uint32_t author = report__author(line);
+    const bool starts = slice_equal(line->event, SLICE_LITERAL("node.core.started"));
+    int64_t correction_us = 0;
+    if ((channel->starting && ends_start(line, &correction_us)) ||
+        channel->held.size > HELD_SIZE_MAX) {
+        release(self, channel, correction_us);
+    }
+    // A new process, or a jump back in time as in `cat a.log b.log`, may be another node.
+    if (channel->identified && (starts || line->time_us < channel->time - REPORT_JITTER)) {
+        release(self, channel, 0);
+        restart_stream(self, channel, channel->stream.node);
+        channel->identified = false;
+    }
+    channel->time = line->time_us;
+    channel->starting |= starts;
+    if (author != 0) {
+        channel->interleaved |= channel->identified && author != channel->stream.node;
+        channel->stream.node = author;
+        channel->identified = true;
+    }
+    if (channel->starting || author == 0) {
+        text_add(&channel->held, line->text);
+        text_add_string(&channel->held, "\n");
+    } else {
+        release(self, channel, 0);
+        pass_on(self, channel, line);
+    }
+}
+
+// Dates, times, process IDs and priorities vary from line to line. An IP address does not.
+static bool varies(struct slice word) {
+    size_t dots = 0;
+    for (size_t i = 0; i < word.size; i++) {
+        if (!isdigit(word.data[i]) && strchr(".,-+TZ", word.data[i]) == NULL) { return false; }
+        dots += word.data[i] == '.';
+    }
+    return dots != 3;
+}
+
+static uint64_t key_of(struct slice prefix) {
+    uint64_t key = 0;
+    for (size_t start = 0, end = 0; start < prefix.size; start = ++end) {
+        while (end < prefix.size && strchr(" \t:[]<>", prefix.data[end]) == NULL) {
+            end++;
+        }
+        const struct slice word = slice_make(prefix.data + start, end - start);
+        if (!varies(word)) { key = hash64(word, key); }
+    }
+    return key;
+}
+
+static bool add_text(struct reader *self, struct slice text, uint64_t key) {
+    struct report_line line;
+    if (!report_line_parse(text, &line)) { return false; }
+    // Earlier reports quote log lines, and are often saved next to the logs.
+    if (line.prefix.size > 0 && line.prefix.data[line.prefix.size - 1] == '"') { return false; }
+    self->parsed++;
+    if (slice_equal(line.level, SLICE_LITERAL("debug"))) { return true; }
+    add_line(self, find_channel(self, key ^ key_of(line.prefix)), &line);
+    return true;
+}
+
+// As written by Docker, `journalctl -o json` and `lightcone logs merge --format json`.
+static bool add_json(struct reader *self, struct slice text) {
+    static const char *const origins[] = {"file", "host", "_HOSTNAME", "_SYSTEMD_UNIT"};
+    json_t *object = json_loadb((const char *)text.data, text.size, 0, NULL);
+    uint64_t key = 0;
+    for (size_t i = 0; i < sizeof(origins) / sizeof(origins[0]); i++) {
+        key = hash64(slice_from_string(report__string(object, origins[i])), key);
+    }
+    bool found = false;
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(object, name, value) {
+        found =
+            found ||
+            add_text(self, slice_make(json_string_value(value), json_string_length(value)), key);
+    }
+    json_decref(object);
+    return found;
+}
+
+// Unlike lines.h, skips overlong lines: a crash or `copytruncate` can leave megabytes of zeros.
+static void read_lines(struct reader *self, struct input *input) {
+    for (bool more = true; more;) {
+        struct slice text = input_view(input);
+        const uint8_t *end = memchr(text.data, input->newline, text.size);
+        if (end == NULL) {
+            if (text.size > LINE_SIZE_MAX) { input_take(input, text.size - LINE_SIZE_MAX); }
+            if (input_more(input)) { continue; }
+            more = false;
+            text = input_view(input);
+        } else {
+            text.size = (size_t)(end - text.data);
+        }
+        if (text.size > 0) {
+            const bool found = text.data[0] == '{' ? add_json(self, text) : add_text(self, text, 0);
+            self->skipped += !found && text_trim(text).size > 0;
+        }
+        input_take(input, text.size + more);
+    }
+}
+
+static bool is_tar(struct input *input) {
+    return input_byte(input, TAR_MAGIC_OFFSET + strlen("ustar")) != EOF &&
+           input_byte(input, TAR_MAGIC_OFFSET - 1) == 0 &&
+           memcmp(input_view(input).data + TAR_MAGIC_OFFSET, "ustar", strlen("ustar")) == 0;
+}
+
+static void add_notes(const struct reader *self, const struct input *input) {
+    const char *name = self->source->name;
+    if (input->failure.status != STATUS_OK) {
+        report__note(self->report, report__sentence("only part of %s was read: %s.", name,
+                                                    input->failure.message));
+    }
+    if (self->parsed == 0) {
+        report__note(self->report,
+                     report__sentence("no Lightcone log lines were found in %s.", name));
+    } else if (self->skipped > self->parsed) {
+        report__note(self->report,
+                     report__sentence("skipped %" PRIu64
+                                      " lines of %s that are not Lightcone log lines.",
+                                      self->skipped, name));
+    }
+    if (self->anonymous > 0) {
+        report__note(
+            self->report,
+            report__sentence("it is unknown which node wrote %" PRIu64
+                             " of the lines in %s. Pass each node's log separately, as NODE=FILE.",
+                             self->anonymous, name));
+    }
+}
+
+enum status report_read(struct report *self, const struct report_source *source, struct err *err) {
+    struct reader reader = {.report = self, .source = source};
+    struct input input;
+    input_init(&input, source->file, LINE_SIZE_MAX);
+    enum status st = STATUS_OK;
+    if (is_tar(&input)) {
+        st = err_set(err, STATUS_INVALID_ARGUMENT, "the file is a tar archive; extract it first");
+    } else {
+        read_lines(&reader, &input);
+        close_channels(&reader);
+        report__close_runs(self, source->live);
+        self->line_count += reader.parsed;
+        add_notes(&reader, &input);
+        if (reader.parsed == 0) { st = input_status(&input, err); }
+    }
+    if (st != STATUS_OK) { err_wrap(err, "%.150s", source->name); }
+    input_deinit(&input);
+    return st;
+}

@@ -1,0 +1,322 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`lightcone report` on constructed logs: ambiguous evidence, missing logs, and files as people save them."""
+import datetime
+import gzip
+import json
+import pathlib
+import random
+import subprocess
+import tarfile
+import tempfile
+import unittest
+
+from cluster import LIGHTCONE
+
+EPOCH = 1795176000
+END = 1000
+
+
+class Logs:
+    """The events of some nodes, in seconds since the cluster's first start."""
+
+    def __init__(self, count=3):
+        self.events = {node: [(0, f"node.core.started node={node} boot=1")] for node in range(1, count + 1)}
+        for node in self.events:
+            for at in range(1, END, 60):
+                self.add(node, at, "node.alive", peers=",".join(map(str, self.others(node))), lines="LINES")
+
+    def others(self, node):
+        return [other for other in self.events if other != node]
+
+    def add(self, node, at, event, **fields):
+        signed = {} if event.startswith(("rpc.", "transport.", "daemon.", "log.")) or "suppressed" in fields else {"node": node}
+        self.events[node].append((at, " ".join([event, *(f"{key}={value}" for key, value in {**signed, **fields}.items())])))
+
+    def condition(self, node, event, start, end, **fields):
+        self.add(node, start + 1, event, state="began", for_ms=1000, **fields)
+        if end is not None:
+            self.add(node, end, event, state="ended", for_ms=round((end - start) * 1000), **fields)
+
+    def silent(self, node, peer, start, end, reason="no_messages"):
+        self.condition(node, "peer.silent", start, end, peer=peer, reason=reason)
+
+    def partition(self, side, rest, start, end):
+        for node in side:
+            for peer in rest:
+                self.silent(node, peer, start, end)
+                self.silent(peer, node, start, end)
+
+    def erase(self, node, start, end=END):
+        self.events[node] = [(at, text) for at, text in self.events[node] if not start < at <= end]
+
+    def crash(self, node, start, end):
+        self.erase(node, start, end)
+        self.add(node, end, "node.core.started", boot=2)
+        self.add(node, end + 0.1, "node.alive", peers='""', lines="LINES")
+
+    def kill(self, node, start, end):
+        self.crash(node, start, end)
+        for other in self.others(node):
+            self.silent(other, node, start, end + 0.2, "restarted")
+
+    def lines(self, node):
+        for number, (at, text) in enumerate(sorted(self.events[node])):
+            skew = int(text.partition(" skew_ms=")[2] or 0) / 1000
+            time = datetime.datetime.fromtimestamp(EPOCH + at + skew, datetime.timezone.utc)
+            level = "error" if text.startswith("node.fatal") else "info"
+            hlc = int((EPOCH + at) * 1e6 + node) * 4096 + number
+            yield f"ts={time:%Y-%m-%dT%H:%M:%S.%f}Z hlc={hlc} level={level} event={text.replace('LINES', str(number))}\n"
+
+    def text(self, node):
+        return "".join(self.lines(node))
+
+
+def periods(entries, key="kind"):
+    return [(entry[key], entry["nodes"], round(entry["from_us"] / 1e6 - EPOCH), None if entry["open"] else round(entry["to_us"] / 1e6 - EPOCH))
+            for entry in entries]
+
+
+class LogsCase(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.logs = Logs()
+
+    def command(self, *arguments, code=0):
+        done = subprocess.run([LIGHTCONE, "report", *arguments], cwd=self.folder, capture_output=True, text=True, timeout=120, check=False)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stderr if code else done.stdout
+
+    def save(self, contents):
+        for number, content in enumerate(contents):
+            (self.folder / f"{number}.log").write_bytes(content.encode() if isinstance(content, str) else content)
+        return [f"{number}.log" for number in range(len(contents))]
+
+    def report(self, *arguments, nodes=None, contents=None):
+        files = self.save(contents or [self.logs.text(node) for node in nodes or self.logs.events])
+        return json.loads(self.command("--format", "json", *arguments, *files))
+
+    def faults(self, *arguments, **more):
+        return periods(self.report(*arguments, **more)["faults"])
+
+
+class FaultTest(LogsCase):
+    def test_calm_logs(self):
+        report = self.report()
+        self.assertEqual((report["summary"], report["notes"]), ("0 faults, 0 leader changes, 0 slow calls.", []))
+
+    def test_shapes_of_partitions(self):
+        logs = self.logs = Logs(5)
+        logs.partition([2, 4], [1, 3, 5], 100, 130)
+        logs.partition([1], [2], 200, 230)
+        logs.silent(1, 5, 300, 330)
+        logs.partition([5], [1, 2, 3, 4], 900, None)
+        faults = self.report()["faults"]
+        self.assertEqual([fault["text"] for fault in faults], [
+            "Nodes 2 and 4 were partitioned from nodes 1, 3 and 5.", "Node 2 was partitioned from node 1.",
+            "Asymmetric partition: node 1 received nothing from node 5.", "Node 5 was partitioned from nodes 1, 2, 3 and 4."])
+        self.assertEqual([item[2:] for item in periods(faults)], [(100, 130), (200, 230), (300, 330), (900, None)])
+
+    def test_outages_are_not_partitions(self):
+        logs = self.logs
+        logs.kill(1, 100, 250)
+        logs.kill(2, 300, 320)
+        logs.add(2, 299.9, "daemon.stopping", signal="TERM")
+        logs.erase(3, 400, 600)
+        logs.add(3, 600, "node.paused", for_ms=200_000)
+        for node in 1, 2:
+            logs.silent(node, 3, 400, 601)
+        report = self.report()
+        self.assertEqual(periods(report["faults"]), [("down", [1], 100, 250), ("stopped", [2], 300, 320), ("frozen", [3], 400, 600)])
+        self.assertEqual(report["missing_logs"], [])
+
+    def test_a_restart_during_the_partition_of_another_node(self):
+        logs = self.logs
+        logs.partition([3], [1, 2], 100, 300)
+        logs.erase(2, 299, 300)
+        logs.crash(2, 150, 200)
+        logs.silent(1, 2, 150, 200.2, "restarted")
+        logs.silent(2, 3, 200, 300, "never_heard")
+        self.assertEqual(self.faults(), [("partition", [3], 100, 300), ("down", [2], 150, 200)])
+
+    def test_a_power_failure_has_no_witness(self):
+        for node in 1, 2, 3:
+            self.logs.crash(node, 150, 400)
+        self.logs.add(3, 149, "node.fatal", why="test")
+        faults = self.report()["faults"]
+        self.assertEqual(periods(faults), [("down", [1], 121, 400), ("down", [2], 121, 400), ("down", [3], 149, 400)])
+        self.assertEqual([fault["uncertain"] for fault in faults], [True, True, False])
+
+    def test_without_its_log_a_silent_node_is_only_unreachable(self):
+        self.logs.partition([3], [1, 2], 100, 130)
+        self.logs.partition([3], [1], 200, 230)  # node 2 still hears it
+        self.logs.kill(3, 300, 330)
+        self.assertEqual(self.faults(nodes=[1, 2]), [("unreachable", [3], 100, 130), ("partition", [3], 200, 230), ("down", [3], 300, 330)])
+
+    def test_a_fault_that_encloses_the_period(self):
+        self.logs.partition([3], [1, 2], 100, 700)
+        self.logs.kill(1, 800, 810)
+        self.assertEqual(self.faults("--from", f"@{EPOCH + 300}", "--to", f"@{EPOCH + 310}"), [("partition", [3], 100, 700)])
+
+    def test_times_are_corrected_for_skew(self):
+        self.logs.add(2, 100, "node.disk.changed", to="slow", pending_ms=600, skew_ms=-7200_000)
+        self.logs.add(2, 130, "node.disk.changed", to="ok", recover_ms=10_000, skew_ms=-7200_000)
+        self.assertEqual(self.faults("--from", f"@{EPOCH}"), [("disk", [2], 99, 120)])
+
+    def test_logs_of_an_older_release(self):
+        logs = self.logs
+        logs.add(3, 200, "node.core.started", boot=2)
+        for node in 1, 2:
+            logs.add(node, 100, "transport.disconnected", peer=3, reason='"closed by the peer"', direction="in")
+            logs.add(node, 200.1, "transport.connected", peer=3, direction="in")
+        logs.add(1, 300, "node.skew.changed", to="quarantined", why='"the clock is 900.100 ms behind what 2 of 3 nodes agree on"')
+        logs.add(1, 330, "node.skew.changed", to="synced")
+        report = self.report(contents=["".join(line for line in logs.lines(node) if "node.alive" not in line) for node in logs.events])
+        self.assertEqual(periods(report["faults"]), [("down", [3], 100, 200), ("clock", [1], 300, 330)])
+        self.assertLessEqual({1, 2}, {gap["nodes"][0] for gap in report["missing_logs"] if gap["reason"] == "limited"})
+
+    def test_an_overfull_report_says_where_it_stops(self):
+        for i in range(9000):
+            self.logs.add(1, 100 + i / 20, "node.paused", for_ms=10)
+            self.logs.add(2, 100 + i / 20, "rpc.slow", method="Read", ms=1000 + i, status="OK", waited="disk")
+        report = self.report()
+        self.assertEqual(report["summary"], "At least 3000 faults, 0 leader changes, 9000 slow calls.")
+        self.assertIn("only until 2026-11-20 12:04:09.990", report["notes"][0])
+        self.assertEqual([call["to_us"] - call["from_us"] for call in report["slow_calls"]], list(range(9999_000, 8999_000, -1000)))
+        self.assertEqual(len(self.faults("--from", f"@{EPOCH + 500}")), 1000)
+
+
+class CauseTest(LogsCase):
+    def test_only_a_logged_reason_is_a_cause(self):
+        logs = self.logs
+        logs.partition([3], [1, 2], 100, 130)
+        logs.add(1, 101.2, "raft.leader.won", shard=16, term=5, reason="leader_silent", previous=3)
+        logs.add(1, 101.3, "raft.leader.lost", shard=17, term=2, reason="transfer", successor=2)
+        logs.add(2, 101.25, "raft.leader.won", shard=17, term=3, reason="transfer", previous=1)
+        logs.add(2, 101.4, "raft.leader.won", shard=18, term=3, reason="leader_silent", previous=1)
+        logs.add(1, 102, "rpc.slow", method="Commit", ms=1900, status="OK", asked=3, waited="leader")
+        logs.add(1, 102, "rpc.slow", method="Commit", ms=1800, status="OK", asked=1, waited="disk")
+        report = self.report()
+        self.assertEqual([entry.get("cause", {}).get("basis") for entry in report["leader_changes"] + report["slow_calls"]],
+                         ["logged", None, None, "inferred", None])
+        text = self.command(".")
+        self.assertIn("Node 1 took over because node 3 stopped responding. Shard 16. [cause: F1]\n", text)
+        self.assertIn("Commit on node 1 waited for a leader. [during F1]\n", text)
+
+    def test_convergence_needs_the_last_node(self):
+        self.logs.partition([3], [1, 2], 100, 130)
+        self.logs.condition(1, "replicas.degraded", 102, 131)
+        self.logs.condition(2, "replicas.degraded", 102, 150)
+        self.assertEqual(self.report()["recoveries"][0]["text"], "Replicas had converged by 2026-11-20 12:02:30.000, 20.0 s after F1 ended.")
+        self.assertTrue(self.report(nodes=[1, 3])["recoveries"][0]["uncertain"])
+        self.logs.erase(2, 130)
+        self.assertEqual(periods(self.report()["recoveries"]), [("degraded", [1, 2], 102, None)])
+
+
+class MissingTest(LogsCase):
+    def missing(self, *arguments, **more):
+        return periods(self.report(*arguments, **more)["missing_logs"], "reason")
+
+    def test_gaps(self):
+        self.logs.erase(1, -1, 200)
+        self.logs.erase(2, 300, 500)
+        self.logs.erase(2, 800)
+        self.assertEqual(self.missing(nodes=[1, 2]), [("gap", [1], 0, 241), ("gap", [2], 241, 541), ("gap", [2], 781, 961), ("absent", [3], 0, 961)])
+        for node, at in (1, 230), (2, 400), (2, 250), (2, 530), (2, 790):
+            self.assertEqual(self.missing("--from", f"@{EPOCH + at}", "--to", f"@{EPOCH + at + 5}"), [("gap", [node], at, at + 5)])
+
+    def test_a_period_outside_the_logs_is_not_calm(self):
+        report = self.report("--from", f"@{EPOCH + 5000}", "--to", f"@{EPOCH + 5010}")
+        self.assertIn("incomplete", report["summary"])
+        self.assertIn("outside the requested period", report["notes"][0])
+
+    def test_dropped_lines(self):
+        logs = self.logs
+        logs.add(1, 100, "rpc.slow", suppressed=70)
+        logs.add(1, 101, "rpc.slow", suppressed=30)
+        logs.add(2, 200, "log.lines_lost", count=9)
+        logs.condition(3, "node.clock.skewed", 310, 320, by_ms=500)
+        report = self.report(contents=["".join(line for line in logs.lines(node) if "skewed" not in line) for node in logs.events])
+        self.assertEqual(periods(report["missing_logs"], "reason"), [("suppressed", [1], 99, 101), ("lost", [2], 181, 200), ("filtered", [3], 301, 361)])
+        self.assertEqual([gap["lines"] for gap in report["missing_logs"]] + [report["totals"]["slow_calls"]], [100, 9, 2, 100])
+
+
+class FilesTest(LogsCase):
+    def setUp(self):
+        super().setUp()
+        logs = self.logs
+        logs.partition([3], [1, 2], 100, 600)
+        logs.kill(2, 700, 720)
+        for node in logs.events:
+            logs.add(node, 425, "rpc.slow", method="Read", keyspace=r'"a\" waited=disk"', ms=2000 + node, status="OK", waited="leader")
+        self.texts = [logs.text(node) for node in logs.events]
+
+    def merged(self, form):
+        return "".join(form(node, line) for line, node in sorted((line, node) for node in self.logs.events for line in self.logs.lines(node)))
+
+    def test_all_forms_give_the_same_report(self):
+        def findings(contents):
+            report = self.report(contents=contents)
+            return [periods(report[name]) for name in ("faults", "slow_calls", "missing_logs")], report["totals"]["waits"], report["notes"]
+        texts = self.texts
+        rotated = [["".join(text.splitlines(True)[start:end]) for start, end in ((15, None), (10, 20), (0, 10))] for text in texts]
+        forms = {
+            "gzip": [gzip.compress(text.encode()) for text in texts],
+            "PowerShell": [text.replace("\n", "\r\n").encode("utf-16") for text in texts],
+            "no final newline": [text.rstrip() for text in texts],
+            "copytruncate": ["\0" * 3_000_000 + text for text in texts],
+            "twice": texts * 2,
+            "rotated and overlapping": sum(rotated, []),
+            "concatenated": ["".join(texts)],
+            "concatenated newest first": ["".join(pieces) for pieces in rotated],
+            "logs merge": [self.merged(lambda node, line: f"n{node}.log: {line}")],
+            "journalctl": [self.merged(lambda node, line: f"Nov 20 {line[14:22]} db{node} lightconed[{line[17:19]}]: {line}")],
+            "syslog": [self.merged(lambda node, line: f"{line[3:29]}+00:00 10.0.0.{node} lightconed: <6>{line}")],
+            "kubectl": [self.merged(lambda node, line: f"[pod/lightcone-{node}/node] {line[3:30]} {line}")],
+            "JSON": [self.merged(lambda node, line: json.dumps({"_HOSTNAME": f"db{node}", "MESSAGE": line}) + "\n")],
+        }
+        expected = findings(texts)
+        self.assertEqual(expected[0][0], [("partition", [3], 100, 600), ("down", [2], 700, 720)])
+        self.assertEqual(expected[1], [{"waited": "leader", "calls": 3, "mean_ms": 2002, "max_ms": 2003}])
+        for name, contents in forms.items():
+            with self.subTest(name):
+                self.assertEqual(findings(contents), expected)
+
+    def test_it_does_not_guess_who_wrote_a_line(self):
+        report = self.report(contents=[self.merged(lambda node, line: line)])
+        self.assertEqual(periods(report["faults"]), self.faults())
+        self.assertEqual([call["nodes"] for call in report["slow_calls"]], [[], [], []])
+        self.assertIn("NODE=FILE", report["notes"][0])
+        self.save([line for line in self.logs.lines(2) if "rpc.slow" in line])
+        self.assertIn("Read on node 2 ", self.command("2=0.log"))
+
+    def test_earlier_reports_in_the_directory_are_not_logs(self):
+        before = self.report("--html", "page.html")
+        (self.folder / "report.json").write_text(json.dumps(before, indent=1))
+        self.assertEqual(json.loads(self.command(".", "--format", "json", "--html", "page.html"))["totals"], before["totals"])
+
+    def test_bad_input_is_named(self):
+        packed = gzip.compress(self.texts[0].encode())
+        self.assertIn("truncated", self.report(contents=[packed[:-30]])["notes"][0])
+        self.save([self.texts[0], "hello\n", b"\x28\xb5\x2f\xfd...."])
+        with tarfile.open(self.folder / "logs.tgz", "w:gz") as archive:
+            archive.add(self.folder / "0.log")
+        for name, message in ("1.log", "no Lightcone log lines"), ("2.log", "zstdcat"), ("logs.tgz", "extract"), ("none.log", "No such file"):
+            self.assertIn(message, self.command(name, code=1))
+        self.assertIn("later than", self.command("0.log", "--from", "-1h", "--to", "-2h", code=2))
+        self.assertIn("would overwrite", self.command("--html", "0.log", "1.log", code=2))
+        self.assertIn("No space", self.command("--html", "/dev/full", "0.log", code=1))
+
+    def test_damage_never_reaches_the_terminal(self):
+        rng = random.Random(1)
+        for _ in range(30):
+            damaged = [bytearray(text.encode()) for text in self.texts]
+            for data in damaged * 30:
+                at = rng.randrange(len(data))
+                data[at:at + 1] = rng.choice([b"\x1b", b"\xff", b"\0", b'"', b"\\", b"=", b" ", b"-", b"9", b"0", b"9999999999", b""])
+            self.assertRegex(self.command(*self.save(damaged), "--html", "/dev/null"), r"\A[ -~\n]+\Z")
+
+
+if __name__ == "__main__":
+    unittest.main()

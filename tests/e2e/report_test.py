@@ -1,0 +1,203 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`lightcone report` on real clusters: it names each injected fault, with its nodes and time, and nothing else."""
+import contextlib
+import json
+import pathlib
+import threading
+import time
+import unittest
+
+import grpc
+
+from cluster import Cluster, cli, put, transfer, wait
+from log_lines import line, lines
+from regions import regions
+from slow_sync import slow_sync_library
+from stubs import pb
+
+SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
+TOLERANCE_S = 2
+FAULT_S = 5
+
+
+class ReportCase(unittest.TestCase):
+    maxDiff = None
+
+    def use(self, cluster):
+        self.cluster, self.nodes, self.injected = cluster, cluster.node_ids(), []
+        self.settle()
+        self.start = time.time()
+
+    def three_nodes(self, extra="log:\n  slow_ms: 500\ndisk:\n  recover_ms: 3000"):
+        cluster = Cluster(3, extra)
+        library = slow_sync_library(cluster.directory.name)
+        for node in cluster.nodes:
+            node.environment = {"LD_PRELOAD": library}
+        self.enterContext(cluster).found().create("t", shards=1)
+        self.shard = cluster.shards("t", cluster.nodes[0])[0].id
+        self.use(cluster)
+
+    def keep_writing(self, node, keyspace="t"):
+        done = threading.Event()
+
+        def write():
+            while not done.wait(0.02):
+                with contextlib.suppress(grpc.RpcError):
+                    put(node, keyspace, b"k", b"v")
+        writer = threading.Thread(target=write)
+        writer.start()
+        self.addCleanup(writer.join)
+        self.addCleanup(done.set)
+
+    def report(self, *arguments):
+        return json.loads(cli("report", "--format", "json", *map(str, arguments), address=self.cluster.addresses).stdout)
+
+    def settle(self):
+        def settled():
+            report = self.report()
+            return not any(entry["open"] for entry in report["faults"] + report["recoveries"]) and all(log["lines"] for log in report["logs"])
+        self.cluster.wait_until_whole(120)
+        try:
+            wait(settled, 120, "the end of all faults")
+        except AssertionError:
+            self.fail(cli("report", address=self.cluster.addresses).stdout)
+
+    def inject(self, kind, nodes, begin, end):
+        """Records the periods in which the fault began and ended."""
+        times = [time.time()]
+        begin()
+        times.append(time.time())
+        time.sleep(FAULT_S)
+        times.append(time.time())
+        end()
+        self.injected.append((kind, nodes, *times, time.time()))
+        self.settle()
+
+    def restart(self, node):
+        starts = len(lines(node, "node.core.started"))
+        node.start()
+        wait(lambda: len(lines(node, "node.core.started")) > starts, 60)
+
+    def check(self, *sources):
+        report = self.report("--from", f"@{self.start:.3f}", *sources)
+        self.assertEqual([(fault["kind"], fault["nodes"]) for fault in report["faults"]], [item[:2] for item in self.injected], report["faults"])
+        for fault, (_, _, *times) in zip(report["faults"], self.injected):
+            errors = [max(low - fault[key] / 1e6, fault[key] / 1e6 - high, 0) for key, (low, high) in (("from_us", times[:2]), ("to_us", times[2:]))]
+            print(f"{fault['kind']}: start off by {errors[0]:.2f} s, end by {errors[1]:.2f} s")
+            self.assertLessEqual(max(errors), TOLERANCE_S, fault)
+            self.assertFalse(fault["open"] or fault["uncertain"], fault)
+        self.assertEqual([gap for gap in report["missing_logs"] if gap["reason"] != "suppressed"], [])
+        return report
+
+    def check_live_and_saved(self):
+        self.check(*(node.log for node in self.cluster.nodes))
+        return self.check()
+
+    def inject_clock_step(self, number, offset_ms):
+        admin = self.nodes[number].admin
+        self.inject("clock", [number], lambda: admin.DevClock(pb.DevClockRequest(offset_ms=offset_ms), timeout=10),
+                    lambda: admin.DevClock(pb.DevClockRequest(), timeout=10))
+
+
+class CalmTest(ReportCase):
+    def test_ordinary_work_is_no_fault(self):
+        self.three_nodes("")
+        self.keep_writing(self.nodes[1])
+        for number in 1, 2, 3:
+            transfer(self.cluster, self.shard, number)
+        self.cluster.create("more", shards=8)
+        time.sleep(2 * FAULT_S)
+        report = self.check_live_and_saved()
+        self.assertEqual((report["recoveries"], report["errors"], report["notes"]), ([], [], []))
+        self.assertEqual({(change["reason"], "cause" in change) for change in report["leader_changes"]}, {("transfer", False)})
+
+
+class FaultTest(ReportCase):
+    def test_a_partition_a_clock_step_a_slow_disk_and_a_kill(self):
+        self.three_nodes()
+        one, two, three = (self.nodes[number] for number in (1, 2, 3))
+        self.keep_writing(one)
+        transfer(self.cluster, self.shard, 3)
+        self.inject("partition", [3], lambda: three.admin.DevBlock(pb.DevBlockRequest(nodes=[1, 2]), timeout=10),
+                    lambda: three.admin.DevBlock(pb.DevBlockRequest(), timeout=10))
+        transfer(self.cluster, self.shard, 2)
+        self.inject_clock_step(2, 3600_000)
+        transfer(self.cluster, self.shard, 3)
+        delay = three.data.with_suffix(".sync_ms")
+        self.inject("disk", [3], lambda: delay.write_text("900"), lambda: delay.write_text(""))
+        transfer(self.cluster, self.shard, 2)
+        self.inject("down", [2], two.kill, lambda: self.restart(two))
+
+        report = self.check_live_and_saved()
+        self.assertEqual(report["faults"][0]["peers"], [1, 2])
+        self.assertAlmostEqual(report["faults"][1]["offset_ms"], 3600_000, delta=200)
+        causes = {(change["previous"], change["reason"], change["cause"]["id"], change["cause"]["basis"])
+                  for change in report["leader_changes"] if change["shard"] == self.shard and "cause" in change}
+        self.assertEqual(causes, {(3, "leader_silent", "F1", "logged"), (2, "clock", "F2", "logged"), (3, "disk", "F3", "logged"),
+                                  (2, "leader_silent", "F4", "logged")})
+        self.assertIn(("Commit", "leader", "F1"), {(call["method"], call["waited"], call.get("cause", {}).get("id")) for call in report["slow_calls"]})
+        for fault in report["faults"][0], report["faults"][3]:
+            converged = max(entry["to_us"] for entry in report["recoveries"] if fault["id"] in entry["faults"])
+            self.assertGreater(converged, fault["to_us"] - 500_000)
+
+    def test_a_node_that_starts_with_a_wrong_clock(self):
+        self.three_nodes()
+        node = self.nodes[3]
+        node.stop()
+        node.environment = {"LD_PRELOAD": SHIM, "CLOCK_SHIM_OFFSET_S": "-86400"}
+        self.restart(node)
+        line(node, "node.clock.skewed", state="began")
+        stop, clock = self.report("--from", f"@{self.start:.3f}")["faults"]
+        self.assertEqual((stop["kind"], stop["open"], clock["kind"], clock["nodes"], clock["open"]), ("stopped", False, "clock", [3], True))
+        self.assertAlmostEqual(clock["offset_ms"], -86400_000, delta=200)
+        self.assertTrue(self.start < stop["to_us"] / 1e6 < time.time())
+
+    def test_replicas_have_not_converged_while_a_follower_lags(self):
+        self.three_nodes("disk:\n  slow_ms: 100000\n  sick_ms: 200000\n  stop_ms: 300000")
+        self.keep_writing(self.nodes[1])
+        for shard in 1, self.shard:
+            transfer(self.cluster, shard, 1)
+        delay = self.nodes[3].data.with_suffix(".sync_ms")
+        delay.write_text("90000")
+        wait(lambda: any(entry["open"] for entry in self.report()["recoveries"]), 60, "a lag")
+        time.sleep(1)
+        released = time.time()
+        delay.write_text("")
+        self.settle()
+        self.assertGreater(self.report()["recoveries"][-1]["to_us"] / 1e6, released)
+
+
+class OutageTest(ReportCase):
+    def test_it_works_without_a_quorum_and_at_any_log_level(self):
+        self.three_nodes("log:\n  level: error")
+        self.nodes[2].kill()
+        self.nodes[3].pause()
+
+        def outages():
+            return {(fault["kind"], *fault["nodes"], fault["uncertain"]) for fault in self.report()["faults"] if fault["open"]}
+        wait(lambda: outages() == {("down", 2, True), ("unreachable", 3, True)}, 60, "both outages")
+        report = self.report()
+        self.assertEqual([(gap["reason"], gap["nodes"]) for gap in report["missing_logs"]], [("absent", [2]), ("absent", [3])])
+        self.assertTrue(report["recoveries"][-1]["open"])
+
+
+class RegionsTest(ReportCase):
+    def test_faults_between_distant_regions_with_an_active_active_keyspace(self):
+        world = self.enterContext(regions({"eu-west": 2, "us-east": 2, "ap-southeast": 1}, distance=True))
+        world.cluster.create("t")
+        cli("keyspace", "create", "carts", "--everywhere", "--replicas", "1", address=world.cluster.addresses)
+        self.use(world.cluster)
+        self.keep_writing(world.nodes["eu-west"][0])
+        self.keep_writing(world.nodes["eu-west"][0], "carts@eu-west")
+        far = world.nodes["ap-southeast"][0]
+        self.inject("partition", sorted(world.ids[node] for node in world.nodes["us-east"]),
+                    lambda: world.partition({"eu-west", "ap-southeast"}), world.heal)
+        self.inject("frozen", [world.ids[far]], far.pause, far.resume)
+        self.inject_clock_step(world.ids[far], -30_000)
+        self.inject("stopped", [world.ids[far]], far.stop, lambda: self.restart(far))
+        self.inject("down", [world.ids[far]], far.kill, lambda: self.restart(far))
+        self.assertIn("F1", self.check_live_and_saved()["recoveries"][0]["faults"])
+
+
+if __name__ == "__main__":
+    unittest.main()
