@@ -21,5 +21,5 @@ cluster_test(
 
 exports_files(
     ["browser.py"],
-    visibility = ["//tests/examples:__pkg__"],
+    visibility = ["//tests:__subpackages__"],
 )

@@ -184,6 +184,7 @@ lightcone_cc_library(
         "operator.c",
         "plan.c",
         "plan_mixed.c",
+        "recording.c",
         "runner.c",
         "shard_merges.c",
         "splits.c",
@@ -227,6 +228,7 @@ lightcone_cc_library(
         "operator.h",
         "plan.h",
         "plan_mixed.h",
+        "recording.h",
         "runner.h",
         "shard_merges.h",
         "splits.h",
@@ -275,9 +277,16 @@ lightcone_cc_library(
 lightcone_cc_binary(
     name = "sim",
     testonly = True,
-    srcs = ["sim.c"],
+    srcs = [
+        "html.c",
+        "html.h",
+        "html_items.c",
+        "html_messages.c",
+        "sim.c",
+    ],
     deps = [
         ":world",
+        "//api/timeline",
         "//dataplane/base",
         "//deploy/bazel/sys:popt",
     ],

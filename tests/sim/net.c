@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "tests/sim/recording.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
@@ -21,6 +22,7 @@ struct message {
     struct hlc_ts causal;  // of the sender when it was sent
     enum peer_message_type type;
     struct bytes *body;
+    struct sim_message_ticket ticket;
 };
 
 static const char *const type_names[PEER_MESSAGE_TYPE_COUNT] = {
@@ -29,6 +31,10 @@ static const char *const type_names[PEER_MESSAGE_TYPE_COUNT] = {
     "digest",          "version",       "addresses", "take",   "effects",  "watch",
     "changes",         "beat",          "recover",   "debt",   "homes",    "home_status",
 };
+
+const char *sim_net_type_name(enum peer_message_type type) {
+    return type_names[type];
+}
 
 void sim_net_init(struct sim_net *self, struct sim_world *world) {
     *self = (struct sim_net){.world = world};
@@ -88,6 +94,45 @@ static void print_raft(const struct message *self) {
     forget(&m);
 }
 
+static struct sim_message_ticket record(const struct sim_net_seen *seen, enum sim_transit outcome,
+                                        uint64_t due_ns) {
+    const struct sim_world *world = seen->from->world;
+    if (world->recording == NULL) { return (struct sim_message_ticket){0}; }
+    struct sim_recorded_message entry = {.sent_ns = world->now_ns,
+                                         .ended_ns = due_ns,
+                                         .from = seen->from->position,
+                                         .to = seen->to->position,
+                                         .type = seen->type,
+                                         .outcome = outcome};
+    struct raft_message m;
+    if (seen->type == PEER_RAFT && decode_raft(seen->body, &entry.shard, &m)) {
+        entry.raft_type = m.type;
+        entry.reject = m.reject;
+        entry.entry_count = m.entry_count;
+        entry.term = m.term;
+        entry.index = m.index;
+        entry.commit = m.commit;
+        forget(&m);
+    }
+    return sim_record_send(world->recording, &entry);
+}
+
+static enum sim_transit loss_on_link(const struct sim_node *from, const struct sim_node *to) {
+    const bool blocked = from->world->net.blocked[from->position][to->position] > 0;
+    return blocked ? SIM_TRANSIT_PARTITIONED : SIM_TRANSIT_DROPPED;
+}
+
+// No delay is drawn for a message that is lost at once, so it gets its link's base delay.
+static void record_drop(struct sim_node *from, struct sim_node *to, enum peer_message_type type,
+                        struct slice body) {
+    const struct sim_world *world = from->world;
+    if (world->recording == NULL) { return; }
+    const struct sim_net_seen seen = {from, to, type, bytes_copy(body)};
+    (void)record(&seen, loss_on_link(from, to),
+                 world->now_ns + world->net.base_ns[from->position][to->position]);
+    bytes_unref(seen.body);
+}
+
 // A replica that was removed says nothing any more, least of all a vote.
 static void check_sender(struct sim_net *self, const struct sim_node *from, struct bytes *body) {
     struct shard_id shard;
@@ -112,6 +157,11 @@ static void fire(struct sim_world *world, struct sim_event *event) {
     if (!lost) { to->causal = hlc_larger(to->causal, self->causal); }
     SIM_NOTE(world, to, lost ? SIM_TRACE_LOST : SIM_TRACE_DELIVER, type_names[self->type],
              self->from_id.v, self->body->size, hash);
+    if (world->recording != NULL) {
+        const enum sim_transit loss =
+            !to->up || old ? SIM_TRANSIT_RECEIVER_DOWN : loss_on_link(self->from, to);
+        sim_record_arrival(self->ticket, lost ? loss : SIM_TRANSIT_DELIVERED, world->now_ns);
+    }
     if (world->trace.echo && self->type == PEER_RAFT) { print_raft(self); }
     if (lost) {
         world->net.lost++;
@@ -159,6 +209,8 @@ static void put(struct sim_net *self, struct sim_node *to, const struct message 
     message->sent_ns = self->world->now_ns;
     message->event = (struct sim_event){.fire = fire, .node = to};
     (void)bytes_ref(message->body);
+    const struct sim_net_seen seen = {what->from, to, what->type, what->body};
+    message->ticket = record(&seen, SIM_TRANSIT_IN_FLIGHT, at);
     sim_world_put(self->world, &message->event, at);
 }
 
@@ -202,6 +254,7 @@ void sim_net_send(struct sim_net *self, struct sim_node *from, struct node_id to
     }
     self->sent++;
     if (to == NULL) {  // it has its id, but does not know yet
+        if (self->world->recording != NULL) { self->world->recording->unaddressed++; }
         self->lost++;
         return;
     }
@@ -212,6 +265,7 @@ void sim_net_send(struct sim_net *self, struct sim_node *from, struct node_id to
     bool twice = happens(bits >> 20, plan->duplicate_ppm) && !self->calm;
     bool replay = happens(bits >> 40, plan->replay_ppm) && !self->calm;
     if (drop || self->blocked[from->position][to->position] > 0) {
+        record_drop(from, to, type, body);
         self->lost++;
         return;
     }

@@ -37,6 +37,7 @@ struct sim_net_seen {
     struct bytes *body;
 };
 
+const char *sim_net_type_name(enum peer_message_type type);
 void sim_net_init(struct sim_net *self, struct sim_world *world);
 // A message of this link that was seen before arrives once more; it passes no cut that stands then.
 void sim_net_again(struct sim_net *self, const struct sim_net_seen *seen, uint64_t after_ns);

@@ -28,9 +28,9 @@ static void run_child(const struct sim_runner *self, const struct sim_plan *plan
         (void)dup2(null, STDOUT_FILENO);
         (void)dup2(null, STDERR_FILENO);
     }
-    sim_run(plan, self->echo, &first);
+    sim_run(plan, self->echo, self->recording, &first);
     if (self->twice && !first.failed) {
-        sim_run(plan, false, &second);
+        sim_run(plan, false, NULL, &second);
         if (first.hash != second.hash) {
             first.failed = true;
             (void)snprintf(first.failure, sizeof(first.failure),

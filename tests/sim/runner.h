@@ -11,9 +11,10 @@
 #include <sys/types.h>
 
 struct sim_runner {
-    bool twice;   // and compare the hashes
-    bool silent;  // children print nothing (mutants are meant to fail)
-    bool echo;    // children print every event
+    bool twice;                       // and compare the hashes
+    bool silent;                      // children print nothing (mutants are meant to fail)
+    bool echo;                        // children print every event
+    struct sim_recording *recording;  // of the first run, or NULL
 };
 
 struct sim_run_report {

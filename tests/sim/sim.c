@@ -3,10 +3,12 @@
 // --shrink drops kinds of faults, faults, time and clients, as long as it still fails, and prints
 // the command that replays what is left.
 #include "dataplane/base/mutant.h"
+#include "tests/sim/html.h"
 #include "tests/sim/runner.h"
 
 #include <popt.h>
 
+#include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -33,6 +35,8 @@ struct options {
     int fault_ms;
     char *faults;
     char *mutant;
+    char *html;
+    int html_until_ms;
     uint64_t fault_mask;
     enum sim_mutant mutant_kind;
 };
@@ -172,16 +176,17 @@ static void shrink(const struct options *options) {
 struct seed_job {
     struct sim_plan plan;
     struct sim_child child;
+    struct sim_run_report report;
 };
 
-static void finish_job(const struct options *options, const struct seed_job *job,
+static void finish_job(const struct options *options, struct seed_job *job,
                        struct sim_totals *totals) {
-    struct sim_run_report report;
-    sim_runner_finish(job->child, &report);
-    sim_totals_add(totals, &report);
-    if (!report.passed || options->verbose) { print_report(&job->plan, &report); }
-    if (report.passed) { return; }
-    (void)printf("FAILED: %s\n", report.result.failure);
+    struct sim_run_report *report = &job->report;
+    sim_runner_finish(job->child, report);
+    sim_totals_add(totals, report);
+    if (!report->passed || options->verbose) { print_report(&job->plan, report); }
+    if (report->passed) { return; }
+    (void)printf("FAILED: %s\n", report->result.failure);
     print_replay(options, &job->plan);
     if (options->shrink) {
         struct options one = *options;
@@ -225,6 +230,24 @@ static void run_range(const struct options *options, struct sim_range range,
     }
 }
 
+// Runs one seed and writes its page. An error leaves its cause in errno.
+static enum status run_recorded(const struct options *options, struct sim_totals *totals) {
+    FILE *out = fopen(options->html, "w");
+    if (out == NULL) { return STATUS_IO; }
+    const uint64_t until_ns =
+        options->html_until_ms > 0 ? (uint64_t)options->html_until_ms * 1000000 : UINT64_MAX;
+    const struct sim_runner runner = {.twice = !options->once,
+                                      .echo = options->trace,
+                                      .recording = sim_recording_create(until_ns)};
+    struct seed_job job;
+    make_plan(options, (uint64_t)options->seed, &job.plan);
+    job.child = sim_runner_start(&runner, &job.plan);
+    finish_job(options, &job, totals);
+    const enum status st = sim_html_write(runner.recording, &job.plan, &job.report, out);
+    sim_recording_destroy(runner.recording);
+    return fclose(out) == 0 ? st : STATUS_IO;
+}
+
 static bool is_unrestricted(const struct options *options) {
     return options->plan_id == SIM_PLAN_CURRENT && options->fault_mask == SIM_FAULTS_ALL &&
            options->fault_max == 0 && options->fault_ms == 0 && !options->ordinary;
@@ -236,8 +259,17 @@ static int run_all(const struct options *options) {
         (void)fprintf(stderr, "sim: --seeds wants A..B\n");
         return 2;
     }
+    if (options->html != NULL && options->seeds != NULL) {
+        (void)fprintf(stderr, "sim: --html shows one run; use --seed instead of --seeds\n");
+        return 2;
+    }
     struct sim_totals totals = {0};
-    run_range(options, range, &totals);
+    if (options->html == NULL) {
+        run_range(options, range, &totals);
+    } else if (run_recorded(options, &totals) != STATUS_OK) {
+        (void)fprintf(stderr, "sim: cannot write %s: %s\n", options->html, strerror(errno));
+        return 2;
+    }
     if (options->seeds != NULL || options->pairs) {
         const bool large = totals.passed + totals.failed >= SIM_PAIRS_RUNS_MIN;
         sim_totals_check_pairs(&totals, options->pairs || (large && is_unrestricted(options)));
@@ -260,6 +292,9 @@ int main(int argc, const char **argv) {
          NULL},
         {"minutes", 'm', POPT_ARG_INT, &options.minutes, 0, "stop after so long", "M"},
         {"trace", 't', POPT_ARG_NONE, &options.trace, 0, "print every event", NULL},
+        {"html", 0, POPT_ARG_STRING, &options.html, 0, "write the run as a web page", "FILE"},
+        {"html-until", 0, POPT_ARG_INT, &options.html_until_ms, 0,
+         "omit later messages from the page", "MS"},
         {"verbose", 'v', POPT_ARG_NONE, &options.verbose, 0, "print every seed", NULL},
         {"once", '1', POPT_ARG_NONE, &options.once, 0, "do not run twice to compare", NULL},
         {"ordinary", 'o', POPT_ARG_NONE, &options.ordinary, 0, "the load that speed is told of",
@@ -278,6 +313,8 @@ int main(int argc, const char **argv) {
     good = good && (options.mutant == NULL || parse_mutant(options.mutant, &options.mutant_kind));
     good = good && (options.plan == NULL || sim_plan_find(options.plan, &options.plan_id));
     good = good && options.jobs >= 1 && options.jobs <= JOBS_MAX;
+    good =
+        good && (options.html_until_ms == 0 || (options.html_until_ms > 0 && options.html != NULL));
     if (good) {
         code = run_all(&options);
     } else {
@@ -288,6 +325,7 @@ int main(int argc, const char **argv) {
     free(options.plan);    // lint: allow allocation: made by popt
     free(options.faults);  // lint: allow allocation: made by popt
     free(options.mutant);  // lint: allow allocation: made by popt
+    free(options.html);    // lint: allow allocation: made by popt
     (void)poptFreeContext(context);
     return code;
 }

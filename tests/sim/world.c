@@ -11,6 +11,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/damage.h"
+#include "tests/sim/recording.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -52,6 +53,7 @@ void sim_note(struct sim_world *self, struct sim_node *node, enum sim_trace_kind
         line.hlc = self->line_hlc;
     }
     sim_trace_add(&self->trace, &line);
+    sim_record_note(self, node, &line);
 }
 
 static void on_log_line(void *ctx, enum log_level level, const char *line, size_t size) {
@@ -76,6 +78,7 @@ static void on_stop(void *ctx, const char *reason) {
         stop_set_hook(on_stop, self);  // once more
         longjmp(self->stopped, 1);
     }
+    sim_record_stop(self, reason);
     sim_trace_print(&self->trace, SIM_TIMELINE_LINES);
     sim_checks_print(&self->checks);
     (void)printf("FAILED seed=%" PRIu64 " at %.6f s: %s\n", self->plan.seed,
@@ -107,6 +110,7 @@ static void step(struct sim_world *self) {
     uint64_t at = event->heap.key;
     self->events_at_once = at == self->now_ns ? self->events_at_once + 1 : 0;
     self->events++;
+    sim_record_faults(self);
     self->now_ns = at;
     if (self->events_at_once > EVENTS_AT_ONCE_MAX || self->events > EVENTS_MAX) {
         sim_fail(self, "livelock: %" PRIu64 " events, %" PRIu64 " of them at one instant",
@@ -146,6 +150,7 @@ bool sim_world_until(struct sim_world *self, uint64_t for_ns,
     const bool met = advance(self, end, condition);
     self->armed = false;
     if (met) { return true; }
+    sim_record_faults(self);
     self->now_ns = end > self->now_ns && !self->failed ? end : self->now_ns;
     return !self->failed && condition(self);
 }
@@ -720,10 +725,12 @@ static void fill_seen(const struct sim_world *self, struct sim_result *out) {
     seen->faults[SIM_FAULT_DISTANCE] = self->plan.far_ns_max > 0;
 }
 
-void sim_run(const struct sim_plan *plan, bool echo, struct sim_result *out) {
+void sim_run(const struct sim_plan *plan, bool echo, struct sim_recording *recording,
+             struct sim_result *out) {
     struct sim_world *self = mem_alloc(sizeof(*self));
     *out = (struct sim_result){0};
     world_init(self, plan, echo);
+    sim_record_start(self, recording);
     bootstrap(self);
     load(self);
     settle(self);
@@ -732,6 +739,7 @@ void sim_run(const struct sim_plan *plan, bool echo, struct sim_result *out) {
     fill_result(self, out);
     fill_seen(self, out);
     if (self->failed) { on_stop(self, self->failure); }
+    sim_record_stop(self, "");
     world_deinit(self);
     mem_free(self);
 }

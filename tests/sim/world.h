@@ -42,6 +42,8 @@
 
 #include <setjmp.h>
 
+struct sim_recording;
+
 struct sim_world {
     struct sim_plan plan;
     uint64_t now_ns;
@@ -49,7 +51,8 @@ struct sim_world {
     uint64_t events_at_once;  // at this very instant
     struct heap heap;
     struct sim_trace trace;
-    struct hlc_ts line_hlc;  // of the latest line
+    struct sim_recording *recording;  // NULL without --html
+    struct hlc_ts line_hlc;           // of the latest line
     struct sim_net net;
     struct sim_node nodes[SIM_NODES_MAX];
     struct sim_faults faults;
@@ -129,8 +132,9 @@ struct sim_result {
 
 enum { SIM_TIMELINE_LINES = 120 };
 
-// Runs the world of a plan to its end. Prints a time line when it fails.
-void sim_run(const struct sim_plan *plan, bool echo, struct sim_result *out);
+// Runs the world of a plan to its end. Prints a time line when it fails. `recording` may be NULL.
+void sim_run(const struct sim_plan *plan, bool echo, struct sim_recording *recording,
+             struct sim_result *out);
 
 // --- For the parts of a world ---
 
