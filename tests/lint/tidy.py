@@ -105,6 +105,7 @@ GENERATED = {".pb-c.h": ".proto", ".descriptor.h": None, ".embed.h": None}
 PARAGRAPHS = ["Invariants:", "Ownership:", "Thread:", "See:"]
 
 CODE_ROOTS = LAYERS + ["tests"]
+C_PLACES = CODE_ROOTS + ["docs/examples"]  # Examples may include any layer; nothing includes them.
 TEXT_SUFFIXES = (".c", ".h", ".py", ".sh", ".bzl", ".proto", ".js", ".ts", ".yaml", ".yml")
 SKIPPED_DIRS = {"node_modules", "__pycache__"}
 SELF = "tests/lint/"
@@ -306,8 +307,8 @@ class Tidy:
     def run(self):
         self.collect()
         for path, source in self.sources.items():
-            if path.split("/")[0] not in CODE_ROOTS:
-                self.report(path, 1, "top-level", "C code lives in " + ", ".join(CODE_ROOTS))
+            if not in_any(path, C_PLACES):
+                self.report(path, 1, "top-level", "C code lives in " + ", ".join(C_PLACES))
                 continue
             self.check_head(source)
             self.check_includes(source)
@@ -554,7 +555,7 @@ class Tidy:
             print("WARNING: clang-format-14 is not installed; formatting was NOT checked",
                   file=sys.stderr)
             return
-        paths = sorted(p for p in self.sources if p.split("/")[0] in CODE_ROOTS)
+        paths = sorted(p for p in self.sources if in_any(p, C_PLACES))
         for first in range(0, len(paths), 40):
             done = subprocess.run(
                 [program, "--style=file", "--dry-run", "-Werror", "--ferror-limit=3"] +
@@ -584,7 +585,7 @@ def forbidden_import(source, target):
         return None
     if to_layer == "tests":
         return "nothing imports tests"
-    if LAYERS.index(to_layer) > LAYERS.index(from_layer):
+    if from_layer in LAYERS and LAYERS.index(to_layer) > LAYERS.index(from_layer):
         return "%s is above %s" % (to_layer, from_layer)
     if from_layer == to_layer == "dataplane":
         package = (source.split("/") + [""])[1]
