@@ -3,7 +3,10 @@ load(":defs.bzl", "script_test")
 
 package(default_visibility = ["//tests:__subpackages__"])
 
-exports_files(["run"])
+exports_files([
+    "ports.py",
+    "run",
+])
 
 filegroup(
     name = "launcher",
