@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary", "lightcone_cc_library")
-load("//tests/harness:defs.bzl", "cluster_test")
+load("//tests/harness:defs.bzl", "cluster_test", "script_test")
 
 package(default_visibility = ["//visibility:public"])
 
@@ -177,6 +177,26 @@ cluster_test(
         "suite.py",
         "tpcc.py",
         ":programs",
+    ],
+    tags = [
+        "cpu:3",
+        "full",
+    ],
+)
+
+script_test(
+    name = "topology_model_test",
+    src = "topology_model_test.py",
+    data = ["topology_model.py"],
+)
+
+cluster_test(
+    name = "topology_test",
+    data = [
+        "peers.py",
+        "topology.py",
+        "topology_model.py",
+        "topology_systems.py",
     ],
     tags = [
         "cpu:3",

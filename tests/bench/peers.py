@@ -140,21 +140,26 @@ class Ours(Peer):
 
 
 class Etcd(Peer):
+    """`peer_ports` has each member's port for peers, and the port that they dial to reach it. The default is three members."""
     name = "etcd"
+
+    def __init__(self, peer_ports: list[tuple[int, int]] | None = None, flags: tuple[str, ...] = ()) -> None:
+        self.flags = flags
+        self.peer_ports = peer_ports or [(port, port) for port in free_ports(3)]
 
     def __enter__(self):
         self.directory = tempfile.mkdtemp(prefix="lightcone-etcd-")
-        ports = free_ports(6)
-        peers = ",".join(f"m{i}=http://127.0.0.1:{ports[3 + i]}" for i in range(3))
+        ports = free_ports(len(self.peer_ports))
+        peers = ",".join(f"m{i}=http://127.0.0.1:{dialed}" for i, (_, dialed) in enumerate(self.peer_ports))
         self.commands, self.processes = [], []
-        for i in range(3):
-            client, peer = f"http://127.0.0.1:{ports[i]}", f"http://127.0.0.1:{ports[3 + i]}"
+        for i, pair in enumerate(self.peer_ports):
+            client, peer, dialed = (f"http://127.0.0.1:{port}" for port in (ports[i], *pair))
             command = ["etcd", "--name", f"m{i}", "--data-dir", f"{self.directory}/m{i}", "--listen-client-urls", client,
-                       "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+                       "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", dialed,
                        "--initial-cluster", peers, "--initial-cluster-state", "new", "--log-level", "error",
-                       "--quota-backend-bytes", str(4 << 30)]
+                       "--quota-backend-bytes", str(4 << 30), *self.flags]
             self.commands.append(command)
-        self.address = ",".join(f"127.0.0.1:{ports[i]}" for i in range(3))
+        self.address = ",".join(f"127.0.0.1:{port}" for port in ports)
         try:
             self.restart()
         except BaseException:
@@ -187,8 +192,12 @@ class Etcd(Peer):
     @staticmethod
     def read(address: str, start: bytes, end: bytes, timeout: float = 60) -> Any:
         request = {"key": base64.b64encode(start).decode(), "range_end": base64.b64encode(end).decode(), "limit": 10000}
+        return Etcd.call(address, "kv/range", request, timeout)
+
+    @staticmethod
+    def call(address: str, method: str, request: dict[str, Any], timeout: float = 60) -> Any:
         with contextlib.closing(http.client.HTTPConnection(address, timeout=timeout)) as connection:
-            connection.request("POST", "/v3/kv/range", json.dumps(request))
+            connection.request("POST", f"/v3/{method}", json.dumps(request))
             response = connection.getresponse()
             if response.status != 200:
                 raise http.client.HTTPException(response.read())

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster of several regions that can be partitioned from each other. Each region has one catalog voter."""
+"""A cluster of several regions that can be partitioned from each other. With three regions, each has one catalog voter."""
 import contextlib
 from collections.abc import Iterator
 
@@ -62,7 +62,7 @@ def regions(sizes: dict[str, int], distance: bool, extra: str = "") -> Iterator[
             wires = (f"{port}={node.peer.split(':')[1]}@{region}" for port, (node, region) in zip(ports, placed))
             stack.callback(stack.enter_context(start_relay(*wires)).kill)
         del cluster.nodes[len(sizes):]
-        stack.enter_context(cluster).found(deadline=DEADLINE)
+        stack.enter_context(cluster).found(3 if len(sizes) >= 3 else 1, DEADLINE)
         cli("cluster", "settings", f"catalog.voters_max={len(sizes)}", address=cluster.addresses)
         for node, _ in placed[len(sizes):]:
             cluster.nodes.append(node)
