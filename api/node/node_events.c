@@ -15,7 +15,7 @@
 
 #define MS_NS    UINT64_C(1000000)
 #define CHECK_NS (90 * MS_NS)
-// As long as a lease. A pause is logged sooner, so that it accounts for any silence it causes.
+// A pause is logged sooner than silence, so that it accounts for any silence that it causes.
 #define SILENT_NS     (1000 * MS_NS)
 #define PAUSE_NS      (800 * MS_NS)
 #define CONNECT_NS    (5000 * MS_NS)  // for a peer that has not been heard yet
@@ -163,7 +163,7 @@ static void check_skew(struct node_events *self, struct node *node) {
     LOG_INFO("node.clock.skewed", LOG_CHANGE(node, change), LOG_I64("by_ms", self->worst_skew_ms));
 }
 
-static void check_clock(struct node_events *self, struct node *node) {
+static void check_clock(struct node_events *self, struct node *node, uint64_t gap_ns) {
     const struct node_core *core = node_core_get(node);
     const int64_t epoch_us =
         (int64_t)node_core_machine_time_us(core) - (int64_t)(self->now_ns / 1000);
@@ -176,7 +176,8 @@ static void check_clock(struct node_events *self, struct node *node) {
     const int64_t step_ms = (epoch_us - self->machine_epoch_us) / 1000;
     self->machine_epoch_us = epoch_us;
     if (llabs(step_ms) >= LOG_SKEW_MS_MIN) {
-        LOG_INFO("node.clock.stepped", LOG_NODE(node), LOG_I64("by_ms", step_ms));
+        LOG_INFO("node.clock.stepped", LOG_NODE(node), LOG_I64("by_ms", step_ms),
+                 LOG_U64("within_ms", gap_ns / MS_NS));
         return;  // the verdict may predate the step
     }
     const struct hlc_skew_verdict *verdict = &node_core_skew(core)->verdict;
@@ -208,7 +209,7 @@ void node_events_turn(struct node_events *self, struct node *node, uint64_t now_
     if (gap_ns < CHECK_NS) { return; }
     const bool first = self->now_ns == 0;
     self->now_ns = now_ns;
-    check_clock(self, node);
+    check_clock(self, node, gap_ns);
     if (first || gap_ns >= PAUSE_NS) { self->awake_ns = now_ns; }
     if (!first && gap_ns >= PAUSE_NS) {
         LOG_INFO("node.paused", LOG_NODE(node), LOG_U64("for_ms", gap_ns / MS_NS));

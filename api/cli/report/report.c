@@ -160,7 +160,8 @@ json_t *report_finish(struct report *self) {
         report__note(
             self,
             report__sentence(
-                "there are too many faults for one report. Faults, convergence and gaps in the logs are listed only until %s. Use --from to see the rest.",
+                "there are too many faults for one report. Faults, convergence and gaps in the "
+                "logs are listed only until %s. Use --from to see the rest.",
                 REPORT_TIME(self->known_until)));
     }
     (void)json_object_set_new(result, "leader_changes", report__leader_changes(self));

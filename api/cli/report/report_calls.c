@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The slowest calls. A call logs what it waited for, but not why that was slow, so a link to a fault
-// is always inferred.
+// The slowest calls. A call logs what it waited for, but not why that was slow, so a link to a
+// fault is always inferred.
 #include "api/cli/base/cli.h"
 #include "api/cli/report/report_internal.h"
 

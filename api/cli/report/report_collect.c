@@ -79,9 +79,9 @@ static bool is_new(struct report *self, struct slice text, uint64_t seed) {
     self->seen[slot] = hash;
     if (++self->seen_count == SEEN_MAX) {
         report__note(
-            self,
-            report__sentence(
-                "there are too many events to detect duplicates, so overlapping files may be counted twice."));
+            self, report__sentence(
+                      "there are too many events to detect duplicates, so overlapping files may be "
+                      "counted twice."));
     }
     return true;
 }
@@ -210,7 +210,7 @@ static void read_disk(struct slice fields, struct report_fact *fact) {
 static bool read_condition(struct report *self, const struct report_stream *stream,
                            const struct report_line *line, struct report_fact *fact) {
     const bool reminds = report_line_has(line->fields, "state", "continues");
-    fact->from -= duration_of(line->fields, "for_ms");
+    fact->from -= duration_of(line->fields, "for_ms") + duration_of(line->fields, "within_ms");
     fact->open = reminds || report_line_has(line->fields, "state", "began");
     const uint64_t run = (uint64_t)report__node(self, fact->node)->run.at;
     return is_new(self, line->event, (stream->id << 40 ^ run << 8) + fact->peer) || !reminds;

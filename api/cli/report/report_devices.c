@@ -23,6 +23,7 @@ static void add_skew(struct report *self, const struct report_fact *skew) {
     REPORT_EACH (step, steps) {
         if (!includes(skew, step)) { continue; }
         stepped |= step->at <= skew->from + REPORT_JITTER;
+        fault->from = MIN(fault->from, step->from);
         report__add_evidence(fault, step->line);
     }
     describe_skew(fault,
@@ -37,6 +38,7 @@ static void add_step(struct report *self, const struct report_fact *step) {
         if (includes(skew, step)) { return; }
     }
     struct report_fault *fault = report__add_fault(self, REPORT_CLOCK, step);
+    fault->to = fault->from;
     fault->offset_ms = report__number(step->line, "by_ms");
     const int64_t size = llabs(fault->offset_ms) * 1000;
     fault->text =
@@ -46,7 +48,8 @@ static void add_step(struct report *self, const struct report_fact *step) {
         report__note(
             self,
             report__sentence(
-                "if a majority of clocks stepped together, the times in this report step with them."));
+                "if a majority of clocks stepped together, the times in this report step with "
+                "them."));
     }
 }
 

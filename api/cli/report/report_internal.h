@@ -66,7 +66,7 @@ struct report_fact {
     int64_t rank;    // a full list keeps the lowest
     int64_t count;   // REPORT_DROPPED: of lines
     bool open;       // a condition whose end was not logged
-    bool detailed;   // REPORT_RUN: has the condition events of log-events.md
+    bool detailed;   // REPORT_RUN: has `node.alive` and related events
     char *line;      // REPORT_RUN: only if the process starts here
     char *end_line;  // of a condition; may be NULL
 };
@@ -78,9 +78,9 @@ struct report_facts {
     size_t capacity;
     int64_t rank_limit;  // facts of this rank or higher were discarded
 };
-#define REPORT_EACH(it, list)                            \
-    for (__typeof__(*(list).items) *(it) = (list).items; \
-         (it) != NULL && (it) < (list).items + (list).count; (it)++)
+#define REPORT_FIRST(it, list)  __typeof__(*(list).items) *(it) = (list).items
+#define REPORT_WITHIN(it, list) ((it) != NULL && (it) < (list).items + (list).count)
+#define REPORT_EACH(it, list)   for (REPORT_FIRST(it, list); REPORT_WITHIN(it, list); (it)++)
 
 // --- Faults: what all logs together show
 

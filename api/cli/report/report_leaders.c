@@ -19,8 +19,8 @@ static const struct reason {
 } reasons[] = {
     {"leader_silent", "stopped responding", ABSENT},
     {"lease", "lost contact with a quorum", ABSENT},
-    {"disk", "stepped down because of its disk", KIND(REPORT_DISK)},
-    {"clock", "stepped down because of its clock", KIND(REPORT_CLOCK)},
+    {"disk", "had a slow or unhealthy disk", KIND(REPORT_DISK)},
+    {"clock", "had an unreliable clock", KIND(REPORT_CLOCK)},
     {"stop", "was shutting down", KIND(REPORT_STOPPED)},
     {"transfer", "transferred leadership", 0},
     {"higher_term", "learned of a later term", 0},
@@ -134,7 +134,8 @@ static void add_cause(const struct report *self, json_t *entry, const struct rep
         report__set_cause(
             entry, inferred, false,
             report__sentence(
-                "the fault could explain this change and coincides with it, but no log line links them."));
+                "the fault could explain this change and coincides with it, but no log line "
+                "links them."));
     }
 }
 

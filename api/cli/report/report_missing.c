@@ -39,7 +39,8 @@ static void add_gap(const struct report *self, json_t *list, const struct report
     json_t *text = NULL;
     if (limited) {
         text = report__sentence(
-            "the log of node %u is from an older release, or lacks info lines. It may not show partitions, pauses or convergence, and its times are not corrected for skew.",
+            "the log of node %u is from an older release, or lacks info lines. It may not show "
+            "partitions, pauses or convergence, and its times are not corrected for skew.",
             node->id);
     } else {
         reason = runs.count > 0 ? "gap" : "absent";

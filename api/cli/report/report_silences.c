@@ -146,7 +146,8 @@ static void describe_unexplained(const struct report *self, struct report_fault 
         report__add_evidence(fault, closed->line);
     } else {
         fault->text = report__sentence(
-            "%s was unreachable from %s. It has no log lines for this period, so it may have been down, frozen or partitioned.",
+            "%s was unreachable from %s. It has no log lines for this period, so it may have "
+            "been down, frozen or partitioned.",
             REPORT_NODE(node), REPORT_NODES(&fault->peers));
     }
 }

@@ -148,9 +148,9 @@ void report_write_text(const json_t *report, FILE *out) {
     print_section(&self, "Missing logs", json_object_get(report, "missing_logs"), ROWS_MAX);
     print_logs(out, json_object_get(report, "logs"));
     if (self.has_causes) {
-        (void)fputs(
-            "\n[cause: F1] rests on a reason that a node logged. [during F1] is only a plausible coincidence.\n"
-            "The order of entries does not prove that one caused another.\n",
-            out);
+        (void)fputs("\n[cause: F1] rests on a reason that a node logged. [during F1] is only a "
+                    "plausible coincidence.\n"
+                    "The order of entries does not prove that one caused another.\n",
+                    out);
     }
 }
