@@ -80,7 +80,8 @@ struct report_facts {
 };
 #define REPORT_FIRST(it, list)  __typeof__(*(list).items) *(it) = (list).items
 #define REPORT_WITHIN(it, list) ((it) != NULL && (it) < (list).items + (list).count)
-#define REPORT_EACH(it, list)   for (REPORT_FIRST(it, list); REPORT_WITHIN(it, list); (it)++)
+// lint: allow braces: the caller supplies the body.
+#define REPORT_EACH(it, list) for (REPORT_FIRST(it, list); REPORT_WITHIN(it, list); (it)++)
 
 // --- Faults: what all logs together show
 
