@@ -153,8 +153,10 @@ static json_t *note_item(const struct sim_trace_line *note) {
     }
     if (event.kind == NULL) { return NULL; }
     const char *verb = strcmp(event.kind, "operation") == 0 ? "Requested" : "Injected";
-    json_t *result =
-        item(event.kind, json_string(event.label), json_sprintf("%s: %s.", verb, event.label));
+    json_t *text = event.has_shard
+                       ? json_sprintf("%s for shard %" PRIu64 ": %s.", verb, note->a, event.label)
+                       : json_sprintf("%s: %s.", verb, event.label);
+    json_t *result = item(event.kind, json_string(event.label), text);
     json_t *line = json_sprintf("FAULT %s %" PRIu64 " %" PRIu64 " %" PRIx64, note->what, note->a,
                                 note->b, note->c);
     json_object_set_new(result, "lines", json_pack("[o]", line));

@@ -178,8 +178,8 @@ void sim_record_note(const struct sim_world *world, const struct sim_node *node,
                      const struct sim_trace_line *line) {
     if (world->recording == NULL) { return; }
     world->recording->to_ns = world->now_ns;
-    // Workloads also trace their progress as phases, but with arguments.
-    const bool is_phase = line->kind == SIM_TRACE_PHASE && (line->a | line->b | line->c) == 0;
+    // Workloads also trace their progress as phases, but from inside the event loop.
+    const bool is_phase = line->kind == SIM_TRACE_PHASE && !world->armed;
     if (line->kind == SIM_TRACE_TURN) {
         sample_roles(node);
     } else if (line->kind == SIM_TRACE_CRASH) {

@@ -24,6 +24,9 @@ script_test(
 script_test(
     name = "viewer_test",
     src = "viewer_test.py",
-    data = DATA + ["//tests/console:browser.py"],
+    data = DATA + [
+        "//api/cli:lightcone",
+        "//tests/console:browser.py",
+    ],
     tags = ["full"],
 )

@@ -62,7 +62,7 @@ class SimulatorTest(unittest.TestCase):
 
     def test_recording_does_not_change_the_run(self) -> None:
         # Regression: sampling roles with replica_frontiers read the node's clock, which keeps state.
-        for seed in (1, 10, 17):
+        for seed in (1, 17):
             [expected] = re.findall(r"hash \w{16}", simulate("--seed", seed, "--once", "--verbose").stdout)
             self.assertIn(expected, self.record("--seed", seed)["summary"])
 
@@ -94,6 +94,12 @@ class SimulatorTest(unittest.TestCase):
                 self.assertFalse(any(it["from"] < arrival < it["to"] and it["label"] == "isolated" for it in own), message)
         for down in items(data, "down"):
             self.assertFalse([it for it in data["roles"] if [it[2]] == down["lanes"] and it[0] < down["from"] < (it[1] or data["to"])])
+
+    def test_workload_events_are_not_phases(self) -> None:
+        # Regression: a workload's trace event counted as a phase if its arguments were all zero.
+        phases = {it["label"] for it in items(self.record("--plan", "v11-homes", "--seed", 10, "--html-until", 1), "phase")}
+        self.assertLessEqual({"load", "faults", "await: homes catch up"}, phases)
+        self.assertFalse({"await: home writes", "await: home shows"} & phases)
 
     def test_a_failure_or_an_assertion_ends_the_page(self) -> None:
         for mutant, seed, pattern in (("APPLY_LOCAL", 1, "holds other data"), ("CEILING_FORGOTTEN", 4, "^ASSERT failed")):

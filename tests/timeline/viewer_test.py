@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The timeline viewer in Chromium."""
 import pathlib
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -148,6 +149,40 @@ class ViewerTest(unittest.TestCase):
             self.assertEqual(browser.value("document.querySelector(arguments[0]).textContent", selector), HOSTILE)
         self.assertEqual(browser.value("[document.scripts.length, document.images.length]"), [2, 0])
         browser.photograph("hostile")
+
+    def test_a_report_of_hostile_logs(self) -> None:
+        markup = "<!--<script></script><img/src=x/onerror=alert(1)>"
+        logs = []
+        for node, peers in ((1, [3]), (2, [3]), (3, [1, 2])):
+            events = [(0, "info", "node.core.started boot=1")]
+            events += [(at, "warn", f"peer.silent state={state} for_ms={(at - 10) * 1000} peer={peer} reason=no_messages")
+                       for at, state in ((11, "began"), (15, "ended")) for peer in peers]
+            if node == 1:
+                events += [(12, "info", "raft.leader.won shard=16 term=2 reason=leader_silent previous=3"),
+                           (13, "warn", f'rpc.slow method={markup} keyspace="{markup}\u2028\udcff" ms=2000 shard=16 asked=3 waited=leader'),
+                           (20, "error", f'store.failed error="{markup}\u2028\udcff\x1b"')]
+            lines = [f"ts=2026-01-02T03:00:{at:02}.000000Z hlc=0 level={level} event={text} node={node}\n" for at, level, text in sorted(events)]
+            logs.append(self.page.with_name(f"<b>\udcff{node}.log"))
+            logs[-1].write_text("".join(lines), "utf-8", "surrogateescape")
+        subprocess.run([ROOT / "bazel-bin/api/cli/lightcone", "report", *logs, "--html", self.page], stdout=subprocess.DEVNULL, check=True)
+        self.open()
+        point_at("chart", *frame()["texts"]["partition"]).click().perform()
+        browser.shows("#details", "Node 3 was partitioned.*event=peer.silent.*EFFECTS.*shard 16")
+        for event in ("rpc.slow", "store.failed"):
+            browser.type("#search", event + Keys.ENTER)
+            self.assertIn(markup, browser.shows("#details pre", f"event={event}.*")[0])
+        self.assertEqual(browser.value("[document.scripts.length, document.images.length]"), [2, 0])
+        browser.photograph("report")
+
+    def test_delayed_messages_do_not_hide_the_others(self) -> None:
+        rows = [[0, 10_000_000, 1, 2, 0]] * 1000 + [[5_000_000, 1000, 2, 3, 0]]
+        self.open({**report([], []), "clock": "elapsed", "from": 0, "to": 10_000_000,
+                   "messages": {"outcomes": ["delivered"], "types": {"Ping": {"kind": "election", "fields": [], "rows": rows}}}})
+        browser.shows("#crowded", "1,001 messages are drawn as rates")
+        browser.type("#search", "node 3" + Keys.ENTER)
+        browser.type("#search", "")
+        browser.shows("#crowded", "1,000 delayed messages")
+        self.assertIn("Ping", frame()["texts"])
 
     def test_the_policy_blocks_other_scripts_and_requests(self) -> None:
         self.page.write_text(render(report([], [])) + "<script>window.ran = true</script>", "utf-8")

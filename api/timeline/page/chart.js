@@ -42,10 +42,10 @@ function drawChart() {
   drawGrid(pen, lanes, scale, viewport);
   for (const mark of marks) if (!mark.lead.instant) drawMark(pen, mark);
   const { lines, hint } = drawMessages(pen, scale);
-  const arrowHint = drawArrows(pen, scale, viewport);
   if (isInView(state.now)) pen.ink('blue', 0.8).rect(scale.x(state.now) - 0.5, viewport.top, 1, pen.height);
   for (const mark of marks) if (mark.lead.instant) drawMark(pen, mark);
   for (const mark of marks) drawMarkLabel(pen, mark, scale);
+  const arrowHint = drawArrows(pen, scale, viewport);
   if (events.length === 0) pen.font('14px').label('No events', (scale.left + scale.right - pen.measure('No events')) / 2, viewport.top + pen.height / 2, 'dim');
   drawLaneLabels(pen, lanes, scale);
   show('crowded', hint || arrowHint);

@@ -6,8 +6,10 @@ const spansDays = isUtc && formatDate(period.from) !== formatDate(period.to);
 
 function listRow(item, index, count) {
   const time = (spansDays ? `${formatDate(item.from).slice(5)} ` : '') + formatTime(item.from).padStart(formatTime(period.to).length);
+  const shard = item.shard === undefined || item.text.includes(`shard ${item.shard}`) ? '' : `shard ${item.shard}`;
   const row = h('div.row', { id: `row-${index}`, role: 'option', 'aria-selected': item === state.selected, 'aria-posinset': index + 1, 'aria-setsize': count },
-    h('time', time), h('span.kind', swatch(item.kind), item.kind.name), h('span.text', truncate(item.text, 300).replace(/\s+/g, ' ')), h('span.dim', formatLength(item)));
+    h('time', time), h('span.kind', swatch(item.kind), item.kind.name, item.id && h('span.dim', ` ${item.id}`)),
+    h('span.text', truncate(item.text, 300).replace(/\s+/g, ' ')), h('span.dim', [shard, formatLength(item)].filter(Boolean).join(', ')));
   row.style.top = `${index * ROW_HEIGHT}px`;
   row.addEventListener('click', () => reveal(item));
   return row;

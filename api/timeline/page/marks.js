@@ -79,7 +79,7 @@ function drawMarkLabel(pen, mark, scale) {
   const inside = Math.min(mark.right, scale.right) - start - 4;
   const beside = mark.gap - 10;
   if (mark.height < 8 || Math.max(inside, beside) < 14) return;
-  const more = mark.items.length > 1 ? ` +${formatCount(mark.items.length - 1)}` : '';
+  const more = mark.items.length > 1 ? ` (+${formatCount(mark.items.length - 1)})` : '';
   const fit = width => (pen.measure(more) > width ? '' : (pen.fit(mark.lead.label, width - pen.measure(more)) + more).trim());
   if (inside < beside && fit(inside) !== fit(beside)) pen.label(fit(beside), mark.right + 6, mark.y, 'text', mark.alpha);
   else if (mark.lead.kind.shape === 'hatch') pen.label(fit(inside), start, mark.y, 'dim', mark.alpha);

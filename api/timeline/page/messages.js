@@ -48,14 +48,16 @@ function drawLineLabels(pen, lines) {
 function drawMessages(pen, scale) {
   const lines = [];
   let summarized = 0;
+  let crossing = 0;
   for (const [kind, own] of found().messagesByKind) {
     const visible = own.filter(message => overlaps(message, state.view));
-    if (visible.length > pen.width / PIXELS_PER_LINE_MIN) {
-      drawRates(pen, kind, visible, scale);
-      summarized += visible.length;
-    } else {
-      lines.push(...visible.map(message => lineOf(message, scale)));
-    }
+    // Messages that cross the whole view are dropped first, because zooming in does not reduce their number.
+    const local = visible.filter(message => isInView(message.from) || isInView(message.to));
+    const shown = [visible, local].find(it => it.length <= pen.width / PIXELS_PER_LINE_MIN) ?? [];
+    if (shown.length === 0) drawRates(pen, kind, local, scale);
+    summarized += Math.max(local.length - shown.length, 0);
+    crossing += shown === visible ? 0 : visible.length - local.length;
+    lines.push(...shown.map(message => lineOf(message, scale)));
   }
   for (const line of lines) drawLine(pen, line, clamp(70 / lines.length, 0.25, 0.8), 1);
   if (state.selected instanceof Message) drawLine(pen, lineOf(state.selected, scale), 1, 2.5);
@@ -64,7 +66,8 @@ function drawMessages(pen, scale) {
     const progress = (state.now - line.message.from) / spanOf(line.message);
     if (progress >= 0 && progress < 1) pen.ink(line.message.kind.color).glyph('dot', ...pointOn(line, progress), 3.5);
   }
-  return { lines, hint: summarized ? `${formatCount(summarized)} messages are drawn as rates: zoom in to see each.` : '' };
+  if (summarized) return { lines, hint: `${formatCount(summarized)} messages are drawn as rates: zoom in to see each.` };
+  return { lines, hint: crossing ? `${formatCount(crossing)} delayed messages cross this view and are not drawn.` : '' };
 }
 
 function distanceTo(line, x, y) {
