@@ -161,7 +161,8 @@ class ViewerTest(unittest.TestCase):
                 events += [(12, "info", "raft.leader.won shard=16 term=2 reason=leader_silent previous=3"),
                            (13, "warn", f'rpc.slow method={markup} keyspace="{markup}\u2028\udcff" ms=2000 shard=16 asked=3 waited=leader'),
                            (20, "error", f'store.failed error="{markup}\u2028\udcff\x1b"')]
-            lines = [f"ts=2026-01-02T03:00:{at:02}.000000Z hlc=0 level={level} event={text} node={node}\n" for at, level, text in sorted(events)]
+            lines = [f"ts=2026-01-02T03:00:{at:02}.{i:06}Z hlc=0 level={level} event={text} node={node}\n"
+                     for i, (at, level, text) in enumerate(sorted(events))]
             logs.append(self.page.with_name(f"<b>\udcff{node}.log"))
             logs[-1].write_text("".join(lines), "utf-8", "surrogateescape")
         subprocess.run([ROOT / "bazel-bin/api/cli/lightcone", "report", *logs, "--html", self.page], stdout=subprocess.DEVNULL, check=True)
