@@ -40,8 +40,8 @@ static enum cli_exit read_cluster(struct cli *cli, struct report *report) {
         struct err err = {0};
         if (log->error[0] != '\0') { report_add_absent(report, log->node, log->error); }
         if (log->file != NULL &&
-            report_read(report, &(struct report_source){name, log->file, log->node, true}, &err) !=
-                STATUS_OK) {
+            report_read(report, &(struct report_source){name, log->file, log->node, .live = true},
+                        &err) != STATUS_OK) {
             report_add_absent(report, log->node, err.message);
         }
     }

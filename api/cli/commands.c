@@ -77,6 +77,7 @@ const struct commands_noun commands_nouns[] = {
     {"console", "serve a read-only web console"},
     {"report", "explain an incident from node logs"},
     {"logs", "work with node logs"},
+    {"debug", "collect diagnostics for a bug report"},
     {"bench", "measure latency and throughput"},
     {"completion", "generate shell completion scripts"},
     {"man", "generate the man pages"},

@@ -148,6 +148,7 @@ bool commands_stands_alone(const char *noun);
     X(console)               \
     X(report)                \
     X(logs_merge)            \
+    X(debug_bundle)          \
     X(bench)                 \
     X(completion_bash)       \
     X(completion_zsh)        \

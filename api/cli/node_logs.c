@@ -31,13 +31,12 @@ static enum status add_page(struct node_log *self, const Lightcone__V1__NodeLogR
     return st;
 }
 
-static enum status download(struct node_log *self, struct lc_client *client, struct err *err) {
+static enum status download(struct node_log *self, const struct node_target *node,
+                            struct err *err) {
     Lightcone__V1__NodeLogRequest request = LIGHTCONE__V1__NODE_LOG_REQUEST__INIT;
-    const struct lc_admin_call call = {"NodeLog", &request.base, .node = self->node,
-                                       .only_reads = true};
     do {
         ProtobufCMessage *response = NULL;
-        enum status st = lc_admin(client, &call, &response, err);
+        enum status st = node_target_call(node, "NodeLog", &request.base, &response, err);
         if (st == STATUS_NOT_SUPPORTED) {
             return err_set(err, st, "the node runs an older release, which retains no log");
         }
@@ -51,23 +50,23 @@ static enum status download(struct node_log *self, struct lc_client *client, str
     return temp_file_rewind(self->file, err);
 }
 
-void node_log_fetch(struct lc_client *client, uint32_t node, struct node_log *out) {
+void node_log_fetch(const struct node_target *node, struct node_log *out) {
     struct err err = {0};
-    *out = (struct node_log){.node = node};
-    out->status = download(out, client, &err);
+    *out = (struct node_log){.node = node->id};
+    out->status = download(out, node, &err);
     if (out->status == STATUS_OK) { return; }
     drop_file(out);
     (void)snprintf(out->error, sizeof(out->error), "%s", err.message);
 }
 
 struct fetch {
-    struct lc_client *client;
+    const struct node_target *targets;
     struct node_log *items;
 };
 
 static void fetch_one(void *ctx, size_t index) {
     const struct fetch *fetch = ctx;
-    node_log_fetch(fetch->client, fetch->items[index].node, &fetch->items[index]);
+    node_log_fetch(&fetch->targets[index], &fetch->items[index]);
 }
 
 enum cli_exit node_logs_fetch(struct cli *cli, struct session *session, struct node_logs *out) {
@@ -75,17 +74,20 @@ enum cli_exit node_logs_fetch(struct cli *cli, struct session *session, struct n
     Lightcone__V1__NodeListResponse *list = NULL;
     struct err err = {0};
     *out = (struct node_logs){0};
+    struct session_addresses addresses;
+    const enum cli_exit exit = session_addresses(cli, &addresses);
+    if (exit != CLI_OK) { return exit; }
     if (lc_admin_node_list(session->client, 0, &request, &list, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, NULL);
     }
-    out->items = mem_alloc_array(list->n_nodes + 1, sizeof(out->items[0]));
-    for (size_t i = 0; i < list->n_nodes; i++) {
-        if (list->nodes[i]->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_DECOMMISSIONED) {
-            out->items[out->count++].node = list->nodes[i]->id;
-        }
-    }
+    struct node_targets targets = {session->client, &addresses, .timeout_ms = cli->timeout_ms};
+    node_targets_find(&targets, list);
     lightcone__v1__node_list_response__free_unpacked(list, NULL);
-    parallel_for(out->count, fetch_one, &(struct fetch){session->client, out->items});
+    if (targets.is_list_stale) { cli_warn(cli, NODE_TARGETS_STALE); }
+    out->items = mem_alloc_array(targets.count + 1, sizeof(out->items[0]));
+    out->count = targets.count;
+    parallel_for(out->count, fetch_one, &(struct fetch){targets.items, out->items});
+    mem_free(targets.items);
     return CLI_OK;
 }
 

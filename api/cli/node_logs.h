@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_logs.h - downloads the retained logs of running nodes into temporary files.
 // Invariants: a file reaches up to the time of the download, and has no unmarked gap. Nodes are
-//             queried concurrently, so unresponsive ones cost at most one timeout in total.
+//             queried concurrently, so their timeouts do not add up.
 // Ownership:  the files stay open until node_logs_deinit.
 // Thread:     one; node_log_fetch may run on several.
 // See:        docs/how-to/debug-bundle.md; tests/e2e/debug_bundle_test.py
 #pragma once
 
-#include "api/cli/session/session.h"
+#include "api/cli/node_targets.h"
 
 struct node_log {
     uint32_t node;
@@ -18,7 +18,7 @@ struct node_log {
 };
 
 struct node_logs {
-    struct node_log *items;  // ordered by node, without decommissioned nodes
+    struct node_log *items;  // without decommissioned nodes
     size_t count;
 };
 
@@ -28,4 +28,4 @@ NODISCARD enum cli_exit node_logs_fetch(struct cli *cli, struct session *session
 void node_logs_deinit(struct node_logs *self);
 
 // Downloads one node's log. The caller closes the file.
-void node_log_fetch(struct lc_client *client, uint32_t node, struct node_log *out);
+void node_log_fetch(const struct node_target *node, struct node_log *out);

@@ -194,8 +194,9 @@ static uint64_t read_lines(const struct listing *self, const struct segment *fil
         buf_filled(&page->lines, complete_size(page->lines.data, (size_t)size));
     }
     if (fd >= 0) { (void)close(fd); }
-    const bool is_last = page->lines.size == 0 || offset + (uint64_t)size == file->size;
-    return is_last ? file->size : offset + page->lines.size;
+    if (size <= 0 || offset + (uint64_t)size == file->size) { return file->size; }
+    // A power failure can leave a whole page of zeros.
+    return offset + (page->lines.size > 0 ? page->lines.size : (uint64_t)size);
 }
 
 static void read_page(const struct listing *self, uint64_t cursor, struct log_page *page) {

@@ -44,10 +44,21 @@ static bool names_descriptor(const char *path) {
            strstr(path, "/proc/") == path;
 }
 
+static int open_unfinished(struct output *self) {
+    (void)snprintf(unfinished, sizeof(unfinished), "%s.part-XXXXXX", self->target);
+    const int fd = mkostemp(unfinished, O_CLOEXEC);
+    if (fd < 0) { return errno; }
+    self->file = fdopen(fd, "w");
+    if (self->file == NULL) { FATAL("out of memory opening a stream"); }
+    catch_signals(self);
+    return 0;
+}
+
 int output_open(struct output *self, const char *path) {
     struct stat old;
     const bool exists = stat(path, &old) == 0;
     self->target[0] = '\0';
+    self->exclusive = false;
     if (path[0] == '\0' || (exists && (!S_ISREG(old.st_mode) || names_descriptor(path)))) {
         self->file = fopen(path, "we");
         return self->file != NULL ? 0 : errno;
@@ -56,25 +67,37 @@ int output_open(struct output *self, const char *path) {
     if (exists && (access(path, W_OK) != 0 || realpath(path, self->target) == NULL)) {
         return errno;
     }
-    (void)snprintf(unfinished, sizeof(unfinished), "%s.part-XXXXXX", self->target);
-    const int fd = mkostemp(unfinished, O_CLOEXEC);
-    if (fd < 0) { return errno; }
-    if (exists) {
-        (void)!fchown(fd, old.st_uid, old.st_gid);
-        (void)fchmod(fd, old.st_mode & 0777);
+    const int error = open_unfinished(self);
+    if (error == 0 && exists) {
+        (void)!fchown(fileno(self->file), old.st_uid, old.st_gid);
+        (void)fchmod(fileno(self->file), old.st_mode & 0777);
     }
-    self->file = fdopen(fd, "w");
-    if (self->file == NULL) { FATAL("out of memory opening a stream"); }
-    catch_signals(self);
-    return 0;
+    return error;
+}
+
+int output_create(struct output *self, const char *path) {
+    struct stat old;
+    if (lstat(path, &old) == 0) { return EEXIST; }
+    if (errno != ENOENT || path[0] == '\0') { return errno; }
+    (void)snprintf(self->target, sizeof(self->target), "%s", path);
+    self->exclusive = true;
+    return open_unfinished(self);
+}
+
+static bool publish(const struct output *self) {
+    if (!self->exclusive) { return rename(unfinished, self->target) == 0; }
+    if (renameat2(AT_FDCWD, unfinished, AT_FDCWD, self->target, RENAME_NOREPLACE) == 0) {
+        return true;
+    }
+    // NFS does not support the flag.
+    return errno == EINVAL && link(unfinished, self->target) == 0 && unlink(unfinished) == 0;
 }
 
 int output_close(struct output *self, bool keep) {
     if (self->target[0] == '\0') { return fclose(self->file) == 0 ? 0 : errno; }
     int error = keep && (fflush(self->file) != 0 || fsync(fileno(self->file)) != 0) ? errno : 0;
     if (fclose(self->file) != 0 && error == 0) { error = errno; }
-    if (keep && error == 0 &&
-        (rename(unfinished, self->target) != 0 || !output_sync_folder(self->target))) {
+    if (keep && error == 0 && (!publish(self) || !output_sync_folder(self->target))) {
         error = errno;
     }
     if (!keep || error != 0) { (void)unlink(unfinished); }

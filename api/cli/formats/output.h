@@ -17,12 +17,15 @@ enum { OUTPUT_SIGNAL_COUNT = 3 };
 struct output {
     FILE *file;
     char target[PATH_MAX];                         // private: empty = written directly
+    bool exclusive;                                // private
     struct sigaction before[OUTPUT_SIGNAL_COUNT];  // private
 };
 
 // Both return 0 or an errno. Without `keep`, the target stays as it was.
 int output_open(struct output *self, const char *path);
 int output_close(struct output *self, bool keep);
+// Like output_open, but this call or output_close returns EEXIST instead of replacing anything.
+int output_create(struct output *self, const char *path);
 
 // Makes the name of a file durable, if its file system can sync a directory.
 bool output_sync_folder(const char *path);

@@ -16,12 +16,18 @@
 #include <stdio.h>
 
 struct report;
+struct report_line;
 
 struct report_source {
     const char *name;
     FILE *file;
     uint32_t node;  // 0 = take it from the lines
     bool live;      // just fetched from the running node, so it is complete up to now
+    // Optional: rewrites each line before the report sees it, or drops it by returning false.
+    // `origin` tells the writers of a combined log apart.
+    bool (*filter)(void *ctx, uint64_t origin, struct report_line *line);
+    void *filter_ctx;
+    bool *out_damaged;  // optional: whether reading stopped before the end of the file
 };
 
 // Times are microseconds since 1970; 0 = as far as the logs go.

@@ -149,7 +149,10 @@ static bool add_text(struct reader *self, struct slice text, uint64_t key) {
     if (line.prefix.size > 0 && line.prefix.data[line.prefix.size - 1] == '"') { return false; }
     self->parsed++;
     if (slice_equal(line.level, SLICE_LITERAL("debug"))) { return true; }
-    add_line(self, find_channel(self, key ^ key_of(line.prefix)), &line);
+    const struct report_source *source = self->source;
+    key ^= key_of(line.prefix);
+    if (source->filter != NULL && !source->filter(source->filter_ctx, key, &line)) { return true; }
+    add_line(self, find_channel(self, key), &line);
     return true;
 }
 
@@ -240,6 +243,7 @@ enum status report_read(struct report *self, const struct report_source *source,
         if (reader.parsed == 0) { st = input_status(&input, err); }
     }
     if (st != STATUS_OK) { err_wrap(err, "%.150s", source->name); }
+    if (source->out_damaged != NULL) { *source->out_damaged = input.failure.status != STATUS_OK; }
     input_deinit(&input);
     return st;
 }

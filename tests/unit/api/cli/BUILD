@@ -3,6 +3,16 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 
 package(default_visibility = ["//tests/mutants:__pkg__"])
 
+lightcone_cc_test(
+    name = "bundle_redact_test",
+    srcs = ["bundle_redact_test.c"],
+    deps = [
+        "//api/cli/base",
+        "//api/cli/bundle:redact",
+        "//api/proto:lightcone",
+    ],
+)
+
 [lightcone_cc_test(
     name = name,
     srcs = [name + ".c"],

@@ -19,7 +19,8 @@
 
 #include <cmocka.h>
 
-enum { LINE_SIZE = 100, MIB = 1 << 20 };
+#define LINE_SIZE UINT64_C(100)
+#define MIB       (UINT64_C(1) << 20)
 static const uint64_t PATIENT_NS = UINT64_C(60000000000);
 static const char FIRST_FILE[] = LOG_FILES_DIR "/0000000000000000.log";
 
@@ -158,7 +159,7 @@ static void test_a_torn_line_is_dropped(void **state) {
     const size_t sizes[] = {1, LINE_SIZE - 1, LINE_SIZE + 1, 3 * LINE_SIZE - 1, 20000};
     append(&files, 0, 3);
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-        const unsigned complete = sizes[i] < 3 * LINE_SIZE ? (unsigned)sizes[i] / LINE_SIZE : 3;
+        const unsigned complete = sizes[i] < 3 * LINE_SIZE ? (unsigned)(sizes[i] / LINE_SIZE) : 3;
         assert_int_equal(truncate(FIRST_FILE, (off_t)sizes[i]), 0);
         expect_files(&files, 0, complete);
         append(&files, complete, 4);

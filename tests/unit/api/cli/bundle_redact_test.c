@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a debug bundle keeps of log lines, metrics and settings, including fields that no node
+// writes yet.
+#include "api/cli/base/text.h"
+#include "api/cli/bundle/redact.h"
+#include "api/proto/lightcone.pb-c.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define STAMP "ts=2026-11-20T12:00:00.123456Z hlc=7 "
+#define HEAD  STAMP "level=warn event="
+
+// NULL expects the line to be dropped.
+static void expect(const char *line, const char *expected) {
+    struct buf out;
+    buf_init(&out, TEXT_BUF_MAX);
+    assert_int_equal(redact_log_line(slice_from_string(line), &out), expected != NULL);
+    if (expected != NULL) {
+        assert_string_equal(text_string(&out), expected);
+        assert_true(redact_log_line(slice_from_string(expected), &out));
+        assert_string_equal(text_string(&out), expected);
+    }
+    buf_deinit(&out);
+}
+
+static void test_listed_fields_are_kept(void **state) {
+    (void)state;
+    const char *const lines[] = {
+        HEAD "rpc.slow method=Commit keyspace=shop@eu ms=12 status=OK waited=lock lock_ms=9 txn=0a",
+        HEAD "node.skew.changed node=1 from=ok to=quarantined why=\"5 ms ahead\" skew_ms=-200",
+        HEAD "transport.connected peer=2 remote=[::1]:1 direction=in truncated=true",
+        "ts=2026-11-20T12:00:00.123456Z level=info event=node.ready",
+    };
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+        expect(lines[i], lines[i]);
+    }
+}
+
+static void test_other_fields_are_redacted(void **state) {
+    (void)state;
+    expect(HEAD "rpc.slow key=4111 shard=x", HEAD "rpc.slow key=" REDACTED " shard=" REDACTED);
+    expect(HEAD "future.event reason=word n_ms=1", HEAD "future.event reason=" REDACTED " n_ms=1");
+    expect(HEAD "shard.unsafe_recovery by=42 reason=\"a\\\" shard=7 \\\\\" last=3",
+           HEAD "shard.unsafe_recovery by=" REDACTED " reason=" REDACTED " last=3");
+    expect(HEAD "node.address peer=ann:pw@host:1 rpc=s3://pw reason=lc_12_ab",
+           HEAD "node.address peer=" REDACTED " rpc=" REDACTED " reason=" REDACTED);
+}
+
+static void test_a_fatal_error_keeps_its_location_and_cause(void **state) {
+    (void)state;
+    expect(HEAD "node.fatal why=\"FATAL at a/b.c:12: key x: No space left on device\"",
+           HEAD "node.fatal why=\"FATAL at a/b.c:12: " REDACTED ": No space left on device\"");
+    expect(HEAD "node.fatal why=\"/home/ann: key x\"", HEAD "node.fatal why=\"" REDACTED "\"");
+}
+
+static void test_other_lines_are_dropped(void **state) {
+    (void)state;
+    expect("", NULL);
+    expect("password=x", NULL);
+    expect(HEAD "audit.admin node=1", NULL);
+    expect(STAMP "level=debug event=raft.election.ended", NULL);
+    expect(HEAD "node.ready and free text", NULL);
+    expect(HEAD "node.skew.changed why=\"\x1b\"", NULL);
+}
+
+static void test_lines_that_ran_together_leak_nothing(void **state) {
+    (void)state;
+    static const char first[] =
+        HEAD "transport.disconnected peer=2 reason=\"end of file\" status=IO";
+    static const char second[] = HEAD "shard.unsafe_recovery reason=secret by=\" secret\"";
+    struct buf line;
+    struct buf out;
+    buf_init(&line, TEXT_BUF_MAX);
+    buf_init(&out, TEXT_BUF_MAX);
+    for (size_t i = 0; i < sizeof(first); i++) {
+        for (size_t k = 0; k < sizeof(second); k++) {
+            buf_reset(&line);
+            text_add(&line, slice_make(first, i));
+            text_add(&line, slice_make(second, k));
+            if (redact_log_line(buf_slice(&line), &out)) {
+                assert_null(strstr(text_string(&out), "secret"));
+            }
+        }
+    }
+    buf_deinit(&line);
+    buf_deinit(&out);
+}
+
+static void test_series_with_unknown_labels_are_dropped(void **state) {
+    (void)state;
+    struct buf out;
+    buf_init(&out, TEXT_BUF_MAX);
+    assert_int_equal(
+        redact_metrics("# HELP a b\na 1\nb{le=\"1\",key=\"k\"} 2\nc{le=\"1\"} 3\n", &out), 1);
+    assert_string_equal(text_string(&out), "# HELP a b\na 1\nc{le=\"1\"} 3\n");
+    buf_deinit(&out);
+}
+
+static void test_unknown_settings_are_redacted(void **state) {
+    (void)state;
+    const char *const cases[][3] = {
+        {"tls.password", "1234", REDACTED}, {"join", "a:1,ann:pw@b:2", REDACTED},
+        {"join", "a:1,b:2", "a:1,b:2"},     {"future_ms", "5", "5"},
+        {"future_ms", "word", REDACTED},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        json_t *value = redact_setting(cases[i][0], cases[i][1]);
+        assert_string_equal(json_string_value(value), cases[i][2]);
+        json_decref(value);
+    }
+}
+
+static void test_an_unlisted_message_keeps_only_numbers(void **state) {
+    (void)state;
+    Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
+    pin.id = UINT64_MAX;
+    pin.owner = (char *)"ann";
+    json_t *json = redact_message(&pin.base);
+    assert_string_equal(json_string_value(json_object_get(json, "id")), "18446744073709551615");
+    assert_string_equal(json_string_value(json_object_get(json, "owner")), REDACTED);
+    json_decref(json);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_listed_fields_are_kept),
+        cmocka_unit_test(test_other_fields_are_redacted),
+        cmocka_unit_test(test_a_fatal_error_keeps_its_location_and_cause),
+        cmocka_unit_test(test_other_lines_are_dropped),
+        cmocka_unit_test(test_lines_that_ran_together_leak_nothing),
+        cmocka_unit_test(test_series_with_unknown_labels_are_dropped),
+        cmocka_unit_test(test_unknown_settings_are_redacted),
+        cmocka_unit_test(test_an_unlisted_message_keeps_only_numbers),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
