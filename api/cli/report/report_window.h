@@ -17,10 +17,10 @@ struct report_window {
 #define REPORT_WINDOW_OPTIONS                                                   \
     {.name = "from",                                                            \
      .kind = ARGS_TEXT,                                                         \
-     .placeholder = "TIME",                                                     \
+     .placeholder = "TIMESTAMP",                                                \
      .help = "start at this time, such as -8h (default: the oldest log line)"}, \
     {                                                                           \
-        .name = "to", .kind = ARGS_TEXT, .placeholder = "TIME",                 \
+        .name = "to", .kind = ARGS_TEXT, .placeholder = "TIMESTAMP",            \
         .help = "end at this time (default: the newest log line)"               \
     }
 
