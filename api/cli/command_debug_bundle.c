@@ -14,14 +14,18 @@ struct saved_logs {
 static enum status add_saved_log(void *logs, const struct report_source *source, struct err *err) {
     struct saved_logs *self = logs;
     char name[ARCHIVE_NAME_SIZE];
-    (void)err;
     (void)snprintf(name, sizeof(name), "saved/%04zu.log", ++self->count);
     bundle_add_log(self->bundle, name, source);
-    return STATUS_OK;
+    *err = self->bundle->err;
+    return err->status;
 }
 
 static enum cli_exit add_cluster(struct cli *cli, struct bundle *bundle) {
     if (args_flag(&cli->args, "offline")) {
+        if (bundle->event_count == 0) {
+            return cli_fail_text(cli, STATUS_INVALID_ARGUMENT,
+                                 "the input contains no Lightcone log lines", NULL);
+        }
         bundle_add_missing(bundle, "cluster", "--offline was given", NULL);
         return CLI_OK;
     }
@@ -29,7 +33,7 @@ static enum cli_exit add_cluster(struct cli *cli, struct bundle *bundle) {
     struct err err = {0};
     const enum cli_exit exit = session_addresses(cli, &addresses);
     if (exit != CLI_OK || debug_collect(bundle, &addresses, &err) == STATUS_OK) { return exit; }
-    if (cli->args.operand_count == 0) {
+    if (bundle->event_count == 0) {
         return cli_fail_err(cli, &err,
                             "to bundle saved logs: lightcone debug bundle DATA_DIR/events");
     }

@@ -26,14 +26,10 @@ static enum status read_source(void *report, const struct report_source *source,
     return report_read(report, source, err);
 }
 
-static enum cli_exit read_cluster(struct cli *cli, struct report *report) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    struct node_logs logs = {0};
-    exit = node_logs_fetch(cli, &session, &logs);
-    session_close(&session);
-    for (size_t i = 0; i < logs.count && exit == CLI_OK; i++) {
+static void read_nodes(const struct node_targets *targets, struct report *report) {
+    struct node_logs logs;
+    node_logs_fetch(targets, &logs);
+    for (size_t i = 0; i < logs.count; i++) {
         const struct node_log *log = &logs.items[i];
         char name[32];
         (void)snprintf(name, sizeof(name), "the log of node %u", log->node);
@@ -46,6 +42,23 @@ static enum cli_exit read_cluster(struct cli *cli, struct report *report) {
         }
     }
     node_logs_deinit(&logs);
+}
+
+static enum cli_exit read_cluster(struct cli *cli, struct report *report) {
+    struct session_addresses addresses;
+    enum cli_exit exit = session_addresses(cli, &addresses);
+    if (exit != CLI_OK) { return exit; }
+    struct node_targets targets = {&addresses, .timeout_ms = cli->timeout_ms};
+    struct err err = {0};
+    if (node_targets_open(&targets, &err) == STATUS_OK || targets.count > 0) {
+        if (targets.is_list_stale) { cli_warn(cli, NODE_TARGETS_STALE); }
+        read_nodes(&targets, report);
+    } else if (cli->args.operand_count > 0) {
+        cli_warn(cli, "using only the saved logs: %s", err.message);
+    } else {
+        exit = cli_fail_err(cli, &err, "to use saved logs: lightcone report DATA_DIR...");
+    }
+    node_targets_close(&targets);
     return exit;
 }
 
@@ -83,7 +96,7 @@ static enum cli_exit print(struct cli *cli, json_t *result, const char *html) {
         json_integer_value(json_object_get(json_object_get(result, "totals"), "lines")) == 0) {
         return cli_fail_text(cli, STATUS_INVALID_ARGUMENT,
                              "the input contains no Lightcone log lines",
-                             "pass the standard error output of lightconed");
+                             "pass the output of lightconed, or its data directory");
     }
     if (html != NULL && strcmp(html, "-") == 0) {
         const enum status st = report_write_html(result, cli->out);

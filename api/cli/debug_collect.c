@@ -225,11 +225,10 @@ static void add_shards(struct bundle *bundle, struct lc_client *client) {
     }
 }
 
-static void add_cluster(struct bundle *bundle, const struct node_targets *targets,
-                        const ProtobufCMessage *nodes) {
+static void add_cluster(struct bundle *bundle, const struct node_targets *targets) {
     const struct node_target any_node = {.owner = targets};
     if (targets->is_list_stale) { bundle_add_missing(bundle, "cluster", NODE_TARGETS_STALE, NULL); }
-    add_message(bundle, "cluster/nodes.json", nodes);
+    add_message(bundle, "cluster/nodes.json", targets->list);
     for (size_t i = 0; i < CLUSTER_QUERY_COUNT; i++) {
         take_result(bundle, "cluster", &CLUSTER_QUERIES[i], ask(&any_node, &CLUSTER_QUERIES[i]));
     }
@@ -239,25 +238,15 @@ static void add_cluster(struct bundle *bundle, const struct node_targets *target
 // Unlike session_open, this reports nothing, since saved logs can still make a bundle.
 enum status debug_collect(struct bundle *bundle, const struct session_addresses *addresses,
                           struct err *err) {
-    const uint32_t timeout_ms = bundle->cli->timeout_ms;
-    const struct lc_admin_call call = {"NodeList", &NO_FIELDS.base, .timeout_ms = timeout_ms};
-    const struct lc_config config = {
-        .addresses = addresses->items, .address_count = addresses->count, .timeout_ms = timeout_ms};
-    ProtobufCMessage *nodes = NULL;
-    struct lc_client *client = NULL;
-    enum status st = session_try(addresses, &call, &nodes, err);
-    if (st == STATUS_OK) { st = lc_connect_tls(&config, addresses->certs, NULL, &client, err); }
-    struct node_targets targets = {client, addresses, .timeout_ms = timeout_ms};
-    node_targets_find(&targets, st == STATUS_OK ? (const void *)nodes : NULL);
+    struct node_targets targets = {addresses, .timeout_ms = bundle->cli->timeout_ms};
+    enum status st = node_targets_open(&targets, err);
     if (st == STATUS_OK) {
-        add_cluster(bundle, &targets, nodes);
+        add_cluster(bundle, &targets);
     } else if (targets.count > 0) {
         add_failure(bundle, "cluster", err);
         st = STATUS_OK;
     }
     add_nodes(bundle, &targets);
-    mem_free(targets.items);
-    if (client != NULL) { lc_close(client); }
-    protobuf_c_message_free_unpacked(nodes, NULL);
+    node_targets_close(&targets);
     return st;
 }

@@ -69,26 +69,10 @@ static void fetch_one(void *ctx, size_t index) {
     node_log_fetch(&fetch->targets[index], &fetch->items[index]);
 }
 
-enum cli_exit node_logs_fetch(struct cli *cli, struct session *session, struct node_logs *out) {
-    const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    Lightcone__V1__NodeListResponse *list = NULL;
-    struct err err = {0};
-    *out = (struct node_logs){0};
-    struct session_addresses addresses;
-    const enum cli_exit exit = session_addresses(cli, &addresses);
-    if (exit != CLI_OK) { return exit; }
-    if (lc_admin_node_list(session->client, 0, &request, &list, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, NULL);
-    }
-    struct node_targets targets = {session->client, &addresses, .timeout_ms = cli->timeout_ms};
-    node_targets_find(&targets, list);
-    lightcone__v1__node_list_response__free_unpacked(list, NULL);
-    if (targets.is_list_stale) { cli_warn(cli, NODE_TARGETS_STALE); }
-    out->items = mem_alloc_array(targets.count + 1, sizeof(out->items[0]));
-    out->count = targets.count;
-    parallel_for(out->count, fetch_one, &(struct fetch){targets.items, out->items});
-    mem_free(targets.items);
-    return CLI_OK;
+void node_logs_fetch(const struct node_targets *targets, struct node_logs *out) {
+    out->items = mem_alloc_array(targets->count + 1, sizeof(out->items[0]));
+    out->count = targets->count;
+    parallel_for(out->count, fetch_one, &(struct fetch){targets->items, out->items});
 }
 
 void node_logs_deinit(struct node_logs *self) {

@@ -22,9 +22,7 @@ struct node_logs {
     size_t count;
 };
 
-// Fails, and reports why, only if the nodes cannot be listed.
-NODISCARD enum cli_exit node_logs_fetch(struct cli *cli, struct session *session,
-                                        struct node_logs *out);
+void node_logs_fetch(const struct node_targets *targets, struct node_logs *out);
 void node_logs_deinit(struct node_logs *self);
 
 // Downloads one node's log. The caller closes the file.

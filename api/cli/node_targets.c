@@ -48,7 +48,7 @@ static bool has_target(const struct node_targets *self, uint32_t id) {
     return false;
 }
 
-void node_targets_find(struct node_targets *self, const Lightcone__V1__NodeListResponse *list) {
+static void find_targets(struct node_targets *self, const Lightcone__V1__NodeListResponse *list) {
     const size_t listed = list != NULL ? list->n_nodes : 0;
     self->items = mem_alloc_array(listed + LC_ADDRESSES_MAX, sizeof(*self->items));
     self->count = 0;
@@ -70,4 +70,25 @@ void node_targets_find(struct node_targets *self, const Lightcone__V1__NodeListR
         }
         protobuf_c_message_free_unpacked(probes.responses[i], NULL);
     }
+}
+
+enum status node_targets_open(struct node_targets *self, struct err *err) {
+    const struct session_addresses *addresses = self->addresses;
+    const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
+    const struct lc_admin_call call = {"NodeList", &request.base, .timeout_ms = self->timeout_ms};
+    const struct lc_config config = {.addresses = addresses->items,
+                                     .address_count = addresses->count,
+                                     .timeout_ms = self->timeout_ms};
+    enum status st = session_try(addresses, &call, &self->list, err);
+    if (st == STATUS_OK) {
+        st = lc_connect_tls(&config, addresses->certs, NULL, &self->client, err);
+    }
+    find_targets(self, st == STATUS_OK ? (const void *)self->list : NULL);
+    return st;
+}
+
+void node_targets_close(struct node_targets *self) {
+    mem_free(self->items);
+    if (self->client != NULL) { lc_close(self->client); }
+    protobuf_c_message_free_unpacked(self->list, NULL);
 }

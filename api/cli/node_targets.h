@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_targets.h - the nodes to ask for diagnostics: those in the catalog, and those at --address.
 // Invariants: each node appears once, and decommissioned nodes are omitted.
-// Ownership:  the caller frees `items` with mem_free; the client and the addresses are borrowed.
+// Ownership:  owns the client and the targets; borrows the addresses.
 // Thread:     one; node_target_call may run on several.
 // See:        api/cli/README.md; tests/e2e/debug_bundle_test.py
 #pragma once
@@ -16,10 +16,11 @@ struct node_target {
 
 struct node_targets {
     // Set by the caller.
-    struct lc_client *client;  // NULL without a list
     const struct session_addresses *addresses;
     uint32_t timeout_ms;
-    // Set by node_targets_find.
+    // Read-only.
+    struct lc_client *client;
+    ProtobufCMessage *list;  // a NodeListResponse
     struct node_target *items;
     size_t count;
     bool is_list_stale;  // more nodes may exist
@@ -28,8 +29,10 @@ struct node_targets {
 #define NODE_TARGETS_STALE \
     "the node's copy of the catalog is out of date; list every node in --address"
 
-// `list` is NULL if no node could supply it. Only then may a target have ID 0.
-void node_targets_find(struct node_targets *self, const Lightcone__V1__NodeListResponse *list);
+// Finds the catalog's nodes, except decommissioned ones, and any others at the given addresses.
+// Fails if there is no catalog to read, but may still find some. Close it in either case.
+NODISCARD enum status node_targets_open(struct node_targets *self, struct err *err);
+void node_targets_close(struct node_targets *self);
 // Makes a read-only Admin call.
 NODISCARD enum status node_target_call(const struct node_target *self, const char *method,
                                        const ProtobufCMessage *request,

@@ -92,6 +92,7 @@ class FilesTest(unittest.TestCase):
     def test_a_failure_leaves_no_file(self) -> None:
         self.fails(self.start(), 1, "cannot be reached")
         self.fails(self.start("--offline"), 2, "requires log files")
+        self.fails(self.start("--offline", "/dev/null"), 1, "no Lightcone log lines")
         self.fails(self.start("--from", "soon"), 2, "--from")
         self.fails(self.start("--offline", self.folder / "typo"), 1, "No such file")
         self.fails(self.start("--offline", self.log, env={**os.environ, "TMPDIR": str(self.folder / "none")}), 1, "TMPDIR")
@@ -111,6 +112,19 @@ class FilesTest(unittest.TestCase):
         self.output.unlink()
         self.output.symlink_to("elsewhere")
         self.fails(self.start("--offline", self.log), 1, "already exists", "out")
+
+    def test_from_a_data_directory_to_a_report(self) -> None:
+        def run(*arguments: str) -> str:
+            return subprocess.run([LIGHTCONE, "--address", self.nowhere, *arguments], cwd=self.folder, capture_output=True, text=True, check=True).stdout
+        (self.folder / "data/events").mkdir(parents=True)
+        (self.folder / "data/identity").write_text("not a log")
+        self.log.rename(self.folder / "data/events/0.log")
+        names = [run("debug", "bundle", "--offline", "data").strip() for _ in range(3)]
+        self.assertEqual(len(set(names)), 3)
+        subprocess.run(["tar", "-xzf", names[0]], cwd=self.folder, check=True)
+        for arguments in ["data/"], [names[0].removesuffix(".tar.gz")], ["--live", "data"]:
+            report = json.loads(run("report", "--format", "json", *arguments))
+            self.assertEqual((report["totals"]["lines"], report["notes"]), (1, []))
 
     def test_json_output(self) -> None:
         result = json.loads(self.start("--format", "json", self.log).communicate(timeout=60)[0])

@@ -11,6 +11,8 @@
 #include "dataplane/base/release.h"
 #include "dataplane/base/system_time.h"
 
+#include <unistd.h>
+
 enum { ORIGINS_MAX = 1024 };
 
 static void set_time(json_t *object, const char *name, uint64_t us) {
@@ -26,6 +28,10 @@ enum status bundle_open(struct bundle *self, const char *path, struct err *err) 
                    "lightcone-debug-%04u%02u%02uT%02u%02u%02uZ", now.year, now.month, now.day,
                    now.hour, now.minute, now.second);
     (void)snprintf(self->default_path, sizeof(self->default_path), "%s.tar.gz", archive->directory);
+    for (unsigned i = 2; access(self->default_path, F_OK) == 0; i++) {
+        (void)snprintf(self->default_path, sizeof(self->default_path), "%s-%u.tar.gz",
+                       archive->directory, i);
+    }
     archive->path = path != NULL ? path : self->default_path;
     archive->modified_s = now_us / 1000000;
     const enum status st = archive_open(archive, err);
@@ -157,6 +163,7 @@ void bundle_add_log(struct bundle *self, const char *name, const struct report_s
                       err.status != STATUS_OK ? err.message : why);
         bundle_add_missing(self, name, why, err.message);
     }
+    self->event_count += copy.event_count;
     json_t *entry = take_temp(self, name, copy.file);
     cli_json_u64(entry, "lines", copy.line_count);
     if (log->node != 0) { cli_json_u64(entry, "node", log->node); }

@@ -19,10 +19,11 @@ struct bundle {
     // Read-only.
     struct archive archive;
     struct report *report;
+    uint64_t event_count;  // in all logs
+    struct err err;        // the first failure on this machine
     // Private.
-    char default_path[ARCHIVE_NAME_SIZE + sizeof(".tar.gz")];
+    char default_path[ARCHIVE_NAME_SIZE + sizeof("-4294967295.tar.gz")];
     json_t *manifest;
-    struct err err;  // the first failure on this machine
 };
 
 // Without a path, the file is named after the current time.

@@ -2,7 +2,9 @@
 #include "api/cli/report/report_files.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <fts.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -32,7 +34,27 @@ static int by_name(const FTSENT **a, const FTSENT **b) {
     return strcmp((*a)->fts_name, (*b)->fts_name);
 }
 
+static bool contains(const char *directory, const char *name) {
+    char path[PATH_MAX];
+    return snprintf(path, sizeof(path), "%s/%s", directory, name) < PATH_MAX &&
+           access(path, F_OK) == 0;
+}
+
+// Returns a pattern for the logs of a data directory or an extracted bundle, and otherwise NULL.
+static const char *pattern_for(const char *directory) {
+    if (contains(directory, "identity")) { return "events/*.log"; }
+    return contains(directory, "manifest.json") && contains(directory, "report.json") ? "*/*.log"
+                                                                                      : NULL;
+}
+
+static bool is_log(const FTSENT *entry, const char *root, const char *pattern) {
+    const char *below = entry->fts_path + strlen(root);
+    return entry->fts_info == FTS_F &&
+           (pattern == NULL || fnmatch(pattern, below + (below[0] == '/'), 0) == 0);
+}
+
 static enum status visit_path(struct visitor *self, char *path) {
+    const char *pattern = pattern_for(path);
     FTS *tree = fts_open((char *[]){path, NULL}, FTS_LOGICAL | FTS_NOCHDIR, by_name);
     if (tree == NULL) {
         return err_set(&self->err, STATUS_IO, "%.150s: %s", path, strerror(errno));
@@ -41,8 +63,8 @@ static enum status visit_path(struct visitor *self, char *path) {
     for (FTSENT *entry = NULL; st == STATUS_OK && (entry = fts_read(tree)) != NULL;) {
         const bool named = entry->fts_level == FTS_ROOTLEVEL;
         if (entry->fts_info == FTS_D || entry->fts_info == FTS_DP) {
-            if (!named) { (void)fts_set(tree, entry, FTS_SKIP); }
-        } else if (named || entry->fts_info == FTS_F) {
+            if (!named && pattern == NULL) { (void)fts_set(tree, entry, FTS_SKIP); }
+        } else if (named || is_log(entry, path, pattern)) {
             st = visit_file(self, entry->fts_path);
         }
     }

@@ -13,6 +13,6 @@ enum { REPORT_FILES_MAX = 10000 };
 
 typedef enum status (*report_files_fn)(void *ctx, const struct report_source *source,
                                        struct err *err);
-// An operand is a file, a directory of files or "-", with an optional "NODE=" before it. Reports
+// An operand is a file, a directory or "-", with an optional "NODE=" before it. Reports
 // the first error.
 NODISCARD enum cli_exit report_files_each(struct cli *cli, void *ctx, report_files_fn visit);
