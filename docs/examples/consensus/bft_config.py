@@ -63,6 +63,8 @@ def call(options: argparse.Namespace) -> str | None:
 
 def report(command: str, result: str | None) -> int:
     match command, result:
+        case "get", None:
+            return fail(EXIT_UNKNOWN, "timed out waiting for f + 1 matching replies")
         case _, None:
             return fail(EXIT_UNKNOWN, "timed out waiting for f + 1 matching replies; a write may still take effect")
         case "get", "":

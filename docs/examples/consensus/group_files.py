@@ -42,6 +42,8 @@ def create_group(directory: pathlib.Path, f: int, first_port: int) -> None:
 
 def load_group(directory: pathlib.Path) -> tuple[Group, list[int]]:
     """Returns the group and its replicas' ports."""
+    if not (directory / "group.json").exists():
+        raise ValueError(f"{directory}/group.json does not exist; run `init` first")
     match json.loads((directory / "group.json").read_text()):
         case {"f": int(f), "ports": list(ports), "keys": list(keys)} if 1 < 3 * f + 1 == len(ports) < len(keys):
             return Group(f, keys), ports
