@@ -12,7 +12,7 @@ static const struct fault {
     const char *label;
     const char *predicate;
 } faults[SIM_SPAN_FAULT_COUNT] = {
-    [SIM_SPAN_DOWN] = {"down", "down", "is down, and may lose unsynced writes"},
+    [SIM_SPAN_DOWN] = {"down", "down", "has crashed, and may lose unsynced writes"},
     [SIM_SPAN_PAUSED] = {"frozen", "paused", "is paused while its clocks keep running"},
     [SIM_SPAN_SLOW_DISK] = {"disk", "slow disk", "has slow disk syncs"},
     [SIM_SPAN_HUNG_SYNC] = {"disk", "sync hangs", "waits for a stalled disk sync"},
@@ -45,6 +45,14 @@ static const struct event {
     {"log_rot", "disk", "log corrupted", false},
     {"wipe", "disk", "disk wiped", false},
     {"broken for good", "nemesis", "lasting node failure", false},
+    {"old format", "nemesis", "Raft state rewritten in an older format", false},
+    {"orphan", "nemesis", "partition with a quick restart", false},
+    {"outage", "nemesis", "long cluster outage", false},
+    {"rolling", "nemesis", "rolling restart", false},
+    {"storm curses", "nemesis", "transaction outcome withheld", false},
+    {"storm holds", "nemesis", "message delayed", false},
+    {"storm wakes", "nemesis", "paused leader resumed", false},
+    {"storm transfers", "operation", "transfer leadership", false},
     {"cancel", "operation", "cancel move", true},
     {"gets the new program", "operation", "install new release", false},
     {"joined", "operation", "rejoin", false},

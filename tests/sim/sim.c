@@ -280,6 +280,32 @@ static int run_all(const struct options *options) {
     return totals.failed == 0 ? 0 : 1;
 }
 
+static bool reject(const char *option, const char *why) {
+    (void)fprintf(stderr, "sim: %s: %s; see --help and tests/sim/README.md\n", option, why);
+    return false;
+}
+
+static bool parse_options(poptContext context, struct options *options) {
+    const int code = poptGetNextOpt(context);
+    if (code != -1) { return reject(poptBadOption(context, 0), poptStrerror(code)); }
+    if (poptPeekArg(context) != NULL) { return reject(poptPeekArg(context), "not an option"); }
+    if (options->seed < 0) { return reject("--seed", "must not be negative"); }
+    if (options->jobs < 1 || options->jobs > JOBS_MAX) { return reject("--jobs", "out of range"); }
+    if (options->faults != NULL && !parse_faults(options->faults, &options->fault_mask)) {
+        return reject("--faults", "unknown fault");
+    }
+    if (options->mutant != NULL && !parse_mutant(options->mutant, &options->mutant_kind)) {
+        return reject("--mutant", "not a mutant of this build");
+    }
+    if (options->plan != NULL && !sim_plan_find(options->plan, &options->plan_id)) {
+        return reject("--plan", "unknown plan");
+    }
+    if (options->html_until_ms < 0 || (options->html_until_ms > 0 && options->html == NULL)) {
+        return reject("--html-until", "needs --html and a positive time");
+    }
+    return true;
+}
+
 int main(int argc, const char **argv) {
     struct options options = {
         .seed = 1, .jobs = 1, .plan_id = SIM_PLAN_CURRENT, .fault_mask = SIM_FAULTS_ALL};
@@ -297,9 +323,9 @@ int main(int argc, const char **argv) {
          "omit later messages from the page", "MS"},
         {"verbose", 'v', POPT_ARG_NONE, &options.verbose, 0, "print every seed", NULL},
         {"once", '1', POPT_ARG_NONE, &options.once, 0, "do not run twice to compare", NULL},
-        {"ordinary", 'o', POPT_ARG_NONE, &options.ordinary, 0, "the load that speed is told of",
+        {"ordinary", 'o', POPT_ARG_NONE, &options.ordinary, 0, "use the standard benchmark load",
          NULL},
-        {"shrink", 0, POPT_ARG_NONE, &options.shrink, 0, "thin out what fails", NULL},
+        {"shrink", 0, POPT_ARG_NONE, &options.shrink, 0, "minimize a failure", NULL},
         {"clients", 'c', POPT_ARG_INT, &options.clients, 0, "at most so many clients", "N"},
         {"fault-max", 0, POPT_ARG_INT, &options.fault_max, 0, "begin at most so many faults", "N"},
         {"fault-ms", 0, POPT_ARG_INT, &options.fault_ms, 0, "at most so long with faults", "MS"},
@@ -307,20 +333,7 @@ int main(int argc, const char **argv) {
         {"mutant", 'M', POPT_ARG_STRING, &options.mutant, 0, "with a seeded bug", "NAME"},
         POPT_AUTOHELP POPT_TABLEEND};
     poptContext context = poptGetContext("sim", argc, argv, table, 0);
-    int code = poptGetNextOpt(context);
-    bool good = code == -1 && poptPeekArg(context) == NULL && options.seed >= 0;
-    good = good && (options.faults == NULL || parse_faults(options.faults, &options.fault_mask));
-    good = good && (options.mutant == NULL || parse_mutant(options.mutant, &options.mutant_kind));
-    good = good && (options.plan == NULL || sim_plan_find(options.plan, &options.plan_id));
-    good = good && options.jobs >= 1 && options.jobs <= JOBS_MAX;
-    good =
-        good && (options.html_until_ms == 0 || (options.html_until_ms > 0 && options.html != NULL));
-    if (good) {
-        code = run_all(&options);
-    } else {
-        poptPrintUsage(context, stderr, 0);
-        code = 2;
-    }
+    const int code = parse_options(context, &options) ? run_all(&options) : 2;
     free(options.seeds);   // lint: allow allocation: made by popt
     free(options.plan);    // lint: allow allocation: made by popt
     free(options.faults);  // lint: allow allocation: made by popt

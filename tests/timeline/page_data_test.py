@@ -130,7 +130,7 @@ class SimulatorTest(unittest.TestCase):
 
     def test_bad_options_are_rejected(self) -> None:
         for options, error in ((("--html", self.page, "--seeds", "1..2"), "use --seed"), (("--html", self.page / "x"), "No such file"),
-                               (("--html", "/dev/full", "--once"), "No space"), (("--html-until", 5), "Usage")):
+                               (("--html", "/dev/full", "--once"), "No space"), (("--html-until", 5), "needs --html")):
             done = simulate(*options)
             self.assertEqual(done.returncode, 2)
             self.assertIn(error, done.stderr)
