@@ -95,7 +95,7 @@ static bool check_peer(const struct node_events *self, struct node *node,
         expected && min_u64(silence_ns, awake_ns) >= (heard ? SILENT_NS : CONNECT_NS);
     struct transport_peer_stats stats;
     const bool known = transport_peer_stats(node_transport(node), peer->node, &stats) == STATUS_OK;
-    const uint32_t boot = known && !silent ? stats.boot : peer->boot;
+    const uint32_t boot = known && heard && !silent ? stats.boot : peer->boot;
     const bool restarted = peer->boot != 0 && boot != peer->boot;
 
     if (peer->silent.since_ns == 0) { peer->silent.since_ns = peer->heard_ns; }
@@ -182,7 +182,7 @@ static void check_clock(struct node_events *self, struct node *node, uint64_t ga
     }
     const struct hlc_skew_verdict *verdict = &node_core_skew(core)->verdict;
     if (verdict->majority) { align(self, node, verdict); }
-    check_skew(self, node);
+    if (self->aligned) { check_skew(self, node); }
     const bool disputed = !verdict->majority && verdict->measured_count > verdict->node_count / 2 &&
                           verdict->agreeing_count < verdict->measured_count;
     const struct change change = update(&self->disputed, disputed, self->now_ns, DISPUTED_NS);

@@ -126,6 +126,7 @@ SLOW = {
     "report_test": [
         "CalmTest",
         "FaultTest",
+        "OverlapTest",
         "RegionsTest",
     ],
     "homes_data_test": [

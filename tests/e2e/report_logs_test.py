@@ -54,9 +54,18 @@ class Logs:
         self.add(node, end, "node.core.started", boot=2)
         self.add(node, end + 0.1, "node.alive", peers='""', lines="LINES")
 
+    def closed(self, node, peer, at):
+        self.add(node, at, "transport.disconnected", peer=peer, reason='"closed by the peer"', direction="in")
+
+    def freeze(self, node, start, end):
+        self.erase(node, start, end)
+        self.add(node, end, "node.paused", for_ms=round((end - start) * 1000))
+
     def kill(self, node, start, end):
         self.crash(node, start, end)
         for other in self.others(node):
+            self.closed(other, node, start)
+            self.add(other, end + 0.1, "transport.connected", peer=node, boot=2, direction="in")
             self.silent(other, node, start, end + 0.2, "restarted")
 
     def lines(self, node):
@@ -123,8 +132,7 @@ class FaultTest(LogsCase):
         logs.kill(1, 100, 250)
         logs.kill(2, 300, 320)
         logs.add(2, 299.9, "daemon.stopping", signal="TERM")
-        logs.erase(3, 400, 600)
-        logs.add(3, 600, "node.paused", for_ms=200_000)
+        logs.freeze(3, 400, 600)
         for node in 1, 2:
             logs.silent(node, 3, 400, 601)
         report = self.report()
@@ -168,13 +176,13 @@ class FaultTest(LogsCase):
         logs = self.logs
         logs.add(3, 200, "node.core.started", boot=2)
         for node in 1, 2:
-            logs.add(node, 100, "transport.disconnected", peer=3, reason='"closed by the peer"', direction="in")
-            logs.add(node, 200.1, "transport.connected", peer=3, direction="in")
+            logs.closed(node, 3, 100)
+            logs.add(node, 200.1, "transport.connected", peer=3, boot=2, direction="in")
         logs.add(1, 300, "node.skew.changed", to="quarantined", why='"the clock is 900.100 ms behind what 2 of 3 nodes agree on"')
         logs.add(1, 330, "node.skew.changed", to="synced")
         report = self.report(contents=["".join(line for line in logs.lines(node) if "node.alive" not in line) for node in logs.events])
         self.assertEqual(periods(report["faults"]), [("down", [3], 100, 200), ("clock", [1], 300, 330)])
-        self.assertLessEqual({1, 2}, {gap["nodes"][0] for gap in report["missing_logs"] if gap["reason"] == "limited"})
+        self.assertEqual({1, 2, 3}, {gap["nodes"][0] for gap in report["missing_logs"] if gap["reason"] == "limited"})
 
     def test_an_overfull_report_says_where_it_stops(self):
         for i in range(9000):
@@ -187,7 +195,112 @@ class FaultTest(LogsCase):
         self.assertEqual(len(self.faults("--from", f"@{EPOCH + 500}")), 1000)
 
 
+class OverlapTest(LogsCase):
+    def test_a_partition_outlasts_a_restart_and_a_pause(self):
+        logs = self.logs
+        logs.crash(3, 150, 160)
+        logs.freeze(3, 200, 220)
+        for node in 1, 2:
+            logs.silent(node, 3, 100, 300, "restarted")
+            logs.closed(node, 3, 150)
+            logs.silent(3, node, 100, None)
+            logs.silent(3, node, 160, 300, "never_heard")
+        report = self.report()
+        self.assertEqual(periods(report["faults"]), [("partition", [3], 100, 300), ("down", [3], 150, 160), ("frozen", [3], 200, 220)])
+        self.assertEqual((report["faults"][0]["text"], report["missing_logs"]), ("Node 3 was partitioned from nodes 1 and 2.", []))
+        self.assertEqual(self.faults(nodes=[1, 2]), [("unreachable", [3], 100, 300)])
+
+    def test_a_partition_that_grows_during_a_pause(self):
+        logs = self.logs
+        logs.partition([3], [1], 100, 300)
+        logs.freeze(2, 200, 220)
+        logs.silent(1, 2, 200, 220)
+        logs.silent(3, 2, 200, 300)
+        logs.silent(2, 3, 220, 300)
+        found = [(fault["text"], periods([fault])[0][2]) for fault in self.report()["faults"] if fault["kind"] == "partition"]
+        self.assertEqual(found, [("Node 3 was partitioned from node 1.", 100), ("Node 3 was partitioned from node 2.", 220)])
+
+    def test_a_partition_is_asymmetric_only_if_the_other_direction_worked(self):
+        self.logs.silent(1, 3, 100, 110)
+        self.logs.silent(3, 1, 102, 110)
+        self.logs.silent(1, 3, 200, 201.1)  # the other direction may have stayed just below the threshold
+        self.assertEqual([fault["text"] for fault in self.report()["faults"]], ["Node 3 was partitioned from node 1."] * 2)
+
+    def test_a_condition_lasts_until_the_crash_and_no_longer(self):
+        self.logs.condition(1, "node.clock.skewed", 125, None, by_ms=500)
+        self.logs.kill(1, 170, 175)
+        self.assertEqual(self.report()["faults"][0]["to_us"], (EPOCH + 170) * 10**6)
+        self.assertEqual(self.faults("--from", f"@{EPOCH + 180}"), [])
+
+    def test_a_frozen_node_cannot_time_a_crash(self):
+        logs = self.logs
+        logs.crash(1, 130, 200)
+        logs.silent(2, 1, 130, 200.2, "restarted")
+        logs.freeze(3, 125, 160)
+        logs.closed(3, 1, 160)
+        logs.silent(3, 1, 160, 200.2, "restarted")
+        self.assertEqual(self.faults(), [("frozen", [3], 125, 160), ("down", [1], 130, 200)])
+
+    def test_a_node_that_hangs_until_it_is_killed(self):
+        self.logs.crash(1, 130, 162)
+        self.logs.silent(2, 1, 130, 162.2, "restarted")
+        self.logs.closed(2, 1, 160)
+        self.assertEqual([fault["text"] for fault in self.report()["faults"]],
+                         ["Node 1 was down: it stopped responding, and later crashed or was killed."])
+
+    def test_a_decommissioned_node_has_no_faults(self):
+        logs = self.logs
+        for node in 1, 2:
+            logs.erase(node, 100)
+            for at in range(100, END, 60):
+                logs.add(node, at, "node.alive", peers=3 - node, lines="LINES")
+            logs.silent(3, node, 110, None)
+        logs.condition(3, "replicas.degraded", 110, None)
+        logs.erase(3, 200)
+        logs.add(3, 200, "daemon.stopping")
+        report = self.report()
+        self.assertEqual(report["faults"] + report["recoveries"] + report["missing_logs"], [])
+        self.assertEqual(periods(self.report(nodes=[1, 2])["missing_logs"]), [("missing", [3], 0, 100)])
+
+    def restart_all(self):
+        for node in 1, 2, 3:
+            self.logs.crash(node, 150, 200)
+            self.logs.add(node, 150, "daemon.stopping")
+            for peer in self.logs.others(node):
+                self.logs.add(node, 200.2, "transport.connected", peer=peer, boot=2, direction="in")
+
+    def test_lag_continues_across_a_restart_of_the_cluster(self):
+        self.restart_all()
+        self.logs.condition(1, "replicas.degraded", 140, None)
+        self.logs.condition(1, "replicas.degraded", 200, 203)
+        self.assertEqual(periods(self.report()["recoveries"]), [("degraded", [1], 140, 203)])
+
+    def test_a_log_that_ends_with_a_restart_of_the_cluster(self):
+        self.restart_all()
+        self.logs.erase(3, 150)
+        report = self.report()
+        self.assertEqual(periods(report["faults"] + report["missing_logs"])[2:], [("stopped", [3], 150, 200), ("missing", [3], 200, 961)])
+
+    def test_a_step_of_all_clocks_is_no_gap(self):
+        for node in 1, 2, 3:
+            self.logs.events[node] = [(at + 3600 * (at > 500), text) for at, text in self.logs.events[node]]
+            self.logs.add(node, 500, "node.clock.stepped", by_ms=3599_999, within_ms=100)
+        report = self.report()
+        self.assertEqual((report["faults"][0]["text"], report["missing_logs"]), ("The clock of node 1 stepped forward by 1 h 00 min.", []))
+
+
 class CauseTest(LogsCase):
+    def test_a_later_crash_is_not_the_cause(self):
+        self.logs.partition([3], [1, 2], 100, 130)
+        self.logs.add(3, 101.2, "raft.leader.lost", shard=16, term=4, reason="lease")
+        self.logs.crash(3, 110, 130)
+        self.assertEqual(self.report()["leader_changes"][0]["cause"]["id"], "F1")
+
+    def test_a_split_and_a_merge_change_no_leader(self):
+        self.logs.add(1, 100, "raft.leader.won", shard=18, term=2, reason="new_shard", previous=0)
+        self.logs.add(1, 200, "raft.leader.lost", shard=18, term=2, reason="removed", successor=0)
+        self.assertEqual(self.report()["leader_changes"], [])
+
     def test_only_a_logged_reason_is_a_cause(self):
         logs = self.logs
         logs.partition([3], [1, 2], 100, 130)
@@ -230,6 +343,9 @@ class MissingTest(LogsCase):
         report = self.report("--from", f"@{EPOCH + 5000}", "--to", f"@{EPOCH + 5010}")
         self.assertIn("incomplete", report["summary"])
         self.assertIn("outside the requested period", report["notes"][0])
+
+    def test_a_node_without_a_log_is_named_in_the_shortest_period(self):
+        self.assertEqual(self.missing(contents=[list(self.logs.lines(1))[1]]), [("absent", [2], 1, 1), ("absent", [3], 1, 1)])
 
     def test_dropped_lines(self):
         logs = self.logs

@@ -62,15 +62,21 @@ class ReportCase(unittest.TestCase):
         except AssertionError:
             self.fail(cli("report", address=self.cluster.addresses).stdout)
 
-    def inject(self, kind, nodes, begin, end):
+    @contextlib.contextmanager
+    def fault(self, kind, nodes, begin, end):
         """Records the periods in which the fault began and ended."""
-        times = [time.time()]
+        position, times = len(self.injected), [time.time()]
         begin()
         times.append(time.time())
         time.sleep(FAULT_S)
+        yield
         times.append(time.time())
         end()
-        self.injected.append((kind, nodes, *times, time.time()))
+        self.injected.insert(position, (kind, nodes, *times, time.time()))
+
+    def inject(self, *fault):
+        with self.fault(*fault):
+            pass
         self.settle()
 
     def restart(self, node):
@@ -93,10 +99,11 @@ class ReportCase(unittest.TestCase):
         self.check(*(node.log for node in self.cluster.nodes))
         return self.check()
 
+    def set_clock(self, number, offset_ms):
+        self.nodes[number].admin.DevClock(pb.DevClockRequest(offset_ms=offset_ms), timeout=10)
+
     def inject_clock_step(self, number, offset_ms):
-        admin = self.nodes[number].admin
-        self.inject("clock", [number], lambda: admin.DevClock(pb.DevClockRequest(offset_ms=offset_ms), timeout=10),
-                    lambda: admin.DevClock(pb.DevClockRequest(), timeout=10))
+        self.inject("clock", [number], lambda: self.set_clock(number, offset_ms), lambda: self.set_clock(number, 0))
 
 
 class CalmTest(ReportCase):
@@ -165,6 +172,41 @@ class FaultTest(ReportCase):
         delay.write_text("")
         self.settle()
         self.assertGreater(self.report()["recoveries"][-1]["to_us"] / 1e6, released)
+
+
+class OverlapTest(ReportCase):
+    def test_a_clock_step_a_pause_and_a_kill_during_a_partition(self):
+        self.three_nodes("")
+        one, two, three = (self.nodes[number] for number in (1, 2, 3))
+
+        def block(*numbers):
+            for node in one, two:
+                node.admin.DevBlock(pb.DevBlockRequest(nodes=numbers), timeout=10)
+
+        with self.fault("partition", [3], lambda: block(3), block):
+            with self.fault("clock", [3], lambda: self.set_clock(3, -60_000), lambda: self.set_clock(3, 0)):
+                with self.fault("frozen", [2], two.pause, two.resume):
+                    pass
+            line(three, "node.clock.skewed", state="ended")
+            with self.fault("down", [3], three.kill, lambda: self.restart(three)):
+                pass
+            line(three, "peer.silent", reason="never_heard")
+        self.settle()
+        self.assertEqual(self.check_live_and_saved()["faults"][0]["text"], "Node 3 was partitioned from nodes 1 and 2.")
+        without = self.report("--from", f"@{self.start:.3f}", one.log, two.log)
+        self.assertEqual([(fault["kind"], fault["nodes"]) for fault in without["faults"]], [("unreachable", [3]), ("frozen", [2])])
+
+    def test_a_node_that_never_reached_a_majority_does_not_know_its_skew(self):
+        self.three_nodes("")
+        for node in self.cluster.nodes:
+            node.kill()
+        self.restart(self.nodes[1])
+        line(self.nodes[1], "peer.silent", reason="never_heard")
+        self.set_clock(1, 60_000)
+        line(self.nodes[1], "node.clock.stepped")
+        time.sleep(1)
+        [clock] = [fault for fault in self.report()["faults"] if fault["kind"] == "clock"]
+        self.assertIn("stepped forward", clock["text"])
 
 
 class OutageTest(ReportCase):

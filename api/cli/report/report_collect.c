@@ -137,23 +137,38 @@ static void extend_run(struct report *self, struct report_node *node, const stru
     run->detailed |= detailed;
 }
 
-static void list_member(struct report *self, uint32_t id, int64_t time) {
+static struct report_node *list_member(struct report *self, uint32_t id, int64_t time) {
     struct report_node *node = report__node(self, id);
     node->listed_from = node->listed_from != 0 ? MIN(node->listed_from, time) : time;
     node->listed_to = MAX(node->listed_to, time);
+    return node;
+}
+
+static void list_peers(struct report *self, struct report_stream *stream,
+                       const struct report_line *line) {
+    const struct slice text = report_line_field(line->fields, "peers");
+    struct report_set peers = {0};
+    for (size_t i = 0; i < text.size; i++) {
+        uint32_t id = 0;
+        for (; i < text.size && isdigit(text.data[i]); i++) {
+            id = id * 10 + (uint32_t)(text.data[i] - '0');
+        }
+        struct report_node *peer = list_member(self, id, line->time_us);
+        peer->named_at = MAX(peer->named_at, line->time_us);
+        report__set_add(&peers, id);
+    }
+    for (uint32_t i = 0; i < stream->peers.count; i++) {
+        if (report__set_has(&peers, stream->peers.nodes[i])) { continue; }
+        struct report_node *gone = report__node(self, stream->peers.nodes[i]);
+        gone->removed_at = MAX(gone->removed_at, line->time_us);
+    }
+    stream->peers = peers;
 }
 
 static void on_alive(struct report *self, struct report_stream *stream,
                      const struct report_line *line) {
-    const struct slice peers = report_line_field(line->fields, "peers");
-    list_member(self, stream->node, line->time_us);
-    for (size_t i = 0; i < peers.size; i++) {
-        uint32_t id = 0;
-        for (; i < peers.size && isdigit(peers.data[i]); i++) {
-            id = id * 10 + (uint32_t)(peers.data[i] - '0');
-        }
-        list_member(self, id, line->time_us);
-    }
+    (void)list_member(self, stream->node, line->time_us);
+    list_peers(self, stream, line);
     const int64_t written = report_line_number(line->fields, "lines");
     // A longer gap is reported as such. Another thread can log one line after the count is taken.
     if (stream->alive_at != 0 && written > stream->sequence + 1 &&

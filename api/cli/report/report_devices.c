@@ -38,7 +38,7 @@ static void add_step(struct report *self, const struct report_fact *step) {
         if (includes(skew, step)) { return; }
     }
     struct report_fault *fault = report__add_fault(self, REPORT_CLOCK, step);
-    fault->to = fault->from;
+    fault->from = fault->to;
     fault->offset_ms = report__number(step->line, "by_ms");
     const int64_t size = llabs(fault->offset_ms) * 1000;
     fault->text =

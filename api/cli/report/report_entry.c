@@ -50,7 +50,8 @@ char *report__set_text(const struct report_set *set, char out[REPORT_SET_TEXT_SI
 
 char *report__duration(int64_t us, char out[TEXT_SIZE]) {
     if (us >= 60 * REPORT_SECOND) {
-        return text_format_duration(MIN((uint64_t)us, CIVIL_US_MAX) * 1000, out);
+        return text_format_duration(MIN((uint64_t)us + REPORT_SECOND / 2, CIVIL_US_MAX) * 1000,
+                                    out);
     }
     if (us >= REPORT_SECOND) {
         (void)snprintf(out, TEXT_SIZE, "%.1f s", (double)us / REPORT_SECOND);

@@ -25,6 +25,14 @@ struct report_node *report__node(struct report *self, uint32_t id) {
     return &items[at];
 }
 
+int64_t report__removed_at(const struct report *self, uint32_t id) {
+    REPORT_EACH (node, self->nodes) {
+        // A damaged line may have left out a node that is named again later.
+        if (node->id == id && node->removed_at > node->named_at) { return node->removed_at; }
+    }
+    return REPORT_NEVER;
+}
+
 // Nodes write only printable ASCII, so anything else is damage.
 char *report__copy_line(struct slice text) {
     const size_t size = MIN(text.size, (size_t)LINE_SIZE_MAX);
@@ -139,13 +147,14 @@ static bool join_condition(const struct report *self, enum report_fact_kind kind
     return true;
 }
 
-// Returns false for the end of a condition that need not have begun, such as a first connection.
+// Returns false for the end of a condition that need not have begun. A first connection is kept
+// as an empty period, since it shows that the peer was running.
 static bool begin_condition(const struct report *self, enum report_fact_kind kind,
                             struct report_fact *fact) {
-    if (fact->open || states_duration(kind)) { return true; }
+    if (fact->open || states_duration(kind) || kind == REPORT_DISCONNECTED) { return true; }
     const struct report_fact *run = report__run_at(self, fact->node, fact->at);
     if (run != NULL) { fact->from = MIN(fact->from, run->from); }
-    return kind != REPORT_DISCONNECTED && kind != REPORT_QUARANTINED;
+    return kind != REPORT_QUARANTINED;
 }
 
 static void pair(struct report *self, enum report_fact_kind kind) {
@@ -180,12 +189,21 @@ static void extend_open(const struct report *self, struct report_facts *list) {
     }
 }
 
+void report__extend_open_facts(struct report *self) {
+    for (enum report_fact_kind kind = 0; kind < REPORT_RUN; kind++) {
+        extend_open(self, &self->facts[kind]);
+    }
+}
+
 // In logs without `peer.silent`, a lost connection is the best evidence of silence.
 static void add_disconnections(struct report *self) {
     struct report_facts *silences = &self->facts[REPORT_SILENCE];
     const struct report_facts *lost = &self->facts[REPORT_DISCONNECTED];
     REPORT_EACH (fact, *lost) {
-        if (fact->node == 0 || report__is_detailed(self, fact->node, fact->at)) { continue; }
+        if (fact->node == 0 || (!fact->open && fact->end_line == NULL) ||
+            report__is_detailed(self, fact->node, fact->at)) {
+            continue;
+        }
         self->known_until = MIN(self->known_until, lost->rank_limit);
         ARRAY_RESERVE(silences->items, silences->count, silences->capacity, 64);
         struct report_fact *copy = &silences->items[silences->count++];
@@ -208,7 +226,7 @@ void report__pair_facts(struct report *self) {
     pair(self, REPORT_RUN);
     for (enum report_fact_kind kind = 0; kind < REPORT_RUN; kind++) {
         pair(self, kind);
-        extend_open(self, &self->facts[kind]);
     }
+    report__extend_open_facts(self);
     add_disconnections(self);
 }

@@ -47,6 +47,17 @@ bool report__involves(const struct report_fault *fault, uint32_t node) {
                          (fault->kind == REPORT_PARTITION && report__set_has(&fault->peers, node)));
 }
 
+// A saved log may end up to a minute before it was copied.
+bool report__may_overlap(const struct report *self, const struct report_fact *period,
+                         const struct report_set *nodes) {
+    bool ends_with_log = false;
+    REPORT_EACH (node, self->nodes) {
+        ends_with_log |=
+            period->open && node->log_to <= period->to && report__set_has(nodes, node->id);
+    }
+    return report__in_window(self, period->from, period->to + (ends_with_log ? REPORT_QUIET : 0));
+}
+
 static void add_entry(json_t *list, struct report_fault *fault) {
     static const char *const kinds[REPORT_FAULT_KIND_COUNT] = {
         [REPORT_DOWN] = "down",           [REPORT_STOPPED] = "stopped",
@@ -78,8 +89,11 @@ json_t *report__faults(struct report *self) {
     report__sort_faults(self);
     json_t *list = json_array();
     REPORT_EACH (fault, self->faults) {
-        // A saved log may end up to a minute before it was copied.
-        if (!report__in_window(self, fault->from, fault->to + (fault->open ? REPORT_QUIET : 0))) {
+        const struct report_fact period = {
+            .from = fault->from, .to = fault->to, .open = fault->open};
+        if (!report__may_overlap(self, &period, &fault->nodes) ||
+            (fault->nodes.count == 1 &&
+             fault->from >= report__removed_at(self, fault->nodes.nodes[0]))) {
             continue;
         }
         if (json_array_size(list) == LISTED_MAX) {

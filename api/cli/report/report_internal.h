@@ -18,6 +18,9 @@
 #define REPORT_JITTER (REPORT_SECOND / 2)
 // Time enough to detect a failure, hold an election or reconnect.
 #define REPORT_REACTION (3 * REPORT_SECOND)
+// How long a node may take to log a silent peer, and one that it has never heard.
+#define REPORT_DETECTION       (REPORT_SECOND * 3 / 2)
+#define REPORT_FIRST_DETECTION (6 * REPORT_SECOND)
 // A running node logs at least once a minute.
 #define REPORT_QUIET (65 * REPORT_SECOND)
 #define REPORT_NEVER (INT64_MAX / 4)
@@ -146,7 +149,9 @@ struct report_node {
     struct report_fact run;  // being read; `at` is 0 if there is none
     int64_t listed_from;     // the first and last `node.alive` that names it; 0 = none
     int64_t listed_to;
-    char *absent;  // why its log could not be fetched
+    int64_t named_at;    // the last one from a peer
+    int64_t removed_at;  // when a peer stopped naming it; 0 = never
+    char *absent;        // why its log could not be fetched
 };
 
 struct report_totals {
@@ -187,16 +192,21 @@ struct report {
 struct report_stream {
     uint64_t id;
     uint32_t node;
-    int64_t alive_at;  // of the last `node.alive`; 0 = none
-    int64_t sequence;  // the number of lines that the next one should report
+    int64_t alive_at;         // of the last `node.alive`; 0 = none
+    int64_t sequence;         // the number of lines that the next one should report
+    struct report_set peers;  // that it named
 };
 
 // report_facts.c
 struct report_node *report__node(struct report *self, uint32_t id);
+// Returns when the node was decommissioned, or REPORT_NEVER.
+int64_t report__removed_at(const struct report *self, uint32_t id);
 char *report__copy_line(struct slice text);
 // Takes the fact's line.
 void report__take_fact(struct report *self, enum report_fact_kind kind, struct report_fact fact);
 void report__pair_facts(struct report *self);
+// Call after a run was extended.
+void report__extend_open_facts(struct report *self);
 int report__by_rank(const void *left, const void *right);
 int report__by_start(const void *left, const void *right);
 struct report_facts report__facts_of(const struct report *self, enum report_fact_kind kind,
@@ -220,6 +230,9 @@ void report__sort_faults(struct report *self);
 // Returns whether the node was down, stopped or frozen.
 bool report__is_outage(const struct report_fault *fault, uint32_t node);
 bool report__involves(const struct report_fault *fault, uint32_t node);
+// Returns whether a condition that these nodes logged, or caused, may overlap the report's period.
+bool report__may_overlap(const struct report *self, const struct report_fact *period,
+                         const struct report_set *nodes);
 json_t *report__faults(struct report *self);
 
 // report_outages.c
@@ -229,7 +242,7 @@ const struct report_fact *report__find_closed(const struct report *self, uint32_
                                               int64_t from, int64_t to);
 
 void report__explain_silences(struct report *self);
-void report__group_partitions(struct report *self, struct report_links *links);
+void report__group_partitions(struct report *self, const struct report_links *links);
 void report__find_clock_and_disk_faults(struct report *self);
 
 // The other sections, which refer to numbered faults.

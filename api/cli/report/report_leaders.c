@@ -118,6 +118,8 @@ static void add_cause(const struct report *self, json_t *entry, const struct rep
     REPORT_EACH (fault, self->faults) {
         if (fault->from > witness->at + REPORT_JITTER) { break; }
         if (fault->number == 0 || fault->to + REPORT_REACTION < witness->at) { continue; }
+        // Noticing an absence takes time.
+        if ((reason->faults == ABSENT || vague) && fault->from >= witness->at) { break; }
         if ((reason->faults & KIND(fault->kind)) != 0 && matches(fault, witness, previous)) {
             logged = fault;
         } else if (vague ? (ABSENT & KIND(fault->kind)) != 0
@@ -186,6 +188,10 @@ json_t *report__leader_changes(struct report *self) {
     struct changes all = find_changes(self);
     json_t *list = json_array();
     REPORT_EACH (change, all) {
+        // A shard that was merged or erased needs no successor.
+        if (change->won == NULL && report__says(change->lost->line, "reason", "removed")) {
+            continue;
+        }
         const int64_t began = MIN(change->at, witness_of(change)->at);
         if (change->at < until && report__in_window(self, began, change->at)) {
             add_change(self, list, change);

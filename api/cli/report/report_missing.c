@@ -6,9 +6,20 @@
 #include <inttypes.h>
 #include <string.h>
 
+// Returns whether the gap is time that the cluster skipped, because its clocks stepped together.
+static bool is_skipped(const struct report *self, const struct report_fact *gap) {
+    const struct report_facts steps = report__facts_of(self, REPORT_STEPPED, gap->node);
+    REPORT_EACH (step, steps) {
+        if (llabs(step->at - gap->from) > REPORT_QUIET) { continue; }
+        const int64_t size = report__number(step->line, "by_ms") * 1000;
+        if (size > 0 && llabs(gap->to - gap->from - size) <= REPORT_QUIET) { return true; }
+    }
+    return false;
+}
+
 // Returns whether a running node would have logged something in the gap.
 static bool is_conspicuous(const struct report *self, const struct report_fact *gap) {
-    if (gap->to - gap->from > REPORT_QUIET) { return true; }
+    if (gap->to - gap->from > REPORT_QUIET) { return !is_skipped(self, gap); }
     REPORT_EACH (fault, self->faults) {
         const bool noticed = fault->kind == REPORT_PARTITION
                                  ? report__involves(fault, gap->node)
@@ -24,12 +35,19 @@ static bool is_conspicuous(const struct report *self, const struct report_fact *
 
 static void add_gap(const struct report *self, json_t *list, const struct report_node *node,
                     struct report_fact gap) {
-    if (!report__in_window(self, gap.from + 1, gap.to - 1) || gap.to < gap.from) { return; }
+    const int64_t margin = self->from < self->to;  // touching the period is not enough
+    if (!report__in_window(self, gap.from + margin, gap.to - margin) || gap.to < gap.from) {
+        return;
+    }
     const struct report_facts runs = report__facts_of(self, REPORT_RUN, node->id);
     bool limited = false;
+    bool upgraded = false;
     REPORT_EACH (run, runs) {
-        limited |= !run->detailed && run->from < gap.to && run->to > gap.from &&
-                   (runs.count == 1 || run->to - run->from > REPORT_SECOND);
+        // A very short run may lack detailed events in any release.
+        limited |= !run->detailed && run->from < gap.to && run->to >= gap.from &&
+                   (runs.count == 1 || run->to - run->from > REPORT_SECOND ||
+                    (run->line != NULL && !upgraded));
+        upgraded |= run->detailed;
     }
     if (runs.count > 0 && !limited && !is_conspicuous(self, &gap)) { return; }
     gap.from = MAX(gap.from, self->from);
@@ -72,12 +90,14 @@ static struct report_fact membership(const struct report *self, const struct rep
                                  .from = MIN(self->from, self->logs_start),
                                  .to = MIN(MAX(self->to, self->logs_end), self->known_until)};
     if (node->listed_from == 0) { return period; }
+    const int64_t removed_at = report__removed_at(self, node->id);
+    period.to = MIN(period.to, removed_at);
     REPORT_EACH (other, self->nodes) {
         if (other->listed_from == 0) { continue; }
         if (other->listed_from + REPORT_REACTION < node->listed_from) {
             period.from = MAX(period.from, node->listed_from);
         }
-        if (other->listed_to > node->listed_to + REPORT_QUIET) {
+        if (removed_at == REPORT_NEVER && other->listed_to > node->listed_to + REPORT_QUIET) {
             period.to = MIN(period.to, node->listed_to);
         }
     }

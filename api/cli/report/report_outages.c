@@ -2,13 +2,22 @@
 // Outages that a node's own log proves: a shutdown, a start without one, or a pause. A process
 // cannot log its own death, so the time of a crash comes from its peers.
 #include "api/cli/report/report_internal.h"
+#include "dataplane/base/array.h"
+
+// A node notices what happened during a pause only afterward.
+static bool is_timely(const struct report *self, const struct report_fact *fact) {
+    const struct report_facts pauses = report__facts_of(self, REPORT_PAUSED, fact->node);
+    size_t at = 0;
+    ARRAY_LOWER_BOUND(at, pauses.count, pauses.items[at].to + REPORT_JITTER < fact->from);
+    return at == pauses.count || fact->from < pauses.items[at].from - REPORT_JITTER;
+}
 
 const struct report_fact *report__find_closed(const struct report *self, uint32_t node,
                                               int64_t from, int64_t to) {
     const struct report_fact *last = NULL;
     REPORT_EACH (fact, self->facts[REPORT_DISCONNECTED]) {
         if (fact->peer != node || fact->from < from || fact->from >= to ||
-            (last != NULL && last->from > fact->from)) {
+            (last != NULL && last->from > fact->from) || !is_timely(self, fact)) {
             continue;
         }
         if (report__says(fact->line, "reason", "closed by the peer") ||
@@ -30,9 +39,24 @@ static void add_stop(struct report *self, const struct report_fact *stop) {
         }
     }
     // Its peers saw it return, even if its next log is missing.
+    const struct report_fact *stopped = report__run_at(self, stop->node, stop->at);
+    const int64_t boot = stopped != NULL ? report__number(stopped->line, "boot") : 0;
+    const int64_t next_boot = report__number(outage.end_line, "boot");
+    REPORT_EACH (lost, self->facts[REPORT_DISCONNECTED]) {
+        if (lost->peer != stop->node || lost->open || lost->to <= stop->at ||
+            lost->to >= outage.to) {
+            continue;
+        }
+        char *connected = lost->end_line != NULL ? lost->end_line : lost->line;
+        const int64_t seen = report__number(connected, "boot");
+        if (seen > boot && seen != next_boot) {
+            outage.to = lost->to;
+            outage.end_line = connected;
+        }
+    }
     REPORT_EACH (silence, self->facts[REPORT_SILENCE]) {
         if (silence->peer == stop->node && !silence->open &&
-            silence->from > stop->at - REPORT_JITTER && silence->to > stop->at &&
+            silence->from > stop->at - REPORT_JITTER && silence->to > stop->at + REPORT_JITTER &&
             silence->to < outage.to - REPORT_JITTER) {
             outage.to = silence->to;
             outage.end_line = silence->end_line;
@@ -55,7 +79,7 @@ static const struct report_fact *find_last_contact(const struct report *self,
         }
         const bool lasts =
             silence->to >= start->from - REPORT_JITTER || (silence->open && alive != 0);
-        if (lasts && (last == NULL || silence->from > last->from) &&
+        if (lasts && (last == NULL || silence->from > last->from) && is_timely(self, silence) &&
             !report__says(silence->line, "reason", "never_heard")) {
             last = silence;
         }
@@ -82,7 +106,10 @@ static const struct report_fact *find_fatal(const struct report *self,
     return NULL;
 }
 
-static void add_crash(struct report *self, const struct report_fact *start, int64_t alive) {
+// Extends the node's previous run, if any, to the time of the crash.
+static void add_crash(struct report *self, const struct report_fact *start,
+                      struct report_fact *previous) {
+    const int64_t alive = previous != NULL ? previous->to : 0;
     const struct report_fact *witness = find_last_contact(self, start, alive);
     if (witness == NULL && alive == 0) { return; }  // its log simply begins here
     if (witness == NULL) {
@@ -102,30 +129,35 @@ static void add_crash(struct report *self, const struct report_fact *start, int6
         report__add_evidence(fault, fatal->line);
         if (witness == NULL) { fault->from = fatal->at; }
     } else if (witness == NULL) {
-        how = "it crashed or was killed, up to a minute after the time shown";
+        how = "it crashed or was killed, possibly later than shown";
         fault->uncertain = true;
     } else if (witness->from > alive + REPORT_QUIET && start->detailed) {
         how = "it restarted, and the log that would say why is missing";
+    } else if (report__find_closed(self, start->node, fault->from + REPORT_REACTION, fault->to) !=
+               NULL) {
+        how = "it stopped responding, and later crashed or was killed";
     }
     fault->text = report__sentence("%s was down: %s.", REPORT_NODE(start->node), how);
+    if (previous != NULL && fault->from <= alive + REPORT_QUIET) {
+        previous->to = MAX(alive, fault->from);
+    }
 }
 
 void report__find_outages(struct report *self) {
     REPORT_EACH (stop, self->facts[REPORT_STOPPING]) {
         add_stop(self, stop);
     }
-    uint32_t node = 0;
-    int64_t alive = 0;
+    struct report_fact *previous = NULL;
     REPORT_EACH (run, self->facts[REPORT_RUN]) {
-        if (run->node != node) { alive = 0; }
-        node = run->node;
+        if (previous != NULL && previous->node != run->node) { previous = NULL; }
         // A node connects to others before its first start as a member.
-        if (report__number(run->line, "boot") > 1 && alive < run->from &&
-            !follows_stop(self, run)) {
-            add_crash(self, run, alive);
+        if (report__number(run->line, "boot") > 1 &&
+            (previous == NULL || previous->to < run->from) && !follows_stop(self, run)) {
+            add_crash(self, run, previous);
         }
-        alive = MAX(alive, run->to);
+        if (previous == NULL || run->to > previous->to) { previous = run; }
     }
+    report__extend_open_facts(self);
     REPORT_EACH (pause, self->facts[REPORT_PAUSED]) {
         report__add_fault(self, REPORT_FROZEN, pause)->text =
             report__sentence("%s was frozen: its process was paused, blocked or starved of CPU.",

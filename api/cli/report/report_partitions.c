@@ -1,10 +1,108 @@
 // SPDX-License-Identifier: Apache-2.0
-// Groups the links that failed and recovered together into partitions, and describes their shape.
+// Joins the links between two nodes into cuts, groups the cuts that began and ended together into
+// partitions, and describes their shape.
 #include "api/cli/report/report_internal.h"
+#include "dataplane/base/mem.h"
+
+// A period without contact between two nodes, in one direction or both.
+struct cut {
+    struct report_link link;
+    const struct report_fact *reverse;  // silence in the other direction, or NULL
+    int64_t earliest;                   // how far outages could hide its start
+    int64_t latest;                     // and its end
+    bool grouped;
+};
+
+struct cuts {
+    struct cut *items;
+    size_t count;
+};
+
+static uint64_t pair_of(const struct cut *cut) {
+    const struct report_fact *silence = cut->link.silence;
+    return (uint64_t)MIN(silence->node, silence->peer) << 32 | MAX(silence->node, silence->peer);
+}
+
+static int by_pair_and_time(const void *left, const void *right) {
+    const struct cut *a = left;
+    const struct cut *b = right;
+    if (pair_of(a) != pair_of(b)) { return pair_of(a) < pair_of(b) ? -1 : 1; }
+    return report__compare(a->link.from, b->link.from);
+}
+
+static bool hides(const struct report_fault *fault, const struct report_fact *silence) {
+    return fault->nodes.nodes[0] == silence->node || fault->nodes.nodes[0] == silence->peer;
+}
+
+// The faults so far are outages and unreachable nodes, sorted by time.
+static struct cut make_cut(const struct report *self, const struct report_link *link) {
+    struct cut cut = {.link = *link, .earliest = link->from, .latest = link->to};
+    for (size_t i = self->faults.count; i > 0; i--) {
+        const struct report_fault *fault = &self->faults.items[i - 1];
+        const int64_t slack = link->from_hidden ? REPORT_FIRST_DETECTION : REPORT_JITTER;
+        if (fault->to + slack >= cut.earliest && hides(fault, link->silence)) {
+            cut.earliest = MIN(cut.earliest, fault->from);
+        }
+    }
+    REPORT_EACH (fault, self->faults) {
+        if (!link->to_hidden || fault->from > cut.latest + REPORT_FIRST_DETECTION) { break; }
+        if (hides(fault, link->silence)) { cut.latest = MAX(cut.latest, fault->to); }
+    }
+    return cut;
+}
+
+static void widen(struct report_link *period, const struct report_link *link) {
+    period->from = MIN(period->from, link->from);
+    if (link->to > period->to) {
+        period->to = link->to;
+        period->to_hidden = link->to_hidden;
+    }
+}
+
+static struct cuts find_cuts(const struct report *self, const struct report_links *links) {
+    struct cuts all = {.items = mem_alloc_array(links->count + 1, sizeof(*all.items))};
+    REPORT_EACH (link, *links) {
+        all.items[all.count++] = make_cut(self, link);
+    }
+    REPORT_SORT(all, by_pair_and_time);
+    size_t kept = 0;
+    REPORT_EACH (next, all) {
+        struct cut *last = kept > 0 ? &all.items[kept - 1] : NULL;
+        if (last == NULL || pair_of(last) != pair_of(next) || next->earliest > last->latest) {
+            all.items[kept++] = *next;
+            continue;
+        }
+        if (next->link.silence->node != last->link.silence->node) {
+            last->reverse = next->link.silence;
+        }
+        last->latest = MAX(last->latest, next->latest);
+        widen(&last->link, &next->link);
+    }
+    all.count = kept;
+    REPORT_EACH (cut, all) {
+        if (cut->link.to_hidden && cut->latest == cut->link.to) {
+            cut->latest = REPORT_NEVER;
+        }  // the log ends
+    }
+    return all;
+}
+
+// True only if the sender's log would have shown a failure of the other direction.
+static bool is_one_way(const struct report *self, const struct cut *cut) {
+    const struct report_link *link = &cut->link;
+    const struct report_fact *run = report__run_at(self, link->silence->peer, link->from);
+    const int64_t noticed =
+        link->from + (link->from_hidden ? REPORT_FIRST_DETECTION : REPORT_DETECTION);
+    return cut->reverse == NULL && run != NULL && run->detailed &&
+           noticed <= MIN(run->to, link->to);
+}
+
+// --- Partitions
 
 // Nodes are bit positions here.
 struct partition {
-    struct report_link period;
+    struct cut period;  // the union of its cuts, and the bounds that all of them allow
+    bool one_way;
     uint32_t count;
     uint32_t ids[REPORT_SET_MAX];
     uint64_t deaf_to[REPORT_SET_MAX];  // by receiver: the nodes that it did not hear
@@ -34,22 +132,25 @@ static struct report_set set_of(const struct partition *self, uint64_t bits) {
 }
 
 // Links fail at once, but TCP retransmissions and redials bring them back at different times.
-static bool coincides(const struct report_link *period, const struct report_link *link) {
+static bool coincides(const struct cut *a, const struct cut *b) {
     const int64_t spread =
-        MIN(MAX((period->to - period->from) / 2, REPORT_REACTION), 3 * REPORT_REACTION);
-    return link->from < period->to && link->to > period->from &&
-           link->from >= period->from - REPORT_SECOND &&
-           (link->from_hidden || link->from <= period->from + REPORT_SECOND) &&
-           link->to <= period->to + spread && (link->to_hidden || link->to >= period->to - spread);
+        MIN(MAX((a->link.to - a->link.from) / 2, REPORT_REACTION), 3 * REPORT_REACTION);
+    return b->link.from < a->link.to && b->link.to > a->link.from &&
+           MAX(a->earliest, b->earliest) <= MIN(a->link.from, b->link.from) + REPORT_SECOND &&
+           MAX(a->link.to, b->link.to) <= MIN(a->latest, b->latest) + spread;
 }
 
-static bool add_link(struct partition *self, const struct report_link *link) {
-    const uint32_t node = position_of(self, link->silence->node);
-    const uint32_t peer = position_of(self, link->silence->peer);
+static bool add_cut(struct partition *self, const struct cut *cut) {
+    const uint32_t node = position_of(self, cut->link.silence->node);
+    const uint32_t peer = position_of(self, cut->link.silence->peer);
     if (node == REPORT_SET_MAX || peer == REPORT_SET_MAX) { return false; }
     self->deaf_to[node] |= bit(peer);
+    if (cut->reverse != NULL) { self->deaf_to[peer] |= bit(node); }
     self->cut[node] |= bit(peer);
     self->cut[peer] |= bit(node);
+    self->period.earliest = MAX(self->period.earliest, cut->earliest);
+    self->period.latest = MIN(self->period.latest, cut->latest);
+    widen(&self->period.link, &cut->link);
     return true;
 }
 
@@ -60,18 +161,6 @@ static uint64_t side_of(const struct partition *self, const uint64_t *lost, uint
         if (lost[i] == lost[node]) { side |= bit(i); }
     }
     return side;
-}
-
-// True only if the senders' logs would have shown a failure of the other direction.
-static bool is_one_way(const struct report *report, const struct partition *self) {
-    for (uint32_t i = 0; i < self->count; i++) {
-        if (self->deaf_to[i] != self->cut[i] &&
-            report__is_detailed(report, self->ids[i], self->period.from) &&
-            report__is_detailed(report, self->ids[i], self->period.from + REPORT_REACTION)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 // The largest side counts as the rest of the cluster. Of equals, it is the one with the lowest ID.
@@ -85,12 +174,11 @@ static uint64_t main_side(const struct partition *self) {
     return side_of(self, self->cut, best);
 }
 
-static void describe(const struct report *report, const struct partition *self,
-                     struct report_fault *fault) {
+static void describe(const struct partition *self, struct report_fault *fault) {
     const uint64_t rest = main_side(self);
     fault->nodes = set_of(self, ~rest);
     fault->peers = set_of(self, rest);
-    const bool one_way = is_one_way(report, self);
+    const bool one_way = self->one_way;
     const uint64_t *lost = one_way ? self->deaf_to : self->cut;
     uint64_t described = one_way ? 0 : rest;
     struct buf text;
@@ -111,28 +199,37 @@ static void describe(const struct report *report, const struct partition *self,
 }
 
 static int longest_first(const void *left, const void *right) {
-    const struct report_link *a = left;
-    const struct report_link *b = right;
+    const struct report_link *a = &((const struct cut *)left)->link;
+    const struct report_link *b = &((const struct cut *)right)->link;
     return report__compare(b->to - b->from, a->to - a->from);
 }
 
-void report__group_partitions(struct report *self, struct report_links *links) {
-    REPORT_SORT(*links, longest_first);
-    REPORT_EACH (first, *links) {
-        if (first->silence == NULL) { continue; }
+static void add_evidence(struct report_fault *fault, const struct report_fact *silence) {
+    if (silence == NULL) { return; }
+    report__add_evidence(fault, silence->end_line != NULL ? silence->end_line : silence->line);
+}
+
+void report__group_partitions(struct report *self, const struct report_links *links) {
+    struct cuts cuts = find_cuts(self, links);
+    REPORT_SORT(cuts, longest_first);
+    REPORT_EACH (first, cuts) {
+        if (first->grouped) { continue; }
         struct partition partition = {.period = *first};
-        struct report_fault *fault = report__add_fault(
-            self, REPORT_PARTITION,
-            &(struct report_fact){.from = first->from, .to = first->to, .open = first->to_hidden});
-        for (struct report_link *link = first; link < links->items + links->count; link++) {
-            if (link->silence == NULL || !coincides(&partition.period, link) ||
-                !add_link(&partition, link)) {
+        struct report_fault *fault =
+            report__add_fault(self, REPORT_PARTITION, &(struct report_fact){0});
+        for (struct cut *cut = first; cut < cuts.items + cuts.count; cut++) {
+            if (cut->grouped || !coincides(&partition.period, cut) || !add_cut(&partition, cut)) {
                 continue;
             }
-            report__add_evidence(fault, link->silence->end_line != NULL ? link->silence->end_line
-                                                                        : link->silence->line);
-            link->silence = NULL;
+            cut->grouped = true;
+            partition.one_way |= is_one_way(self, cut);
+            add_evidence(fault, cut->link.silence);
+            add_evidence(fault, cut->reverse);
         }
-        describe(self, &partition, fault);
+        fault->from = partition.period.link.from;
+        fault->to = partition.period.link.to;
+        fault->open = partition.period.link.to_hidden;
+        describe(&partition, fault);
     }
+    mem_free(cuts.items);
 }

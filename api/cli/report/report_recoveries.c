@@ -13,28 +13,35 @@ struct episode {
     struct report_fact period;
     struct report_set observers;
     struct report_set waiting;  // nodes whose logs end before they saw convergence
+    int64_t unobserved_until;   // if the last observer went down: its return
 };
 
-// A node that went down hands the question to its peers.
-static bool ends_in_outage(const struct report *self, const struct report_fact *lag) {
+// A node that went down hands the question to its peers. Returns the end of that outage, or 0.
+static int64_t outage_end(const struct report *self, const struct report_fact *lag) {
+    int64_t end = 0;
     REPORT_EACH (fault, self->faults) {
+        if (fault->from > (end != 0 ? end + REPORT_SECOND : lag->to + REPORT_QUIET)) { break; }
         if (fault->kind < REPORT_FROZEN && report__is_outage(fault, lag->node) &&
-            fault->to >= lag->to && fault->from <= lag->to + REPORT_QUIET) {
-            return true;
+            fault->to >= lag->to) {
+            end = fault->to;
         }
     }
-    return false;
+    return end;
 }
 
 static void extend(const struct report *self, struct episode *episode,
                    const struct report_fact *lag) {
     if (episode->observers.count == 0) { episode->period = *lag; }
     report__set_add(&episode->observers, lag->node);
-    if (lag->open && !ends_in_outage(self, lag)) { report__set_add(&episode->waiting, lag->node); }
+    const int64_t back = lag->open ? outage_end(self, lag) : 0;
+    if (lag->open && back == 0 && report__removed_at(self, lag->node) == REPORT_NEVER) {
+        report__set_add(&episode->waiting, lag->node);
+    }
     if (lag->to >= episode->period.to) {
         episode->period.to = lag->to;
         episode->period.open = lag->open;
         episode->period.end_line = lag->end_line;
+        episode->unobserved_until = back;
     }
 }
 
@@ -99,7 +106,7 @@ static void add_episode(const struct report *self, json_t *list, struct episode 
     struct report_fact *period = &episode->period;
     period->open |= episode->waiting.count > 0;
     if (episode->observers.count == 0 || period->from >= self->known_until ||
-        !report__in_window(self, period->from, period->to + (period->open ? REPORT_QUIET : 0))) {
+        !report__may_overlap(self, period, &episode->observers)) {
         return;
     }
     json_t *ids = json_array();
@@ -121,8 +128,9 @@ json_t *report__recoveries(struct report *self, const json_t *missing_logs) {
     struct episode episode = {0};
     REPORT_SORT(self->facts[REPORT_DEGRADED], report__by_start);
     REPORT_EACH (lag, self->facts[REPORT_DEGRADED]) {
+        if (lag->from >= report__removed_at(self, lag->node)) { continue; }
         // Nodes check about twice a second, so a lag can pass from one leader to the next unseen.
-        if (lag->from > episode.period.to + REPORT_SECOND) {
+        if (lag->from > MAX(episode.period.to, episode.unobserved_until) + REPORT_SECOND) {
             add_episode(self, list, &episode, missing_logs);
             episode = (struct episode){0};
         }

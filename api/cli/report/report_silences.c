@@ -6,9 +6,6 @@
 #include "dataplane/base/array.h"
 
 #define SILENCE_MIN (REPORT_SECOND * 9 / 10)
-// How long a node may take to log a silent peer, and one that it has never heard.
-#define DETECTION       (REPORT_SECOND * 3 / 2)
-#define FIRST_DETECTION (6 * REPORT_SECOND)
 
 struct sorter {
     struct report *report;
@@ -21,6 +18,16 @@ static void add_link(struct report_links *links, struct report_link link) {
     links->items[links->count++] = link;
 }
 
+// One silence is at most one partition, however many outages interrupt it.
+static void add_partition(struct report_links *links, struct report_link link) {
+    if (links->count > 0 && links->items[links->count - 1].silence == link.silence) {
+        links->items[links->count - 1].to = link.to;
+        links->items[links->count - 1].to_hidden = link.to_hidden;
+    } else {
+        add_link(links, link);
+    }
+}
+
 static bool ends_with_restart(const struct report_link *link) {
     return !link->to_hidden && (report__says(link->silence->line, "reason", "restarted") ||
                                 report__says(link->silence->end_line, "reason", "restarted"));
@@ -29,10 +36,11 @@ static bool ends_with_restart(const struct report_link *link) {
 // Returns until when the node of that run kept hearing the link's peer.
 static int64_t heard_until(const struct report *self, const struct report_fact *run,
                            const struct report_link *link) {
-    if (!run->detailed || run->from + (run->line != NULL ? FIRST_DETECTION : 0) > link->from) {
+    if (!run->detailed ||
+        run->from + (run->line != NULL ? REPORT_FIRST_DETECTION : 0) > link->from) {
         return 0;
     }
-    int64_t until = run->to - DETECTION;
+    int64_t until = run->to - REPORT_DETECTION;
     const struct report_facts silences = report__facts_of(self, REPORT_SILENCE, run->node);
     REPORT_EACH (silence, silences) {
         if (silence->peer == link->silence->peer && silence->to > link->from) {
@@ -44,7 +52,9 @@ static int64_t heard_until(const struct report *self, const struct report_fact *
     for (size_t i = 0; i < sizeof(blind) / sizeof(blind[0]); i++) {
         const struct report_facts facts = report__facts_of(self, blind[i], run->node);
         REPORT_EACH (fact, facts) {
-            if (fact->to + DETECTION > link->from) { until = MIN(until, fact->from - DETECTION); }
+            if (fact->to + REPORT_DETECTION > link->from) {
+                until = MIN(until, fact->from - REPORT_DETECTION);
+            }
         }
     }
     return until;
@@ -60,7 +70,7 @@ static int64_t running_until(const struct report *self, const struct report_link
         }
     }
     // A third node may have missed a silence that barely reached the threshold.
-    if (link->from_hidden || link->to - link->from < DETECTION) { return until; }
+    if (link->from_hidden || link->to - link->from < REPORT_DETECTION) { return until; }
     REPORT_EACH (run, self->facts[REPORT_RUN]) {
         if (until >= link->to) { break; }
         if (run->node == link->silence->node || run->node == link->silence->peer ||
@@ -93,9 +103,9 @@ static void sort_link(struct sorter *self, struct report_link link) {
         struct report_link rest = link;
         rest.from = link.to = MAX(running, closed != NULL ? closed->from : 0);
         rest.from_hidden = link.to_hidden = true;
-        add_link(&self->unexplained, rest);
+        if (rest.from < rest.to) { add_link(&self->unexplained, rest); }
     }
-    if (link.to - link.from >= SILENCE_MIN) { add_link(&self->partitions, link); }
+    if (link.to - link.from >= SILENCE_MIN) { add_partition(&self->partitions, link); }
 }
 
 static void subtract_outages(struct sorter *self, const struct report_fact *silence) {
@@ -132,12 +142,17 @@ static void describe_unexplained(const struct report *self, struct report_fault 
     const uint32_t node = fault->nodes.nodes[0];
     const struct report_fact *closed =
         report__find_closed(self, node, fault->from - REPORT_JITTER, fault->from + REPORT_REACTION);
-    fault->uncertain = !restarted;
-    if (restarted) {
+    fault->uncertain = true;
+    if (restarted && (closed != NULL || fault->to - fault->from < REPORT_REACTION)) {
         fault->kind = REPORT_DOWN;
+        fault->uncertain = false;
         fault->text = report__sentence(
             "%s was down: it restarted, and the log that would say why is missing.",
             REPORT_NODE(node));
+    } else if (restarted) {
+        fault->text = report__sentence(
+            "%s was unreachable from %s, and restarted at some point. It has no log lines for this period.",
+            REPORT_NODE(node), REPORT_NODES(&fault->peers));
     } else if (closed != NULL && fault->open) {
         fault->kind = REPORT_DOWN;
         fault->text = report__sentence(
@@ -178,6 +193,7 @@ static const struct report_link *add_unexplained(struct report *self,
 void report__explain_silences(struct report *self) {
     struct sorter sorter = {.report = self};
     REPORT_EACH (silence, self->facts[REPORT_SILENCE]) {
+        if (silence->from >= report__removed_at(self, silence->node)) { continue; }
         subtract_outages(&sorter, silence);
     }
     REPORT_SORT(sorter.unexplained, by_peer_and_time);
@@ -186,6 +202,7 @@ void report__explain_silences(struct report *self) {
          link != NULL && link < rest->items + rest->count;) {
         link = add_unexplained(self, link, rest->items + rest->count);
     }
+    report__sort_faults(self);
     report__group_partitions(self, &sorter.partitions);
     mem_free(sorter.partitions.items);
     mem_free(sorter.unexplained.items);
