@@ -248,6 +248,40 @@ class OverlapTest(LogsCase):
         self.assertEqual([fault["text"] for fault in self.report()["faults"]],
                          ["Node 1 was down: it stopped responding, and later crashed or was killed."])
 
+    def test_without_its_log_the_length_of_an_outage_is_uncertain(self):
+        logs = self.logs
+        logs.kill(3, 100, 130)
+        logs.closed(1, 3, 200)
+        logs.silent(1, 3, 200, 210, "restarted")
+        logs.silent(2, 3, 200, 300, "restarted")  # it returned behind a partition
+        logs.silent(1, 3, 400, 500, "restarted")
+        logs.silent(2, 3, 400, 500, "restarted")
+        logs.crash(3, -1, 500)
+        self.assertEqual([(fault["kind"], fault["uncertain"]) for fault in self.report()["faults"]],
+                         [("down", True), ("unreachable", True), ("down", True)])
+
+    def test_a_log_that_begins_as_a_partition_ends(self):
+        self.logs.partition([3], [1, 2], 100, 110)
+        self.logs.erase(3, -1, 109)
+        self.assertEqual([fault["text"] for fault in self.report()["faults"]],
+                         ["Node 3 was partitioned from nodes 1 and 2. The log of node 3 begins too late to rule out a pause."])
+
+    def test_a_partition_that_shrinks_before_a_pause(self):
+        logs = self.logs
+        logs.partition([3], [1], 100, 300)
+        logs.partition([3], [2], 100, 150)
+        logs.add(2, 150, "node.paused", for_ms=2000)
+        logs.freeze(2, 154, 300)
+        self.assertEqual([fault["peers"] for fault in self.report()["faults"] if fault["kind"] == "partition"], [[1], [2]])
+
+    def test_a_restart_that_peers_learn_of_late_is_listed_once(self):
+        logs = self.logs
+        logs.crash(3, 901, 910)
+        for node in 1, 2:
+            logs.silent(node, 3, 901, 970.1, "restarted")
+            logs.silent(3, node, 910, 970, "never_heard")
+        self.assertEqual(self.faults(), [("down", [3], 901, 910), ("partition", [3], 910, 970)])
+
     def test_a_decommissioned_node_has_no_faults(self):
         logs = self.logs
         for node in 1, 2:
@@ -296,7 +330,7 @@ class CauseTest(LogsCase):
         self.logs.crash(3, 110, 130)
         self.assertEqual(self.report()["leader_changes"][0]["cause"]["id"], "F1")
 
-    def test_a_split_and_a_merge_change_no_leader(self):
+    def test_creating_and_merging_a_shard_changes_no_leader(self):
         self.logs.add(1, 100, "raft.leader.won", shard=18, term=2, reason="new_shard", previous=0)
         self.logs.add(1, 200, "raft.leader.lost", shard=18, term=2, reason="removed", successor=0)
         self.assertEqual(self.report()["leader_changes"], [])

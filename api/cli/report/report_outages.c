@@ -132,7 +132,8 @@ static void add_crash(struct report *self, const struct report_fact *start,
         how = "it crashed or was killed, possibly later than shown";
         fault->uncertain = true;
     } else if (witness->from > alive + REPORT_QUIET && start->detailed) {
-        how = "it restarted, and the log that would say why is missing";
+        how = "it restarted, and the log that would say when and why is missing";
+        fault->uncertain = true;
     } else if (report__find_closed(self, start->node, fault->from + REPORT_REACTION, fault->to) !=
                NULL) {
         how = "it stopped responding, and later crashed or was killed";

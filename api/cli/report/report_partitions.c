@@ -39,15 +39,16 @@ static struct cut make_cut(const struct report *self, const struct report_link *
     struct cut cut = {.link = *link, .earliest = link->from, .latest = link->to};
     for (size_t i = self->faults.count; i > 0; i--) {
         const struct report_fault *fault = &self->faults.items[i - 1];
-        const int64_t slack = link->from_hidden ? REPORT_FIRST_DETECTION : REPORT_JITTER;
+        const int64_t slack = link->from_hidden ? REPORT_REACTION : REPORT_JITTER;
         if (fault->to + slack >= cut.earliest && hides(fault, link->silence)) {
             cut.earliest = MIN(cut.earliest, fault->from);
         }
     }
     REPORT_EACH (fault, self->faults) {
-        if (!link->to_hidden || fault->from > cut.latest + REPORT_FIRST_DETECTION) { break; }
+        if (!link->to_hidden || fault->from > cut.latest + REPORT_REACTION) { break; }
         if (hides(fault, link->silence)) { cut.latest = MAX(cut.latest, fault->to); }
     }
+    if (!link->silence->open) { cut.latest = MIN(cut.latest, link->silence->to); }
     return cut;
 }
 
@@ -80,9 +81,8 @@ static struct cuts find_cuts(const struct report *self, const struct report_link
     }
     all.count = kept;
     REPORT_EACH (cut, all) {
-        if (cut->link.to_hidden && cut->latest == cut->link.to) {
-            cut->latest = REPORT_NEVER;
-        }  // the log ends
+        // Logs that were saved together end up to a minute apart.
+        if (cut->link.to_hidden && cut->latest == cut->link.to) { cut->latest += REPORT_QUIET; }
     }
     return all;
 }
@@ -103,6 +103,7 @@ static bool is_one_way(const struct report *self, const struct cut *cut) {
 struct partition {
     struct cut period;  // the union of its cuts, and the bounds that all of them allow
     bool one_way;
+    uint32_t unlogged;  // a node whose log misses the start of its own silence, or 0
     uint32_t count;
     uint32_t ids[REPORT_SET_MAX];
     uint64_t deaf_to[REPORT_SET_MAX];  // by receiver: the nodes that it did not hear
@@ -193,6 +194,11 @@ static void describe(const struct partition *self, struct report_fault *fault) {
                   one_way ? "received nothing" : verb);
         text_add_string(&text, REPORT_NODES(&others));
     }
+    fault->uncertain = self->unlogged != 0;
+    if (fault->uncertain) {
+        text_addf(&text, ". The log of node %u begins too late to rule out a pause",
+                  self->unlogged);
+    }
     fault->text =
         report__sentence("%s%s.", one_way ? "asymmetric partition: " : "", text_string(&text));
     buf_deinit(&text);
@@ -204,8 +210,12 @@ static int longest_first(const void *left, const void *right) {
     return report__compare(b->to - b->from, a->to - a->from);
 }
 
-static void add_evidence(struct report_fault *fault, const struct report_fact *silence) {
+static void add_evidence(const struct report *self, struct partition *partition,
+                         struct report_fault *fault, const struct report_fact *silence) {
     if (silence == NULL) { return; }
+    if (report__run_at(self, silence->node, silence->from + REPORT_JITTER) == NULL) {
+        partition->unlogged = silence->node;
+    }
     report__add_evidence(fault, silence->end_line != NULL ? silence->end_line : silence->line);
 }
 
@@ -223,8 +233,8 @@ void report__group_partitions(struct report *self, const struct report_links *li
             }
             cut->grouped = true;
             partition.one_way |= is_one_way(self, cut);
-            add_evidence(fault, cut->link.silence);
-            add_evidence(fault, cut->reverse);
+            add_evidence(self, &partition, fault, cut->link.silence);
+            add_evidence(self, &partition, fault, cut->reverse);
         }
         fault->from = partition.period.link.from;
         fault->to = partition.period.link.to;

@@ -69,6 +69,13 @@ static int64_t running_until(const struct report *self, const struct report_link
             until = MAX(until, run->to);
         }
     }
+    // Its own silences date back to before its log begins.
+    const struct report_facts silences =
+        report__facts_of(self, REPORT_SILENCE, link->silence->peer);
+    REPORT_EACH (silence, silences) {
+        if (until >= link->to) { break; }
+        if (silence->from < link->from + REPORT_JITTER) { until = MAX(until, silence->to); }
+    }
     // A third node may have missed a silence that barely reached the threshold.
     if (link->from_hidden || link->to - link->from < REPORT_DETECTION) { return until; }
     REPORT_EACH (run, self->facts[REPORT_RUN]) {
@@ -99,7 +106,9 @@ static void sort_link(struct sorter *self, struct report_link link) {
             ? report__find_closed(self->report, link.silence->peer, running - REPORT_JITTER,
                                   link.to + 1)
             : NULL;
-    if (closed != NULL || running + (restarted ? 0 : REPORT_QUIET) < link.to) {
+    // After a known outage, a restart is no news.
+    if (closed != NULL ||
+        running + (restarted && !link.from_hidden ? REPORT_JITTER : REPORT_QUIET) < link.to) {
         struct report_link rest = link;
         rest.from = link.to = MAX(running, closed != NULL ? closed->from : 0);
         rest.from_hidden = link.to_hidden = true;
@@ -137,21 +146,25 @@ static int by_peer_and_time(const void *left, const void *right) {
                : report__compare(a->from, b->from);
 }
 
+// `heard` is when the first of the peers heard the node again.
 static void describe_unexplained(const struct report *self, struct report_fault *fault,
-                                 bool restarted) {
+                                 bool restarted, int64_t heard) {
     const uint32_t node = fault->nodes.nodes[0];
     const struct report_fact *closed =
         report__find_closed(self, node, fault->from - REPORT_JITTER, fault->from + REPORT_REACTION);
-    fault->uncertain = true;
-    if (restarted && (closed != NULL || fault->to - fault->from < REPORT_REACTION)) {
-        fault->kind = REPORT_DOWN;
-        fault->uncertain = false;
+    fault->uncertain = !restarted || fault->to - fault->from >= REPORT_REACTION;
+    if (heard + 3 * REPORT_REACTION < fault->to) {
         fault->text = report__sentence(
-            "%s was down: it restarted, and the log that would say why is missing.",
-            REPORT_NODE(node));
+            "%s was at times unreachable from %s%s. It has no log lines for this period.",
+            REPORT_NODE(node), REPORT_NODES(&fault->peers), restarted ? ", and restarted" : "");
+    } else if (restarted && (closed != NULL || !fault->uncertain)) {
+        fault->kind = REPORT_DOWN;
+        fault->text = report__sentence(
+            "%s was down%s: it restarted, and the log that would say why is missing.",
+            REPORT_NODE(node), fault->uncertain ? " for at most this long" : "");
     } else if (restarted) {
         fault->text = report__sentence(
-            "%s was unreachable from %s, and restarted at some point. It has no log lines for this period.",
+            "%s was unreachable from %s, and restarted. It has no log lines for this period.",
             REPORT_NODE(node), REPORT_NODES(&fault->peers));
     } else if (closed != NULL && fault->open) {
         fault->kind = REPORT_DOWN;
@@ -176,17 +189,19 @@ static const struct report_link *add_unexplained(struct report *self,
         report__add_fault(self, REPORT_UNREACHABLE,
                           &(struct report_fact){.node = node, .from = link->from, .to = link->to});
     bool restarted = false;
+    int64_t heard = REPORT_NEVER;
     for (; link < end && link->silence->peer == node && link->from <= fault->to; link++) {
         if (link->to >= fault->to) {
             fault->to = link->to;
             fault->open = link->to_hidden;
         }
+        if (!link->to_hidden) { heard = MIN(heard, link->to); }
         restarted |= ends_with_restart(link);
         report__set_add(&fault->peers, link->silence->node);
         report__add_evidence(fault, link->silence->line);
         report__add_evidence(fault, link->silence->end_line);
     }
-    describe_unexplained(self, fault, restarted);
+    describe_unexplained(self, fault, restarted, heard);
     return link;
 }
 
