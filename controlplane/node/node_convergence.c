@@ -53,7 +53,8 @@ static bool is_behind(const struct replica *replica, const struct node_hearing *
 
 static bool is_in_use(const struct catalog *catalog, const struct shard_descriptor *shard) {
     return shard_id_equal(shard->id, SHARD_CATALOG) ||
-           catalog_keyspace_shown(catalog, shard_keyspace_of(bytes_slice(shard->start))) != NULL;
+           (shard->start != NULL &&
+            catalog_keyspace_shown(catalog, shard_keyspace_of(bytes_slice(shard->start))) != NULL);
 }
 
 static uint64_t round_trip_ns(const struct node_core *core) {

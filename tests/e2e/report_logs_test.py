@@ -282,6 +282,12 @@ class OverlapTest(LogsCase):
             logs.silent(3, node, 910, 970, "never_heard")
         self.assertEqual(self.faults(), [("down", [3], 901, 910), ("partition", [3], 910, 970)])
 
+    def test_a_partition_that_shrinks_during_a_pause(self):
+        self.logs.partition([3], [1], 100, 300)
+        self.logs.partition([3], [2], 100, 293)
+        self.logs.add(2, 293, "node.paused", for_ms=50_000)
+        self.assertEqual([fault["peers"] for fault in self.report()["faults"] if fault["kind"] == "partition"], [[1], [2]])
+
     def test_a_decommissioned_node_has_no_faults(self):
         logs = self.logs
         for node in 1, 2:
@@ -388,7 +394,8 @@ class MissingTest(LogsCase):
         logs.add(2, 200, "log.lines_lost", count=9)
         logs.condition(3, "node.clock.skewed", 310, 320, by_ms=500)
         report = self.report(contents=["".join(line for line in logs.lines(node) if "skewed" not in line) for node in logs.events])
-        self.assertEqual(periods(report["missing_logs"], "reason"), [("suppressed", [1], 99, 101), ("lost", [2], 181, 200), ("filtered", [3], 301, 361)])
+        self.assertEqual(periods(report["missing_logs"], "reason"),
+                         [("suppressed", [1], 99, 101), ("lost", [2], 181, 200), ("filtered", [3], 301, 361)])
         self.assertEqual([gap["lines"] for gap in report["missing_logs"]] + [report["totals"]["slow_calls"]], [100, 9, 2, 100])
 
 

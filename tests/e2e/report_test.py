@@ -142,7 +142,8 @@ class FaultTest(ReportCase):
                   for change in report["leader_changes"] if change["shard"] == self.shard and "cause" in change}
         self.assertEqual(causes, {(3, "leader_silent", "F1", "logged"), (2, "clock", "F2", "logged"), (3, "disk", "F3", "logged"),
                                   (2, "leader_silent", "F4", "logged")})
-        self.assertIn(("Commit", "leader", "F1"), {(call["method"], call["waited"], call.get("cause", {}).get("id")) for call in report["slow_calls"]})
+        self.assertIn(("Commit", "leader", "F1"),
+                      {(call["method"], call["waited"], call.get("cause", {}).get("id")) for call in report["slow_calls"]})
         for fault in report["faults"][0], report["faults"][3]:
             converged = max(entry["to_us"] for entry in report["recoveries"] if fault["id"] in entry["faults"])
             self.assertGreater(converged, fault["to_us"] - 500_000)

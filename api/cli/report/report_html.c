@@ -15,12 +15,13 @@ static json_t *label_of(const json_t *entry) {
         return json_sprintf("stops leading shard %" PRId64, shard);
     }
     if (strcmp(kind, "slow") == 0) {
-        return json_sprintf("%s: %s", report__string(entry, "method"),
+        return json_sprintf("%s waited: %s", report__string(entry, "method"),
                             report__string(entry, "waited"));
     }
     if (strcmp(kind, "error") == 0) { return json_string(report__string(entry, "event")); }
     if (strcmp(kind, "degraded") == 0) { return json_string("replicas lag"); }
     if (strcmp(kind, "missing") == 0) { return json_string("log incomplete"); }
+    if (strcmp(kind, "disk") == 0) { return json_string("disk fault"); }
     if (offset_ms != 0) {
         return json_sprintf("clock %c%s", offset_ms > 0 ? '+' : '-',
                             REPORT_DURATION(llabs(offset_ms) * 1000));
@@ -38,12 +39,17 @@ static void add_item(json_t *items, json_t *arrows, const json_t *entry) {
     json_t *to = json_object_get(entry, "to_us");
     json_t *lanes =
         recovery || json_array_size(nodes) == 0 ? json_pack("[i]", 0) : json_incref(nodes);
+    json_t *bar_text =
+        recovery && !open
+            ? json_string("Some replicas were behind or unreachable, or a shard had no leader.")
+            : json_incref(text);
     (void)json_array_append_new(
-        items, json_pack("{s:s, s:O, s:o, s:O, s:O*, s:b, s:o, s:O, s:O, s:O*}", "id", id, "kind",
-                         json_object_get(entry, "kind"), "lanes", lanes, "from", from, "to",
-                         json_equal(from, to) && !open ? NULL : to, "open", open, "label",
-                         label_of(entry), "text", text, "lines", json_object_get(entry, "evidence"),
-                         "shard", json_object_get(entry, "shard")));
+        items,
+        json_pack("{s:s, s:O, s:o, s:O, s:O*, s:b, s:o, s:o, s:O, s:O*}", "id", id, "kind",
+                  json_object_get(entry, "kind"), "lanes", lanes, "from", from, "to",
+                  json_equal(from, to) && !open ? NULL : to, "open", open, "label", label_of(entry),
+                  "text", bar_text, "lines", json_object_get(entry, "evidence"), "shard",
+                  json_object_get(entry, "shard")));
     if (recovery && !open) {
         (void)json_array_append_new(items,
                                     json_pack("{s:s+, s:s, s:[i], s:O, s:s, s:O}", "id", "C",

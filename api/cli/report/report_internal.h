@@ -81,6 +81,7 @@ struct report_facts {
     size_t capacity;
     int64_t rank_limit;  // facts of this rank or higher were discarded
 };
+// NOLINTNEXTLINE(bugprone-macro-parentheses): a declaration
 #define REPORT_FIRST(it, list)  __typeof__(*(list).items) *(it) = (list).items
 #define REPORT_WITHIN(it, list) ((it) != NULL && (it) < (list).items + (list).count)
 // lint: allow braces: the caller supplies the body.

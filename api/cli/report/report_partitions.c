@@ -83,6 +83,9 @@ static struct cuts find_cuts(const struct report *self, const struct report_link
     REPORT_EACH (cut, all) {
         // Logs that were saved together end up to a minute apart.
         if (cut->link.to_hidden && cut->latest == cut->link.to) { cut->latest += REPORT_QUIET; }
+        // Links fail at once, but TCP retransmissions and redials restore them at different times.
+        const int64_t spread = MIN((cut->link.to - cut->link.from) / 2, 3 * REPORT_REACTION);
+        cut->latest = MAX(cut->latest + REPORT_REACTION, cut->link.to + spread);
     }
     return all;
 }
@@ -132,13 +135,10 @@ static struct report_set set_of(const struct partition *self, uint64_t bits) {
     return set;
 }
 
-// Links fail at once, but TCP retransmissions and redials bring them back at different times.
 static bool coincides(const struct cut *a, const struct cut *b) {
-    const int64_t spread =
-        MIN(MAX((a->link.to - a->link.from) / 2, REPORT_REACTION), 3 * REPORT_REACTION);
     return b->link.from < a->link.to && b->link.to > a->link.from &&
            MAX(a->earliest, b->earliest) <= MIN(a->link.from, b->link.from) + REPORT_SECOND &&
-           MAX(a->link.to, b->link.to) <= MIN(a->latest, b->latest) + spread;
+           MAX(a->link.to, b->link.to) <= MIN(a->latest, b->latest);
 }
 
 static bool add_cut(struct partition *self, const struct cut *cut) {
