@@ -200,7 +200,7 @@ class OverlapTest(ReportCase):
     def test_a_node_that_never_reached_a_majority_does_not_know_its_skew(self):
         self.three_nodes("")
         for node in self.cluster.nodes:
-            node.kill()
+            node.stop()
         self.restart(self.nodes[1])
         line(self.nodes[1], "peer.silent", reason="never_heard")
         self.set_clock(1, 60_000)
