@@ -23,8 +23,11 @@
 #define DISPUTED_NS   (3000 * MS_NS)
 #define ALIVE_NS      (60000 * MS_NS)
 #define REMINDER_NS   (600000 * MS_NS)
+#define WITNESS_NS    (10000 * MS_NS)  // after longer isolation, this node may have drifted
+#define ADOPT_NS      (60000 * MS_NS)
 #define CLOCK_READ_NS (10 * MS_NS)
 enum { SKEWED_MS = LOG_SKEW_MS_MIN * 3 / 2 };  // with hysteresis
+enum { JUMP_MS = 1000 };
 
 // What to log about a condition; nothing if `state` is NULL.
 struct change {
@@ -59,8 +62,10 @@ static void log_alive(struct node_events *self, struct node *node, int64_t corre
         size += (size_t)snprintf(peers + size, sizeof(peers) - size, "%s%u", i > 0 ? "," : "",
                                  self->peers[i].node.v);
     }
+    const struct cluster_id *cluster = &node_cluster(node)->cluster;
     LOG_INFO("node.alive", LOG_NODE(node), LOG_STR("peers", peers),
              LOG_U64("lines", log_sequence()),
+             LOG_HEX("cluster", slice_make(cluster->v, sizeof(cluster->v))),
              correction_ms != 0 ? LOG_I64("correction_ms", correction_ms) : LOG__END);
     self->alive_ns = self->now_ns + ALIVE_NS;
 }
@@ -137,20 +142,6 @@ static bool check_peers(struct node_events *self, struct node *node) {
 
 // --- The clock
 
-// Without a majority, the cluster's time runs on by the monotonic clock.
-static void align(struct node_events *self, struct node *node,
-                  const struct hlc_skew_verdict *verdict) {
-    const int64_t before_us = self->cluster_epoch_us;
-    self->cluster_epoch_us =
-        self->machine_epoch_us +
-        (verdict->outside_us > 0 ? verdict->low_us / 2 + verdict->high_us / 2 : 0);
-    log_set_cluster_epoch(self->cluster_epoch_us);
-    if (self->aligned) { return; }
-    self->aligned = true;
-    const int64_t correction_ms = (before_us - self->cluster_epoch_us) / 1000;
-    if (llabs(correction_ms) >= LOG_SKEW_MS_MIN) { log_alive(self, node, correction_ms); }
-}
-
 static void check_skew(struct node_events *self, struct node *node) {
     const int64_t skew_ms = (self->machine_epoch_us - self->cluster_epoch_us) / 1000;
     const bool was_skewed = self->skewed.since_ns != 0;
@@ -161,6 +152,38 @@ static void check_skew(struct node_events *self, struct node *node) {
     const struct change change = update(&self->skewed, skewed, self->now_ns, 0);
     if (change.state == NULL) { return; }
     LOG_INFO("node.clock.skewed", LOG_CHANGE(node, change), LOG_I64("by_ms", self->worst_skew_ms));
+}
+
+// If a majority of clocks step, the log keeps its time axis until all clocks have agreed for a
+// while. Most such steps are undone by then.
+static bool doubts_jump(struct node_events *self, const struct hlc_skew_verdict *verdict,
+                        bool jumps) {
+    const bool witnessed = self->majority_ns != 0 && self->now_ns < self->majority_ns + WITNESS_NS;
+    self->majority_ns = self->now_ns;
+    if (!jumps || verdict->agreeing_count < verdict->measured_count) {
+        self->adopt_ns = self->now_ns + ADOPT_NS;
+    }
+    return jumps && witnessed && self->now_ns < self->adopt_ns;
+}
+
+// Without a majority, the cluster's time runs on by the monotonic clock.
+static void align(struct node_events *self, struct node *node,
+                  const struct hlc_skew_verdict *verdict) {
+    const int64_t offset_us =
+        verdict->outside_us > 0 ? verdict->low_us / 2 + verdict->high_us / 2 : 0;
+    const int64_t by_ms = (self->machine_epoch_us + offset_us - self->cluster_epoch_us) / 1000;
+    const bool first = self->majority_ns == 0;
+    const bool jumps = !first && llabs(by_ms) >= JUMP_MS;
+    if (doubts_jump(self, verdict, jumps)) { return; }
+    self->cluster_epoch_us = self->machine_epoch_us + offset_us;
+    if (jumps) {
+        if (offset_us == 0) { check_skew(self, node); }  // ends on the axis on which it began
+        LOG_INFO("node.clock.adopted", LOG_NODE(node), LOG_I64("by_ms", by_ms));
+    }
+    log_set_cluster_epoch(self->cluster_epoch_us);
+    if (jumps || (first && llabs(by_ms) >= LOG_SKEW_MS_MIN)) {
+        log_alive(self, node, first ? -by_ms : 0);
+    }
 }
 
 static void check_clock(struct node_events *self, struct node *node, uint64_t gap_ns) {
@@ -182,7 +205,7 @@ static void check_clock(struct node_events *self, struct node *node, uint64_t ga
     }
     const struct hlc_skew_verdict *verdict = &node_core_skew(core)->verdict;
     if (verdict->majority) { align(self, node, verdict); }
-    if (self->aligned) { check_skew(self, node); }
+    if (self->majority_ns != 0) { check_skew(self, node); }
     const bool disputed = !verdict->majority && verdict->measured_count > verdict->node_count / 2 &&
                           verdict->agreeing_count < verdict->measured_count;
     const struct change change = update(&self->disputed, disputed, self->now_ns, DISPUTED_NS);
@@ -196,12 +219,18 @@ static void check_replicas(struct node_events *self, struct node *node, bool any
     const bool urgent =
         any_silent || self->degraded.since_ns != 0 || self->now_ns < self->awake_ns + ALIVE_NS;
     if (!node_convergence_step(&self->convergence, node_core_get(node), urgent)) { return; }
+    if (self->degraded.since_ns == 0) { self->leaderless_ns = 0; }
+    if (self->leaderless_at_ns != 0) {
+        self->leaderless_ns += self->now_ns - max_u64(self->leaderless_at_ns, self->awake_ns);
+    }
+    self->leaderless_at_ns = found->leaderless > 0 ? self->now_ns : 0;
     const bool degraded = found->leaderless + found->behind + found->homes > 0;
     const struct change change = update(&self->degraded, degraded, self->now_ns, DEGRADED_NS);
     if (change.state == NULL) { return; }
     LOG_INFO("replicas.degraded", LOG_CHANGE(node, change),
              LOG_U64("leaderless", found->leaderless), LOG_U64("behind", found->behind),
-             LOG_U64("lagging_homes", found->homes));
+             LOG_U64("lagging_homes", found->homes),
+             LOG_U64("leaderless_ms", self->leaderless_ns / MS_NS));
 }
 
 void node_events_turn(struct node_events *self, struct node *node, uint64_t now_ns) {

@@ -28,11 +28,14 @@ struct node_events {
     uint64_t alive_ns;         // when `node.alive` is due
     int64_t machine_epoch_us;  // the wall clock minus the monotonic clock
     int64_t cluster_epoch_us;  // likewise for the clocks of the majority
-    bool aligned;              // a majority's time has been known since the start
+    uint64_t majority_ns;      // when a majority of clocks last agreed; 0 = never
+    uint64_t adopt_ns;         // when to follow a jump of that majority
     int64_t worst_skew_ms;
     struct node_condition skewed;
     struct node_condition disputed;
     struct node_condition degraded;
+    uint64_t leaderless_ns;     // how long a shard had no reachable leader during `degraded`
+    uint64_t leaderless_at_ns;  // the latest pass, if it found such a shard
     struct node_convergence convergence;
     uint32_t peer_count;
     struct node_events_peer peers[CATALOG_NODES_MAX];

@@ -127,6 +127,19 @@ class FaultTest(LogsCase):
             "Asymmetric partition: node 1 received nothing from node 5.", "Node 5 was partitioned from nodes 1, 2, 3 and 4."])
         self.assertEqual([item[2:] for item in periods(faults)], [(100, 130), (200, 230), (300, 330), (900, None)])
 
+    def test_a_partition_that_moves(self):
+        self.logs.partition([1], [3], 100, 110.1)
+        self.logs.partition([1], [2], 100, 120)
+        self.logs.partition([2], [3], 110, 120)
+        self.assertEqual(self.faults(), [("partition", [1], 100, 110), ("partition", [2], 110, 120)])
+
+    def test_logs_of_two_clusters(self):
+        self.logs.add(1, 100, "node.alive", peers="2,3", cluster="aa")
+        self.logs.add(2, 100, "node.alive", peers="1,3", cluster="aa")
+        self.assertEqual(self.report()["notes"], [])
+        self.logs.add(3, 100, "node.alive", peers="1,2", cluster="bb")
+        self.assertIn("more than one cluster", self.report()["notes"][0])
+
     def test_outages_are_not_partitions(self):
         logs = self.logs
         logs.kill(1, 100, 250)
@@ -324,9 +337,10 @@ class OverlapTest(LogsCase):
     def test_a_step_of_all_clocks_is_no_gap(self):
         for node in 1, 2, 3:
             self.logs.events[node] = [(at + 3600 * (at > 500), text) for at, text in self.logs.events[node]]
-            self.logs.add(node, 500, "node.clock.stepped", by_ms=3599_999, within_ms=100)
+            self.logs.add(node, 500, "node.clock.adopted", by_ms=3599_999)
         report = self.report()
-        self.assertEqual((report["faults"][0]["text"], report["missing_logs"]), ("The clock of node 1 stepped forward by 1 h 00 min.", []))
+        self.assertEqual(report["missing_logs"], [])
+        self.assertIn("new time, 1 h 00 min later.", report["notes"][0])
 
 
 class CauseTest(LogsCase):
@@ -356,6 +370,12 @@ class CauseTest(LogsCase):
         text = self.command(".")
         self.assertIn("Node 1 took over because node 3 stopped responding. Shard 16. [cause: F1]\n", text)
         self.assertIn("Commit on node 1 waited for a leader. [during F1]\n", text)
+
+    def test_an_election_after_a_restart_points_to_that_restart(self):
+        self.logs.kill(1, 100, 110)
+        self.logs.kill(3, 105, 115)
+        self.logs.add(1, 110.2, "raft.leader.won", shard=18, term=2, reason="no_leader", previous=0)
+        self.assertEqual(self.report()["leader_changes"][0]["cause"]["id"], "F1")
 
     def test_convergence_needs_the_last_node(self):
         self.logs.partition([3], [1, 2], 100, 130)

@@ -113,6 +113,7 @@ class CalmTest(ReportCase):
         for number in 1, 2, 3:
             transfer(self.cluster, self.shard, number)
         self.cluster.create("more", shards=8)
+        cli("shard", "split", str(self.shard), "m", address=self.cluster.addresses)
         time.sleep(2 * FAULT_S)
         report = self.check_live_and_saved()
         self.assertEqual((report["recoveries"], report["errors"], report["notes"]), ([], [], []))
@@ -144,9 +145,26 @@ class FaultTest(ReportCase):
                                   (2, "leader_silent", "F4", "logged")})
         self.assertIn(("Commit", "leader", "F1"),
                       {(call["method"], call["waited"], call.get("cause", {}).get("id")) for call in report["slow_calls"]})
+        self.assertIn("node 3 could not reach the leader", next(entry["text"] for entry in report["recoveries"] if "F1" in entry["faults"]))
         for fault in report["faults"][0], report["faults"][3]:
             converged = max(entry["to_us"] for entry in report["recoveries"] if fault["id"] in entry["faults"])
             self.assertGreater(converged, fault["to_us"] - 500_000)
+
+    def test_a_majority_of_clocks_step(self):
+        def step(offset_ms, *numbers):
+            for number in numbers:
+                self.nodes[number].admin.DevClock(pb.DevClockRequest(offset_ms=offset_ms), timeout=10)
+                time.sleep(0.5)
+        self.three_nodes()
+        self.inject("clock", [1], lambda: step(3600_000, 1, 2), lambda: step(0, 1, 2))
+        self.injected.append(("clock", [2], *self.injected[0][2:]))
+        self.assertEqual(self.check_live_and_saved()["notes"], [])
+
+        step(7200_000, 1, 2, 3)
+        wait(lambda: all(lines(node, "node.clock.adopted") for node in self.cluster.nodes), 180, "the new time")
+        report = self.report("--from", f"@{self.start:.3f}")
+        self.assertEqual([(*fault["nodes"], fault["open"]) for fault in report["faults"]], [(number, False) for number in (1, 2, 1, 2, 3)])
+        self.assertEqual((report["missing_logs"], len(report["notes"])), ([], 3))
 
     def test_a_node_that_starts_with_a_wrong_clock(self):
         self.three_nodes()

@@ -29,7 +29,7 @@ static const struct rule LOG_TEXTS[] = {
     {"rpc.slow", "method keyspace status waited holder txn"},
     {"peer.silent", "state reason"},
     {"node.clock.* replicas.degraded", "state"},
-    {"node.alive", "peers"},
+    {"node.alive", "peers cluster"},
     {"node.* replica.* cluster.* transport.*", "status"},
     {"node.joined node.address", "reason peer rpc"},
     {"node.disk.changed node.skew.changed operations.node", "from to"},

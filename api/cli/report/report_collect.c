@@ -39,6 +39,7 @@ static const struct rule {
     {"node.clock.skewed", REPORT_SKEWED, SIGNED | DETAILED},
     {"node.clock.disputed", REPORT_DISPUTED, SIGNED | DETAILED},
     {"node.clock.stepped", REPORT_STEPPED, SIGNED | DETAILED},
+    {"node.clock.adopted", REPORT_ADOPTED, SIGNED | DETAILED},
     {"node.skew.changed", REPORT_QUARANTINED, SIGNED},
     {"node.disk.changed", REPORT_DISK_SLOW, SIGNED},
     {"node.disk.full", REPORT_DISK_FULL, BEGINS},
@@ -165,10 +166,25 @@ static void list_peers(struct report *self, struct report_stream *stream,
     stream->peers = peers;
 }
 
+static void check_cluster(struct report *self, const struct report_line *line) {
+    const struct slice id = report_line_field(line->fields, "cluster");
+    if (id.size == 0 ||
+        !report__in_window(self, line->time_us - REPORT_QUIET, line->time_us + REPORT_QUIET)) {
+        return;
+    }
+    if (is_new(self, id, 0) && ++self->cluster_count == 2) {
+        report__note(self,
+                     report__sentence(
+                         "these logs come from more than one cluster, so the report mixes up their "
+                         "nodes. Pass only one cluster's files, or select it with --from."));
+    }
+}
+
 static void on_alive(struct report *self, struct report_stream *stream,
                      const struct report_line *line) {
     (void)list_member(self, stream->node, line->time_us);
     list_peers(self, stream, line);
+    check_cluster(self, line);
     const int64_t written = report_line_number(line->fields, "lines");
     // A longer gap is reported as such. Another thread can log one line after the count is taken.
     if (stream->alive_at != 0 && written > stream->sequence + 1 &&
@@ -231,6 +247,18 @@ static bool read_condition(struct report *self, const struct report_stream *stre
     return is_new(self, line->event, (stream->id << 40 ^ run << 8) + fact->peer) || !reminds;
 }
 
+// Records that a split created the shard, and returns whether that was known.
+static bool mark_split(struct report *self, int64_t shard) {
+    return !is_new(self, SLICE_LITERAL("split"), (uint64_t)shard);
+}
+
+// A split's new shard starts in term 1, so Raft does not call it new.
+static bool is_first_election(struct report *self, struct slice fields) {
+    return report_line_has(fields, "reason", "new_shard") ||
+           (report_line_has(fields, "term", "2") &&
+            mark_split(self, report_line_number(fields, "shard")));
+}
+
 // Returns false if the line says nothing of interest.
 static bool read_event(struct report *self, enum report_fact_kind kind, struct slice fields,
                        struct report_fact *fact) {
@@ -249,7 +277,7 @@ static bool read_event(struct report *self, enum report_fact_kind kind, struct s
                   (fact->to - fact->from) / 1000);
     }
     if (kind == REPORT_WON) {
-        if (report_line_has(fields, "reason", "new_shard")) { return false; }
+        if (is_first_election(self, fields)) { return false; }
         self->leader_changes += report__in_window(self, fact->at, fact->at);
     }
     return kind != NO_FACT && kind != REPORT_RUN;
@@ -296,6 +324,8 @@ void report__collect(struct report *self, struct report_stream *stream,
     if (rule != NULL) {
         extend_run(self, node, rule, line);
         on_event(self, stream, rule, line, fact);
+    } else if (slice_equal(line->event, SLICE_LITERAL("replica.split"))) {
+        (void)mark_split(self, report_line_number(line->fields, "right"));
     } else if (slice_equal(line->event, SLICE_LITERAL("log.lines_lost"))) {
         fact.count = (uint32_t)report_line_number(line->fields, "count");
         fact.from = node->run.at != 0 ? MIN(node->run.to, time) : time;

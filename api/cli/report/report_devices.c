@@ -6,10 +6,10 @@
 
 static void describe_skew(struct report_fault *fault, int64_t offset_ms, bool stepped) {
     fault->offset_ms = offset_ms;
-    fault->text = report__sentence(
-        "the clock of %s %s %s %s the majority.", REPORT_NODES(&fault->nodes),
-        stepped ? "stepped, and was" : "was", REPORT_DURATION(llabs(offset_ms) * 1000),
-        offset_ms > 0 ? "ahead of" : "behind");
+    fault->text = report__sentence("the clock of %s %s %s %s.", REPORT_NODES(&fault->nodes),
+                                   stepped ? "stepped, and was" : "was",
+                                   REPORT_DURATION(llabs(offset_ms) * 1000),
+                                   offset_ms > 0 ? "ahead" : "behind");
 }
 
 static bool includes(const struct report_fact *skew, const struct report_fact *step) {
@@ -31,7 +31,7 @@ static void add_skew(struct report *self, const struct report_fact *skew) {
                   stepped);
 }
 
-// A step without skew is either small, or the majority stepped too.
+// A step without skew was small or brief, or came before the node reached a majority.
 static void add_step(struct report *self, const struct report_fact *step) {
     const struct report_facts skews = report__facts_of(self, REPORT_SKEWED, step->node);
     REPORT_EACH (skew, skews) {
@@ -44,13 +44,16 @@ static void add_step(struct report *self, const struct report_fact *step) {
     fault->text =
         report__sentence("the clock of %s stepped %s by %s.", REPORT_NODE(step->node),
                          fault->offset_ms > 0 ? "forward" : "back", REPORT_DURATION(size));
-    if (size >= REPORT_SECOND && report__in_window(self, step->at - size, step->at + size)) {
-        report__note(
-            self,
-            report__sentence(
-                "if a majority of clocks stepped together, the times in this report step with "
-                "them."));
-    }
+}
+
+static void note_jump(struct report *self, const struct report_fact *jump) {
+    const int64_t by = report__number(jump->line, "by_ms") * 1000;
+    if (!report__in_window(self, jump->at + MIN(by, 0), jump->at + MAX(by, 0))) { return; }
+    report__note(
+        self, report__sentence(
+                  "at %s, %s adopted the majority's new time, %s %s", REPORT_TIME(jump->at),
+                  REPORT_NODE(jump->node), REPORT_DURATION(llabs(by)),
+                  by > 0 ? "later." : "earlier. Entries in the repeated period are unreliable."));
 }
 
 // Older releases give the offset only in a sentence, and do not correct their timestamps.
@@ -83,6 +86,9 @@ void report__find_clock_and_disk_faults(struct report *self) {
     }
     REPORT_EACH (step, self->facts[REPORT_STEPPED]) {
         add_step(self, step);
+    }
+    REPORT_EACH (jump, self->facts[REPORT_ADOPTED]) {
+        note_jump(self, jump);
     }
     REPORT_EACH (fact, self->facts[REPORT_QUARANTINED]) {
         add_quarantine(self, fact);

@@ -51,6 +51,7 @@ enum report_fact_kind {
     REPORT_STOPPING,
     REPORT_PAUSED,
     REPORT_STEPPED,
+    REPORT_ADOPTED,  // the time axis jumps
     // Lists that may be cut short without affecting the faults.
     REPORT_WON,
     REPORT_LOST,
@@ -176,6 +177,7 @@ struct report {
     uint64_t line_count;
     uint64_t *seen;  // a hash set of lines
     uint32_t seen_count;
+    uint32_t cluster_count;
     uint64_t stream_count;
     struct {
         struct report_node items[REPORT_NODES_MAX];  // ascending

@@ -21,7 +21,7 @@ static const struct reason {
     {"lease", "lost contact with a quorum", ABSENT},
     {"disk", "had a slow or unhealthy disk", KIND(REPORT_DISK)},
     {"clock", "had an unreliable clock", KIND(REPORT_CLOCK)},
-    {"stop", "was shutting down", KIND(REPORT_STOPPED)},
+    {"stop", "shut down", KIND(REPORT_STOPPED)},
     {"transfer", "transferred leadership", 0},
     {"higher_term", "learned of a later term", 0},
     {"removed", "was removed as a voter", 0},
@@ -124,7 +124,8 @@ static void add_cause(const struct report *self, json_t *entry, const struct rep
             logged = fault;
         } else if (vague ? (ABSENT & KIND(fault->kind)) != 0
                          : reason->faults != 0 && report__set_has(&fault->nodes, previous)) {
-            inferred = fault;
+            const bool has_own = inferred != NULL && report__involves(inferred, witness->node);
+            inferred = has_own && !report__involves(fault, witness->node) ? inferred : fault;
         }
     }
     if (logged != NULL) {

@@ -8,7 +8,7 @@
 
 // Returns whether the gap is time that the cluster skipped, because its clocks stepped together.
 static bool is_skipped(const struct report *self, const struct report_fact *gap) {
-    const struct report_facts steps = report__facts_of(self, REPORT_STEPPED, gap->node);
+    const struct report_facts steps = report__facts_of(self, REPORT_ADOPTED, gap->node);
     REPORT_EACH (step, steps) {
         if (llabs(step->at - gap->from) > REPORT_QUIET) { continue; }
         const int64_t size = report__number(step->line, "by_ms") * 1000;

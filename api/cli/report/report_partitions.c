@@ -61,7 +61,7 @@ static void widen(struct report_link *period, const struct report_link *link) {
 }
 
 static struct cuts find_cuts(const struct report *self, const struct report_links *links) {
-    struct cuts all = {.items = mem_alloc_array(links->count + 1, sizeof(*all.items))};
+    struct cuts all = {.items = mem_alloc_array(2 * links->count + 1, sizeof(*all.items))};
     REPORT_EACH (link, *links) {
         all.items[all.count++] = make_cut(self, link);
     }
@@ -88,6 +88,45 @@ static struct cuts find_cuts(const struct report *self, const struct report_link
         cut->latest = MAX(cut->latest + REPORT_REACTION, cut->link.to + spread);
     }
     return all;
+}
+
+static bool is_adjacent(const struct cut *a, const struct cut *b) {
+    const struct report_fact *x = a->link.silence;
+    const struct report_fact *y = b->link.silence;
+    return pair_of(a) != pair_of(b) &&
+           (x->node == y->node || x->node == y->peer || x->peer == y->node || x->peer == y->peer);
+}
+
+// Returns a neighbor of `cut` that began when `healed` ended, or NULL.
+static const struct cut *find_successor(const struct cuts *all, const struct cut *cut,
+                                        const struct cut *healed) {
+    REPORT_EACH (next, *all) {
+        if (llabs(next->link.from - healed->link.to) <= REPORT_SECOND &&
+            next->link.from > cut->link.from + REPORT_SECOND && is_adjacent(cut, next) &&
+            pair_of(next) != pair_of(healed)) {
+            return next;
+        }
+    }
+    return NULL;
+}
+
+// When a partition moves from one node to another, the cut between the two belongs to both. Moves
+// its second part to `out_rest`.
+static bool split_if_moved(const struct cuts *all, struct cut *cut, struct cut *out_rest) {
+    REPORT_EACH (healed, *all) {
+        if (llabs(healed->link.from - cut->link.from) > REPORT_SECOND || healed->link.to_hidden ||
+            healed->link.to + REPORT_DETECTION > cut->link.to || !is_adjacent(cut, healed)) {
+            continue;
+        }
+        const struct cut *next = find_successor(all, cut, healed);
+        if (next == NULL) { continue; }
+        *out_rest = *cut;
+        out_rest->earliest = out_rest->link.from = cut->link.to = next->link.from;
+        cut->link.to_hidden = false;
+        cut->latest = healed->latest;
+        return true;
+    }
+    return false;
 }
 
 // True only if the sender's log would have shown a failure of the other direction.
@@ -221,6 +260,9 @@ static void add_evidence(const struct report *self, struct partition *partition,
 
 void report__group_partitions(struct report *self, const struct report_links *links) {
     struct cuts cuts = find_cuts(self, links);
+    for (size_t i = 0; i < cuts.count && cuts.count < 2 * links->count; i++) {
+        cuts.count += split_if_moved(&cuts, &cuts.items[i], &cuts.items[cuts.count]);
+    }
     REPORT_SORT(cuts, longest_first);
     REPORT_EACH (first, cuts) {
         if (first->grouped) { continue; }

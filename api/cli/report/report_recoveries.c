@@ -12,8 +12,10 @@
 struct episode {
     struct report_fact period;
     struct report_set observers;
-    struct report_set waiting;  // nodes whose logs end before they saw convergence
-    int64_t unobserved_until;   // if the last observer went down: its return
+    struct report_set waiting;     // nodes whose logs end before they saw convergence
+    struct report_set leaderless;  // nodes that lacked a leader for longer than an election
+    int64_t leaderless_max;
+    int64_t unobserved_until;  // if the last observer went down: its return
 };
 
 // A node that went down hands the question to its peers. Returns the end of that outage, or 0.
@@ -33,6 +35,12 @@ static void extend(const struct report *self, struct episode *episode,
                    const struct report_fact *lag) {
     if (episode->observers.count == 0) { episode->period = *lag; }
     report__set_add(&episode->observers, lag->node);
+    const int64_t leaderless =
+        report__number(lag->end_line != NULL ? lag->end_line : lag->line, "leaderless_ms") * 1000;
+    if (leaderless >= REPORT_REACTION) {
+        report__set_add(&episode->leaderless, lag->node);
+        episode->leaderless_max = MAX(episode->leaderless_max, leaderless);
+    }
     const int64_t back = lag->open ? outage_end(self, lag) : 0;
     if (lag->open && back == 0 && report__removed_at(self, lag->node) == REPORT_NEVER) {
         report__set_add(&episode->waiting, lag->node);
@@ -95,6 +103,11 @@ static json_t *describe(const struct episode *episode, const struct report_fault
     }
     if (unknown->count > 0) {
         text_addf(&text, ". No log confirms this for shards led by %s", REPORT_NODES(unknown));
+    }
+    if (episode->leaderless.count > 0) {
+        text_addf(&text, ". For %s%s, %s could not reach the leader of some shards",
+                  episode->leaderless.count > 1 ? "up to " : "",
+                  REPORT_DURATION(episode->leaderless_max), REPORT_NODES(&episode->leaderless));
     }
     json_t *sentence = report__sentence("%s.", text_string(&text));
     buf_deinit(&text);

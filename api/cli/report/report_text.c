@@ -144,7 +144,7 @@ void report_write_text(const json_t *report, FILE *out) {
     print_section(&self, "Leader changes", json_object_get(report, "leader_changes"), ROWS_MAX);
     print_waits(out, json_object_get(report, "totals"));
     print_section(&self, "Slowest calls", json_object_get(report, "slow_calls"), CALL_ROWS_MAX);
-    print_section(&self, "Replica lag", json_object_get(report, "recoveries"), ROWS_MAX);
+    print_section(&self, "Recovery", json_object_get(report, "recoveries"), ROWS_MAX);
     print_section(&self, "Missing logs", json_object_get(report, "missing_logs"), ROWS_MAX);
     print_logs(out, json_object_get(report, "logs"));
     if (self.has_causes) {
