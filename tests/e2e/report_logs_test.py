@@ -372,8 +372,8 @@ class CauseTest(LogsCase):
         self.assertIn("Commit on node 1 waited for a leader. [during F1]\n", text)
 
     def test_an_election_after_a_restart_points_to_that_restart(self):
-        self.logs.kill(1, 100, 110)
-        self.logs.kill(3, 105, 115)
+        self.logs.crash(1, 100, 110)
+        self.logs.crash(3, 105, 115)
         self.logs.add(1, 110.2, "raft.leader.won", shard=18, term=2, reason="no_leader", previous=0)
         self.assertEqual(self.report()["leader_changes"][0]["cause"]["id"], "F1")
 
