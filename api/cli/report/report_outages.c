@@ -137,6 +137,7 @@ static void add_crash(struct report *self, const struct report_fact *start,
     } else if (report__find_closed(self, start->node, fault->from + REPORT_REACTION, fault->to) !=
                NULL) {
         how = "it stopped responding, and later crashed or was killed";
+        fault->uncertain = true;  // at first, it may only have been unable to send
     }
     fault->text = report__sentence("%s was down: %s.", REPORT_NODE(start->node), how);
     if (previous != NULL && fault->from <= alive + REPORT_QUIET) {

@@ -2,14 +2,11 @@
 #include "api/cli/report/report_window.h"
 
 #include "api/cli/base/moment.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
 
-#include <time.h>
-
 uint64_t report_window_now_us(void) {
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    return system_time_ns(CLOCK_REALTIME) / 1000;
 }
 
 static enum cli_exit parse_option(struct cli *cli, const char *name, uint64_t now_us,
