@@ -10,9 +10,9 @@ import collections
 import json
 import sys
 import urllib.parse
-from typing import Iterable
+from typing import Iterable, Iterator
 
-from lightcone import Database, absent, add, equals, put
+from lightcone import Change, Database, SnapshotTooOld, absent, add, equals, put
 
 from client import open_keyspace, try_commit
 
@@ -48,11 +48,25 @@ def change(db: Database, cart: str, article: str, amount: int) -> int:
             return timestamp
 
 
+def events_after(db: Database, after: int) -> Iterator[list[Change]]:
+    """Yields batches in commit order. Events are never overwritten, so a scan can replace history that has expired."""
+    while True:
+        try:
+            for changes, after in db.watch("cart/", after=after).batches():
+                yield changes
+        except SnapshotTooOld:
+            with db.watch("cart/") as watch:
+                now = watch.start()
+            missed = [Change(row.key, row.value, row.version) for row in db.scan("cart/", at=now) if row.version > after]
+            yield sorted(missed, key=lambda it: it.timestamp)
+            after = now
+
+
 def project(db: Database) -> None:
     """Updates `wanted/ARTICLE` atomically with the checkpoint. Returns if another process advances the checkpoint first."""
     try_commit(db, put("projected", "1"), when=[absent("projected")])
     reached = int(db.get("projected") or 1)
-    for changes, _ in db.watch("cart/", after=reached).batches():
+    for changes in events_after(db, reached):
         while changes and reached < changes[-1].timestamp:
             changes = [it for it in changes if it.timestamp > reached]
             goal = changes[:EVENTS_MAX][-1].timestamp

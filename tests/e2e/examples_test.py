@@ -21,7 +21,7 @@ from topic_case import EXAMPLES, TopicCase
 
 import cart
 import ticket_shop as shop
-from lightcone import add
+from lightcone import SnapshotTooOld, add
 
 SECONDS = int(os.environ.get("LIGHTCONE_SHOP_SECONDS", 60))
 TICKETS = 10**6
@@ -137,6 +137,25 @@ class ExamplesTest(TopicCase):
         (repeats,), = self.rows("service", "SELECT sum(asked - 1) FROM mails")
         lapsed = (self.folder / "lasting").read_text().count(" free\n")
         print(f"{blows} blows; {len(paid)} orders paid and mailed, {repeats} repeats turned away, {lapsed} reservations lapsed", file=sys.stderr)
+
+    # Regression: the projection watched from the start of history, which expires.
+    def test_a_projection_that_starts_late(self):
+        def history_has_expired():
+            db.put("other", "garbage")  # History expires only where there is some to collect.
+            try:
+                next(iter(db.watch("cart/", after=1)))
+            except SnapshotTooOld:
+                return True
+            return False
+        db = self.client()
+        self.cli("keyspace", "alter", self.name, "--retention", "10s")
+        cart.change(db, "ann", "tea", 5)
+        wait(history_has_expired, 60)
+        process = self.example("cart.py", "project")
+        for _ in range(2):
+            timestamp = cart.change(db, "ann", "tea", 1)
+            wait(lambda: process.poll() is not None or db.get("projected") == b"%d" % timestamp, 60)
+            self.assertEqual(int(db.get("wanted/tea") or 0), cart.load(db, "ann")[0]["tea"])
 
     def test_carts_have_no_gaps_and_their_projection_is_exact(self):
         def fill(db, stop):

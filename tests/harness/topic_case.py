@@ -71,6 +71,7 @@ class TopicCase(unittest.TestCase):
         return self.spawn(LIGHTCONE, "--address", self.cluster.addresses, *words, **more)
 
     def example(self, name: str, *words: Any, **more: Any) -> Any:
+        more.setdefault("stderr", None)  # keeps the traceback of an example that fails
         return self.spawn(sys.executable, EXAMPLES / name, self.shuffled_addresses(), self.name, *words, **more)
 
     def commit(self, *mutations: Any, timeout: int = 30, **more: Any) -> Any:
