@@ -365,6 +365,13 @@ static void read_failed(struct sim_txn_client *self, const struct router_result 
     bool full = result != NULL &&
                 (result->status == STATUS_OVERLOADED || result->status == STATUS_CLOCK_AHEAD);
     bool again = self->world->plan.clock_hours || hangs || full;
+    // Peers ignore a decommissioned node. A real one exits, but here it runs until this client is
+    // done, and it may have been decommissioned during the read.
+    const struct sim_node *gateway = self->calls[0].call.node;
+    if (!again && sim_losses_is_outcast(gateway)) {
+        self->final_gateway = gateway->position;  // the retry starts at the next node
+        again = true;
+    }
     if (!again || self->final_tries++ >= FINAL_TRIES_MAX) {
         sim_fail(self->world, "after healing: a read over all shards does not succeed: %s",
                  result == NULL ? "no answer" : status_name(result->status));
