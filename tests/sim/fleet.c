@@ -98,7 +98,8 @@ void fleet_start(struct fleet *self, uint32_t node) {
     for (uint32_t i = 0; i < self->founders; i++) {
         config.members[i].v = i + 1;
     }
-    config.founded_version = config.cluster_version = CLUSTER_VERSION_MAX;
+    config.founded_version = config.cluster_version =
+        node == self->late_node ? CLUSTER_VERSION_10 : CLUSTER_VERSION_MAX;
     config.env = &at->env;
     config.clock_floor = at->mark;
     config.rebuild = at->rebuild;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Directed cases for docs/internals/protocols/home-replication.md. Home n is in region n, and has
-// two shards. All keys are counters, so a write that is lost or applied twice shows in a sum.
+// two shards. Keys are counters, so a write that is lost or applied twice shows in a sum.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "dataplane/base/mark.h"
@@ -27,6 +27,7 @@ static struct fleet *fleet;
 static struct shard_homes homes;
 static bool cut[SHARD_HOMES_MAX][SHARD_HOMES_MAX];  // by source and target
 static uint32_t pages_to_drop;
+static uint32_t late_node;  // for the next fleet
 
 // --- The cluster ---
 
@@ -52,6 +53,8 @@ static void create(uint32_t count, uint32_t region_size, struct homes_limits lim
     fleet->region_size = region_size;
     fleet->home_limits = limits;
     fleet->drops = drops;
+    fleet->late_node = late_node;
+    late_node = 0;
     for (uint32_t i = 0; i < count * region_size; i++) {
         assert_int_not_equal(fleet_join(fleet, 1), 0);
     }
@@ -125,7 +128,8 @@ struct change {
     uint32_t count;
     int64_t amount;  // 0 deletes
     bool is_stock;
-    bool reads;  // it has a condition on key 0 that always holds
+    bool is_register;  // stores the amount, a single digit
+    bool reads;        // it has a condition on key 0 that always holds
     bool is_running;
     enum status status;
     uint64_t elsewhere;
@@ -144,9 +148,11 @@ static void start(struct change *self, uint32_t node) {
     uint8_t(*keys)[KEY_SIZE] = mem_alloc_array(self->count, KEY_SIZE);
     struct command_mutation *writes = mem_alloc_array(self->count, sizeof(*writes));
     struct codec_writer w = fleet_writer(fleet);
-    command_merge_encode(&w,
-                         &(struct command_merge){COMMAND_MERGE_COUNTER, .has_min = self->is_stock,
-                                                 .amount = self->amount});
+    const char digit = (char)('0' + self->amount);
+    const struct command_merge value = {COMMAND_MERGE_REGISTER, .element = slice_make(&digit, 1)};
+    const struct command_merge sum = {COMMAND_MERGE_COUNTER, .has_min = self->is_stock,
+                                      .amount = self->amount};
+    command_merge_encode(&w, self->is_register ? &value : &sum);
     for (uint32_t i = 0; i < self->count; i++) {
         writes[i].kind = self->amount != 0 ? COMMAND_MERGE : COMMAND_DELETE;
         writes[i].key = key_of(self->home, self->first + i, keys[i]);
@@ -254,6 +260,27 @@ static void test_homes_meet_through_a_third(void **state) {
     add(C, 0, 2, 10);
     await_sum(A, 22);
     await_sum(C, 22);
+}
+
+static void set_register(uint32_t home, int64_t digit) {
+    struct change change = {.home = home, .count = 1, .amount = digit, .is_register = true};
+    start(&change, node_of(home));
+    assert_int_equal(finish(&change), STATUS_OK);
+}
+
+// Regression: the register was sent without its type, so its home took the echo for a removal.
+static void test_a_write_survives_before_the_upgrade_is_stored(void **state) {
+    (void)state;
+    late_node = 2;  // of A
+    create(2, 1, (struct homes_limits){0});
+    set_register(B, 3);
+    fleet_run(fleet, SETTLE_MS);
+    set_register(A, 7);
+    await_sum(B, 7);
+    fleet->late_node = 0;
+    restart(A);
+    add(B, 1, 1, 10);
+    await_sum(A, 17);
 }
 
 static void test_each_home_joins_a_change_once(void **state) {
@@ -575,6 +602,7 @@ int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_homes_meet_through_a_third, destroy),
+        cmocka_unit_test_teardown(test_a_write_survives_before_the_upgrade_is_stored, destroy),
         cmocka_unit_test_teardown(test_each_home_joins_a_change_once, destroy),
         cmocka_unit_test_teardown(test_a_page_has_the_state_at_its_end, destroy),
         cmocka_unit_test_teardown(test_a_large_transaction_arrives_whole, destroy),

@@ -3,6 +3,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_home.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/changes/changes_internal.h"
 #include "txn/command/command_merge.h"
@@ -110,10 +111,12 @@ static const struct command_fence *fence_of(const struct changes_reader *reader)
     return apply_fence(reader->shard->changes->config.apply, reader->shard->id);
 }
 
-// The pin of `backup follow` proves the upgrade, even if this node has not heard of it yet.
-static bool sends_types(const struct changes_shard *shard) {
+// A home or the pin of `backup follow` proves the upgrade, even if this node has not stored the new
+// version yet. Both depend on types: a home would take an untyped copy of its write for a removal.
+static bool sends_types(const struct changes_shard *shard, struct slice key) {
     const struct changes_config *config = &shard->changes->config;
     return env_has_version(config->env, CLUSTER_VERSION_CHANGE_TYPES) ||
+           (shard_key_is_in_home(key) && !MUTANT(HOME_TYPES_AWAIT_VERSION)) ||
            apply_followed_from(config->apply, shard->id).v != 0;
 }
 
@@ -131,7 +134,7 @@ static enum status read_row(const struct changes_reader *reader, struct slice ke
                                 .version = version.ts,
                                 .expires = version.expires,
                                 .meta = version.meta};
-    if (out->found && version.kind >= MVCC_TYPED && sends_types(reader->shard)) {
+    if (out->found && version.kind >= MVCC_TYPED && sends_types(reader->shard, key)) {
         out->type = (uint8_t)(version.kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
     }
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
