@@ -115,7 +115,8 @@ class FilesTest(unittest.TestCase):
 
     def test_from_a_data_directory_to_a_report(self) -> None:
         def run(*arguments: str) -> str:
-            return subprocess.run([LIGHTCONE, "--address", self.nowhere, *arguments], cwd=self.folder, capture_output=True, text=True, check=True).stdout
+            command = [LIGHTCONE, "--address", self.nowhere, *arguments]
+            return subprocess.run(command, cwd=self.folder, capture_output=True, text=True, check=True).stdout
         (self.folder / "data/events").mkdir(parents=True)
         (self.folder / "data/identity").write_text("not a log")
         self.log.rename(self.folder / "data/events/0.log")
