@@ -21,7 +21,8 @@ enum cluster_version {
     CLUSTER_VERSION_9 = 9,
     CLUSTER_VERSION_10 = 10,
     CLUSTER_VERSION_11 = 11,
-    CLUSTER_VERSION_MAX = CLUSTER_VERSION_11,
+    CLUSTER_VERSION_12 = 12,
+    CLUSTER_VERSION_MAX = CLUSTER_VERSION_12,
 
     // A gate names the feature that it needs. A release adds one version, shared by its features.
     CLUSTER_VERSION_SHARED_OUTCOMES =
@@ -75,4 +76,7 @@ enum cluster_version {
     CLUSTER_VERSION_READ_REPLICAS = CLUSTER_VERSION_11,    // read regions and a maximum read age
     CLUSTER_VERSION_HOMES = CLUSTER_VERSION_11,            // active-active keyspaces
     CLUSTER_VERSION_STORED_CATALOG = CLUSTER_VERSION_11,   // every node stores its catalog copy
+
+    CLUSTER_VERSION_LOG_REPAIR = CLUSTER_VERSION_12,  // a damaged Raft log is repaired in place
+    CLUSTER_VERSION_ORPHANS = CLUSTER_VERSION_12,     // replicas left by a rollback are removed
 };

@@ -56,6 +56,7 @@ static const struct {
     [SIM_PLAN_V11_SHARD_MERGES] = {"v11-shard-merges", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_LOAD] = {"v11-load", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_HOMES] = {"v11-homes", CLUSTER_VERSION_11},
+    [SIM_PLAN_V12] = {"v12", CLUSTER_VERSION_12},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {

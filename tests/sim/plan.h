@@ -108,6 +108,7 @@ enum sim_plan_id {
     SIM_PLAN_V11_SHARD_MERGES,
     SIM_PLAN_V11_LOAD,
     SIM_PLAN_V11_HOMES,
+    SIM_PLAN_V12,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))

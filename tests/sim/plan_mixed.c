@@ -11,7 +11,7 @@
 #define HOUR_US UINT64_C(3600000000)
 
 // The cluster versions of all releases, oldest first.
-static const uint32_t releases[] = {CLUSTER_VERSION_1, CLUSTER_VERSION_10};
+static const uint32_t releases[] = {CLUSTER_VERSION_1, CLUSTER_VERSION_10, CLUSTER_VERSION_11};
 
 static struct prng stream(const struct sim_plan *self, const char *name) {
     struct prng prng;
@@ -78,6 +78,12 @@ static void draw_workloads(struct sim_plan *self) {
     self->expiry = feature(self, "expiry", 50);
 }
 
+// Production always has both the write buffer and log segments.
+static bool storage_feature(const struct sim_plan *self, const char *name) {
+    return self->id >= SIM_PLAN_V12 ? feature(self, "production storage", 90)
+                                    : feature(self, name, 50);
+}
+
 static void draw_services(struct sim_plan *self) {
     static const uint64_t retentions_ms[] = {200, 1000, 1000, 1000, 3000};
     if (feature(self, "splits", 50)) {
@@ -97,10 +103,10 @@ static void draw_services(struct sim_plan *self) {
         self->sweeps = true;
         if (self->digest_ns == 0 && chance(self, "digests", 50)) { self->digest_ns = 1000 * MS; }
     }
-    if (self->id >= SIM_PLAN_V11_BUFFER && feature(self, "write buffer", 50)) {
+    if (self->id >= SIM_PLAN_V11_BUFFER && storage_feature(self, "write buffer")) {
         self->buffer_table_size = UINT32_C(2048) << between(self, "table size", 0, 5);
     }
-    if (self->id >= SIM_PLAN_V11_SEGMENTS && feature(self, "log segments", 50)) {
+    if (self->id >= SIM_PLAN_V11_SEGMENTS && storage_feature(self, "log segments")) {
         self->log_segment_size = UINT32_C(4096) << between(self, "segment size", 0, 4);
     }
     if (feature(self, "workers", 50)) {
