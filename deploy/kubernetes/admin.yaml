@@ -18,7 +18,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: admin
-      image: lightcone:0.2
+      image: lightcone:0.4
       command: [sleep, infinity]
       env:
         # This service also resolves to nodes that are not ready.

@@ -79,7 +79,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: node
-          image: lightcone:0.2
+          image: lightcone:0.4
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
