@@ -332,6 +332,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.tells_waits = true;
     config.samples_heat = true;
     config.operates = true;
+    config.memory_mb = self->options.memory_mb;
     if (self->options.changes_size != 0) { config.changes.size_max = self->options.changes_size; }
     config.clock_floor = self->mark.mark;
     if (hlc_before(hlc_from_wall(env_wall_us(&self->machine)), self->mark.mark)) {

@@ -31,6 +31,7 @@ struct node_options {
     struct tls_keeper *tls;  // NULL: plain text; borrowed until destroy
     bool plain_peers;        // with tls: nodes without it are peers too
     bool alone;              // a new data directory becomes a cluster of one without being asked
+    uint64_t memory_mb;      // see memory_shares.h; 0 = no limit
     uint64_t cache_size;
     uint64_t write_buffer_size;
     uint64_t log_write_buffer_size;

@@ -54,6 +54,12 @@ lightcone_cc_library(
     ],
 )
 
+lightcone_cc_library(
+    name = "memory_shares",
+    hdrs = ["memory_shares.h"],
+    visibility = ["//visibility:public"],
+)
+
 filegroup(
     name = "release_header",
     srcs = ["release.h"],

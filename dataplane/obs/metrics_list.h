@@ -71,6 +71,8 @@ X(GAUGE, cluster_version, "The cluster version in use on this node.", NULL)     
 X(COUNTER, log_lines_total, "Log lines emitted.", "level")                                         \
 X(COUNTER, log_dropped_lines_total, "Log lines dropped because output was blocked.", NULL)         \
 X(GAUGE, build_info, "Always 1; the labels identify the build.", "version", "commit")              \
+X(GAUGE, memory_used_bytes, "Memory in use, by owner.", "owner")                                   \
+X(GAUGE, memory_budget_bytes, "Each owner's share of limits.memory_mb.", "owner")                  \
 X(COUNTER, process_cpu_seconds_total, "User and system CPU time.", NULL)                           \
 X(GAUGE, process_resident_memory_bytes, "Resident memory.", NULL)                                  \
 X(GAUGE, process_open_fds, "Open file descriptors.", NULL)                                         \
