@@ -73,6 +73,10 @@ class Writer:
             admin(node, "ClusterSettings", set=[{"name": "auth", "value": "log"}])
         if self.version >= 10:
             self.keyspace("sessions", ttl_ms=DAY_MS)
+        if self.version >= 11:
+            admin(node, "TopicAlter", keyspace="main", name="paused", deliveries_max=9)
+            admin(node, "TopicCreate", keyspace="main", name="deleted")
+            admin(node, "TopicDelete", keyspace="main", name="deleted")
 
     def collected_keyspace(self) -> None:
         """Leaves a renamed keyspace whose GC threshold has passed an old version and moves no further."""
