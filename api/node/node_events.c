@@ -72,10 +72,6 @@ static void log_alive(struct node_events *self, struct node *node, int64_t corre
 
 // --- Peers
 
-static bool is_expected(const struct catalog_node *peer) {
-    return peer != NULL && peer->state != CATALOG_NODE_DECOMMISSIONED;
-}
-
 static void add_peer(struct node_events *self, struct node_id node) {
     for (uint32_t i = 0; i < self->peer_count; i++) {
         if (node_id_equal(self->peers[i].node, node)) { return; }
@@ -89,7 +85,7 @@ static void add_peer(struct node_events *self, struct node_id node) {
 static bool check_peer(const struct node_events *self, struct node *node,
                        struct node_events_peer *peer) {
     struct node_core *core = node_core_get(node);
-    const bool expected = is_expected(catalog_node(node_core_catalog(core), peer->node));
+    const bool expected = node_health_is_peer(core, peer->node);
     const bool heard = node_health_heard_since(core, peer->node, 0);
     const uint64_t silence_ns =
         heard ? node_health_silence_ns(core, peer->node) : self->now_ns - peer->heard_ns;
@@ -130,12 +126,10 @@ static bool check_peers(struct node_events *self, struct node *node) {
     }
     if (kept < self->peer_count) { self->alive_ns = self->now_ns; }
     self->peer_count = kept;
-    const struct catalog *catalog = node_core_catalog(node_core_get(node));
-    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        const struct catalog_node *peer = catalog_node_at(catalog, i);
-        if (is_expected(peer) && !node_id_equal(peer->id, node_self(node)->id)) {
-            add_peer(self, peer->id);
-        }
+    struct node_id peers[CATALOG_NODES_MAX];
+    const uint32_t count = node_health_peers(node_core_get(node), peers);
+    for (uint32_t i = 0; i < count && self->peer_count < CATALOG_NODES_MAX; i++) {
+        add_peer(self, peers[i]);
     }
     return any_silent;
 }

@@ -16,6 +16,7 @@ lightcone_cc_library(
         "node_erase.c",
         "node_forecast.c",
         "node_forecast.h",
+        "node_freshness.c",
         "node_gossip.c",
         "node_group.c",
         "node_health.c",

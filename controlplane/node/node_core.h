@@ -186,7 +186,7 @@ bool node_core_is_confirmed_current(struct node_core *self);
 // Returns whether that was so at any time since the start.
 bool node_core_was_confirmed(struct node_core *self);
 // The error for something that the catalogue lacks, such as a "topic". NOT_FOUND is final, so it is
-// UNAVAILABLE until the catalogue has been confirmed once since the start.
+// UNAVAILABLE from a start or a loss of contact until a quorum has confirmed the catalog.
 enum status node_core_not_found(struct node_core *self, const char *what, struct slice name,
                                 struct err *err);
 // True when this node and every other that spoke within the last second hold that version of the

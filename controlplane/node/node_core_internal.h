@@ -156,8 +156,9 @@ struct node_core {
     struct node_heard heard[CATALOG_NODES_MAX];
     uint32_t heard_count;
     uint64_t started_ns;
-    bool current;        // the catalogue is as new as others say
-    bool was_confirmed;  // and a quorum has said so since the start
+    bool current;          // the catalogue is as new as others say
+    bool was_confirmed;    // and a quorum has said so since the start
+    uint64_t isolated_ns;  // when it last heard no quorum of the catalog; 0 = it has caught up
 
     // Registration.
     struct router_call register_call;
@@ -213,6 +214,9 @@ const struct state_machine *node_core__group_machine(struct node_core *self);
 void node_core__group_peers(struct node_core *self);
 // Removes the replica of the catalogue when the delta shows that it is no member.
 void node_core__group_check(struct node_core *self, struct slice delta);
+
+// node_freshness.c: call it before a peer counts as heard.
+void node_core__freshness_update(struct node_core *self);
 
 // node_operations.c
 void node_core__operations_init(struct node_core *self);

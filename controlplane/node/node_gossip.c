@@ -139,13 +139,6 @@ bool node_core_was_confirmed(struct node_core *self) {
     return self->was_confirmed || node_core_is_confirmed_current(self);
 }
 
-enum status node_core_not_found(struct node_core *self, const char *what, struct slice name,
-                                struct err *err) {
-    if (node_core_was_confirmed(self)) { return err_not_found(err, what, name); }
-    return err_set(err, STATUS_UNAVAILABLE,
-                   "this node does not know the %s, but its catalog may be out of date", what);
-}
-
 bool node_core_is_current(struct node_core *self) {
     if (self->current) { return true; }
     bool waited = env_now(self->config.env) - self->started_ns >= CURRENT_WAIT_NS;
@@ -190,6 +183,7 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
                               .version = version,
                               .settled = settled,
                               .heard_ns = env_now(self->config.env)};
+    node_core__freshness_update(self);
     struct node_heard *heard = note_version(self, &news);
     const bool regroups = node_core__may_regroup(self);
     if (delta.size > 0 && regroups) { node_core__group_check(self, delta); }

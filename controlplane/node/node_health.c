@@ -42,6 +42,28 @@ bool node_health_heard_since(const struct node_core *self, struct node_id node, 
            heard_ns(self, node) > since_ns + QUEUED_NS + support_distance_ns(&self->support, node);
 }
 
+bool node_health_is_peer(const struct node_core *self, struct node_id node) {
+    if (node_id_equal(node, self->config.self.id)) { return false; }
+    const struct catalog_node *known = catalog_node(self->catalog, node);
+    return known != NULL ? known->state != CATALOG_NODE_DECOMMISSIONED
+                         : node_core__is_member(self, node);
+}
+
+uint32_t node_health_peers(const struct node_core *self, struct node_id out[CATALOG_NODES_MAX]) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
+        const struct node_id node = catalog_node_at(self->catalog, i)->id;
+        if (node_health_is_peer(self, node)) { out[count++] = node; }
+    }
+    for (uint32_t i = 0; i < self->config.member_count && count < CATALOG_NODES_MAX; i++) {
+        const struct node_id node = self->config.members[i];
+        if (catalog_node(self->catalog, node) == NULL && node_health_is_peer(self, node)) {
+            out[count++] = node;
+        }
+    }
+    return count;
+}
+
 void node_health_hearing(const struct node_core *self, struct node_hearing *out) {
     out->self = self->config.self.id;
     out->count = 0;

@@ -15,6 +15,11 @@ bool node_health_hears(const struct node_core *self, struct node_id node);
 // Returns whether a message of the node came so long after that time that it was sent after it.
 bool node_health_heard_since(const struct node_core *self, struct node_id node, uint64_t since_ns);
 
+// Lists the other nodes of the cluster. A node that crashed just after the founding may have none
+// in its catalog yet, so this includes the founders.
+uint32_t node_health_peers(const struct node_core *self, struct node_id out[CATALOG_NODES_MAX]);
+bool node_health_is_peer(const struct node_core *self, struct node_id node);
+
 // The nodes that are heard at one moment, for callers that look at many shards.
 struct node_hearing {
     struct node_id self;

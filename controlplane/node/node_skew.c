@@ -25,6 +25,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #define OFFER_NS UINT64_C(5000000000)
 enum { WITNESSES_MIN = 6 };
@@ -43,15 +44,33 @@ static void on_measured(void *ctx, struct node_id peer, const struct support_exc
     if (hlc_skew_on_exchange(&self->skew, peer.v, &x)) { self->skew_dirty = true; }
 }
 
-// Counts no node that is dead or decommissioned, and of those that the catalogue lacks only the
-// founders.
-static bool counts(const struct node_core *self, struct node_id node) {
+// A voter of the catalog stays eligible while it is marked dead: the marks of several may be out
+// of date at once, and would leave one wrong clock as the majority.
+static bool is_eligible(const struct node_core *self, struct node_id node) {
     if (catalog_rebuild_is_former(&self->config.rebuild, node)) { return false; }
     const struct catalog_node *known = catalog_node(self->catalog, node);
-    if (known != NULL) {
-        return known->state != CATALOG_NODE_DECOMMISSIONED && known->state != CATALOG_NODE_DEAD;
+    if (known == NULL) { return node_core__is_member(self, node); }
+    if (known->state != CATALOG_NODE_DEAD) { return known->state != CATALOG_NODE_DECOMMISSIONED; }
+    return node_core__is_member(self, node) && !MUTANT(DEAD_VOTER_HAS_NO_CLOCK);
+}
+
+static bool succeeds(const struct catalog_node *later, const struct catalog_node *earlier) {
+    return later->id.v > earlier->id.v && strcmp(later->peer_address, earlier->peer_address) == 0;
+}
+
+// A wiped machine rejoins under a new id, but still has only one clock.
+static bool is_replaced(const struct node_core *self, struct node_id node) {
+    const struct catalog_node *known = catalog_node(self->catalog, node);
+    if (known == NULL || MUTANT(WIPED_CLOCK_COUNTS)) { return false; }
+    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
+        const struct catalog_node *other = catalog_node_at(self->catalog, i);
+        if (succeeds(other, known) && is_eligible(self, other->id)) { return true; }
     }
-    return node_core__is_member(self, node);
+    return succeeds(&self->config.self, known);
+}
+
+static bool counts(const struct node_core *self, struct node_id node) {
+    return is_eligible(self, node) && !is_replaced(self, node);
 }
 
 static uint32_t witness_count(const struct node_core *self) {

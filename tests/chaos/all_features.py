@@ -14,8 +14,8 @@ from all_checkers import FENCED
 from all_client import Part, rows_of
 from all_history import Change, Commit, Consume, Delivery, Done, Emit, Hold, Read, Restore, Row, View, WatchBatch
 from all_homes import Homes
-from all_workload import DEADLINE, GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload
-from cluster import LIGHTCONE, Node, cli, wait
+from all_workload import GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload
+from cluster import LIGHTCONE, Node, cli
 from stubs import pb
 
 TOPIC = "jobs"
@@ -370,8 +370,6 @@ class Backups(Feature):
             self.start = time.time()
             self.backup = command(self.load, "backup", "create", KEYSPACE, "--to", directory, *chance.choice(((), ("--since", "last"))))["backup"]
         command(self.load, "backup", "restore", directory, "--backup", self.backup["id"], "--into", name)
-        # A node that was frozen or cut off during the restore learns the name later.
-        wait(lambda: name in [it.name for it in node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=TIMEOUT).keyspaces], DEADLINE, name)
         view, read_at = scan(node, name, b"")
         self.load.history.append(Restore(self.start, int(self.backup["timestamp"]), read_at, view.rows, LOCK))
         self.load.count("restores")

@@ -229,6 +229,36 @@ static void test_a_crash_loop_does_not_push_timestamps_ahead(void **state) {
                     fleet_true_time_us(fleet) + 3 * SECOND_US);
 }
 
+static void test_a_wiped_machine_has_one_clock(void **state) {
+    (void)state;
+    fleet->wiped = 3;
+    for (uint32_t node = 3; node < 5; node++) {
+        fleet_stop(fleet, node);
+        assert_int_equal(fleet_join(fleet, 1), node + 1);
+        fleet_run(fleet, 2000);
+    }
+    power_cut(7);
+    boot(1, 0);
+    boot(2, 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_true_time(1);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+}
+
+static void test_a_voter_that_is_marked_dead_has_a_clock(void **state) {
+    (void)state;
+    fleet_stop(fleet, 3);
+    fleet_run(fleet, 600000);
+    assert_int_equal(catalog_node(fleet_catalog(fleet, 1), (struct node_id){3})->state,
+                     CATALOG_NODE_DEAD);
+    power_cut(7);
+    fleet->nodes[3].deaf_to_shard = SHARD_CATALOG.v;  // so the mark stays
+    boot(1, 0);
+    boot(3, 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_true_time(1);
+}
+
 int main(void) {
 #define CLOCK_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -239,6 +269,8 @@ int main(void) {
         CLOCK_TEST(test_nodes_that_are_all_in_doubt_elect_leaders),
         CLOCK_TEST(test_clocks_that_disagree_take_the_median_after_an_outage),
         cmocka_unit_test_teardown(test_a_sole_founder_waits_for_the_nodes_that_joined, teardown),
+        CLOCK_TEST(test_a_wiped_machine_has_one_clock),
+        CLOCK_TEST(test_a_voter_that_is_marked_dead_has_a_clock),
         CLOCK_TEST(test_a_crash_loop_does_not_push_timestamps_ahead),
         CLOCK_TEST(test_idleness_does_not_look_like_downtime),
         CLOCK_TEST(test_a_lagging_node_does_not_call_old_data_fresh),

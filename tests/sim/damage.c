@@ -213,6 +213,5 @@ void sim_damage_wipe(struct sim_world *world, struct sim_node *node) {
     ASSERT(!node->up);
     SIM_NOTE(world, node, SIM_TRACE_FAULT, "wipe", 0, 0, 0);
     sim_node_replace(node);
-    sim_wall_clocks_replaced(node);
     sim_checks_replaced(&world->checks, node);
 }

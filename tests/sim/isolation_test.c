@@ -389,6 +389,25 @@ static void test_a_damaged_copy_is_replaced(void **state) {
     assert_non_null(catalog_keyspace_by_id(fleet_catalog(fleet, GATEWAY), HOME));
 }
 
+static enum status missing_keyspace(void) {
+    struct err err = {0};
+    return node_core_not_found(core(GATEWAY), "keyspace", SLICE_LITERAL("new"), &err);
+}
+
+static void test_a_stale_catalog_denies_no_keyspace(void **state) {
+    (void)state;
+    assert_int_equal(missing_keyspace(), STATUS_NOT_FOUND);
+    fleet->nodes[GATEWAY].side = 1;
+    fleet_run(fleet, 900);
+    assert_int_equal(fleet_keyspace(fleet, "new", 1), STATUS_OK);
+    fleet->nodes[GATEWAY].side = 0;
+    do {
+        assert_int_equal(missing_keyspace(), STATUS_UNAVAILABLE);
+        fleet_run(fleet, FLEET_STEP_MS);
+    } while (catalog_keyspace_by_name(fleet_catalog(fleet, GATEWAY), SLICE_LITERAL("new")) == NULL);
+    AWAIT(missing_keyspace() == STATUS_NOT_FOUND)
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -404,6 +423,7 @@ int main(void) {
         TEST(test_an_unreported_merge_survives_a_restart),
         TEST(test_a_home_stays_in_a_region_that_counts_as_dead),
         TEST(test_a_damaged_copy_is_replaced),
+        TEST(test_a_stale_catalog_denies_no_keyspace),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

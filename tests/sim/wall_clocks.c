@@ -28,22 +28,6 @@ bool sim_wall_clocks_break(struct sim_node *node, struct prng *prng) {
     return true;
 }
 
-// LIMIT: peers count a lost node's clock for another 5 s, so one machine that rejoins twice in that
-// time is three clocks of five. The second time, it gets a right clock that stays right.
-void sim_wall_clocks_replaced(struct sim_node *node) {
-    struct sim_wall_clocks *self = &node->world->wall_clocks;
-    const uint32_t bit = 1U << node->position;
-    if ((self->wrong & bit) == 0 || !majority_is_right(&node->world->plan) ||
-        node->world->plan.id < SIM_PLAN_V11) {
-        return;
-    }
-    if (self->wrong_rejoined) {
-        self->wrong = (self->wrong & ~bit) | bit << SIM_NODES_MAX;
-        node->wall_offset_us = 0;
-    }
-    self->wrong_rejoined = true;
-}
-
 void sim_wall_clocks_outage(struct sim_world *world, struct prng *prng) {
     if (world->wall_clocks.outage_us != 0 || !majority_is_right(&world->plan)) { return; }
     world->wall_clocks.outage_us = prng_between(prng, 15 * MINUTE_US, 45 * MINUTE_US);

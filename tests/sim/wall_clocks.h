@@ -13,13 +13,10 @@ struct sim_wall_clocks {
     int64_t healed_offset_us;  // from true time
     uint64_t outage_us;        // true time that passed at once, while all nodes were down
     uint32_t wrong;            // bit set of the nodes whose clock was ever wrong
-    bool wrong_rejoined;       // one of them has come back under a new id
 };
 
 // Sets the node's wall clock ahead or back by at least an hour. False if too many are wrong.
 bool sim_wall_clocks_break(struct sim_node *node, struct prng *prng);
-// Called when a node is wiped. Keeps the wrong clocks from becoming a majority of the node ids.
-void sim_wall_clocks_replaced(struct sim_node *node);
 // Lets 15 to 45 minutes pass, once per run. All nodes must be down.
 void sim_wall_clocks_outage(struct sim_world *world, struct prng *prng);
 // Called when a node is the first to apply an entry.

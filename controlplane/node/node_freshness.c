@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides whether the catalog is fresh enough to say that something does not exist.
+//
+// A creation is acknowledged once all nodes that were heard in the last second know of it. So a
+// node misses none while it stays in touch. After a silence, the first messages may be old ones
+// from a socket buffer, and the node waits for the next round.
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/mutant.h"
+
+#define SILENCE_NS UINT64_C(750000000)
+
+static bool heard_quorum_since(const struct node_core *self, uint64_t since_ns) {
+    struct node_id voters[SHARD_REPLICAS_MAX];
+    const uint32_t count = node_core__group(self, voters);
+    uint32_t heard = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        bool found = node_id_equal(voters[i], self->config.self.id);
+        for (uint32_t k = 0; k < self->heard_count && !found; k++) {
+            found = node_id_equal(self->heard[k].node, voters[i]) &&
+                    self->heard[k].heard_ns >= since_ns;
+        }
+        heard += found;
+    }
+    return heard > count / 2;
+}
+
+void node_core__freshness_update(struct node_core *self) {
+    const uint64_t now_ns = env_now(self->config.env);
+    if (!self->was_confirmed || now_ns < SILENCE_NS || MUTANT(STALE_NOT_FOUND)) { return; }
+    if (!heard_quorum_since(self, now_ns - SILENCE_NS)) {
+        self->isolated_ns = now_ns;
+    } else if (self->isolated_ns != 0 &&
+               heard_quorum_since(self, self->isolated_ns + self->config.gossip_interval_ns) &&
+               node_core_is_confirmed_current(self)) {
+        self->isolated_ns = 0;
+    }
+}
+
+enum status node_core_not_found(struct node_core *self, const char *what, struct slice name,
+                                struct err *err) {
+    const bool was_confirmed = node_core_was_confirmed(self);
+    node_core__freshness_update(self);
+    if (was_confirmed && self->isolated_ns == 0) { return err_not_found(err, what, name); }
+    return err_set(err, STATUS_UNAVAILABLE,
+                   "this node does not know the %s, but its catalog may be out of date", what);
+}
