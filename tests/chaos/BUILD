@@ -29,6 +29,7 @@ filegroup(
     exclude = [
         "active_active_test.py",
         "all_workload_test.py",
+        "power_cut_test.py",
     ],
 )]
 
@@ -40,6 +41,11 @@ cluster_test(
 
 cluster_test(
     name = "all_workload_test",
+    data = [":fixtures"],
+)
+
+cluster_test(
+    name = "power_cut_test",
     data = [":fixtures"],
 )
 
@@ -138,12 +144,15 @@ cluster_test(
 )
 
 # Preloaded into nodes; the tests build it with cc, too, so that they need no path of Bazel's.
-cc_binary(
-    name = "sync_shim.so",
+[cc_binary(
+    name = source[:-len(".c")] + ".so",
     testonly = True,
-    srcs = ["sync_shim.c"],
+    srcs = [source],
     # Its functions have the prototypes of the C library's headers.
     copts = COPTS + ["-fPIC"],
     linkopts = ["-ldl"],
     linkshared = True,
-)
+) for source in [
+    "power_shim.c",
+    "sync_shim.c",
+]]

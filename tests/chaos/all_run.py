@@ -14,6 +14,7 @@ import all_checkers
 import all_features
 import all_nemeses
 import netns
+import power_cut
 from all_history import Commit, History
 from all_workload import DEADLINE, GROUPS, KEYSPACE, Workload
 from cluster import Cluster
@@ -102,6 +103,7 @@ def run(names: list[str], seed: int, seconds: float, distance: bool, keep: str |
     with all_nemeses.make_net(names, distance) as net, all_nemeses.make_cluster(distance, net) as cluster, contextlib.ExitStack() as stack:
         if not (nemeses := _prepare(names, seed, cluster, net, stack)):
             return 0, 0
+        power_cut.arm(cluster, seed)
         for node in cluster.nodes:
             node.start()
         try:

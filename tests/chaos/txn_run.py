@@ -9,6 +9,7 @@ import time
 import traceback
 
 import nemeses
+import power_cut
 import txn_client
 import txn_judges
 import txn_nemeses
@@ -140,6 +141,7 @@ def one(name, nemesis_name, seed, seconds, directory=None):
         except nemeses.NotHere as why:
             print(f"!!!! NOT TESTED: {name} under {nemesis_name}: {why}", flush=True)
             return None
+        power_cut.arm(cluster, seed)
         with cluster:
             load, rounds, faults = _story(name, nemesis, cluster, seed, seconds)
             verdict = load.verdict() if load is not None else None

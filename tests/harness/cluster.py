@@ -85,6 +85,7 @@ class Node:
         self.program = LIGHTCONED  # or another release of it (tests/upgrade)
         self.own_session = True  # Linux may share the processor between sessions first, whatever the priorities
         self.credentials = None  # of this process's calls, where the node speaks TLS (secure.py)
+        self.page_cache = None  # if set, a kill loses unsynced writes (tests/chaos/power_cut.py)
         self.process = None
         self._channel = None
 
@@ -103,10 +104,11 @@ class Node:
         return rpc.AdminStub(self.channel)
 
     def start(self):
+        environment = self.page_cache.begin(self.environment) if self.page_cache else self.environment
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*self.command, self.program, "--config", str(self.config)], stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, start_new_session=self.own_session,
-                                            env={**os.environ, **self.environment})
+                                            env={**os.environ, **environment})
 
     @property
     def alive(self):
@@ -116,6 +118,8 @@ class Node:
         self.process.send_signal(signal.SIGKILL)
         self.process.wait(timeout=30)
         self.process = None
+        if self.page_cache:
+            self.page_cache.lose()
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)
