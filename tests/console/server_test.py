@@ -6,6 +6,7 @@ import socket
 import subprocess
 import unittest
 
+import procfs
 from cluster import LIGHTCONE, ROOT, Cluster, cli, free_ports
 from console import Console
 
@@ -103,7 +104,7 @@ class ServerTest(unittest.TestCase):
         waiting = self.enterContext(socket.create_connection(("127.0.0.1", console.port)))
         waiting.sendall(f"GET {console.root}data/status HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
         self.enterContext(silent.accept()[0])
-        commands = [pid for task in pathlib.Path(f"/proc/{console.process.pid}/task").iterdir() for pid in (task / "children").read_text().split()]
+        commands = procfs.children(console.process.pid)
         self.assertEqual(len(commands), 1)
         self.assertEqual(console.ask("")[0], 200)
         self.assertEqual(console.stop(), 0)

@@ -10,6 +10,7 @@ import unittest
 
 import grpc
 
+import procfs
 from cluster import Cluster, get, put, wait
 from scrape import series
 from stubs import pb
@@ -51,8 +52,7 @@ class ColdTest(unittest.TestCase):
     @contextlib.contextmanager
     def stopped(self, name):
         """Stops that thread of the node while it waits for a job, as a disk that does not answer would."""
-        tasks = pathlib.Path(f"/proc/{self.node.process.pid}/task")
-        task = next(task for task in tasks.iterdir() if (task / "comm").read_text() == name + "\n")
+        task = procfs.threads(self.node.process.pid, name)[0]
         ptrace = ctypes.CDLL(None).ptrace
         wait(lambda: "\nState:\tS" in (task / "status").read_text(), 30, "an idle thread")
         if ptrace(PTRACE_SEIZE, int(task.name), None, None) != 0:

@@ -17,20 +17,13 @@ import unittest
 
 from cluster import LIGHTCONE, LIGHTCONED, wait
 from ports import dev_port
+from procfs import is_running
 
 OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
 
 
 def base():
     return {key: value for key, value in os.environ.items() if not key.startswith("LIGHTCONE")}
-
-
-def is_running(pid):
-    """Not gone, and no remainder that its parent has not collected."""
-    try:
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] not in "ZX"
-    except FileNotFoundError:
-        return False
 
 
 class CommandTest(unittest.TestCase):

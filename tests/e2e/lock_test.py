@@ -4,7 +4,6 @@
 import contextlib
 import json
 import os
-import pathlib
 import pty
 import queue
 import re
@@ -15,16 +14,11 @@ import unittest
 
 from cluster import ROOT, get, put, wait
 from command_case import CommandCase
+from procfs import is_running
 from stubs import pb
 
 # Prints its own process id, and those of a child and of an orphan in a session of its own.
 FAMILY = "sleep 600 & child=$!; orphan=$(setsid sleep 600 >/dev/null & echo $!); echo $$ $child $orphan; wait"
-
-
-def runs(pid):
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1][0] != "Z"
-    return False
 
 
 class Running:
@@ -163,7 +157,7 @@ class LockTest(CommandCase):
         put(self.node, self.keyspace, b"k", b"f" * 32)
         self.assertEqual(holder.end(), 76)
         self.assertIn("the lock was lost: the key has expired, or was deleted or overwritten", holder.remark())
-        self.assertEqual([runs(pid) for pid in family], [False] * 3)
+        self.assertEqual([is_running(pid) for pid in family], [False] * 3)
         self.assertEqual(self.row().value, b"f" * 32)
 
     # Regression: a lock stayed held after its keyspace was deleted or replaced, and releasing it reported no loss.
@@ -182,7 +176,7 @@ class LockTest(CommandCase):
         pid = holder.line()
         holder.process.send_signal(signal.SIGSTOP)
         self.assertEqual(holder.line(), "term")
-        wait(lambda: not runs(pid), 60, "the end of the command")
+        wait(lambda: not is_running(pid), 60, "the end of the command")
         self.assertEqual(holder.end(signal.SIGCONT), 76)
         self.assertIn("could not be renewed within its TTL of 2s", holder.remark())
 
@@ -196,14 +190,14 @@ class LockTest(CommandCase):
         for number, code in ((signal.SIGTERM, 128 + signal.SIGTERM), (signal.SIGKILL, -signal.SIGKILL)):
             holder = self.start("lock", "--ttl", "1h", "--grace", "1h", "--", "sh", "-c", FAMILY)
             family = holder.line().split()
-            self.assertEqual([runs(pid) for pid in family], [True] * 3)
+            self.assertEqual([is_running(pid) for pid in family], [True] * 3)
             self.assertEqual(holder.end(number), code)
-            wait(lambda: not any(map(runs, family)), 60, "the end of all three")
+            wait(lambda: not any(map(is_running, family)), 60, "the end of all three")
             self.assertEqual(self.row().found, number == signal.SIGKILL)
 
     def test_a_daemon_outlives_a_command_that_exits(self):
         pid = int(self.sh("lightcone lock $KS k -- sh -c 'sleep 600 >/dev/null 2>&1 & echo $!'"))
-        self.assertTrue(runs(pid))
+        self.assertTrue(is_running(pid))
         os.kill(pid, signal.SIGKILL)
 
     def test_signals_are_passed_on_under_the_lock(self):

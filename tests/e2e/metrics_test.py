@@ -9,6 +9,7 @@ import unittest
 
 import grpc
 
+import procfs
 from cluster import LIGHTCONE, Cluster, cli, get, put, put_request, wait
 from scrape import page, series, total
 from stubs import pb
@@ -119,8 +120,7 @@ class ScaleTest(unittest.TestCase):
     def test_a_stopped_loop_delays_no_scrape(self):
         with Cluster(1, http=True) as cluster:
             node = cluster.found().create("t", 1, 1).nodes[0]
-            tasks = pathlib.Path(f"/proc/{node.process.pid}/task")
-            loop = next(int(task.name) for task in tasks.iterdir() if (task / "comm").read_text() == "shard\n")
+            loop = int(procfs.threads(node.process.pid, "shard")[0].name)
             ptrace = ctypes.CDLL(None).ptrace
             if ptrace(PTRACE_SEIZE, loop, None, None) != 0:
                 self.skipTest("this machine lets no parent stop a thread of its child")

@@ -13,6 +13,7 @@ from cluster import Cluster, cli, put, transfer, wait
 from log_lines import line, lines
 from regions import regions
 from slow_sync import slow_sync_library
+from stalls import repeat_after_stall
 from stubs import pb
 
 SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
@@ -107,6 +108,7 @@ class ReportCase(unittest.TestCase):
 
 
 class CalmTest(ReportCase):
+    @repeat_after_stall
     def test_ordinary_work_is_no_fault(self):
         self.three_nodes("")
         self.keep_writing(self.nodes[1])
@@ -121,6 +123,7 @@ class CalmTest(ReportCase):
 
 
 class FaultTest(ReportCase):
+    @repeat_after_stall
     def test_a_partition_a_clock_step_a_slow_disk_and_a_kill(self):
         self.three_nodes()
         one, two, three = (self.nodes[number] for number in (1, 2, 3))
@@ -150,6 +153,7 @@ class FaultTest(ReportCase):
             converged = max(entry["to_us"] for entry in report["recoveries"] if fault["id"] in entry["faults"])
             self.assertGreater(converged, fault["to_us"] - 500_000)
 
+    @repeat_after_stall
     def test_a_majority_of_clocks_step(self):
         def step(offset_ms, *numbers):
             for number in numbers:
@@ -166,6 +170,7 @@ class FaultTest(ReportCase):
         self.assertEqual([(*fault["nodes"], fault["open"]) for fault in report["faults"]], [(number, False) for number in (1, 2, 1, 2, 3)])
         self.assertEqual((report["missing_logs"], len(report["notes"])), ([], 3))
 
+    @repeat_after_stall
     def test_a_node_that_starts_with_a_wrong_clock(self):
         self.three_nodes()
         node = self.nodes[3]
@@ -178,6 +183,7 @@ class FaultTest(ReportCase):
         self.assertAlmostEqual(clock["offset_ms"], -86400_000, delta=200)
         self.assertTrue(self.start < stop["to_us"] / 1e6 < time.time())
 
+    @repeat_after_stall
     def test_replicas_have_not_converged_while_a_follower_lags(self):
         self.three_nodes("disk:\n  slow_ms: 100000\n  sick_ms: 200000\n  stop_ms: 300000")
         self.keep_writing(self.nodes[1])
@@ -194,6 +200,7 @@ class FaultTest(ReportCase):
 
 
 class OverlapTest(ReportCase):
+    @repeat_after_stall
     def test_a_clock_step_a_pause_and_a_kill_during_a_partition(self):
         self.three_nodes("")
         one, two, three = (self.nodes[number] for number in (1, 2, 3))
@@ -215,10 +222,11 @@ class OverlapTest(ReportCase):
         without = self.report("--from", f"@{self.start:.3f}", one.log, two.log)
         self.assertEqual([(fault["kind"], fault["nodes"]) for fault in without["faults"]], [("unreachable", [3]), ("frozen", [2])])
 
+    @repeat_after_stall
     def test_a_node_that_never_reached_a_majority_does_not_know_its_skew(self):
         self.three_nodes("")
         for node in self.cluster.nodes:
-            node.stop()
+            node.kill()
         self.restart(self.nodes[1])
         line(self.nodes[1], "peer.silent", reason="never_heard")
         self.set_clock(1, 60_000)
@@ -229,6 +237,7 @@ class OverlapTest(ReportCase):
 
 
 class OutageTest(ReportCase):
+    @repeat_after_stall
     def test_it_works_without_a_quorum_and_at_any_log_level(self):
         self.three_nodes("log:\n  level: error")
         self.nodes[2].kill()
@@ -243,6 +252,7 @@ class OutageTest(ReportCase):
 
 
 class RegionsTest(ReportCase):
+    @repeat_after_stall
     def test_faults_between_distant_regions_with_an_active_active_keyspace(self):
         world = self.enterContext(regions({"eu-west": 2, "us-east": 2, "ap-southeast": 1}, distance=True))
         world.cluster.create("t")

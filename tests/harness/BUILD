@@ -37,6 +37,15 @@ script_test(
     data = ["ports.py"],
 )
 
+script_test(
+    name = "machine_test",
+    src = "machine_test.py",
+    data = [
+        "procfs.py",
+        "stalls.py",
+    ],
+)
+
 # The tests of real nodes that deploy/test runs under the sanitizers.
 test_suite(
     name = "sanitized_clusters",

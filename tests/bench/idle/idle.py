@@ -30,7 +30,7 @@ def processor_seconds(pid):
     for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
         try:
             text = (task / "stat").read_text()
-        except FileNotFoundError:
+        except (FileNotFoundError, ProcessLookupError):
             continue  # it ended
         name = text[text.index("(") + 1:text.rindex(")")]
         fields = text[text.rindex(")") + 2:].split()
