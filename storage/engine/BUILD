@@ -25,6 +25,7 @@ lightcone_cc_library(
         "write_buffer_batch.c",
         "write_buffer_cursor.c",
         "write_buffer_internal.h",
+        "write_buffer_invariants.c",
         "write_table.c",
         "write_table.h",
     ],

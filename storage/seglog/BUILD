@@ -11,6 +11,7 @@ lightcone_cc_library(
         "seglog_index.c",
         "seglog_index.h",
         "seglog_internal.h",
+        "seglog_invariants.c",
         "seglog_manifest.c",
         "seglog_reclaim.c",
         "seglog_recover.c",

@@ -36,6 +36,8 @@ NODISCARD enum status seglog_open(const struct seglog_options *options, struct s
 // statistics. Keys are in ENGINE_LOG and have 9 bytes (metadata) or 17 (entries). Cursors show the
 // latest state instead of a snapshot. A corrupt entry has an empty value, so its key stays known.
 struct engine *seglog_engine(struct seglog *self);
+// Returns the first broken invariant, or NULL. It walks the whole index.
+const char *seglog_violation(struct seglog *self);
 
 // Lets seglog_maintain convert the legacy store. Older binaries cannot read the result.
 void seglog_convert(struct seglog *self);

@@ -19,6 +19,8 @@ enum {
     SEGLOG_PAYLOAD_SIZE = SEGLOG_SECTOR_SIZE - 16,  // the stamp takes the rest
     SEGLOG_PAGE_SECTORS = 8,
     SEGLOG_GROUP_HEADER_SIZE = 12,
+    // Twice this exceeds what a copied record takes besides its value, so copying always gains.
+    SEGLOG_RECORD_OVERHEAD = 32,
     SEGLOG_NAME_SIZE = 16,
     SEGLOG_BUF_SIZE_MAX = INT32_MAX,
     SEGLOG_SECTORS_MAX = UINT32_MAX / SEGLOG_SECTOR_SIZE,  // of a file, so offsets fit 32 bits

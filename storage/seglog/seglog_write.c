@@ -15,8 +15,6 @@
 enum {
     CHUNK_SECTORS = 512,
     PART_COUNT = 3,
-    // Twice this exceeds what a copied record takes besides its value, so copying always gains.
-    RECORD_OVERHEAD = 32,
 };
 
 // Moves the next bytes of the parts into a sector.
@@ -69,7 +67,8 @@ static enum status write_group(struct seglog *self, struct slice ops, struct sli
 
 void seglog__slot_dropped(void *ctx, const struct seglog_slot *slot) {
     struct seglog *self = ctx;
-    self->segments[slot->segment - self->first_sequence].live_size -= slot->size + RECORD_OVERHEAD;
+    self->segments[slot->segment - self->first_sequence].live_size -=
+        slot->size + SEGLOG_RECORD_OVERHEAD;
 }
 
 enum status seglog__apply(struct seglog *self, const struct seglog_group *group) {
@@ -88,7 +87,7 @@ enum status seglog__apply(struct seglog *self, const struct seglog_group *group)
         const struct seglog_slot slot = {op.key.index, seglog__active_sequence(self),
                                          (uint32_t)offset, op.size};
         seglog_index_put(&self->index, op.key, slot);
-        segment->live_size += op.size + RECORD_OVERHEAD;
+        segment->live_size += op.size + SEGLOG_RECORD_OVERHEAD;
     }
     if (r.status != STATUS_OK || offset != end) { return STATUS_CORRUPT; }
     struct codec_writer w;

@@ -177,6 +177,7 @@ lightcone_cc_library(
         "faults.c",
         "homes.c",
         "homes_audit.c",
+        "invariants.c",
         "log_disk.c",
         "losses.c",
         "net.c",
@@ -221,6 +222,7 @@ lightcone_cc_library(
         "debts.h",
         "faults.h",
         "homes.h",
+        "invariants.h",
         "log_disk.h",
         "losses.h",
         "net.h",
@@ -385,6 +387,18 @@ lightcone_cc_test(
         "//controlplane/node:node_core",
         "//controlplane/catalog",
         "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
+    name = "invariants_test",
+    srcs = ["invariants_test.c"],
+    deps = [
+        "//storage/engine:write_buffer",
+        "//storage/seglog",
+        "//tests/sim/disk",
+        "//tests/sim/disk:sim_log",
+        "//txn/homes",
     ],
 )
 

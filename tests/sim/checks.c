@@ -10,13 +10,14 @@
 #include "dataplane/replica/replica_merge.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/invariants.h"
 #include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-enum { WALK_MAX = 256, CHECK_ONE_OF = 16, CLOCK_AHEAD_US_MAX = 8000000 };
+enum { WALK_MAX = 256, CHECK_ONE_OF = 16, SWEEP_ONE_OF = 64, CLOCK_AHEAD_US_MAX = 8000000 };
 
 void sim_checks_init(struct sim_checks *self, struct sim_world *world) {
     *self = (struct sim_checks){.world = world};
@@ -578,6 +579,7 @@ void sim_checks_turn(struct sim_checks *self, struct sim_node *node) {
     if (self->moved && self->moves++ % CHECK_ONE_OF == 0) {
         replica_table_check(node_core_table(node->core));
     }
+    if (self->moved && self->moves % SWEEP_ONE_OF == 0) { sim_invariants_check(node); }
     check_clock(self, node);
 }
 

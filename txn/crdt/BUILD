@@ -5,6 +5,7 @@ lightcone_cc_library(
     name = "crdt",
     srcs = [
         "crdt_internal.h",
+        "crdt_invariants.c",
         "crdt_join.c",
         "crdt_progress.c",
         "crdt_state.c",

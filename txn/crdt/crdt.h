@@ -51,6 +51,8 @@ struct crdt {
 };
 void crdt_deinit(struct crdt *self);
 bool crdt_is_empty(const struct crdt *self);
+// Returns the first broken invariant, or NULL.
+const char *crdt_violation(const struct crdt *self);
 
 // --- Encodings ---
 

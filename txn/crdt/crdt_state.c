@@ -101,6 +101,7 @@ void crdt_encode(struct codec_writer *w, const struct crdt *self) {
 
 struct command_row crdt_to_row(const struct crdt *self, uint32_t own, struct hlc_ts ts,
                                struct buf *scratch) {
+    ASSERT(crdt_violation(self) == NULL);  // it could not be decoded again
     const struct crdt_item newest = crdt__newest(self);
     struct codec_writer w = codec_rewrite(scratch);
     const struct crdt_value shown = crdt__render(self, &newest, &w);

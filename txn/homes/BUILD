@@ -9,6 +9,7 @@ lightcone_cc_library(
         "homes_batch.h",
         "homes_call.c",
         "homes_internal.h",
+        "homes_invariants.c",
         "homes_join.c",
         "homes_link.c",
         "homes_loan.c",

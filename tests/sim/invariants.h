@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+// invariants.h - runs the product's own invariant checks on a node.
+// Invariants: it changes nothing, and draws no random number.
+// Ownership:  none.
+// Thread:     confined to the world.
+// See:        tests/sim/invariants_test.c
+#pragma once
+
+#include "tests/sim/node.h"
+
+void sim_invariants_check(struct sim_node *node);
