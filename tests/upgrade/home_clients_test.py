@@ -10,7 +10,7 @@ class ReleasedClientsTest(ActiveCase):
     def test_a_home_works_under_its_full_name(self) -> None:
         self.eu.add("seats", 10, min=0)
         self.conflict()
-        for sold, release in enumerate(RELEASES, 1):
+        for sold, release in enumerate(RELEASES[:2], 1):  # those that know no homes
             def run(*words: str, code: int = 0) -> str:
                 done = subprocess.run([release.built("lightcone"), "--address", self.nodes["us"].rpc, *words], capture_output=True, text=True,
                                       timeout=60, check=False)

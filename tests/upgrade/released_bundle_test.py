@@ -9,7 +9,7 @@ from versions import RELEASES
 
 class ReleasedBundleTest(unittest.TestCase):
     def test_rollback_and_mixed_cluster(self) -> None:
-        for release in RELEASES:
+        for release in RELEASES[:2]:  # those without a retained log
             cluster = Cluster(3)
             old, new, _ = cluster.nodes
             for node in cluster.nodes:
