@@ -246,7 +246,6 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     options.requests_size_max = settings.memory.requests_size;
     options.node.log_write_buffer_size = settings.memory.log_write_buffer_size;
     options.node.memory_mb = settings.memory.limit_mb;
-    options.node.changes_size = settings.memory.changes_size;
     options.node.read_offload_min = settings_read_offload_min(&settings);
     options.node.alone = arguments->dev;
     options.poller_count =

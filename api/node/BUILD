@@ -128,6 +128,7 @@ lightcone_cc_library(
         ":node_room",
         "//controlplane/catalog",
         "//dataplane/base",
+        "//dataplane/base:memory_shares",
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/tls",
@@ -158,6 +159,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/base:memory_shares",
         "//dataplane/obs",
         "//deploy/bazel/sys:yaml",
     ],

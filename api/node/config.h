@@ -99,7 +99,6 @@ NODISCARD enum status node_config_gather(const struct node_config_source *source
 struct node_config_memory {
     uint64_t limit_mb;  // 0 = unlimited
     uint64_t log_write_buffer_size;
-    uint64_t changes_size;   // for recent changes of watched shards, and separately for indexes
     uint64_t requests_size;  // for requests in flight, and separately for interactive transactions
 };
 // Scales the defaults down to limits.memory_mb, or else to the cgroup's limit in bytes (UINT64_MAX

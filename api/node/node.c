@@ -10,10 +10,13 @@
 #include "api/node/node_address.h"
 #include "api/node/node_internal.h"
 #include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/memory_shares.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"
@@ -332,8 +335,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.tells_waits = true;
     config.samples_heat = true;
     config.operates = true;
-    config.memory_mb = self->options.memory_mb;
-    if (self->options.changes_size != 0) { config.changes.size_max = self->options.changes_size; }
+    node_memory_configure(&config, self->options.memory_mb);
     config.clock_floor = self->mark.mark;
     if (hlc_before(hlc_from_wall(env_wall_us(&self->machine)), self->mark.mark)) {
         LOG_WARN("node.clock.behind", LOG_U64("mark_us", hlc_wall_us(self->mark.mark)));
@@ -356,6 +358,8 @@ enum status node__start_core(struct node *self, struct err *err) {
     if (self->options.clock_doubt_us != 0) { config.clock_doubt_us = self->options.clock_doubt_us; }
     if (self->options.shard_bytes_max != 0) {
         config.shard_pending_size_max = self->options.shard_bytes_max;
+        config.budgets.proposals_size =
+            max_u64(config.budgets.proposals_size, self->options.shard_bytes_max);
     }
     if (self->options.calls_max != 0) { config.calls_max = self->options.calls_max; }
     config.disk = self->options.disk;
@@ -472,6 +476,7 @@ static enum status open_transport(struct node *self, struct err *err) {
         .plain_peers = self->options.plain_peers,
         .spoken_version = node_spoken_version(self),
         .wall_us = certificate_time,
+        .all_queues_bytes_max = memory_share(MEMORY_PEERS, self->options.memory_mb),
     };
     return transport_create(&config, &self->transport, err);
 }

@@ -35,7 +35,6 @@ struct node_options {
     uint64_t cache_size;
     uint64_t write_buffer_size;
     uint64_t log_write_buffer_size;
-    uint64_t changes_size;  // see changes_limits.size_max
     uint64_t support_duration_ms;
     uint64_t election_ms_min;
     uint64_t clock_lead_ms_max;

@@ -57,6 +57,7 @@ static bool catalog_is_leaderless(struct node *self) {
 static bool flush_wanted(struct node *self, uint64_t now_ns) {
     uint64_t version = catalog_version(node_core_catalog(self->core));
     uint64_t growth = raftlog_stats(self->log).bytes - self->flush_logged;
+    if (growth > replica_table_log_budget(node_core_table(self->core))) { return true; }
     bool ripe = growth > FLUSH_LOG_GROWTH / 2 && memtable_is_nearly_full(self, now_ns);
     bool catalog = version != self->flush_catalog_version;
     // What is flushed lets the raft log be trimmed, which is what makes room.

@@ -6,8 +6,11 @@
 #include "api/node/node_verdict.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_home_status.h"
+#include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_skew.h"
+#include "dataplane/base/memory_shares.h"
 #include "dataplane/obs/metrics.h"
+#include "storage/engine/write_buffer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +27,8 @@ static void set_transport(const struct node *node) {
     transport_stats(node->transport, &stats);
     set(METRIC_peer_bytes_total, "in", stats.bytes_received);
     set(METRIC_peer_bytes_total, "out", stats.bytes_sent);
+    set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_PEERS),
+        transport_queued_bytes(node->transport));
     set(METRIC_peer_dropped_messages_total, NULL, stats.messages_dropped + stats.messages_lost);
     for (int i = TRANSPORT_REFUSAL_NONE + 1; i < TRANSPORT_REFUSAL_COUNT; i++) {
         set(METRIC_peer_refused_total, transport_refusal_name((enum transport_refusal)i),
@@ -125,6 +130,7 @@ void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t no
     set_transport(node);
     set_clock(node, now_ns);
     set_core(node);
+    node_memory_publish(node->core);
     set_peers(self, node);
     node_home_status_publish(node->core);
     const struct rocksdb_engine_blocks blocks = rocksdb_engine_blocks();
@@ -146,12 +152,29 @@ static void set_store(const char *name, struct engine *engine) {
     set(METRIC_store_debt_percent, name, engine_debt(engine) / 10);
 }
 
+static void set_memory(const struct node *node) {
+    struct engine_pressure data;
+    struct engine_pressure log;
+    engine_pressure(node->data_engine, &data);
+    engine_pressure(node->log_engine, &log);
+    set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_BLOCK_CACHE),
+        data.cache_size + log.cache_size);
+    set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_MEMTABLES),
+        data.memtable_size + write_buffer_size(node->data_engine));
+    set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_LOG_INDEX), log.memtable_size);
+    for (enum memory_owner owner = 0; owner < MEMORY_OWNER_COUNT; owner++) {
+        set(METRIC_memory_budget_bytes, memory_owner_name(owner),
+            memory_share(owner, node->options.memory_mb));
+    }
+}
+
 void node_metrics_scrape(struct node *node) {
     struct loop_stats loop;
     loop_stats(node->loop, &loop);
     set(METRIC_loop_queue_tasks, NULL, loop.mailbox_count);
     set(METRIC_disk_reserve_bytes, NULL, node->options.disk_reserve_size);
     node__reads_measure(node);
+    set_memory(node);
     set_store("data", node->data_engine);
     set_store("log", node->log_engine);
 }

@@ -10,6 +10,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -56,6 +57,7 @@ void node_core_config_defaults(struct node_core_config *config) {
         .dispatch = DISPATCH_LIMITS,
         .changes = CHANGES_LIMITS,
     };
+    node_memory_configure(config, 0);
 }
 
 static const struct state_machine *machine_for(void *ctx, struct shard_id shard) {
@@ -117,6 +119,7 @@ static void create_table(struct node_core *self) {
         .pending_max = config->shard_pending_max,
         .pending_size_max = config->shard_pending_size_max,
         .trim_lag_max = config->trim_lag_max,
+        .budgets = config->budgets,
         .snapshot_bytes_per_s = config->snapshot_bytes_per_s,
         .snapshot_chunk_size = config->snapshot_chunk_size,
         .append_size_max = config->append_size_max,

@@ -69,6 +69,7 @@ struct node_core_config {
     uint64_t memory_mb;  // see memory_shares.h; 0 = no limit
     // Entries that logs keep for replicas that lag or are away; beyond that they get snapshots.
     uint64_t trim_lag_max;
+    struct replica_budgets budgets;
     uint64_t snapshot_bytes_per_s;     // 0 = no bound
     uint32_t snapshot_chunk_size;      // 0 = the default
     uint64_t append_size_max;          // bytes of one append message; 0 = the default

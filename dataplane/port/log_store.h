@@ -86,6 +86,8 @@ struct log_store {
     enum status (*read)(void *ctx, struct shard_id shard, uint64_t low, uint64_t high,
                         uint32_t count_max, uint64_t size_max, struct log_entry *out,
                         uint32_t *out_count);
+    // Bytes of the entries that are held after index. Needed only with a budget for the log.
+    uint64_t (*size_after)(void *ctx, struct shard_id shard, uint64_t index);
     // Drops entries up to and including index (durable when the next group is). The caller holds
     // the trim certificate.
     void (*trim)(void *ctx, struct shard_id shard, uint64_t index, uint64_t term);

@@ -30,6 +30,7 @@ lightcone_cc_library(
         "raft_snapshot.c",
         "raft_tick.c",
         "raft_transfer.c",
+        "raft_usage.c",
     ],
     # The internal header is for the unit tests of the log ring, the window and the quorum arithmetic.
     hdrs = [
@@ -39,6 +40,7 @@ lightcone_cc_library(
         "raft_patience.h",
         "raft_progress.h",
         "raft_reason.h",
+        "raft_usage.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

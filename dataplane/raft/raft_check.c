@@ -15,6 +15,7 @@ static void raft_check_log(const struct raft_core *core) {
     // Nothing leaves memory before it is durable and applied.
     ASSERT(log->first - 1 <= log->durable);
     uint64_t size = 0;
+    uint64_t unsynced_size = 0;
     const struct bytes *block = NULL;
     uint64_t term = log->before_term;
     for (uint64_t i = log->first; i <= log->last; i++) {
@@ -26,8 +27,10 @@ static void raft_check_log(const struct raft_core *core) {
         term = slot->entry.term;
         size += slot->entry.owner == block ? 0 : slot->entry.owner->size;
         block = slot->entry.owner;
+        if (i > log->durable) { unsynced_size += raft_flow_size(log->shard, &slot->entry); }
     }
     ASSERT(size == log->size);
+    ASSERT(unsynced_size == log->unsynced_size);
     ASSERT(term <= core->term);
 }
 

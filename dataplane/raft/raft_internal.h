@@ -16,6 +16,7 @@
 #include "dataplane/raft/raft_patience.h"
 #include "dataplane/raft/raft_progress.h"
 #include "dataplane/raft/raft_reason.h"
+#include "dataplane/raft/raft_usage.h"
 
 enum {
     RAFT_PEERS_MAX = RAFT_MEMBERS_MAX,
@@ -46,7 +47,9 @@ struct raft_log {
     uint64_t durable;
     uint64_t trim_index;
     uint64_t trim_term;
-    uint64_t size;  // bytes kept in memory by the entries
+    uint64_t size;           // bytes kept in memory by the entries
+    uint64_t unsynced_size;  // of those above durable, by raft_flow_size
+    struct shard_id shard;
 };
 
 // Entries read back from the store for one lagging peer; valid until the next step.
@@ -171,6 +174,8 @@ void raft__log_deinit(struct raft_log *log);
 const struct log_entry *raft__log_cached(const struct raft_log *log, uint64_t index);
 // Makes room for `need` entries by dropping what is durable, above soft_pin only if it must.
 void raft__log_evict(struct raft_log *log, uint64_t soft_pin, uint32_t need);
+// Drops entries up to index until `size` bytes are freed, and shrinks the ring to fit the rest.
+void raft__log_shrink(struct raft_log *log, uint64_t index, uint64_t size);
 // Entries that fit without dropping anything.
 uint32_t raft__log_room(const struct raft_log *log);
 void raft__log_append(struct raft_log *log, const struct log_entry *entry, uint64_t sequence);
@@ -300,7 +305,10 @@ void raft__progress_enter(struct raft_progress *self, enum raft_progress_state s
 // The node of the peer is there: it is supported, or answered a moment ago.
 bool raft__is_present(const struct raft_core *core, const struct raft_progress *peer,
                       uint64_t now_ns);
-void raft__window_add(struct raft_window *self, uint64_t last_index, uint32_t messages_max);
+const struct support_link *raft__link(const struct raft_core *core,
+                                      const struct raft_progress *peer);
+void raft__window_add(struct raft_window *self, uint64_t last_index, uint64_t size,
+                      uint32_t messages_max);
 void raft__window_free(struct raft_window *self, uint64_t match);
 
 // --- replication (raft_replicate.c)

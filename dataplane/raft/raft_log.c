@@ -38,6 +38,10 @@ static uint64_t raft_log_held(const struct raft_log *log, uint64_t index, uint64
     return inside && raft_log_slot(log, neighbour)->entry.owner == block ? 0 : block->size;
 }
 
+static uint64_t raft_log_unsynced(const struct raft_log *log, uint64_t index) {
+    return index > log->durable ? raft_flow_size(log->shard, &raft_log_slot(log, index)->entry) : 0;
+}
+
 void raft__log_init(struct raft_log *log, const struct raft_config *config, uint64_t last_term) {
     const struct log_bounds *bounds = &config->bounds;
     *log = (struct raft_log){
@@ -50,6 +54,7 @@ void raft__log_init(struct raft_log *log, const struct raft_config *config, uint
         .durable = bounds->last_index,
         .trim_index = bounds->trim_index,
         .trim_term = bounds->trim_term,
+        .shard = config->shard,
     };
     log->slots = mem_alloc_array(log->capacity, sizeof(*log->slots));
 }
@@ -73,6 +78,7 @@ static void raft_log_drop_first(struct raft_log *log) {
     struct raft_slot *slot = raft_log_slot(log, log->first);
     log->before_term = slot->entry.term;
     log->size -= raft_log_held(log, log->first, log->first + 1);
+    log->unsynced_size -= raft_log_unsynced(log, log->first);
     log_entry_unref(&slot->entry);
     log->first++;
 }
@@ -91,27 +97,41 @@ uint32_t raft__log_room(const struct raft_log *log) {
     return log->count_max - raft_log_count(log);
 }
 
-static void raft_log_grow(struct raft_log *log) {
-    ASSERT(log->capacity < log->count_max);
-    struct raft_slot *slots = mem_alloc_array((size_t)log->capacity * 2, sizeof(*slots));
+static void raft_log_resize(struct raft_log *log, uint32_t capacity) {
+    ASSERT(capacity <= log->count_max);
+    struct raft_slot *slots = mem_alloc_array(capacity, sizeof(*slots));
     for (uint64_t i = log->first; i <= log->last; i++) {
-        slots[i & (log->capacity * 2 - 1)] = *raft_log_slot(log, i);
+        slots[i & (capacity - 1)] = *raft_log_slot(log, i);
     }
     mem_free(log->slots);
     log->slots = slots;
-    log->capacity *= 2;
+    log->capacity = capacity;
+}
+
+void raft__log_shrink(struct raft_log *log, uint64_t index, uint64_t size) {
+    ASSERT(index <= log->durable);
+    const uint64_t before = log->size;
+    while (log->first <= index && before - log->size < size) {
+        raft_log_drop_first(log);
+    }
+    uint32_t capacity = log->capacity;
+    while (capacity > RAFT_RING_MIN && raft_log_count(log) <= capacity / 4) {
+        capacity /= 2;
+    }
+    if (capacity < log->capacity) { raft_log_resize(log, capacity); }
 }
 
 void raft__log_append(struct raft_log *log, const struct log_entry *entry, uint64_t sequence) {
     ASSERT(entry->index == log->last + 1);
     ASSERT(entry->term >= raft__log_last_term(log));
     ASSERT(raft__log_room(log) > 0);
-    if (raft_log_count(log) == log->capacity) { raft_log_grow(log); }
+    if (raft_log_count(log) == log->capacity) { raft_log_resize(log, 2 * log->capacity); }
     log->last++;
     struct raft_slot *slot = raft_log_slot(log, log->last);
     log_entry_ref(&slot->entry, entry);
     slot->sequence = sequence;
     log->size += raft_log_held(log, log->last, log->last - 1);
+    log->unsynced_size += raft_log_unsynced(log, log->last);
 }
 
 void raft__log_truncate(struct raft_log *log, uint64_t from, uint64_t before_term) {
@@ -120,6 +140,7 @@ void raft__log_truncate(struct raft_log *log, uint64_t from, uint64_t before_ter
     while (log->last >= from && log->last >= log->first) {
         struct raft_slot *slot = raft_log_slot(log, log->last);
         log->size -= raft_log_held(log, log->last, log->last - 1);
+        log->unsynced_size -= raft_log_unsynced(log, log->last);
         log_entry_unref(&slot->entry);
         log->last--;
     }
@@ -135,6 +156,7 @@ void raft__log_truncate(struct raft_log *log, uint64_t from, uint64_t before_ter
 
 void raft__log_persisted(struct raft_log *log, uint64_t sequence) {
     while (log->durable < log->last && raft_log_slot(log, log->durable + 1)->sequence <= sequence) {
+        log->unsynced_size -= raft_log_unsynced(log, log->durable + 1);
         log->durable++;
     }
 }

@@ -50,19 +50,31 @@ void raft__progress_enter(struct raft_progress *self, enum raft_progress_state s
     self->window = (struct raft_window){0};
 }
 
+const struct support_link *raft__link(const struct raft_core *core,
+                                      const struct raft_progress *peer) {
+    static const struct support_link unknown;
+    const struct support_peer *pair = support_find(core->config.support, peer->node);
+    return pair != NULL ? &pair->link : &unknown;
+}
+
 bool raft__is_present(const struct raft_core *core, const struct raft_progress *peer,
                       uint64_t now_ns) {
     if (support_granted(core->config.support, peer->node, now_ns) != 0) { return true; }
     return peer->heard_ns != 0 && now_ns < raft__add(peer->heard_ns, raft__window_ns(core));
 }
 
-void raft__window_add(struct raft_window *self, uint64_t last_index, uint32_t messages_max) {
+void raft__window_add(struct raft_window *self, uint64_t last_index, uint64_t size,
+                      uint32_t messages_max) {
+    enum { SHARED_SLOT_SIZE_MAX = 256 << 10 };
     uint32_t share = (messages_max + RAFT_WINDOW_SLOTS - 1) / RAFT_WINDOW_SLOTS;
     self->messages++;
+    self->size += size;
     if (self->used > 0) {
         uint32_t tail = (self->head + self->used - 1) % RAFT_WINDOW_SLOTS;
         ASSERT(self->slots[tail].last_index <= last_index);
-        if (self->used == RAFT_WINDOW_SLOTS || self->slots[tail].messages < share) {
+        if (self->used == RAFT_WINDOW_SLOTS ||
+            (self->slots[tail].messages < share && self->slots[tail].size < SHARED_SLOT_SIZE_MAX)) {
+            self->slots[tail].size += size;
             self->slots[tail].last_index = last_index;
             self->slots[tail].messages++;
             return;
@@ -72,6 +84,7 @@ void raft__window_add(struct raft_window *self, uint64_t last_index, uint32_t me
     uint32_t at = (self->head + self->used) % RAFT_WINDOW_SLOTS;
     self->slots[at].last_index = last_index;
     self->slots[at].messages = 1;
+    self->slots[at].size = size;
     self->used++;
 }
 
@@ -79,8 +92,10 @@ void raft__window_free(struct raft_window *self, uint64_t match) {
     while (self->used > 0 && self->slots[self->head].last_index <= match) {
         ASSERT(self->messages >= self->slots[self->head].messages);
         self->messages -= self->slots[self->head].messages;
+        self->size -= self->slots[self->head].size;
         self->head = (self->head + 1) % RAFT_WINDOW_SLOTS;
         self->used--;
     }
     ASSERT_IF(self->used == 0, self->messages == 0);
+    ASSERT_IF(self->used == 0, self->size == 0);
 }

@@ -20,15 +20,17 @@ enum raft_progress_state {
 enum raft_vote { RAFT_VOTE_NONE, RAFT_VOTE_YES, RAFT_VOTE_NO };
 
 // The messages in flight to one peer, oldest first. A slot stands for a run of messages, so that a
-// window of hundreds of messages costs a fixed 256 bytes a peer.
+// window of hundreds of messages costs a fixed 400 bytes a peer.
 struct raft_window {
     struct {
         uint64_t last_index;
         uint32_t messages;
+        uint64_t size;
     } slots[RAFT_WINDOW_SLOTS];
     uint32_t head;
     uint32_t used;
     uint32_t messages;  // sum over the slots
+    uint64_t size;      // likewise, by raft_flow_size
 };
 
 struct raft_progress {

@@ -14,6 +14,9 @@
 // would double the messages of a lightly loaded shard.
 #include "dataplane/raft/raft_internal.h"
 
+// Parts of a link's budget.
+enum { PROBE_PARTS = 1024, HOLLOW_PARTS = 8 };
+
 // How many entries from `first` one message takes: at least one, at most append_size_max bytes.
 static uint32_t raft_batch_count(const struct raft_core *core, uint64_t first) {
     uint64_t size = 0;
@@ -26,6 +29,24 @@ static uint32_t raft_batch_count(const struct raft_core *core, uint64_t first) {
         count++;
     }
     return count;
+}
+
+static uint64_t raft_batch_size(const struct raft_core *core, uint64_t first, uint32_t count) {
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        size += raft_flow_size(core->config.shard, raft__entry(core, first + i));
+    }
+    return size;
+}
+
+// Returns whether the peer's next message is known to count for at most `size` bytes.
+static bool raft_next_fits(const struct raft_core *core, const struct raft_progress *peer,
+                           uint64_t size) {
+    if (shard_id_equal(core->config.shard, SHARD_CATALOG) && !MUTANT(FLOW_CONTROLS_ALL)) {
+        return true;
+    }
+    const uint32_t count = raft_batch_count(core, peer->next);
+    return count > 0 && raft_batch_size(core, peer->next, count) <= size;
 }
 
 void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool with_entries) {
@@ -54,7 +75,9 @@ void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool 
     } else if (append.entry_count > 0) {
         ASSERT(peer->state == RAFT_REPLICATE);
         peer->next += append.entry_count;
-        raft__window_add(&peer->window, peer->next - 1, core->config.inflight_messages_max);
+        raft__window_add(&peer->window, peer->next - 1,
+                         raft_batch_size(core, append.index + 1, append.entry_count),
+                         core->config.inflight_messages_max);
     }
 }
 
@@ -66,9 +89,15 @@ static void raft_await_link(struct raft_core *core, struct raft_progress *peer) 
 
 void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_t messages_max) {
     ASSERT(messages_max > 0);
-    const bool crowded = support_is_crowded(core->config.support, peer->node);
+    const struct support_link *link = raft__link(core, peer);
+    const uint64_t budget = link->unacked_size_max;
+    const uint64_t charged = peer->window.size;
     if (peer->state == RAFT_PROBE) {
-        if (!peer->probe_sent) { raft__send_append(core, peer, !crowded); }
+        if (peer->probe_sent) { return; }
+        // Probes are not charged to the link, and all shards probe a returning node at once.
+        const bool small = budget == 0 || raft_next_fits(core, peer, budget / PROBE_PARTS) ||
+                           MUTANT(PROBES_CARRY_BULK);
+        raft__send_append(core, peer, small && !link->crowded);
         return;
     }
     if (peer->state == RAFT_SNAPSHOT) { return; }
@@ -77,7 +106,10 @@ void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_
             MARK("raft.replicate.window_full");
             return;
         }
-        if (crowded) {
+        // A peer that awaits a snapshot may be dropping entries, and must not tie up the link.
+        if (peer->wants && budget != 0 && peer->window.size > budget / HOLLOW_PARTS) { return; }
+        const bool full = support_link_is_full(link, peer->window.size - charged);
+        if (link->crowded || ((full || link->has_waiters) && !raft_next_fits(core, peer, 0))) {
             raft_await_link(core, peer);
             return;
         }

@@ -48,7 +48,13 @@ static bool raft_wants_fortification(const struct raft_core *core,
 
 static bool raft_is_waiting(const struct raft_core *core, const struct raft_progress *peer,
                             bool worried) {
-    if (worried || peer->heard_ns == 0 || peer->match < core->log.last) { return true; }
+    // With nothing in flight, a shard that is queued for a full link has nothing to ask about.
+    const bool queued = peer->awaits_link && peer->state == RAFT_REPLICATE &&
+                        peer->next == peer->match + 1 &&
+                        support_link_is_full(raft__link(core, peer), 0);
+    if (worried || peer->heard_ns == 0 || (peer->match < core->log.last && !queued)) {
+        return true;
+    }
     // It came back since it acknowledged all that: an empty append tells it where it stands.
     if (peer->verified < peer->match) { return true; }
     // Its answer is what a snapshot is begun upon.
@@ -84,7 +90,12 @@ static uint64_t raft_due_ns(const struct raft_core *core, const struct raft_prog
 static void raft_ask_again(struct raft_core *core, struct raft_progress *peer) {
     bool first = peer->sent_ns == 0;
     bool flying = peer->state == RAFT_REPLICATE && peer->match + 1 < peer->next;
-    if (flying && !raft__is_present(core, peer, core->now_ns)) {
+    // A live node may never answer for this shard. Probing returns its bytes to the other shards.
+    enum { UNANSWERED_MAX = 3 };
+    const bool blocks_link = peer->backoff >= UNANSWERED_MAX &&
+                             support_link_is_full(raft__link(core, peer), 0) &&
+                             !MUTANT(SILENT_SHARD_HOLDS_LINK);
+    if (flying && (blocks_link || !raft__is_present(core, peer, core->now_ns))) {
         // Nothing more goes to one that is away until it has answered this very question: an answer
         // that was under way already does not tell what else has arrived.
         MARK("raft.progress.silent_peer_probed");

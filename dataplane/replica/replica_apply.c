@@ -40,6 +40,7 @@ static void settle(struct replica *self, const struct log_entry *entry,
     if (self->pending_head == NULL) { self->pending_tail = NULL; }
     self->pending_count--;
     self->pending_size -= proposal->size;
+    self->table->totals.proposals_size -= proposal->size;
     struct replica_table *table = self->table;
     struct replica_outcome *outcome = outcome_add(table);
     outcome->proposal = proposal;

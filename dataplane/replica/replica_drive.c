@@ -221,6 +221,7 @@ enum status replica__step(struct replica *self, struct raft_event *event) {
     event->random = env_random(self->table->config.env);
     const uint64_t before = raft_commit_index(self->raft);
     enum status st = raft_core_step(self->raft, event, &actions);
+    replica__charge(self);
     for (uint32_t i = 0; i < actions.count; i++) {
         if (items[i].type == RAFT_ACTION_COMMIT && event->type == RAFT_EVENT_PERSISTED) {
             if (self->by_sync[1] != before) { self->by_sync[0] = before; }
@@ -228,6 +229,7 @@ enum status replica__step(struct replica *self, struct raft_event *event) {
         }
         act(self, &items[i]);
     }
+    raft_release_reads(self->raft);
     if (LIGHTCONE_SLOW_CHECKS) { raft_check(self->raft); }
     replica__note_role(self);
     replica__reschedule(self);

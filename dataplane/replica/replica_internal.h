@@ -12,6 +12,7 @@
 
 #include "dataplane/base/heap.h"
 #include "dataplane/replica/replica_age.h"
+#include "dataplane/replica/replica_budget_internal.h"
 #include "dataplane/replica/replica_debt_internal.h"
 #include "dataplane/replica/replica_digest_internal.h"
 #include "dataplane/replica/replica_events.h"
@@ -59,6 +60,7 @@ struct replica {
     bool renew_wanted;
     uint64_t by_sync[2];  // the commits above [0] up to [1] waited for this disk, not for a peer
     struct replica_events events;
+    struct replica_charge charge;
     uint64_t resign_term;  // in which its leadership was offered to another; 0 = was not
     uint64_t campaign_ns;  // when the first leader of a new shard campaigns; 0 = not, or done
 
@@ -156,6 +158,7 @@ struct replica_peer {
     struct replica_waiter *line_tail;
     uint32_t debt;
     uint64_t debt_until_ns;
+    uint64_t unsynced_size;  // of the entries that it sent
 };
 
 // A leadership that ended and that the peers were not told of.
@@ -192,6 +195,7 @@ struct replica_table {
     struct replica **buckets;  // by shard id, chained by replica->next
     uint32_t bucket_count;     // power of two
     struct heap deadlines;
+    struct replica_totals totals;
     struct replica *dirty_head;
     struct replica *dirty_tail;
     struct replica_held *held_free;
@@ -280,6 +284,7 @@ void replica__reschedule(struct replica *self);
 
 // replica_propose.c
 void replica__flush_gathered(struct replica *self);
+bool replica__flush_first(struct replica *self, uint32_t count);  // false: the ring is full
 // An entry for which nobody waits; dropped when this replica cannot take it now.
 void replica__append(struct replica *self, enum log_entry_kind kind, struct slice payload);
 void replica__append_empty(struct replica *self);
@@ -299,6 +304,8 @@ struct replica *replica__wanted(struct replica_table *table, struct shard_id sha
 // replica_trim.c
 // Leader: entries up to here may go, as far as the other replicas are concerned.
 uint64_t replica__trim_safe(const struct replica *self);
+uint64_t replica__bound_by_snapshots(const struct replica *self, uint64_t safe);
+void replica__trim(struct replica *replica, uint64_t flushed, uint64_t safe);
 // Term of an entry at or above the trim point; 0 = it cannot be read.
 uint64_t replica__term_at(const struct replica *self, uint64_t index);
 

@@ -31,6 +31,7 @@ void replica__link_await(struct replica *self, struct node_id node) {
     waiter->shard = self->descriptor.id;
     *(peer->line_head == NULL ? &peer->line_head : &peer->line_tail->next) = waiter;
     peer->line_tail = waiter;
+    peer->link->has_waiters = !MUTANT(LINK_QUEUE_JUMPED);
 }
 
 static struct shard_id line_take(struct replica_peer *peer) {
@@ -46,9 +47,13 @@ static bool has_drained(const struct replica_table *table, const struct replica_
            !MUTANT(LINK_STAYS_CROWDED);
 }
 
+static bool can_serve(const struct replica_peer *peer) {
+    return peer->line_head != NULL && !peer->link->crowded && !support_link_is_full(peer->link, 0);
+}
+
 bool replica__links_due(const struct replica_table *table) {
     for (uint32_t i = 0; i < table->peer_count; i++) {
-        if (has_drained(table, &table->peers[i])) { return true; }
+        if (has_drained(table, &table->peers[i]) || can_serve(&table->peers[i])) { return true; }
     }
     return false;
 }
@@ -57,7 +62,8 @@ void replica__links_serve(struct replica_table *table) {
     for (uint32_t i = 0; i < table->peer_count; i++) {
         struct replica_peer *peer = &table->peers[i];
         if (has_drained(table, peer)) { peer->link->crowded = false; }
-        while (peer->line_head != NULL && !peer->link->crowded) {
+        while (can_serve(peer)) {
+            peer->link->has_waiters = false;
             struct replica *replica = replica_table_find(table, line_take(peer));
             if (replica == NULL) { continue; }
             struct raft_event event = {.type = RAFT_EVENT_LINK_FREE};
@@ -65,6 +71,7 @@ void replica__links_serve(struct replica_table *table) {
             const enum status st = replica__step(replica, &event);
             ASSERT(st == STATUS_OK);
         }
+        peer->link->has_waiters = peer->line_head != NULL && !MUTANT(LINK_QUEUE_JUMPED);
     }
 }
 
@@ -73,6 +80,7 @@ void replica_table_remove_peer(struct replica_table *self, struct node_id node) 
     while (peer != NULL && peer->line_head != NULL) {
         (void)line_take(peer);
     }
+    replica__budget_forget_peer(self, node);
     if (peer != NULL) { *peer = self->peers[--self->peer_count]; }
     support_remove_peer(self->config.support, node);
     for (uint32_t i = 0; i < self->peer_count; i++) {

@@ -26,6 +26,8 @@ void replica__add_peer(struct replica_table *table, struct node_id node) {
     ASSERT(table->peer_count < REPLICA_PEERS_MAX);
     table->peers[table->peer_count++] =
         (struct replica_peer){.node = node, .link = support_link(table->config.support, node)};
+    support_link(table->config.support, node)->unacked_size_max =
+        MUTANT(UNACKED_UNBOUNDED) ? 0 : table->config.budgets.unacked_size;
 }
 
 void replica_table_add_peer(struct replica_table *self, struct node_id node) {
@@ -88,7 +90,8 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
     }
     struct replica *replica = replica__wanted(table, shard, message.to_incarnation);
     // NULL: the map that places it here has not arrived yet. Raft resends.
-    if (replica != NULL && !replica__drops(table, &message)) {
+    if (replica != NULL && !replica__drops(table, &message) &&
+        replica__accepts(replica, from, &message)) {
         message.from = from;
         message.to = table->config.self;
         struct raft_event event = {.type = RAFT_EVENT_MESSAGE};

@@ -12,6 +12,8 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/replica/replica_internal.h"
 
+#include <string.h>
+
 static enum status propose_admit(const struct replica *self,
                                  const struct replica_proposal *proposal) {
     const struct replica_table_config *config = &self->table->config;
@@ -22,7 +24,7 @@ static enum status propose_admit(const struct replica *self,
     bool full = self->pending_count >= config->pending_max ||
                 (self->pending_count > 0 &&
                  self->pending_size + proposal->payload.size > config->pending_size_max);
-    return full ? STATUS_OVERLOADED : STATUS_OK;
+    return full || !replica__may_propose(self, proposal) ? STATUS_OVERLOADED : STATUS_OK;
 }
 
 // Idle shards own no room for entries: 25 KB each would be a quarter of a gigabyte for 10 000.
@@ -76,12 +78,12 @@ static void gather(struct replica *self, enum log_entry_kind kind, struct slice 
 
 enum status replica_propose(struct replica *self, struct replica_proposal *proposal) {
     ASSERT(proposal->done != NULL);
-    if (self->gathered_count == REPLICA_GATHER_MAX) { replica__flush_gathered(self); }
+    if (self->gathered_count == REPLICA_GATHER_MAX) { replica__flush_admitted(self); }
     enum status st = propose_admit(self, proposal);
     if (st != STATUS_OK) { return st; }
     if (self->gathered_count == REPLICA_GATHER_MAX) {
         return STATUS_OVERLOADED;
-    }  // raft's ring is full
+    }  // raft's ring is full, or the entries wait for a sync
     if (!replica__admits(self, proposal)) { return STATUS_OVERLOADED; }
     proposal->index = raft_last_index(self->raft) + self->gathered_count + 1;
     proposal->next = NULL;
@@ -96,6 +98,7 @@ enum status replica_propose(struct replica *self, struct replica_proposal *propo
     self->pending_tail = proposal;
     self->pending_count++;
     self->pending_size += proposal->payload.size;
+    self->table->totals.proposals_size += proposal->size;
     return STATUS_OK;
 }
 
@@ -110,27 +113,38 @@ void replica__append_empty(struct replica *self) {
     replica__append(self, LOG_ENTRY_EMPTY, SLICE_EMPTY);
 }
 
-static void drop_gathered(struct replica *self) {
-    for (uint32_t i = 0; i < self->gathered_count; i++) {
+static void drop_gathered(struct replica *self, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
         log_entry_unref(&self->gathered[i]);
     }
-    self->gathered_count = 0;
-    gather_give_back(self);
+    self->gathered_count -= count;
+    if (self->gathered_count == 0) {
+        gather_give_back(self);
+    } else {
+        memmove(self->gathered, self->gathered + count,
+                self->gathered_count * sizeof(*self->gathered));
+    }
 }
 
-void replica__flush_gathered(struct replica *self) {
-    if (self->gathered_count == 0) { return; }
+bool replica__flush_first(struct replica *self, uint32_t count) {
+    if (count == 0) { return true; }
     uint64_t first = self->gathered[0].index;
     struct raft_event event = {.type = RAFT_EVENT_PROPOSE};
     event.u.propose.entries = self->gathered;
-    event.u.propose.count = self->gathered_count;
+    event.u.propose.count = count;
     enum status st = replica__step(self, &event);
     if (st == STATUS_OVERLOADED) {
-        return;
+        return false;
     }  // the ring is full: try again when something was applied
-    drop_gathered(self);
+    const bool keeps_rest = st == STATUS_OK && count < self->gathered_count;
+    drop_gathered(self, keeps_rest ? count : self->gathered_count);
     // Refused (a transfer is under way): these entries never entered the history.
     if (st != STATUS_OK) { replica__fail_pending(self, first, STATUS_NOT_LEADER); }
+    return true;
+}
+
+void replica__flush_gathered(struct replica *self) {
+    (void)replica__flush_first(self, self->gathered_count);
 }
 
 // Leadership is gone: what was only gathered never entered the history, what was proposed may still
@@ -138,7 +152,7 @@ void replica__flush_gathered(struct replica *self) {
 void replica__fail_all(struct replica *self) {
     if (self->gathered_count > 0) {
         uint64_t first = self->gathered[0].index;
-        drop_gathered(self);
+        drop_gathered(self, self->gathered_count);
         replica__fail_pending(self, first, STATUS_NOT_LEADER);
     }
     replica__fail_pending(self, 0, STATUS_UNAVAILABLE);
@@ -161,6 +175,7 @@ void replica__fail_pending(struct replica *self, uint64_t first_index, enum stat
         ASSERT(self->pending_count > 0);
         self->pending_count--;
         self->pending_size -= p->size;
+        self->table->totals.proposals_size -= p->size;
     }
     while (lost != NULL) {
         struct replica_proposal *next = lost->next;

@@ -149,8 +149,9 @@ struct replica_incoming {
     uint64_t last;                            // number of the last chunk; 0 = not seen yet
     struct bytes *early[REPLICA_CHUNKS_MAX];  // by number, those not taken in yet
     bool early_brief[REPLICA_CHUNKS_MAX];     // it is one in brief
-    bool brief;                               // what this replica holds may be some of it
-    uint64_t whole;                           // number of a chunk that differs from that
+    uint64_t early_size;
+    bool brief;           // what this replica holds may be some of it
+    uint64_t whole;       // number of a chunk that differs from that
     uint64_t kept;        // applied index of the state that stays while INGESTING; 0 = none does
     uint64_t take_at_ns;  // the next chunk is not taken in before
     uint64_t bytes;

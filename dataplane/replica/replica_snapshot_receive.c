@@ -326,6 +326,7 @@ static enum status take_chunk(struct replica_incoming *in) {
     }
     struct bytes *chunk = *wanted_chunk(in);
     *wanted_chunk(in) = NULL;
+    in->early_size -= chunk->size;
     bool taken = true;
     enum status st =
         in->early_brief[in->next % REPLICA_CHUNKS_MAX]
@@ -402,6 +403,10 @@ static void keep_chunk(struct replica_incoming *in,
         MARK("replica.snapshot.chunk_repeated");
         return;
     }
+    // A sender with more memory has a larger window. It resends what is dropped here.
+    const uint64_t budget = in->replica->table->config.budgets.snapshot_size;
+    if (budget != 0 && in->early_size >= budget && message->number != in->next) { return; }
+    in->early_size += message->payload.size - (*place != NULL ? (*place)->size : 0);
     bytes_unref(*place);
     *place = bytes_copy(message->payload);
     *place_brief = brief;

@@ -451,9 +451,20 @@ static bool has_window(const struct replica_outgoing *out) {
     return count == 0 || !support_is_crowded(out->replica->table->config.support, out->node);
 }
 
+// The transfers that are streaming share the budget equally.
+static uint64_t window_size(const struct replica_outgoing *out) {
+    const struct replica_table *table = out->replica->table;
+    const uint64_t budget = table->config.budgets.snapshot_size;
+    uint32_t count = 1;
+    for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
+        count += &table->outgoing[i] != out && table->outgoing[i].flying > 0;
+    }
+    return budget == 0 ? REPLICA_WINDOW_SIZE : budget / count;
+}
+
 // Reads the next chunk unless the window is full or the loop is owed time for other work.
 static bool read_ahead(struct replica_outgoing *out) {
-    if (out->last != 0 || out->flying >= REPLICA_WINDOW_SIZE) { return false; }
+    if (out->last != 0 || out->flying >= window_size(out)) { return false; }
     const uint64_t now = replica__now(out->replica);
     if (now < out->read_at_ns) {
         out->due_ns = out->read_at_ns;

@@ -59,6 +59,7 @@ static void replica_free(struct replica *self) {
         self->held_head = held->next;
         mem_free(held);
     }
+    replica__budget_leave(self);
     raft_destroy(self->raft);
     shard_descriptor_deinit(&self->descriptor);
     mem_free(self);
@@ -290,7 +291,7 @@ static void drive(struct replica *self) {
         self->renew_wanted = false;
         if (self->gathered_count == 0 && replica__in_office(self)) { replica__append_empty(self); }
     }
-    replica__flush_gathered(self);
+    replica__flush_admitted(self);
     ask_read_round(self);
     replica__apply(self, false);
     if (self->fence_wanted) { replica__fence(self); }
@@ -317,11 +318,13 @@ void replica__drive_all(struct replica_table *self) {
 void replica_table_turn(struct replica_table *self) {
     replica__debt_turn(self);
     replica__links_serve(self);
+    replica__serve_waiting(self);
     for (uint32_t round = 0; round < TABLE_ROUNDS_MAX; round++) {
         replica__drive_all(self);
         replica__absorb_all(self);
         replica__snapshots_ended(self);
         replica__snapshots_send(self);  // may append entries, and tells raft what ended
+        replica__evict(self);
         if (self->dirty_head == NULL) { return; }
     }
     ASSERT(false);
@@ -386,6 +389,7 @@ static void replica_check(const struct replica *self) {
 }
 
 void replica_table_check(const struct replica_table *self) {
+    replica__budget_check(self);
     for (uint32_t i = 0; i < self->count; i++) {
         replica_check(self->replicas[i]);
     }

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "dataplane/replica/replica.h"
+#include "dataplane/replica/replica_budget.h"
 
 enum replica_fitness {
     REPLICA_FIT,
@@ -41,6 +42,7 @@ struct replica_table_config {
     // Entries that the log keeps for a replica that lags or is away; whoever is further behind
     // gets a snapshot. 0 = REPLICA_TRIM_LAG_MAX.
     uint64_t trim_lag_max;
+    struct replica_budgets budgets;
     uint64_t snapshot_bytes_per_s;  // of all outgoing snapshots together; 0 = no bound
     uint32_t snapshot_chunk_size;   // 0 = REPLICA_CHUNK_SIZE
     uint64_t append_size_max;       // bytes of one append message; 0 = 1 MiB

@@ -34,7 +34,7 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index) {
 }
 
 // A receiver goes on by the log where its snapshot ends.
-static uint64_t bound_by_snapshots(const struct replica *self, uint64_t safe) {
+uint64_t replica__bound_by_snapshots(const struct replica *self, uint64_t safe) {
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX && !MUTANT(TRIM_PAST_SNAPSHOT); i++) {
         const struct replica_outgoing *out = &self->table->outgoing[i];
         if (out->replica == self) { safe = min_u64(safe, out->header.index); }
@@ -56,11 +56,11 @@ uint64_t replica__trim_safe(const struct replica *self) {
         if (match < lag_floor) { MARK("replica.trim.past_a_peer"); }
         safe = min_u64(safe, match < lag_floor ? lag_floor : match);
     }
-    return bound_by_snapshots(self, safe);
+    return replica__bound_by_snapshots(self, safe);
 }
 
-static void trim(struct replica_table *self, struct replica *replica, uint64_t flushed,
-                 uint64_t safe) {
+void replica__trim(struct replica *replica, uint64_t flushed, uint64_t safe) {
+    const struct replica_table *self = replica->table;
     uint64_t index = min_u64(min_u64(flushed, replica->applied), safe);
     uint64_t last = raft_last_index(replica->raft);
     if (index >= last) { index = last > 0 ? last - 1 : 0; }  // the last entry carries the ceiling
@@ -79,7 +79,7 @@ void replica_table_trim(struct replica_table *self, struct shard_id shard, uint6
     if (replica == NULL || replica->hollow) { return; }
     if (MUTANT(TRIM_UNFLUSHED)) { flushed = replica->applied; }
     bool leads = raft_is_leader(replica->raft);
-    trim(self, replica, flushed, leads ? replica__trim_safe(replica) : replica->trim_safe);
+    replica__trim(replica, flushed, leads ? replica__trim_safe(replica) : replica->trim_safe);
 }
 
 void replica_table_shrink_logs(struct replica_table *self, uint64_t entries_max) {
@@ -88,7 +88,8 @@ void replica_table_shrink_logs(struct replica_table *self, uint64_t entries_max)
         const uint64_t share = entries_max / self->count;
         const uint64_t durable = raft_durable_index(replica->raft);
         if (replica->hollow || durable <= share) { continue; }
-        trim(self, replica, replica->flush_applied, bound_by_snapshots(replica, durable - share));
+        replica__trim(replica, replica->flush_applied,
+                      replica__bound_by_snapshots(replica, durable - share));
     }
 }
 
@@ -102,8 +103,8 @@ bool replica_table_flush_begin(struct replica_table *self) {
         replica->split_flushing = replica->split_unflushed;
         sum += replica->applied;
     }
-    bool worthwhile =
-        sum != self->flush_sum || self->retiring_count > 0 || replica_table_flush_wanted(self);
+    bool worthwhile = replica__review_logs(self) || sum != self->flush_sum ||
+                      self->retiring_count > 0 || replica_table_flush_wanted(self);
     self->flush_sum = sum;
     self->removal_waits = false;
     replica__snapshots_flush_begin(self);
@@ -118,6 +119,7 @@ void replica_table_flush_done(struct replica_table *self, bool flushed) {
         if (replica->split_flushing == replica->split_unflushed) { replica->split_unflushed = 0; }
         replica_table_trim(self, replica->descriptor.id, replica->flush_applied);
     }
+    if (flushed) { replica__fit_logs(self); }
     if (flushed) { replica__retire_flush_done(self); }
     if (!flushed) { self->flush_sum = 0; }
 }

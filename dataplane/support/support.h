@@ -60,9 +60,17 @@ struct support_reply {
 
 // What the owner knows of the connection to a peer.
 struct support_link {
-    bool crowded;           // its queue keeps the link busy: entries and chunks wait
-    uint64_t connected_ns;  // what was sent before may be lost with the former connection
+    bool crowded;               // its queue keeps the link busy: entries and chunks wait
+    bool has_waiters;           // shards are queued for it, and others must not overtake them
+    uint64_t connected_ns;      // what was sent before may be lost with the former connection
+    uint64_t unacked_size;      // of the entries that all shards have in flight on it
+    uint64_t unacked_size_max;  // 0 = unlimited
 };
+
+// Returns whether entries must wait for acknowledgments once `more` bytes are in flight too.
+static inline bool support_link_is_full(const struct support_link *link, uint64_t more) {
+    return link->unacked_size_max != 0 && link->unacked_size + more >= link->unacked_size_max;
+}
 
 struct support_peer {
     struct node_id node;  // 0 = slot free

@@ -317,6 +317,24 @@ void transport_set_identity(struct transport *self, const struct transport_ident
 
 // ------------------------------------------------------------------------ messages
 
+size_t transport_queued_bytes(const struct transport *self) {
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < self->peers_count; i++) {
+        bytes += self->peers[i]->queue.bytes;
+    }
+    return bytes;
+}
+
+// A peer within its equal share is never affected. Small messages to a connected peer pass too, so
+// that leases and votes survive one large entry.
+static bool is_over_budget(const struct transport *self, const struct transport_peer *peer,
+                           bool is_up, size_t size) {
+    enum { SMALL_SIZE = 512 };
+    const size_t budget = self->config.all_queues_bytes_max;
+    if (budget == 0 || peer->queue.bytes <= budget / self->peers_count) { return false; }
+    return !is_up || (size > SMALL_SIZE && transport_queued_bytes(self) >= budget);
+}
+
 void transport_send(struct transport *self, struct node_id node, enum peer_message_type type,
                     struct slice body) {
     ASSERT(loop_is_here(self->loop));
@@ -338,6 +356,11 @@ void transport_send(struct transport *self, struct node_id node, enum peer_messa
         return;
     }
     bool is_up = peer->out != NULL && peer->out->state == TRANSPORT_OPEN;
+    if (is_over_budget(self, peer, is_up, body.size)) {
+        peer->queue.dropped++;
+        self->stats.messages_dropped++;
+        return;
+    }
     uint64_t dropped = peer->queue.dropped;
     enum status st =
         transport_queue_push(&peer->queue, type, body,

@@ -80,6 +80,7 @@ struct transport_config {
     uint32_t strangers_max;         // of these, without a handshake or an identity; 0: 64
     size_t queue_bytes_max;         // waiting for one peer; 0: 64 MiB
     size_t offline_bytes_max;       // the same while not connected; 0: 4 MiB
+    size_t all_queues_bytes_max;    // beyond it, long queues take only small messages; 0: none
     uint32_t handshake_ms_max;      // connect and handshake; 0: 5000
     uint32_t stranger_idle_ms_max;  // no frame either way without an identity; 0: 30000
     uint32_t spoken_version;        // the cluster version announced to peers; 0: the newest
@@ -220,3 +221,5 @@ NODISCARD enum status transport_peer_stats(const struct transport *self, struct 
                                            struct transport_peer_stats *out);
 
 enum { TRANSPORT_PEERS_MAX = 1024 };
+// Returns the bytes that wait to be sent, over all peers.
+size_t transport_queued_bytes(const struct transport *self);

@@ -250,11 +250,17 @@ static void release_flying(struct transport_connection *conn, bool sent) {
     conn->flying_count = 0;
 }
 
+// One large message must not enlarge a connection for the rest of its life.
+static void reset_wire(struct transport_connection *conn) {
+    if (conn->wire.capacity > TRANSPORT_FRAME_TARGET) { buf_deinit(&conn->wire); }
+    buf_reset(&conn->wire);
+}
+
 static void on_written(uv_write_t *request, int rc) {
     struct transport_connection *conn = request->data;
     conn->is_writing = false;
     release_flying(conn, rc == 0);
-    buf_reset(&conn->wire);
+    reset_wire(conn);
     if (conn->state == TRANSPORT_CLOSED) { return; }
     if (rc != 0) {
         transport__connection_close(conn, STATUS_UNAVAILABLE, uv_strerror(rc));
@@ -317,7 +323,7 @@ static bool write_sealed(struct transport_connection *conn) {
     conn->wire_next = swap;
     uv_buf_t buf = uv_buf_init((char *)conn->wire.data, (unsigned)conn->wire.size);
     if (buf.len == 0 || !write_all(conn, &buf, 1)) { return false; }
-    buf_reset(&conn->wire);
+    reset_wire(conn);
     return true;
 }
 

@@ -49,6 +49,7 @@ struct engine_cursor;
 struct engine_pressure {
     uint64_t memtable_size;            // bytes not yet flushed
     uint64_t memtable_size_max;        // at about this much RocksDB stalls writers; 0 = no bound
+    uint64_t cache_size;               // bytes in the block cache
     uint64_t level0_files;             // each point read may have to look into all of them
     uint64_t compaction_pending_size;  // bytes to rewrite until all levels are in shape
     uint64_t disk_free_size;           // bytes an unprivileged process may still write

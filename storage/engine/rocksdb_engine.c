@@ -277,6 +277,7 @@ static void ops_pressure(struct engine *base, struct engine_pressure *out) {
     *out = (struct engine_pressure){
         .memtable_size = property(self, "rocksdb.cur-size-all-mem-tables"),
         .memtable_size_max = self->write_buffer_size * ROCKSDB_WRITE_BUFFERS_MAX,
+        .cache_size = rocksdb_cache_get_usage(self->cache),
         .level0_files = files_at(self, 0),
         .compaction_pending_size = property(self, "rocksdb.estimate-pending-compaction-bytes"),
         .disk_free_size = statvfs(self->path, &fs) == 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : 0,

@@ -11,6 +11,7 @@ lightcone_cc_library(
         "raftlog_read.c",
         "raftlog_record.c",
         "raftlog_recover.c",
+        "raftlog_sizes.c",
     ],
     hdrs = ["raftlog.h"],
     visibility = ["//visibility:public"],

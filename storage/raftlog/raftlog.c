@@ -50,6 +50,7 @@ struct raftlog_shard *raftlog__ensure(struct raftlog *self, struct shard_id shar
 
 static void shard_free(struct raftlog *self, struct raftlog_shard *shard) {
     HASH_DEL(self->shards, shard);
+    mem_free(shard->sizes.starts);
     raftlog__pending_deinit(shard);
     raftlog__marks_deinit(shard);
     mem_free(shard);
@@ -57,6 +58,7 @@ static void shard_free(struct raftlog *self, struct raftlog_shard *shard) {
 
 void raftlog__settle(struct raftlog_shard *shard) {
     struct log_bounds *bounds = &shard->bounds;
+    raftlog__sizes_keep_newest(&shard->sizes, bounds->last_index - bounds->trim_index);
     const bool at_base = shard->base.index != 0 && bounds->last_index == shard->base.index;
     const struct hlc_ts zero = {0};
     bounds->base_ceiling = at_base ? shard->base.ceiling : zero;
@@ -110,6 +112,7 @@ static void truncate(struct raftlog_shard *shard, uint64_t from) {
     if (from > shard->bounds.last_index) { return; }
     MARK("raftlog.truncate");
     const uint64_t n = shard->bounds.last_index - from + 1;
+    raftlog__sizes_drop_newest(&shard->sizes, n);
     const uint32_t pending = shard->pending_count;
     raftlog__pending_pop_newest(shard, n < pending ? (uint32_t)n : pending);
     raftlog__marks_truncate(shard, from);
@@ -129,6 +132,7 @@ static void append(struct raftlog *self, struct raftlog_shard *shard,
         raftlog__mark_push(shard, entry->index, entry->payload);
     }
     shard->bounds.last_index = entry->index;
+    raftlog__sizes_push(self, &shard->sizes, entry->record.size);
     self->stats.entries++;
     self->stats.bytes += entry->record.size;
 }
@@ -365,6 +369,7 @@ enum status raftlog_open(const struct raftlog_config *config, struct raftlog **o
         .submit = store_submit,
         .bounds = store_bounds,
         .read = raftlog__read,
+        .size_after = raftlog__size_after,
         .trim = store_trim,
         .memberships = raftlog__memberships,
         .remove = store_remove,
@@ -439,6 +444,7 @@ void raftlog_check(const struct raftlog *self) {
     for (const struct raftlog_shard *s = self->shards; s != NULL; s = s->hh.next) {
         ASSERT(s->bounds.trim_index <= s->bounds.last_index);
         ASSERT(s->pending_count <= entry_count(s));
+        ASSERT(s->sizes.count <= entry_count(s));
         check_marks(s);
         for (uint32_t i = 0; i < s->pending_count; i++) {
             const struct raftlog_pending *p = raftlog__pending_at(s, i);

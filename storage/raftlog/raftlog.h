@@ -68,6 +68,7 @@ struct raftlog_stats {
     uint64_t writes;
     uint64_t entries;
     uint64_t bytes;
+    uint64_t entry_size_max;  // recovered entries included
 };
 struct raftlog_stats raftlog_stats(const struct raftlog *self);
 // Asserts the invariants of the state in memory; O(shards).

@@ -65,6 +65,14 @@ struct raftlog_pending {
     uint64_t group;
 };
 
+// The byte offsets of the newest `count` entries, from an arbitrary origin.
+struct raftlog_sizes {
+    uint64_t *starts;
+    uint64_t end;
+    uint64_t count;
+    uint64_t capacity;
+};
+
 struct raftlog_base {
     uint64_t index;
     struct hlc_ts ceiling;
@@ -74,6 +82,7 @@ struct raftlog_base {
 struct raftlog_shard {
     uint64_t id;
     struct log_bounds bounds;
+    struct raftlog_sizes sizes;
     bool alive;  // written and not removed since; else only the tombstone is left
     // Of the latest log_base, reported while no entry follows it; index 0 = none, or trimmed past.
     struct raftlog_base base;
@@ -154,6 +163,13 @@ void raftlog__put_scratch(struct raftlog *self, const struct raftlog_shard *shar
 // Sets what bounds say about base and damage, from what the shard keeps. After each change of its
 // ends.
 void raftlog__settle(struct raftlog_shard *shard);
+
+// --- Sizes (raftlog_sizes.c) ---
+
+void raftlog__sizes_push(struct raftlog *log, struct raftlog_sizes *self, uint64_t size);
+void raftlog__sizes_drop_newest(struct raftlog_sizes *self, uint64_t count);
+void raftlog__sizes_keep_newest(struct raftlog_sizes *self, uint64_t count);
+uint64_t raftlog__size_after(void *ctx, struct shard_id id, uint64_t index);
 
 // --- Memberships (raftlog_marks.c) ---
 

@@ -54,6 +54,7 @@ static void recover_entry(struct recovery *self, uint64_t index, struct slice re
                                            : "an entry precedes the start of the log");
     }
     self->index = index;
+    raftlog__sizes_push(self->log, &shard->sizes, record.size);
     if (index > bounds->last_index) { bounds->last_index = index; }
     if (raftlog__entry_decode(record, index, &entry) != STATUS_OK) {
         damaged(shard, index, "an entry is corrupt");

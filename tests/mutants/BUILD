@@ -41,6 +41,7 @@ TABLE = [
     "//tests/libraries:fixtures",
     "//tests/sim:confirmed_time_test",
     "//tests/sim:isolation_test",
+    "//tests/sim:budgets_test",
     "//tests/sim:snapshot_slots_test",
     "//tests/sim:starvation_test",
     "//tests/sim:fence_test",

@@ -148,6 +148,7 @@ lightcone_cc_library(
     srcs = [
         "actor.c",
         "archive.c",
+        "budgets.c",
         "call.c",
         "checks.c",
         "checks_print.c",
@@ -203,6 +204,7 @@ lightcone_cc_library(
     hdrs = [
         "actor.h",
         "archive.h",
+        "budgets.h",
         "checks.h",
         "clients.h",
         "clients_counts.h",
@@ -426,6 +428,21 @@ lightcone_cc_test(
         "//dataplane/base",
         "//dataplane/obs",
         "//txn/gateway",
+    ],
+)
+
+lightcone_cc_test(
+    name = "budgets_test",
+    srcs = ["budgets_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//dataplane/replica",
+        "//tests/sim/disk",
     ],
 )
 

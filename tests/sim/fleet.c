@@ -59,6 +59,8 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
 
 static void write_log(void *ctx, struct raftlog_group *group) {
     struct fleet_node *self = ctx;
+    self->held = self->holds_sync ? group : NULL;
+    if (self->holds_sync) { return; }
     raftlog_group_write(group);
     raftlog_group_done(self->log, group);
     self->touched = true;
@@ -114,6 +116,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
     config.operates = true;
     config.samples_heat = true;
     config.calls_max = config.served_max = config.txns_max = config.recoveries_max = CALLS_MAX;
+    if (self->configure != NULL) { self->configure(&config); }
     st = node_core_create(&config, &at->core, NULL);
     ASSERT(st == STATUS_OK);
     at->touched = true;
@@ -124,6 +127,7 @@ void fleet_stop(struct fleet *self, uint32_t node) {
     node_core_destroy(at->core);
     raftlog_destroy(at->log);
     at->core = NULL;
+    at->held = NULL;
     if (at->buffer != NULL) { write_buffer_discard(at->buffer); }
     sim_engine_crash_at(at->data_engine, sim_engine_durable(at->data_engine));
 }
@@ -215,6 +219,7 @@ static void write_tables(struct engine *buffer, enum write_buffer_state from) {
 
 static void turn(struct fleet *self, struct fleet_node *node) {
     const uint64_t begun_ns = cpu_ns(self);
+    if (node->held != NULL) { write_log(node, node->held); }
     const bool flush_due = self->now_ns / MS % FLUSH_MS == 0 || node_core_flush_wanted(node->core);
     write_tables(node->buffer, WRITE_BUFFER_READY);
     if (node->flushes && flush_due) {

@@ -20,6 +20,8 @@ struct fleet_node {
     uint64_t deaf_to_shard;  // whose Raft messages it loses; 0 = none
     bool flushes;            // its data store is flushed each second
     bool touched;
+    bool holds_sync;  // its next log write lasts until this is cleared
+    struct raftlog_group *held;
     int64_t wall_offset_us;          // from true time
     struct hlc_ts mark;              // its durable clock mark
     struct catalog_rebuild rebuild;  // its durable order
@@ -44,6 +46,8 @@ struct fleet {
     uint64_t sent[PEER_MESSAGE_TYPE_COUNT];  // bytes
     uint64_t (*cpu_ns)(void);                // may be NULL
     uint64_t txn_count;
+    // Adjusts the nodes that start later; may be NULL.
+    void (*configure)(struct node_core_config *config);
     uint64_t trim_lag_max;  // for nodes that start later; 0 = the default
     size_t table_size;      // of the write buffer, for nodes that start later; 0 = none
     bool digests_off;       // for nodes that start later

@@ -116,7 +116,8 @@ static void writer_start(void *ctx, struct raftlog_group *group) {
     }
     self->group_sequence = sim_engine_sequence(self->log_engine);
     sim_world_put(self->world, &self->sync_done,
-                  self->world->now_ns + sync_time(self) + stall_time(self));
+                  self->world->now_ns + sync_time(self) + stall_time(self) +
+                      sim_budgets_write_ns(self));
 }
 
 static void on_sync_done(struct sim_world *world, struct sim_event *event) {
@@ -148,6 +149,7 @@ static void on_flush(struct sim_world *world, struct sim_event *event) {
         SIM_NOTE(world, self, SIM_TRACE_FLUSH, "flushed", self->flush_sequence, 0, 0);
         sim_checks_before_trim(&world->checks, self);
         node_core_flush_done(self->core, true);
+        sim_budgets_check_flush(self);
         sim_node_touch(self);
     } else if (node_core_flush_begin(self->core)) {
         self->flushing = sim_store_writer_drain(self);
@@ -232,6 +234,7 @@ void sim_node_turn(struct sim_node *self) {
     SIM_NOTE(world, self, SIM_TRACE_TURN, "", 0, 0, 0);
     sim_upgrade_turn(&world->upgrade, self);
     sim_checks_turn(&world->checks, self);
+    sim_budgets_check_turn(self);
     sim_wall_clocks_turn(&world->wall_clocks, self);
     sim_archive_turn(&world->archive, self);
     sim_waits_turn(&world->waits, self);
@@ -522,6 +525,7 @@ void sim_node_start(struct sim_node *self) {
     struct node_core_config config;
     sim_store_writer_start(self);
     configure(self, &config);
+    sim_budgets_configure(self, &config);
     if (node_core_create(&config, &self->core, &err) != STATUS_OK) {
         sim_fail(world, "node %u cannot start: %s", self->id.v, err.message);
         raftlog_destroy(self->log);

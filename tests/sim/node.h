@@ -10,6 +10,7 @@
 #include "controlplane/node/node_core.h"
 #include "dataplane/base/heap.h"
 #include "dataplane/base/prng.h"
+#include "tests/sim/budgets.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/workers.h"
 
@@ -70,6 +71,7 @@ struct sim_node {
     uint64_t sync_scale;       // how much slower than the plan says
 
     struct sim_workers workers;
+    struct sim_budgets budgets;
     struct env env;
     struct node_core *core;
     uint32_t spoken;                         // newest cluster version of the release it runs

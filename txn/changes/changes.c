@@ -256,3 +256,7 @@ void changes_destroy(struct changes *self) {
     buf_deinit(&self->message);
     mem_free(self);
 }
+
+size_t changes_memory_size(const struct changes *self) {
+    return self->notes_size + self->index_size;
+}

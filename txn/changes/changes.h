@@ -35,3 +35,5 @@ void changes_destroy(struct changes *self);
 // Takes a PEER_WATCH. STATUS_CORRUPT.
 NODISCARD enum status changes_on_watch(struct changes *self, struct node_id from,
                                        struct slice body);
+// Returns the bytes of all notes and indexes.
+size_t changes_memory_size(const struct changes *self);

@@ -241,3 +241,11 @@ void dispatch_destroy(struct dispatch *self) {
     buf_deinit(&self->message);
     mem_free(self);
 }
+
+size_t dispatch_memory_size(const struct dispatch *self) {
+    size_t size = dispatch_parked_size(&self->parked);
+    for (uint32_t i = 0; i < DISPATCH_STATE_COUNT; i++) {
+        size += self->sizes[i];
+    }
+    return size;
+}

@@ -56,6 +56,8 @@ void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice a
 void dispatch_note(struct dispatch *self, struct shard_id shard, struct slice acts);
 // Returns whether the topic settings here are at least as new as this catalog version.
 bool dispatch_has_catalog(const struct dispatch *self, uint64_t version);
+// Returns the bytes of the listed keys and the remembered failures.
+size_t dispatch_memory_size(const struct dispatch *self);
 // Checks that a message may be added to a topic. STATUS_NOT_FOUND: it was deleted.
 // STATUS_UNAVAILABLE: it is closed, or the catalog here is too old to tell.
 NODISCARD enum status dispatch_check_topic(struct dispatch *self, struct shard_id shard,

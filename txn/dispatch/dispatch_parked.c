@@ -85,3 +85,7 @@ void dispatch_parked_remove(struct dispatch_parked *self, uint64_t hash) {
     place->failure = 0;
     self->count--;
 }
+
+uint64_t dispatch_parked_size(const struct dispatch_parked *self) {
+    return self->capacity * sizeof(*self->places);
+}

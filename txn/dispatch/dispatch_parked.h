@@ -29,3 +29,4 @@ struct dispatch_failure dispatch_parked_get(const struct dispatch_parked *self, 
 void dispatch_parked_put(struct dispatch_parked *self, uint64_t hash,
                          struct dispatch_failure failure);
 void dispatch_parked_remove(struct dispatch_parked *self, uint64_t hash);
+uint64_t dispatch_parked_size(const struct dispatch_parked *self);

@@ -2,6 +2,7 @@
 // Dispatches messages, and finds the nodes of other homes.
 #include "txn/homes/homes.h"
 
+#include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "txn/homes/homes_receiver.h"
 #include "txn/homes/homes_sender.h"
@@ -21,6 +22,7 @@ struct homes *homes_create(const struct homes_config *config) {
     if (limits->page_keys == 0) { limits->page_keys = PAGE_KEYS; }
     if (limits->join_keys == 0) { limits->join_keys = CRDT_COMMIT_KEYS_MAX; }
     if (limits->window == 0) { limits->window = WINDOW; }
+    if (limits->size_max == 0) { limits->size_max = UINT64_MAX; }
     buf_init(&self->scratch, SHARD_VALUE_SIZE_MAX + 3 * CRDT_VECTOR_SIZE_MAX);
     return self;
 }
@@ -35,6 +37,8 @@ void homes_destroy(struct homes *self) {
     while (self->loans != NULL) {
         homes__loan_destroy(self->loans);
     }
+    ASSERT(self->stats.sending_size == 0);
+    ASSERT(self->stats.receiving_size == 0);
     buf_deinit(&self->scratch);
     mem_free(self);
 }

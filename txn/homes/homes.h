@@ -16,6 +16,7 @@ struct homes_limits {
     uint32_t page_keys;  // of a streamed page, unless one timestamp has more
     uint32_t join_keys;  // of one transaction
     uint32_t window;     // pages that the receiver has yet to join
+    uint64_t size_max;   // of all pages sent, and of all received; beyond it a session holds one
 };
 
 struct homes_config {

@@ -9,17 +9,18 @@
 
 enum { BACKOFF_STEPS_MAX = 4 };
 
-static void drop_page(struct homes_link *link) {
+static void drop_page(struct homes_receiver *self, struct homes_link *link) {
     struct homes_queued *first = link->pages;
     DL_DELETE(link->pages, first);
     crdt_progress_deinit(&first->progress);
+    self->homes->stats.receiving_size -= first->owner->size;
     bytes_unref(first->owner);
     mem_free(first);
 }
 
-void homes__link_close(struct homes_link *link) {
+void homes__link_close(struct homes_receiver *self, struct homes_link *link) {
     while (link->pages != NULL) {
-        drop_page(link);
+        drop_page(self, link);
     }
     homes__set_bytes(&link->cursor, SLICE_EMPTY);
     link->state = HOMES_LINK_OPEN;
@@ -40,7 +41,7 @@ void homes__link_pop(struct homes_receiver *self, struct homes_link *link) {
                  LOG_U64("source", link->source));
         link->scans = false;
     }
-    drop_page(link);
+    drop_page(self, link);
     link->joined++;
     link->blocked_ns = link->subscribe_ns = 0;
 }
@@ -67,6 +68,10 @@ void homes__link_on_reply(struct homes_receiver *self, const struct homes_messag
         return;
     }
     if (message->page.number != link->received) { return; }
+    // The sender resends a dropped page. Each link may hold one, because links wait for each other.
+    uint64_t *held = &self->homes->stats.receiving_size;
+    if (link->pages != NULL && *held >= self->homes->config.limits.size_max) { return; }
+    *held += owner->size;
     struct homes_queued *queued = mem_alloc(sizeof(*queued));
     *queued = (struct homes_queued){.owner = bytes_ref(owner), .page = message->page};
     const enum status st =
@@ -98,7 +103,7 @@ static void end_failed_session(struct homes_receiver *self, struct homes_link *l
             return;
         }
     }
-    homes__link_close(link);
+    homes__link_close(self, link);
     if (link->timeouts == 0) { link->node.v = 0; }
     link->scans = needs_scan;
     link->subscribe_ns = homes__now(self->homes) + HOMES_PAUSE_NS;
@@ -152,7 +157,7 @@ void homes__links_tend(struct homes_receiver *self) {
     for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
         struct homes_link *link = &self->links[home];
         if (link != self->join.link) {
-            if (link->source != sources[home]) { homes__link_close(link); }
+            if (link->source != sources[home]) { homes__link_close(self, link); }
             link->source = sources[home];
             if (link->session != 0) { end_failed_session(self, link); }
         }

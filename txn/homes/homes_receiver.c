@@ -12,7 +12,7 @@ enum { ATTEMPTS_MAX = 30 };
 static void start_over(struct homes_receiver *self) {
     homes__join_clear(&self->join);
     for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
-        homes__link_close(&self->links[home]);
+        homes__link_close(self, &self->links[home]);
     }
     self->phase = HOMES_LOADING;
     self->is_unstored = false;

@@ -75,7 +75,7 @@ void homes__link_on_reply(struct homes_receiver *self, const struct homes_messag
 void homes__link_pop(struct homes_receiver *self, struct homes_link *link);
 // Notes that the first page cannot be used until the receiver has more from these homes.
 void homes__link_block(struct homes_receiver *self, struct homes_link *link, uint32_t homes);
-void homes__link_close(struct homes_link *link);
+void homes__link_close(struct homes_receiver *self, struct homes_link *link);
 
 // homes_join.c
 void homes__join_begin(struct homes_receiver *self, struct homes_link *link);

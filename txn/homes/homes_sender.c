@@ -20,6 +20,7 @@ bool homes__sender_has_room(const struct homes_sender *self) {
     return self->window == NULL ||
            (self->page_count - self->window->number < self->homes->config.limits.window &&
             self->window_size < WINDOW_SIZE &&
+            self->homes->stats.sending_size < self->homes->config.limits.size_max &&
             !env_crowded(self->homes->config.watches->env, self->node));
 }
 
@@ -34,6 +35,7 @@ static void release(struct homes_sender *self, uint64_t joined) {
         struct homes_sent *sent = self->window;
         DL_DELETE(self->window, sent);
         self->window_size -= sent->message.size;
+        self->homes->stats.sending_size -= sent->message.size;
         buf_deinit(&sent->message);
         mem_free(sent);
     }
@@ -76,6 +78,7 @@ void homes__sender_send(struct homes_sender *self, struct homes_page page,
     homes_batch_clear(batch);
     DL_APPEND(self->window, sent);
     self->window_size += sent->message.size;
+    self->homes->stats.sending_size += sent->message.size;
     self->position = page.at;
     if (w.status == STATUS_OK) {
         transmit(self, sent);

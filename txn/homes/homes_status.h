@@ -30,10 +30,12 @@ bool homes_status(const struct homes *self, uint32_t keyspace, struct homes_stat
 
 // Totals of this node.
 struct homes_stats {
-    uint64_t joins;       // transactions
-    uint64_t keys;        // in those
-    uint64_t scans;       // started by its receivers
-    uint64_t sent_bytes;  // by its senders
-    uint64_t loans;       // of stock rights to other homes
+    uint64_t joins;           // transactions
+    uint64_t keys;            // in those
+    uint64_t scans;           // started by its receivers
+    uint64_t sent_bytes;      // by its senders
+    uint64_t loans;           // of stock rights to other homes
+    uint64_t sending_size;    // bytes of the pages that its senders hold now
+    uint64_t receiving_size;  // and its receivers
 };
 struct homes_stats homes_stats(const struct homes *self);

@@ -178,7 +178,7 @@ static void test_raft_window_never_counts_too_few(void **state) {
         for (uint32_t round = 0; round < 5000; round++) {
             if (window.messages < limits[k] && prng_chance(&prng, 2, 3)) {
                 sent++;  // one entry a message
-                raft__window_add(&window, sent, limits[k]);
+                raft__window_add(&window, sent, 1, limits[k]);
             } else if (sent > acked) {
                 acked += prng_between(&prng, 1, sent - acked);
                 raft__window_free(&window, acked);

@@ -526,6 +526,28 @@ static void test_transport_absent_peer_is_bounded(void **state) {
     mesh_deinit(&mesh);
 }
 
+static void test_transport_peers_share_one_budget(void **state) {
+    (void)state;
+    struct mesh mesh;
+    mesh_init(&mesh);
+    struct transport_config config = mesh_config(&mesh, 0);
+    config.all_queues_bytes_max = 100000;
+    mesh_start(&mesh, 0, &config);
+    struct transport *transport = mesh.nodes[0].transport;
+    for (uint32_t id = 3; id < 13; id++) {
+        assert_int_equal(
+            transport_set_peer(transport, (struct node_id){id}, transport_address(transport)),
+            STATUS_OK);
+    }
+    static const uint8_t body[1000];
+    for (uint32_t i = 0; i < 1000; i++) {
+        transport_send(transport, (struct node_id){3 + i / 100}, PEER_REQUEST,
+                       slice_make(body, sizeof(body)));
+    }
+    assert_in_range(transport_queued_bytes(transport), 80000, 111000);
+    mesh_deinit(&mesh);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_transport_other_protocols_are_closed),
@@ -543,6 +565,7 @@ int main(void) {
         cmocka_unit_test(test_transport_crowd_does_not_keep_peers_out),
         cmocka_unit_test(test_transport_slow_reader_is_bounded),
         cmocka_unit_test(test_transport_absent_peer_is_bounded),
+        cmocka_unit_test(test_transport_peers_share_one_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
