@@ -456,6 +456,33 @@ static void test_a_scan_outlasts_the_retention(void **state) {
     assert_true(mark_count("homes.pin") > pins);
 }
 
+static uint32_t count_pins(uint32_t home) {
+    struct node_core *core = fleet->nodes[node_of(home)].core;
+    const struct shard_map *map = catalog_shard_map(node_core_catalog(core));
+    uint32_t count = 0;
+    for (const struct shard_descriptor *shard = NULL;
+         (shard = shard_map_next_of(map, homes.keyspaces[home], shard)) != NULL;) {
+        struct command_space space;
+        apply_space(node_core_apply(core), shard->id, &space);
+        count += space.held.pin_count;
+    }
+    return count;
+}
+
+// Regression: the pin was renewed for twice the scan's duration, and then left to expire.
+static void test_a_finished_scan_does_not_block_merges(void **state) {
+    (void)state;
+    enum { KEYS = 1500 };
+    create(2, 1, tiny);
+    set_retention(4000);
+    add(A, 0, KEYS, 1);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(count_pins(A), 2);
+    await_sum(B, KEYS);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(count_pins(A), 0);
+}
+
 // Both homes delete keys on both sides of the point that the scan has reached.
 static void test_an_interrupted_scan_starts_again(void **state) {
     (void)state;
@@ -614,6 +641,7 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_transaction_too_large_for_a_join_is_scanned, destroy),
         cmocka_unit_test_teardown(test_a_scan_removes_what_the_source_has_deleted, destroy),
         cmocka_unit_test_teardown(test_a_scan_outlasts_the_retention, destroy),
+        cmocka_unit_test_teardown(test_a_finished_scan_does_not_block_merges, destroy),
         cmocka_unit_test_teardown(test_an_interrupted_scan_starts_again, destroy),
         cmocka_unit_test_teardown(test_a_scan_finishes_despite_repeated_interruptions, destroy),
         cmocka_unit_test_teardown(test_a_limit_waits_for_undecided_merges, destroy),

@@ -172,11 +172,8 @@ static void on_timer(void *ctx) {
         read_more(self, now_ns);
     }
     if (self->phase == HOMES_STREAMING) { homes__stream_step(self); }
-    if (self->phase == HOMES_FAILED) {
-        homes__stream_close(&self->stream);
-    } else {
-        homes__pin_step(self);
-    }
+    if (self->phase == HOMES_FAILED) { homes__stream_close(&self->stream); }
+    homes__pin_step(self);
 }
 
 // --- Sessions ---

@@ -13,6 +13,7 @@ struct homes_pin {
     struct homes_call call;
     uint64_t due_ns;  // of the next round over the shards
     uint64_t until_ns;
+    bool is_held;  // the latest round sets the pin, rather than releasing it
 };
 
 struct homes_stream {
