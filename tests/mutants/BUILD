@@ -45,6 +45,7 @@ TABLE = [
     "//tests/sim:snapshot_slots_test",
     "//tests/sim:starvation_test",
     "//tests/sim:fence_test",
+    "//tests/sim:partial_fence_test",
     "//tests/sim:fleet_test",
     "//tests/sim:homes_test",
     "//tests/sim:outage_reads_test",

@@ -474,6 +474,21 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "partial_fence_test",
+    srcs = ["partial_fence_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/node:node_core",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//txn/command",
+        "//txn/watch",
+    ],
+)
+
+lightcone_cc_test(
     name = "topic_deletion_test",
     srcs = ["topic_deletion_test.c"],
     visibility = ["//tests/mutants:__pkg__"],

@@ -9,6 +9,7 @@
 
 enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000, EXPIRY_MARGIN_US = 1000 };
 #define STALLED_NS UINT64_C(3000000000)
+#define RETRY_NS   UINT64_C(500000000)
 
 static void choose_origin(struct watch *self) {
     struct hlc_ts origin = self->clock;
@@ -53,9 +54,33 @@ static void open_when_closed(struct watch *self) {
     if (hlc_before(self->readable, self->origin) && !MUTANT(ORIGIN_IN_RESTORE)) {
         self->origin = self->readable;
         restart_feeds(self, self->origin);
+        if (!MUTANT(ORIGIN_COLLECTED)) { return; }
     }
     self->phase = WATCH_OPEN;
     self->config.wake(self->config.ctx);
+}
+
+static bool lacks_history(const struct watch *self) {
+    for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
+        if (feed->too_old) { return true; }
+    }
+    return false;
+}
+
+// If a restore has fenced only some shards, the others may have collected the history at its start.
+// Like a read, the watch then waits for the restore.
+static void find_origin(struct watch *self, uint64_t now_ns) {
+    if (self->phase == WATCH_CLOSING && lacks_history(self)) {
+        restart_feeds(self, HLC_MAX);
+        self->phase = WATCH_NOTING;
+        self->retry_ns = now_ns + RETRY_NS;
+    }
+    if (now_ns < self->retry_ns) {
+        timer_by(self->table->timers, &self->timer, self->retry_ns);
+        return;
+    }
+    if (self->phase == WATCH_NOTING) { choose_origin(self); }
+    if (self->phase == WATCH_CLOSING) { open_when_closed(self); }
 }
 
 // No shard closes a time from a clock far ahead. When the clock steps back, the watch stops
@@ -88,8 +113,7 @@ static void on_timer(void *ctx) {
     struct watch *self = ctx;
     const uint64_t now_ns = env_now(self->table->env);
     follow_clock(self);
-    if (self->phase == WATCH_NOTING) { choose_origin(self); }
-    if (self->phase == WATCH_CLOSING) { open_when_closed(self); }
+    find_origin(self, now_ns);
     if (!MUTANT(EXPIRY_NOT_AWAITED)) { await_expiries(self, now_ns); }
     if (now_ns >= self->tick_ns) {
         self->need = hlc_larger(self->need, self->clock);
@@ -130,10 +154,7 @@ struct hlc_ts watch_snapshot(const struct watch *self) {
 }
 
 bool watch_is_too_old(const struct watch *self) {
-    for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
-        if (feed->too_old) { return true; }
-    }
-    return false;
+    return self->phase == WATCH_OPEN && lacks_history(self);
 }
 
 bool watch_is_stalled(const struct watch *self) {

@@ -54,6 +54,7 @@ struct watch {
     struct hlc_ts latest;    // the part of `need` that comes from pages
     struct hlc_ts clock;     // this node's, at the last timer
     uint64_t tick_ns;        // when that is raised to the present
+    uint64_t retry_ns;       // no origin is chosen earlier
     struct timer timer;
     struct buf message;
 };
