@@ -11,6 +11,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
@@ -180,6 +181,7 @@ static void on_halved(struct node_split_call *call, enum status st,
     if (st == STATUS_OK && self->right_leader.v != 0) {
         node_core__load_split_done(self->core, self->shard, answer->right, self->right_leader);
     }
+    if (st == STATUS_OK && self->right_leader.v == 0) { MARK("node.split_by_size"); }
     self->right_leader.v = 0;
     bytes_unref(self->halved);
     self->halved = NULL;

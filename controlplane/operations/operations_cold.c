@@ -9,6 +9,7 @@
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/array.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 
@@ -188,6 +189,7 @@ void operations__choose_merge(const struct operations_round *round) {
         self->cold.cursor = (self->cold.cursor + 1) % count;
         const struct shard_descriptor *right = catalog_shard_at(self->catalog, self->cold.cursor);
         if (!should_merge(round->survey, right)) { continue; }
+        MARK("operations.automatic_merge");
         round->orders->merge = right->id;
         return;
     }

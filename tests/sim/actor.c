@@ -93,11 +93,26 @@ struct txn_id sim_actor_id(struct sim_actor *self) {
     return id;
 }
 
+static uint64_t limit_retry(const struct sim_actor *self, uint64_t budget_ns) {
+    const struct sim_world *world = self->call.world;
+    return sim_plan_budget(&world->plan, world->now_ns - self->first_try_ns, budget_ns);
+}
+
+bool sim_actor_retry(struct sim_actor *self) {
+    self->is_retrying = limit_retry(self, UINT64_MAX) > 0;
+    return self->is_retrying;
+}
+
+bool sim_actor_wait(struct sim_actor *self, uint64_t for_ns) {
+    sim_world_put(self->call.world, &self->step, self->call.world->now_ns + for_ns);
+    return false;
+}
+
 // Half of the calls follow the last answer at once, while other nodes know nothing of it yet.
 static void on_done(struct sim_call *call, const struct router_result *result) {
     struct sim_actor *self = (struct sim_actor *)call;
     struct sim_world *world = call->world;
-    self->told(self, result);
+    if (self->told != NULL) { self->told(self, result); }
     const bool served = result != NULL && result->status == STATUS_OK;
     uint64_t pause_ns = prng_between(&self->prng, 1, world->plan.think_ns_max + AGAIN_NS);
     if (served && prng_chance(&self->prng, 1, 2)) { pause_ns = 1; }
@@ -109,12 +124,18 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         (struct sim_actor *)(void *)((char *)event - offsetof(struct sim_actor, step));
     if (world->clients_stop && !world->actors_go_on && !self->outlasts) { return; }
     struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
+    self->is_retrying = false;
     if (gateway == NULL) {
         sim_world_put(world, &self->step, world->now_ns + AGAIN_NS);
     } else if (self->ask(self)) {
         const uint64_t most = world->plan.deadline_ns_max;
         self->call.budget_ns =
             self->budget_ns != 0 ? self->budget_ns : prng_between(&self->prng, most / 4, most);
+        if (self->is_retrying) {
+            self->call.budget_ns = limit_retry(self, self->call.budget_ns);
+        } else {
+            self->first_try_ns = world->now_ns;
+        }
         sim_call_begin(&self->call, self->gateway != NULL ? self->gateway : gateway, 0);
     }
 }

@@ -17,9 +17,11 @@ struct sim_actor {
     uint64_t budget_ns;        // of each call; 0 = drawn as the plan says
     bool outlasts;             // it goes on when the clients stop
     struct sim_node *gateway;  // `ask` may set it; NULL = any
+    uint64_t first_try_ns;     // of the latest request
+    bool is_retrying;
     // Fills in the next call. False ends the actor.
     bool (*ask)(struct sim_actor *self);
-    // Takes the answer: NULL when the gateway has crashed.
+    // Takes the answer: NULL when the gateway has crashed. May be NULL.
     void (*told)(struct sim_actor *self, const struct router_result *result);
 };
 
@@ -29,6 +31,11 @@ void sim_actor_init(struct sim_actor *self, struct sim_world *world, const char 
 void sim_actor_deinit(struct sim_actor *self);
 // Begins to call; ends when the world's clients stop.
 void sim_actor_start(struct sim_actor *self);
+// For `ask`: declares the next call a retry of the last one. Returns false instead if the cluster
+// might have forgotten the outcome by the time it arrives.
+bool sim_actor_retry(struct sim_actor *self);
+// For `ask`, which returns the result: makes no call now, and asks again later.
+bool sim_actor_wait(struct sim_actor *self, uint64_t for_ns);
 // Draws a transaction id.
 struct txn_id sim_actor_id(struct sim_actor *self);
 // Begins a call of this kind, routed by the key; the writer takes its payload.

@@ -86,7 +86,7 @@ void sim_call_deinit(struct sim_call *self) {
 void sim_call_begin(struct sim_call *self, struct sim_node *gateway, uint64_t delay_ns) {
     ASSERT(!self->active);
     enum command_kind kind = self->call.kind;
-    self->call = (struct router_call){.kind = kind};
+    self->call = (struct router_call){.kind = kind, .partial_ms = self->partial_ms};
     self->node = gateway;
     self->node_boot = gateway->boot;
     self->active = true;

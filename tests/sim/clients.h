@@ -21,6 +21,7 @@ struct sim_call {
     bool active;   // between sim_call_begin and done
     bool started;  // the gateway has it
     uint64_t budget_ns;
+    uint32_t partial_ms;
     struct buf payload;
     struct buf key;
     struct buf key_high;  // empty = key

@@ -134,6 +134,7 @@ static void ask_topic(struct sim_actor *actor) {
 static bool ask(struct sim_actor *actor) {
     struct sim_effects_actor *self = (struct sim_effects_actor *)actor;
     struct sim_effects *load = &actor->call.world->effects;
+    self->repeats = self->repeats && sim_actor_retry(actor);
     if (self->repeats) {
         self->job->calls++;
         encode_job(&actor->call, self->job, (uint16_t)(self->job - load->jobs));
@@ -240,7 +241,7 @@ void sim_effects_start(struct sim_world *world) {
 bool sim_effects_are_resolved(struct sim_world *world) {
     const struct shard_map *map = catalog_shard_map(node_core_catalog(world->nodes[0].core));
     const bool needed = world->plan.effects || world->plan.streams || world->plan.counts ||
-                        world->plan.merges || world->plan.expiry;
+                        world->plan.merges || world->plan.expiry || world->plan.backup_log;
     for (const struct shard_descriptor *shard = NULL;
          needed && (shard = shard_map_next_of(map, world->keyspace, shard)) != NULL;) {
         struct shard_id id;

@@ -277,6 +277,7 @@ static bool is_owner(const struct sim_expiry_client *self) {
 static bool ask(struct sim_actor *actor) {
     struct sim_expiry_client *self = (struct sim_expiry_client *)actor;
     struct expiry_history *history = &world_of(self)->expiry.history;
+    self->repeats = self->repeats && sim_actor_retry(actor);
     if (self->repeats) { return true; }
     if (history->call_count == CALLS_MAX) { return false; }
     self->call = &history->calls[history->call_count++];
@@ -303,8 +304,7 @@ static void take_outcome(struct sim_expiry_client *self, const struct router_res
     if (call->told == EXPIRY_SERVED || has_one_key(call)) { call->at = outcome.timestamp.v; }
 }
 
-// A refusal of a repeat tells nothing of the first attempt. Worlds that forget outcomes within
-// seconds get no repeats.
+// A refusal of a repeat tells nothing of the first attempt.
 static void told_commit(struct sim_expiry_client *self, const struct router_result *result) {
     struct sim_world *world = world_of(self);
     const enum status st = result == NULL ? STATUS_UNKNOWN_OUTCOME : result->status;
@@ -313,7 +313,7 @@ static void told_commit(struct sim_expiry_client *self, const struct router_resu
     } else if (st != STATUS_UNKNOWN_OUTCOME && !self->repeats) {
         self->call->told = EXPIRY_REFUSED;
     }
-    self->repeats = st == STATUS_UNKNOWN_OUTCOME && world->plan.kept_us == 0 &&
+    self->repeats = st == STATUS_UNKNOWN_OUTCOME && sim_plan_retries(&world->plan) &&
                     prng_chance(&self->actor.prng, 1, 2);
     if (st != STATUS_OK || self->call->writes[0].ttl == 0) { return; }
     for (const struct sim_node *node = world->nodes; node < world->nodes + world->plan.node_count;

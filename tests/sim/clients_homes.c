@@ -282,6 +282,9 @@ static bool ask(struct sim_actor *actor) {
     struct sim_home_load *self = &world->home_load;
     struct home_history *history = &self->groups[client->snapshot.group].history;
     if (self->allowance[client->region] == 0) { return false; }
+    if (client->next == SIM_HOME_RETRIES && !sim_actor_retry(actor)) {
+        client->next = SIM_HOME_READS;
+    }
     if (client->next == SIM_HOME_RETRIES && !self->stays_local) { return true; }
     actor->gateway = sim_homes_gateway(world, client->region, &actor->prng);
     const uint32_t keyspace = actor->gateway != NULL ? sim_homes_of_node(actor->gateway) : 0;
@@ -306,8 +309,7 @@ static void told(struct sim_actor *actor, const struct router_result *result) {
     actor->rest_ns = 0;
     if (actor->call.call.kind == COMMAND_COMMIT) {
         if (result != NULL) { take_outcome(client, result); }
-        // Where outcomes expire within seconds, a late retry would rightly apply again.
-        if (world->plan.kept_us == 0 && prng_chance(&actor->prng, 1, ok ? 8 : 2)) {
+        if (sim_plan_retries(&world->plan) && prng_chance(&actor->prng, 1, ok ? 8 : 2)) {
             client->next = SIM_HOME_RETRIES;
         }
         // Spreads the transactions over the time with faults.

@@ -38,10 +38,15 @@ static struct slice key_of(const struct sim_ids *self, uint32_t pair, uint32_t r
 
 // --- Requests ---
 
+static uint64_t limit_budget(const struct sim_ids *self, uint64_t budget_ns) {
+    const uint64_t after_ns = self->world->now_ns - self->begun_ns + APART_NS_MAX;
+    return sim_plan_budget(&self->world->plan, after_ns, budget_ns);
+}
+
 static void send(struct sim_ids *self, uint32_t which, struct sim_node *gateway) {
     struct sim_call *call = &self->calls[which].call;
     const uint64_t most = self->world->plan.deadline_ns_max;
-    call->budget_ns = prng_between(&self->prng, most / 4, most);
+    call->budget_ns = limit_budget(self, prng_between(&self->prng, most / 4, most));
     self->under_way++;
     sim_call_begin(call, gateway, prng_below(&self->prng, APART_NS_MAX));
 }
@@ -74,6 +79,7 @@ static void begin_pair(struct sim_ids *self, struct sim_node *gateway) {
     }
     if (pair->same) { pair->shards[1] = pair->shards[0]; }
     self->settling = false;
+    self->begun_ns = self->world->now_ns;
     for (uint32_t i = 0; i < SIM_IDS_REQUESTS; i++) {
         encode_commit(self, i);
         struct sim_node *other = sim_draw_gateway(self->world, &self->prng);
@@ -140,7 +146,8 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     struct sim_node *gateway = sim_draw_gateway(world, &self->prng);
     if (gateway == NULL) {
         sim_world_put(world, &self->step, world->now_ns + AGAIN_NS);
-    } else if (self->count > 0 && !self->settling && prng_chance(&self->prng, 1, 2)) {
+    } else if (self->count > 0 && !self->settling && limit_budget(self, UINT64_MAX) > 0 &&
+               prng_chance(&self->prng, 1, 2)) {
         settle(self, gateway);
     } else {
         begin_pair(self, gateway);

@@ -40,6 +40,7 @@ struct sim_ids {
     struct sim_ids_call calls[SIM_IDS_REQUESTS];
     uint32_t under_way;
     bool settling;
+    uint64_t begun_ns;  // of the latest pair
     uint32_t count;
     struct sim_ids_pair pairs[SIM_IDS_MAX];
 };

@@ -66,7 +66,7 @@ static bool ask(struct sim_actor *actor) {
     struct sim_merge_client *client = (struct sim_merge_client *)actor;
     struct sim_world *world = actor->call.world;
     struct sim_merges *self = &world->merges;
-    if (client->retries) { return true; }
+    if (client->retries && sim_actor_retry(actor)) { return true; }
     if (self->count == SIM_MERGE_OPS_MAX) { return false; }
     const uint16_t number = self->count++;
     const uint16_t key = number / MERGE_HISTORY_OPS_MAX;

@@ -16,6 +16,12 @@ _Static_assert(sizeof(fault_names) / sizeof(fault_names[0]) ==
                    SIM_COVERED_FAULT_COUNT - SIM_FAULT_COUNT,
                "names");
 
+static const char *const milestone_names[] = {"size_split",   "auto_merge", "partial_read",
+                                              "read_replica", "read_age",   "restore",
+                                              "backup_log"};
+_Static_assert(sizeof(milestone_names) / sizeof(milestone_names[0]) == SIM_MILESTONE_COUNT,
+               "names");
+
 static const char *row_name(uint32_t row) {
     if (row < SIM_FEATURE_COUNT) { return feature_names[row]; }
     const uint32_t fault = row - SIM_FEATURE_COUNT;
@@ -32,6 +38,9 @@ void sim_coverage_add(struct sim_coverage *self, const struct sim_observed *seen
     ASSERT(seen->first_version <= CLUSTER_VERSION_MAX);
     ASSERT(seen->last_version <= CLUSTER_VERSION_MAX);
     self->versions[seen->first_version][seen->last_version]++;
+    for (uint32_t i = 0; i < SIM_MILESTONE_COUNT; i++) {
+        self->milestones[i] += seen->milestones[i];
+    }
     for (uint32_t row = 0; row < SIM_COVERAGE_ROWS; row++) {
         const bool happened =
             row < SIM_FEATURE_COUNT ? seen->features[row] : seen->faults[row - SIM_FEATURE_COUNT];
@@ -43,6 +52,9 @@ void sim_coverage_add(struct sim_coverage *self, const struct sim_observed *seen
 
 uint32_t sim_coverage_missing(const struct sim_coverage *self) {
     uint32_t missing = 0;
+    for (uint32_t i = 0; i < SIM_MILESTONE_COUNT; i++) {
+        missing += self->milestones[i] == 0;
+    }
     for (uint32_t row = 0; row < SIM_COVERAGE_ROWS; row++) {
         for (uint32_t column = 0; column < column_count(row); column++) {
             missing += self->pairs[row][column] == 0;
@@ -66,6 +78,9 @@ void sim_coverage_print(const struct sim_coverage *self, FILE *out) {
     uint32_t rarest_row = 0;
     uint32_t rarest_column = 0;
     print_versions(self, out);
+    for (uint32_t i = 0; i < SIM_MILESTONE_COUNT; i++) {
+        (void)fprintf(out, "%s: %u runs\n", milestone_names[i], self->milestones[i]);
+    }
     (void)fprintf(out, "%-12s", "runs with");
     for (uint32_t column = 0; column < SIM_FEATURE_COUNT; column++) {
         (void)fprintf(out, " %7.7s", feature_names[column]);

@@ -48,12 +48,25 @@ enum {
     SIM_COVERED_FAULT_COUNT
 };
 
+// Events that a swarm must reach, but not together with each feature and fault.
+enum sim_milestone {
+    SIM_MILESTONE_SIZE_SPLIT,
+    SIM_MILESTONE_AUTO_MERGE,
+    SIM_MILESTONE_PARTIAL_READ,  // with both rows and gaps
+    SIM_MILESTONE_READ_REPLICA,
+    SIM_MILESTONE_READ_AGE,  // a follower read had its age checked
+    SIM_MILESTONE_RESTORE,
+    SIM_MILESTONE_BACKUP_LOG,
+    SIM_MILESTONE_COUNT
+};
+
 // What happened in one run.
 struct sim_observed {
     uint32_t first_version;
     uint32_t last_version;
     bool features[SIM_FEATURE_COUNT];
     bool faults[SIM_COVERED_FAULT_COUNT];
+    bool milestones[SIM_MILESTONE_COUNT];
 };
 
 enum { SIM_COVERAGE_ROWS = SIM_FEATURE_COUNT + SIM_COVERED_FAULT_COUNT };
@@ -61,10 +74,11 @@ enum { SIM_COVERAGE_ROWS = SIM_FEATURE_COUNT + SIM_COVERED_FAULT_COUNT };
 struct sim_coverage {
     uint32_t versions[CLUSTER_VERSION_MAX + 1][CLUSTER_VERSION_MAX + 1];  // first, last
     uint32_t pairs[SIM_COVERAGE_ROWS][SIM_FEATURE_COUNT];  // rows: features, then faults
+    uint32_t milestones[SIM_MILESTONE_COUNT];
 };
 
 void sim_coverage_add(struct sim_coverage *self, const struct sim_observed *seen);
-// Returns the number of pairs that never met.
+// Returns the number of pairs that never met, and of milestones never reached.
 uint32_t sim_coverage_missing(const struct sim_coverage *self);
 // Prints the runs per version, the table of pairs, and the rarest pair.
 void sim_coverage_print(const struct sim_coverage *self, FILE *out);

@@ -17,6 +17,9 @@ static void add_without(struct sim_totals *totals, uint32_t row) {
     for (uint32_t i = 0; i < SIM_COVERED_FAULT_COUNT; i++) {
         report.result.seen.faults[i] = SIM_FEATURE_COUNT + i != row;
     }
+    for (uint32_t i = 0; i < SIM_MILESTONE_COUNT; i++) {
+        report.result.seen.milestones[i] = SIM_COVERAGE_ROWS + i != row;
+    }
     sim_totals_add(totals, &report);
 }
 
@@ -31,6 +34,13 @@ static void test_coverage_finds_each_missing_pair(void **state) {
             assert_int_equal(sim_coverage_missing(&totals.coverage), 1);
         }
     }
+}
+
+static void test_coverage_finds_a_missing_milestone(void **state) {
+    (void)state;
+    struct sim_totals totals = {0};
+    add_without(&totals, SIM_COVERAGE_ROWS + SIM_MILESTONE_RESTORE);
+    assert_int_equal(sim_coverage_missing(&totals.coverage), 1);
 }
 
 // Goal: a missing pair counts as a failure where pairs are required, and only there.
@@ -69,6 +79,7 @@ static void test_coverage_counts_only_what_happened(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_coverage_finds_each_missing_pair),
+        cmocka_unit_test(test_coverage_finds_a_missing_milestone),
         cmocka_unit_test(test_coverage_missing_pair_fails_the_swarm),
         cmocka_unit_test(test_coverage_counts_only_what_happened),
     };

@@ -237,6 +237,7 @@ void sim_node_turn(struct sim_node *self) {
     sim_budgets_check_turn(self);
     sim_wall_clocks_turn(&world->wall_clocks, self);
     sim_archive_turn(&world->archive, self);
+    sim_reads_turn(self);
     sim_waits_turn(&world->waits, self);
 }
 
@@ -434,7 +435,7 @@ void sim_node_describe(const struct sim_node *self, struct catalog_node *out) {
     (void)snprintf(out->peer_address, sizeof(out->peer_address), "node%" PRIu32 ":7100", number);
     (void)snprintf(out->rpc_address, sizeof(out->rpc_address), "node%" PRIu32 ":7000", number);
     (void)snprintf(out->region, sizeof(out->region), "sim");
-    if (self->world->plan.region_count > 0) {
+    if (self->world->plan.region_count > 0 || self->world->plan.read_regions) {
         (void)snprintf(out->region, sizeof(out->region), "r%" PRIu32,
                        self->world->plan.regions[self->position]);
     }

@@ -550,6 +550,17 @@ void sim_plan_ordinary(struct sim_plan *self) {
     self->kept_us = 0;
 }
 
+static void print_scenarios(const struct sim_plan *self) {
+    if (self->size_shift != 0) { (void)printf(" size_splits"); }
+    if (self->cold_ms != 0) { (void)printf(" auto_merges"); }
+    if (self->read_age_ms != 0) { (void)printf(" read_age"); }
+    if (self->restore_every_ms != 0) { (void)printf(" restores"); }
+    if (self->read_regions) { (void)printf(" read_regions"); }
+    if (self->partial_reads) { (void)printf(" partial_reads"); }
+    if (self->backup_log) { (void)printf(" backup_log"); }
+    if (self->kept_us != 0) { (void)printf(" expiring_outcomes"); }
+}
+
 static void print_features(const struct sim_plan *self) {
     if (self->txn_client_count > 0) { (void)printf(" txns=%" PRIu32, self->txn_client_count); }
     if (self->ids) { (void)printf(" ids"); }
@@ -573,6 +584,7 @@ static void print_features(const struct sim_plan *self) {
     if (self->retention_ms != 0) { (void)printf(" gc"); }
     if (self->grants) { (void)printf(" grants"); }
     if (self->expiry) { (void)printf(" expiry"); }
+    print_scenarios(self);
     if (self->disasters) { (void)printf(" disasters"); }
     if (self->clock_error_us_max != 0) { (void)printf(" clock_large"); }
 }

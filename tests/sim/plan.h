@@ -209,6 +209,15 @@ struct sim_plan {
     uint64_t merge_every_ns;  // likewise for merges of shards
     bool halves;              // some leave the key to the leader
 
+    // See scenarios.h.
+    uint32_t size_shift;        // size estimates are inflated by 2^this; 0 = no splits by size
+    uint32_t cold_ms;           // before shards merge automatically; 0 = the default
+    uint32_t read_age_ms;       // the keyspace's maximum; 0 = none
+    uint32_t restore_every_ms;  // at most; 0 = no restores
+    bool read_regions;          // they change at random; `regions` is set even without homes
+    bool partial_reads;
+    bool backup_log;
+
     // An active-active keyspace (homes.h).
     uint32_t region_count;            // 0 = there is none
     uint32_t regions[SIM_NODES_MAX];  // by position
@@ -249,6 +258,11 @@ static inline bool sim_plan_heals(const struct sim_plan *self) {
 // Tells whether frontiers may move. A large clock error can pass the default retention too.
 static inline bool sim_plan_collects(const struct sim_plan *self) {
     return self->retention_ms != 0 || self->clock_error_us_max != 0;
+}
+
+// In older plans, some workloads never retry if outcomes expire.
+static inline bool sim_plan_retries(const struct sim_plan *self) {
+    return self->kept_us == 0 || self->id >= SIM_PLAN_V12;
 }
 
 // The version that the cluster is founded at.

@@ -118,15 +118,19 @@ static void draw_services(struct sim_plan *self) {
     }
 }
 
+static void allow_any_split_key(struct sim_plan *self) {
+    self->effects = self->traces = self->streams = self->ids = false;
+    self->txn_client_count = self->talk_percent = 0;
+    self->contention = SIM_CONTENTION_NONE;
+}
+
 // A split by load needs several seconds of requests under one leader, and workloads that allow any
 // split key.
 static void draw_load_splits(struct sim_plan *self) {
     if (self->request_cost_ns == 0 || has_all_features(self) || !chance(self, "load splits", 20)) {
         return;
     }
-    self->effects = self->traces = self->streams = self->ids = false;
-    self->txn_client_count = self->talk_percent = 0;
-    self->contention = SIM_CONTENTION_NONE;
+    allow_any_split_key(self);
     self->think_ns_max = 10 * MS;
     self->fault_ns = self->split_every_ns = 16000 * MS;
     if (self->merge_every_ns != 0) { self->merge_every_ns = self->fault_ns; }
@@ -205,12 +209,51 @@ static void draw_homes(struct sim_plan *self) {
     self->isolates_homes = chance(self, "isolation", 50);
 }
 
+// Like those by load, splits by size need workloads that allow any split key.
+static void draw_resharding(struct sim_plan *self) {
+    if (self->id < SIM_PLAN_V12 || !self->operates || self->split_every_ns == 0) { return; }
+    if (chance(self, "automatic merges", 40)) {
+        self->cold_ms = (uint32_t)between(self, "cold time", 1000, 2000);
+    }
+    if (has_all_features(self)) { return; }
+    // To merge while clients run, shards need some seconds without load, moves or lost replicas.
+    if (self->cold_ms != 0 && chance(self, "time to cool", 60)) {
+        self->request_cost_ns = self->merge_every_ns = 0;
+        self->fault_ns = 12000 * MS;
+        self->split_every_ns = 2000 * MS;
+        self->fault_every_ns = 3000 * MS;
+    }
+    if (!chance(self, "size splits", 20)) { return; }
+    allow_any_split_key(self);
+    self->size_shift = (uint32_t)between(self, "size shift", 7, 11);
+}
+
+static void draw_scenarios(struct sim_plan *self) {
+    if (self->id < SIM_PLAN_V12) { return; }
+    self->partial_reads = feature(self, "partial reads", 30);
+    self->backup_log = feature(self, "backup log", 30);
+    if (feature(self, "read age", 30)) {
+        self->read_age_ms = (uint32_t)between(self, "maximum age", 1000, 1500);
+    }
+    // A fence stops all other workloads, so most runs with all features have none.
+    if (!self->disasters && chance(self, "restores", 30)) {
+        self->restore_every_ms = (uint32_t)between(self, "restore interval", 2000, 6000);
+    }
+    self->read_regions =
+        self->operates && self->node_count > self->replicas && feature(self, "read regions", 40);
+    for (uint32_t i = 0; self->read_regions && self->region_count == 0 && i < SIM_NODES_MAX; i++) {
+        self->regions[i] = i % SIM_REGIONS_MAX;
+    }
+}
+
 static void resolve_conflicts(struct sim_plan *self) {
-    // Where outcomes expire within seconds, a repeat must be timely by every clock. These workloads
-    // repeat without a time limit.
-    if (has_all_features(self)) { self->kept_us = 0; }
+    if (self->id < SIM_PLAN_V12) {
+        if (has_all_features(self)) { self->kept_us = 0; }
+        if (self->kept_us != 0) { self->ids = self->merges = self->effects = self->traces = false; }
+    }
+    // Where outcomes expire within seconds, a repeat must be timely by every clock.
     if (self->kept_us != 0) {
-        self->ids = self->merges = self->effects = self->traces = self->sleeper = false;
+        self->sleeper = false;
         self->clock_error_us_max = 0;
         // So must a replayed commit (seed 140988). In production, it would have to be a day late.
         if (self->replay_ns_max > SIM_DELAY_NS_MAX) { self->replay_ns_max = SIM_DELAY_NS_MAX; }
@@ -237,5 +280,7 @@ void sim_plan_mix(struct sim_plan *self) {
     draw_faults(self);
     draw_load_splits(self);
     draw_homes(self);
+    draw_resharding(self);
+    draw_scenarios(self);
     resolve_conflicts(self);
 }

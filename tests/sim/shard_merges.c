@@ -66,7 +66,7 @@ static void count_ceded(void *ctx, struct replica *replica) {
 }
 
 bool sim_shard_merges_are_done(const struct sim_world *world) {
-    if (world->plan.merge_every_ns == 0) { return true; }
+    if (world->plan.merge_every_ns == 0 && world->plan.cold_ms == 0) { return true; }
     const struct catalog *catalog = sim_newest_catalog(world);
     uint32_t open = catalog == NULL || world->shard_merges.call.active;
     for (uint32_t i = 0; open == 0 && i < catalog_shard_count(catalog); i++) {

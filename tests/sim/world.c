@@ -226,6 +226,7 @@ static void world_deinit(struct sim_world *self) {
     sim_actor_deinit(&self->grants.actor);
     sim_expiry_deinit(self);
     sim_homes_deinit(self);
+    sim_scenarios_deinit(self);
     sim_archive_deinit(&self->archive);
     sim_call_deinit(&self->setup);
     sim_operator_deinit(&self->operator);
@@ -437,6 +438,7 @@ static void load(struct sim_world *self) {
     if (self->plan.grants) { sim_actor_start(&self->grants.actor); }
     sim_expiry_start(self);
     sim_homes_start(self);
+    sim_scenarios_start(self);
     sim_archive_start(&self->archive);
     (void)sim_world_until(self, self->plan.warm_ns, never);
     if (self->plan.sleeper) { sleep_an_hour(self); }
@@ -542,6 +544,7 @@ static bool settle_majority(struct sim_world *self) {
         return false;
     }
     if (!sim_world_within(self, 15, clients_idle, "all calls ended")) { return false; }
+    if (!sim_restores_finish(self)) { return false; }
     sim_client_finish(&self->clients[self->plan.client_count]);
     sim_txn_finish(&self->txns);
     uint64_t longest = self->plan.clock_hours ? 100 : 40;
@@ -557,10 +560,8 @@ static bool is_at_rest(struct sim_world *self) {
            sim_effects_are_resolved(self);
 }
 
-// A shard merge waits for the pin of a home's scan, which outlives the scan by over 30 s.
 static bool await_rest(struct sim_world *self) {
-    const bool pins_merges = self->plan.region_count > 0 && self->plan.merge_every_ns != 0;
-    return sim_world_within(self, pins_merges ? 80 : 20, is_at_rest, "all replicas equal");
+    return sim_world_within(self, 20, is_at_rest, "all replicas equal");
 }
 
 static void settle(struct sim_world *self) {
@@ -577,6 +578,7 @@ static void settle(struct sim_world *self) {
         return;
     }
     start_newer_workloads(self);
+    sim_scenarios_settle(self);
     if (!await_rest(self)) { return; }
     if (self->plan.region_count > 0) {
         sim_homes_audit(self);
@@ -662,6 +664,7 @@ static void audit(struct sim_world *self, struct sim_result *out) {
     sim_merges_audit(self);
     sim_past_audit(&self->past);
     sim_expiry_audit(self);
+    sim_scenarios_audit(self);
     for (uint32_t key = 0; key < keys; key++) {
         mem_free(lists[key].items);
     }

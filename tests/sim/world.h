@@ -31,6 +31,7 @@
 #include "tests/sim/node.h"
 #include "tests/sim/operator.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/scenarios.h"
 #include "tests/sim/shard_merges.h"
 #include "tests/sim/splits.h"
 #include "tests/sim/steward.h"
@@ -79,6 +80,7 @@ struct sim_world {
     struct sim_expiry expiry;
     struct sim_homes homes;
     struct sim_home_load home_load;
+    struct sim_scenarios scenarios;
     struct sim_debts debts;
     struct sim_archive archive;
     struct sim_wall_clocks wall_clocks;

@@ -34,6 +34,7 @@ struct sim_engine {
     uint64_t durable;
     bool full;
     uint32_t debt;
+    uint32_t size_shift;
     uint32_t miss_one_of;
     uint64_t cache_moves;
     struct engine_filters *filters;
@@ -404,7 +405,8 @@ static struct sim_sum sum_of_range(const struct sim_engine *self, enum engine_fa
 
 static uint64_t engine_op_approximate_size(struct engine *base, enum engine_family family,
                                            struct slice start, struct slice end) {
-    return sum_of_range(const_engine_of(base), family, start, end).size;
+    return sum_of_range(const_engine_of(base), family, start, end).size
+           << const_engine_of(base)->size_shift;
 }
 
 static void engine_op_pressure(struct engine *base, struct engine_pressure *out) {
@@ -613,6 +615,10 @@ void sim_engine_set_full(struct engine *engine, bool full) {
 
 void sim_engine_set_misses(struct engine *engine, uint32_t one_of) {
     engine_of(engine)->miss_one_of = one_of;
+}
+
+void sim_engine_inflate_sizes(struct engine *engine, uint32_t shift) {
+    engine_of(engine)->size_shift = shift;
 }
 
 void sim_engine_set_debt(struct engine *engine, uint32_t debt) {

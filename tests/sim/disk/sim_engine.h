@@ -52,6 +52,8 @@ void sim_engine_crash_at(struct engine *engine, uint64_t sequence);
 void sim_engine_set_full(struct engine *engine, bool full);
 // Lets one in so many moves of a cursor on the cache alone end with STATUS_NOT_CACHED; 0 = none.
 void sim_engine_set_misses(struct engine *engine, uint32_t one_of);
+// Multiplies the results of engine_approximate_size by 2^shift.
+void sim_engine_inflate_sizes(struct engine *engine, uint32_t shift);
 // Sets what engine_debt tells. Writes go on as before: writers are to ask first.
 void sim_engine_set_debt(struct engine *engine, uint32_t debt);
 // Bit rot that the checksum catches: reading this key gives STATUS_CORRUPT until it is written
