@@ -17,6 +17,14 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
+    name = "ballast",
+    srcs = ["ballast.c"],
+    hdrs = ["ballast.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)
+
+lightcone_cc_library(
     name = "write_buffer",
     srcs = [
         "id_bounds.c",
@@ -45,6 +53,8 @@ lightcone_cc_library(
         "rocksdb_engine.c",
         "rocksdb_filter.c",
         "rocksdb_internal.h",
+        "rocksdb_io.c",
+        "rocksdb_io.h",
         "rocksdb_open.c",
         "rocksdb_ranges.c",
         "rocksdb_space.c",
@@ -54,6 +64,7 @@ lightcone_cc_library(
     hdrs = ["rocksdb_engine.h"],
     visibility = ["//visibility:public"],
     deps = [
+        ":ballast",
         ":engine",
         "//dataplane/base",
         "//dataplane/loop",

@@ -55,8 +55,6 @@ static enum status classify(const char *text) {
     if (text_starts(text, "Corruption")) { return STATUS_CORRUPT; }
     if (text_starts(text, "Invalid argument")) { return STATUS_INVALID_ARGUMENT; }
     if (text_starts(text, "Not implemented")) { return STATUS_NOT_SUPPORTED; }
-    // After EDQUOT, unlike ENOSPC, RocksDB takes no writes until the store is opened again. Callers
-    // stop the process at the next write either way.
     if (strstr(text, "No space left on device") != NULL ||
         strstr(text, "Disk quota exceeded") != NULL) {
         return STATUS_NO_SPACE;
@@ -296,6 +294,7 @@ void rocksdb_engine__free(struct rocksdb_engine *self) {
         rocksdb_cancel_all_background_work(self->db, 1);  // filters have cursors on the store
         rocksdb_close(self->db);
     }
+    rocksdb_io__deinit(&self->io);
     rocksdb_space__destroy(self->space);
     (void)pthread_mutex_destroy(&self->filters_mu);
     if (self->get_options != NULL) { rocksdb_readoptions_destroy(self->get_options); }

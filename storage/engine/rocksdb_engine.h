@@ -8,6 +8,7 @@
 // See:        storage/engine/README.md; tests/unit/storage/engine/rocksdb_engine_test.c
 #pragma once
 
+#include "storage/engine/ballast.h"
 #include "storage/engine/engine.h"
 
 enum rocksdb_engine_use {
@@ -23,6 +24,9 @@ struct rocksdb_engine_options {
     uint64_t cache_size;         // block cache bytes; 0 = 8 MiB
     uint64_t write_buffer_size;  // bytes of one memtable; 0 = 64 MiB
     bool manual_compaction;      // for tests: RocksDB starts no compaction by itself
+    // Optional, and borrowed until the store is closed. On a full disk, flushes then use its space
+    // and wait for more, instead of failing.
+    struct ballast *ballast;
 };
 
 // STATUS_NOT_FOUND: there is no store and none is to be created.
@@ -34,7 +38,8 @@ struct rocksdb_engine_options {
 NODISCARD enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
                                           struct engine **out_engine, struct err *err);
 
-// Ends an engine_compact of `data` that another thread waits for; later ones do nothing.
+// Ends an engine_compact of `data` that another thread waits for; later ones do nothing. Flushes
+// stop waiting for space.
 void rocksdb_engine_stop_compacting(struct engine *engine);
 
 // Starts or stops counting the blocks of the calling thread, which makes its reads a tenth slower.

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "storage/engine/rocksdb_engine.h"
+#include "storage/engine/rocksdb_io.h"
 #include "storage/engine/rocksdb_space.h"
 
 #include <rocksdb/c.h>
@@ -43,6 +44,7 @@ struct rocksdb_engine {
     // is renewed. Relaxed: a late look only renews it one turn later.
     atomic_uint_fast64_t flushes;
     struct rocksdb_ranges ranges;
+    struct rocksdb_io io;
     struct rocksdb_space *space;     // may be NULL
     pthread_mutex_t filters_mu;      // held while a filter is made
     struct engine_filters *filters;  // may be NULL

@@ -448,6 +448,7 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     atomic_init(&self->flushes, 0);
     self->use = options->use;
     self->path = mem_strdup(options->path);
+    rocksdb_io__init(&self->io, self->path, options->ballast);
     self->write_buffer_size =
         options->write_buffer_size > 0 ? options->write_buffer_size : WRITE_BUFFER_SIZE_DEFAULT;
     self->cache = make_cache(options->cache_size > 0 ? options->cache_size : CACHE_SIZE_DEFAULT);
@@ -458,6 +459,7 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     if (st != STATUS_OK) { goto out; }
     st = ensure_format(self, err);
     if (st != STATUS_OK) { goto out; }
+    self->io.waits = options->ballast != NULL && self->use == ROCKSDB_ENGINE_DATA;
     rocksdb_ranges__start(self);
     self->space = rocksdb_space__create(self->path);
     if (self->space != NULL) { rocksdb_space__start(self->space); }

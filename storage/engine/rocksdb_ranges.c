@@ -88,13 +88,15 @@ static bool is_readable(const struct rocksdb_engine *self, struct slice low, str
     return readable;
 }
 
-static void compact(const struct rocksdb_engine *self, struct slice low, struct slice high) {
+static void compact(struct rocksdb_engine *self, struct slice low, struct slice high) {
     if (atomic_load(&self->ranges.stopping)) { return; }
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
     rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
     rocksdb_compactoptions_set_bottommost_level_compaction(options, FORCE_OPTIMIZED);
+    self->io.reclaiming++;
     rocksdb_compact_range_opt(self->db, options, (const char *)low.data, low.size,
                               (const char *)high.data, high.size);
+    self->io.reclaiming--;
     rocksdb_compactoptions_destroy(options);
 }
 
@@ -133,8 +135,7 @@ static struct stretch read_with(const rocksdb_livefiles_t *files, struct stretch
 // Files of level 0 reach over the whole store. Compacting one key of them moves them all into the
 // next level, and only that key's file further down. RocksDB does so itself before long, whether
 // they are readable or not, so the whole store is not read for them.
-static void compact_file(const struct rocksdb_engine *self, const rocksdb_livefiles_t *files,
-                         int i) {
+static void compact_file(struct rocksdb_engine *self, const rocksdb_livefiles_t *files, int i) {
     const struct stretch file = stretch_of(files, i);
     const bool whole = rocksdb_livefiles_level(files, i) > 0;
     const struct stretch read = whole ? read_with(files, file, rocksdb_livefiles_level(files, i))
@@ -143,7 +144,7 @@ static void compact_file(const struct rocksdb_engine *self, const rocksdb_livefi
     compact(self, file.low, whole ? file.high : file.low);
 }
 
-static void compact_level(const struct rocksdb_engine *self, int level) {
+static void compact_level(struct rocksdb_engine *self, int level) {
     if (range_deletions_at(self, level) == 0) { return; }
     const rocksdb_livefiles_t *files = rocksdb_livefiles(self->db);
     const int count = rocksdb_livefiles_count(files);
@@ -246,6 +247,7 @@ void rocksdb_ranges__start(struct rocksdb_engine *self) {
 
 void rocksdb_ranges__stop(struct rocksdb_engine *self) {
     struct rocksdb_ranges *ranges = &self->ranges;
+    self->io.waits = false;
     if (!ranges->running) { return; }
     check(pthread_mutex_lock(&ranges->mu));
     atomic_store(&ranges->stopping, true);

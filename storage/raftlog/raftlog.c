@@ -305,14 +305,27 @@ void raftlog_turn(struct raftlog *self) {
     self->starting = false;
 }
 
-void raftlog_group_write(struct raftlog_group *group) {
+static enum status write_group(struct raftlog_group *group) {
     // A write that changes nothing still completes, in its turn.
-    if (engine_batch_count(group->batch) == 0) { return; }
-    const enum status st = engine_write(group->engine, group->batch, true);
-    // Never tried again: after a failed sync nobody knows what the disk holds (ATC 2020).
+    if (engine_batch_count(group->batch) == 0) { return STATUS_OK; }
+    return engine_write(group->engine, group->batch, true);
+}
+
+// Never tried again: after a failed sync nobody knows what the disk holds (ATC 2020).
+static void require_written(enum status st) {
     if (st != STATUS_OK && !MUTANT(SYNC_ERROR_IGNORED)) {
         FATAL("cannot write the Raft log: %s", status_text(st));
     }
+}
+
+void raftlog_group_write(struct raftlog_group *group) {
+    require_written(write_group(group));
+}
+
+enum status raftlog_group_try_write(struct raftlog_group *group) {
+    const enum status st = write_group(group);
+    if (st != STATUS_NO_SPACE) { require_written(st); }
+    return st;
 }
 
 // Entries that the finished group made durable need no place in memory.

@@ -51,6 +51,8 @@ void raftlog_turn(struct raftlog *self);
 // Writes and syncs the group's batch; FATAL when that fails. The only function here that may run
 // off the loop.
 void raftlog_group_write(struct raftlog_group *group);
+// The same, but returns STATUS_NO_SPACE on a full disk. Retry it until it succeeds.
+NODISCARD enum status raftlog_group_try_write(struct raftlog_group *group);
 // On the loop after raftlog_group_write: completions, then the next group starts.
 void raftlog_group_done(struct raftlog *self, struct raftlog_group *group);
 // Every shard that has a log, for checks; calls visit for each, in the order of their ids after

@@ -39,5 +39,6 @@ lightcone_cc_library(
     deps = [
         ":seglog",
         "//dataplane/base",
+        "//storage/engine:ballast",
     ],
 )

@@ -49,10 +49,11 @@ static enum status ops_write(struct engine *engine, struct engine_batch *base, b
     ASSERT(sync);  // recovery allows for only one unsynced group
     self->recent_size = (self->wants_maintain ? self->recent_size : 0) + engine_batch_size(base);
     if (self->legacy != NULL) { return seglog__legacy_write(self, batch); }
-    if (self->failure == STATUS_OK) {
-        self->failure = seglog__append(self, batch, !MUTANT(GROUP_NOT_SYNCED));
-    }
-    return self->failure;
+    enum status st = self->failure;
+    if (st == STATUS_OK) { st = seglog__append_copy(self); }
+    if (st == STATUS_OK) { st = seglog__append(self, batch, !MUTANT(GROUP_NOT_SYNCED)); }
+    if (st != STATUS_NO_SPACE) { self->failure = st; }
+    return st;
 }
 
 static void count_files(const struct seglog_segment *segments, uint32_t count,
@@ -102,6 +103,7 @@ static void ops_close(struct engine *engine) {
         self->dir->close(self->dir, self->retired[i].file);
     }
     if (self->spare.id != 0) { self->dir->close(self->dir, self->spare.file); }
+    if (self->copy != NULL) { engine_batch_destroy(&self->copy->base); }
     seglog_index_clear(&self->index);
     buf_deinit(&self->summary);
     buf_deinit(&self->sectors);

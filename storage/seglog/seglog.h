@@ -35,6 +35,7 @@ NODISCARD enum status seglog_open(const struct seglog_options *options, struct s
 // The part of engine.h that storage/raftlog and the node need: batches, forward cursors and
 // statistics. Keys are in ENGINE_LOG and have 9 bytes (metadata) or 17 (entries). Cursors show the
 // latest state instead of a snapshot. A corrupt entry has an empty value, so its key stays known.
+// After STATUS_NO_SPACE, the batch may be visible but is not durable. Retry it before any other.
 struct engine *seglog_engine(struct seglog *self);
 // Returns the first broken invariant, or NULL. It walks the whole index.
 const char *seglog_violation(struct seglog *self);
@@ -43,11 +44,12 @@ const char *seglog_violation(struct seglog *self);
 void seglog_convert(struct seglog *self);
 bool seglog_is_converted(struct seglog *self);
 
-// Reports the disk's free space. Near the reserve, the log keeps no files for reuse.
+// Reports the disk's free space. Near the reserve, the log keeps only small files for reuse.
 void seglog_set_space(struct seglog *self, uint64_t free_size, uint64_t reserve_size);
 
 // Runs one step of conversion or of reclaiming old segments. An error during conversion abandons
-// it until the next seglog_convert. Once seglog_is_converted, an error fails all later writes.
+// it until the next seglog_convert. Once seglog_is_converted, an error fails all later writes,
+// but a full disk only postpones the step.
 NODISCARD enum status seglog_maintain(struct seglog *self);
 bool seglog_wants_maintain(const struct seglog *self);
 

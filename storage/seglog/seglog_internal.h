@@ -76,10 +76,13 @@ struct seglog {
 
     // The writer's own.
     enum status failure;
-    struct buf summary;          // of the last segment
-    struct buf sectors;          // scratch
-    struct seglog_key copy_key;  // where conversion or reclaiming continues
-    uint64_t recent_size;        // bytes of batches since the last maintenance step
+    const struct seglog_batch *unfinished;  // its append ran out of space
+    bool is_sealing;                        // that batch is indexed, and only the seal remains
+    struct seglog_batch *copy;              // of live records, until it is appended
+    struct buf summary;                     // of the last segment
+    struct buf sectors;                     // scratch
+    struct seglog_key copy_key;             // where conversion or reclaiming continues
+    uint64_t recent_size;                   // bytes of batches since the last maintenance step
 
     // The writer changes these under mu, and reads them without it.
     pthread_mutex_t mu;
@@ -153,6 +156,7 @@ struct engine_cursor *seglog__cursor_create(struct engine *engine, enum engine_f
 void seglog__cursors_leave_legacy(struct seglog *self);
 
 // seglog_write.c
+// After STATUS_NO_SPACE, the next call must pass the same batch, and continues where this stopped.
 NODISCARD enum status seglog__append(struct seglog *self, const struct seglog_batch *batch,
                                      bool sync);
 // Indexes a group of the last segment, and adds it to the summary. Under mu.
@@ -181,6 +185,8 @@ bool seglog__has_file_work(const struct seglog *self);
 // seglog_reclaim.c
 // Returns how many of the oldest segments to reclaim next. Under mu.
 uint32_t seglog__choose_victims(const struct seglog *self);
+// Appends `copy`, if there is one. It is kept after STATUS_NO_SPACE.
+NODISCARD enum status seglog__append_copy(struct seglog *self);
 NODISCARD enum status seglog__reclaim_step(struct seglog *self, uint64_t budget);
 
 // seglog_convert.c

@@ -20,6 +20,7 @@ enum { FILE_MODE = 0640, READAHEAD_SIZE = 128 << 10 };
 struct posix_dir {
     struct seglog_dir base;
     char *path;
+    struct ballast *ballast;  // may be NULL
 };
 
 static const char *path_of(const struct seglog_dir *dir) {
@@ -32,7 +33,13 @@ static const char *join(const struct seglog_dir *dir, const char *name, char out
 }
 
 static enum status last_error(void) {
-    return errno == ENOSPC || errno == EDQUOT ? STATUS_NO_SPACE : STATUS_IO;
+    return ballast_is_space_error(errno) ? STATUS_NO_SPACE : STATUS_IO;
+}
+
+// Returns whether to retry the call that has just failed.
+static bool make_space(struct seglog_dir *dir, size_t size) {
+    return ballast_is_space_error(errno) &&
+           ballast_release(((struct posix_dir *)dir)->ballast, size);
 }
 
 static enum status dir_open(struct seglog_dir *dir, const char *name, int *out_file,
@@ -56,7 +63,10 @@ static enum status dir_open(struct seglog_dir *dir, const char *name, int *out_f
 
 static enum status dir_create(struct seglog_dir *dir, const char *name, int *out_file) {
     char path[PATH_MAX];
-    const int file = open(join(dir, name, path), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, FILE_MODE);
+    int file = -1;
+    do {
+        file = open(join(dir, name, path), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, FILE_MODE);
+    } while (file < 0 && make_space(dir, 0));
     if (file < 0) { return last_error(); }
     *out_file = file;
     return STATUS_OK;
@@ -80,10 +90,9 @@ static enum status dir_read(struct seglog_dir *dir, int file, uint64_t offset, s
 }
 
 static enum status dir_write(struct seglog_dir *dir, int file, uint64_t offset, struct slice data) {
-    (void)dir;
     for (size_t done = 0; done < data.size;) {
         const ssize_t n = pwrite(file, data.data + done, data.size - done, (off_t)(offset + done));
-        if (n < 0 && errno == EINTR) { continue; }
+        if (n < 0 && (errno == EINTR || make_space(dir, data.size - done))) { continue; }
         if (n <= 0) { return last_error(); }
         done += (size_t)n;
     }
@@ -104,7 +113,10 @@ static void dir_evict(struct seglog_dir *dir, int file) {
 static enum status dir_rename(struct seglog_dir *dir, const char *from, const char *to) {
     char source[PATH_MAX];
     char target[PATH_MAX];
-    return rename(join(dir, from, source), join(dir, to, target)) == 0 ? STATUS_OK : last_error();
+    while (rename(join(dir, from, source), join(dir, to, target)) != 0) {
+        if (!make_space(dir, 0)) { return last_error(); }
+    }
+    return STATUS_OK;
 }
 
 static void dir_remove(struct seglog_dir *dir, const char *name) {
@@ -158,6 +170,10 @@ struct seglog_dir *seglog_posix_create(const char *path) {
         .free_size = dir_free_size,
     };
     return &self->base;
+}
+
+void seglog_posix_set_ballast(struct seglog_dir *dir, struct ballast *ballast) {
+    ((struct posix_dir *)dir)->ballast = ballast;
 }
 
 void seglog_posix_destroy(struct seglog_dir *dir) {

@@ -6,9 +6,12 @@
 // See:        storage/seglog/README.md
 #pragma once
 
+#include "storage/engine/ballast.h"
 #include "storage/seglog/seglog_dir.h"
 
 // Does not access the directory, which need not exist yet.
 struct seglog_dir *seglog_posix_create(const char *path);
+// Lets writes use the ballast when the disk is full. It must outlive the directory.
+void seglog_posix_set_ballast(struct seglog_dir *dir, struct ballast *ballast);
 // NULL is allowed.
 void seglog_posix_destroy(struct seglog_dir *dir);

@@ -59,22 +59,23 @@ static enum status copy_forward(struct seglog *self, uint64_t budget) {
         *key = seglog_key_next(*key);
     }
     ASSERT(batch->count > 0);
-    if (st == STATUS_OK) { st = seglog__append(self, batch, !MUTANT(COPY_NOT_SYNCED)); }
-    engine_batch_destroy(&batch->base);
+    self->copy = batch;
+    return st == STATUS_OK ? seglog__append_copy(self) : st;
+}
+
+enum status seglog__append_copy(struct seglog *self) {
+    if (self->copy == NULL) { return STATUS_OK; }
+    const enum status st = seglog__append(self, self->copy, !MUTANT(COPY_NOT_SYNCED));
+    if (st != STATUS_NO_SPACE) {
+        engine_batch_destroy(&self->copy->base);
+        self->copy = NULL;
+    }
     return st;
 }
 
 static enum status retire_victims(struct seglog *self) {
     const uint32_t skip = MUTANT(LISTED_SEGMENT_REUSED) ? 0 : self->victim_count;
     enum status st = seglog__manifest_stage(self, skip);
-    if (st == STATUS_NO_SPACE) {
-        // Nothing has changed, and groups may still fit. Wait for the next seglog_set_space.
-        seglog__lock(self);
-        self->free_size = 0;
-        self->victim_count = 0;
-        seglog__unlock_changed(self);
-        return STATUS_OK;
-    }
     if (st == STATUS_OK) { st = seglog__manifest_commit(self); }
     if (st != STATUS_OK) { return st; }
     seglog__lock(self);
@@ -84,7 +85,9 @@ static enum status retire_victims(struct seglog *self) {
     return STATUS_OK;
 }
 
-enum status seglog__reclaim_step(struct seglog *self, uint64_t budget) {
+static enum status reclaim(struct seglog *self, uint64_t budget) {
+    if (self->copy != NULL) { return seglog__append_copy(self); }
+    if (self->unfinished != NULL) { return STATUS_NO_SPACE; }
     if (self->victim_count == 0) {
         self->copy_key = (struct seglog_key){0};
         seglog__lock(self);
@@ -94,4 +97,15 @@ enum status seglog__reclaim_step(struct seglog *self, uint64_t budget) {
     if (self->victim_count == 0) { return STATUS_OK; }
     if (victims_are_empty(self) || MUTANT(LIVE_SEGMENT_RETIRED)) { return retire_victims(self); }
     return copy_forward(self, budget);
+}
+
+enum status seglog__reclaim_step(struct seglog *self, uint64_t budget) {
+    const enum status st = reclaim(self, budget);
+    if (st != STATUS_NO_SPACE) { return st; }
+    // Choose no victims until the next seglog_set_space.
+    seglog__lock(self);
+    self->free_size = 0;
+    self->victim_count = 0;
+    seglog__unlock_changed(self);
+    return STATUS_OK;
 }

@@ -12,7 +12,8 @@
 #include <string.h>
 
 enum {
-    RETIRED_MAX = 6,  // covers what the log grows between two flushes of `data`
+    RETIRED_MAX = 6,      // covers what the log grows between two flushes of `data`
+    RETIRED_LOW_MAX = 2,  // small ones, on a full disk: others could take a deleted file's space
     GROWTH = 4,
     SMALLEST_PART = 64,
     STEP_PART = 16,  // syncs of the log queue behind a step
@@ -25,8 +26,12 @@ static uint32_t part(const struct seglog *self, uint32_t divisor) {
                              SEGLOG_PAGE_SECTORS);
 }
 
+static uint32_t capacity_max(const struct seglog *self) {
+    return part(self, self->is_space_low ? STEP_PART : 1);
+}
+
 static uint32_t next_capacity(const struct seglog *self) {
-    const uint32_t limit = part(self, self->is_space_low ? STEP_PART : 1);
+    const uint32_t limit = capacity_max(self);
     uint32_t capacity = part(self, SMALLEST_PART);
     while (capacity < limit && capacity < GROWTH * self->written) {
         capacity *= 2;
@@ -49,11 +54,12 @@ void seglog__retire(struct seglog *self, uint32_t count) {
 
 // Returns the first retired segment that is, or is not, worth reusing; or retired_count.
 static uint32_t find_retired(const struct seglog *self, bool reusable) {
-    const bool keeps = !self->is_space_low && self->legacy == NULL;
+    const uint32_t count_max = self->is_space_low ? RETIRED_LOW_MAX : RETIRED_MAX;
+    const uint32_t capacity = capacity_max(self);
     for (uint32_t i = 0; i < self->retired_count; i++) {
         const struct seglog_segment *segment = &self->retired[i];
-        const bool fits = segment->capacity == part(self, 1) && segment->end <= 2 * part(self, 1);
-        if ((keeps && fits && i < RETIRED_MAX) == reusable) { return i; }
+        const bool fits = segment->capacity == capacity && segment->end <= 2 * capacity;
+        if ((self->legacy == NULL && fits && i < count_max) == reusable) { return i; }
     }
     return self->retired_count;
 }
@@ -123,9 +129,18 @@ static enum status format_spare(struct seglog *self, uint32_t count_max) {
     return STATUS_OK;
 }
 
+// A new file that was begun before the disk filled up ends early.
+static void limit_spare(struct seglog *self) {
+    seglog__lock(self);
+    const uint32_t limit = (uint32_t)max_u64(capacity_max(self), self->spare_formatted);
+    seglog__unlock(self);
+    if (self->spare_target > limit) { self->spare.capacity = self->spare_target = limit; }
+}
+
 static enum status advance_spare(struct seglog *self, uint32_t count_max) {
     enum status st = self->spare.id == 0 ? begin_spare(self) : STATUS_OK;
     if (st != STATUS_OK || self->spare.end > 0) { return st; }
+    limit_spare(self);
     st = format_spare(self, count_max);
     if (st != STATUS_OK) {
         delete_file(self, &self->spare);

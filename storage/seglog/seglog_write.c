@@ -22,7 +22,7 @@ static void take_payload(struct slice parts[PART_COUNT], uint8_t *sector) {
     size_t done = 0;
     for (struct slice *part = parts; part < parts + PART_COUNT; part++) {
         const size_t n = min_u64(part->size, SEGLOG_PAYLOAD_SIZE - done);
-        if (n == 0) { continue; }
+        if (part->size == 0 || n == 0) { continue; }
         memcpy(sector + done, part->data, n);
         *part = slice_make(part->data + n, part->size - n);
         done += n;
@@ -104,7 +104,7 @@ void seglog__push_segment(struct seglog *self, const struct seglog_segment *segm
     (void)seglog__scratch(&self->summary, 0);
 }
 
-static enum status seal(struct seglog *self) {
+static enum status write_summary(struct seglog *self) {
     struct seglog_segment *segment = seglog__active(self);
     uint32_t end = segment->end;
     enum status st = write_group(self, SLICE_EMPTY, buf_slice(&self->summary), &end);
@@ -114,14 +114,24 @@ static enum status seal(struct seglog *self) {
     segment->summary = segment->end;
     segment->end = end;
     seglog__unlock(self);
-    st = seglog__start_segment(self);
+    return STATUS_OK;
+}
+
+// Skips the steps that an earlier attempt has finished.
+static enum status seal(struct seglog *self) {
+    const struct seglog_segment *segment = seglog__active(self);
+    enum status st = STATUS_OK;
+    if (segment->end > segment->capacity) {
+        if (segment->summary == 0) { st = write_summary(self); }
+        if (st == STATUS_OK) { st = seglog__start_segment(self); }
+    }
     // During conversion, the manifest's name still belongs to RocksDB.
     if (st != STATUS_OK || (self->legacy != NULL && !MUTANT(PARTIAL_COPY_COMMITTED))) { return st; }
     st = seglog__manifest_stage(self, 0);
     return st == STATUS_OK ? seglog__manifest_commit(self) : st;
 }
 
-enum status seglog__append(struct seglog *self, const struct seglog_batch *batch, bool sync) {
+static enum status append_group(struct seglog *self, const struct seglog_batch *batch, bool sync) {
     struct seglog_segment *segment = seglog__active(self);
     const struct seglog_group group = {segment->end, (uint32_t)batch->values.size,
                                        buf_slice(&batch->ops)};
@@ -134,7 +144,18 @@ enum status seglog__append(struct seglog *self, const struct seglog_batch *batch
     st = seglog__apply(self, &group);
     seglog__unlock_changed(self);
     if (st != STATUS_OK) { return st; }
-    if (end > segment->capacity) { return seal(self); }
-    if (sync) { self->dir->sync(self->dir, segment->file); }
+    self->is_sealing = end > segment->capacity;
+    if (sync && !self->is_sealing) { self->dir->sync(self->dir, segment->file); }
     return STATUS_OK;
+}
+
+enum status seglog__append(struct seglog *self, const struct seglog_batch *batch, bool sync) {
+    // Another group in the same place would mix with the sectors that this one has written.
+    ASSERT_IF(self->unfinished != NULL, self->unfinished == batch);
+    enum status st = self->is_sealing ? STATUS_OK : append_group(self, batch, sync);
+    if (st == STATUS_OK && self->is_sealing) { st = seal(self); }
+    const bool resumes = st == STATUS_NO_SPACE && self->legacy == NULL;  // a conversion starts over
+    self->unfinished = resumes ? batch : NULL;
+    self->is_sealing = self->is_sealing && resumes && !MUTANT(FULL_LOG_SKIPS_SEAL);
+    return st;
 }

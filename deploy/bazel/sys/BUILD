@@ -36,21 +36,49 @@ package(default_visibility = ["//visibility:public"])
     "zstd": ["-lzstd"],
 }.items()]
 
-# Release builds link RocksDB statically, which avoids the PLT and __tls_get_addr in its inner loops.
-# Test builds link faster with the shared library.
+# The system's RocksDB, with three libc calls redirected to storage/engine/rocksdb_io.c. Run
+# `bazel clean` after upgrading librocksdb-dev.
+genrule(
+    name = "rocksdb_archive",
+    outs = ["librocksdb_redirected.a"],
+    cmd = "objcopy %s $$(cc -print-file-name=librocksdb.a) $@" % " ".join([
+        "--redefine-sym %s=rocksdb_io__%s" % (call, call)
+        for call in [
+            "open",
+            "statvfs",
+            "write",
+        ]
+    ]),
+    tags = ["no-cache"],
+)
+
+# Static linking also avoids the PLT and __tls_get_addr in RocksDB's inner loops.
+cc_library(
+    name = "rocksdb_static",
+    srcs = [":rocksdb_archive"],
+    linkopts = [
+        "-lsnappy",
+        "-lz",
+        "-lbz2",
+        "-llz4",
+        "-lzstd",
+        "-lstdc++",
+    ],
+    linkstatic = True,
+)
+
+# Sanitizers recognize uninstrumented code by its module.
+cc_library(
+    name = "rocksdb_shared",
+    linkopts = ["-lrocksdb"],
+)
+
 cc_library(
     name = "rocksdb",
-    linkopts = select({
-        "//deploy/bazel:no_lto": ["-lrocksdb"],
-        "//conditions:default": [
-            "-l:librocksdb.a",
-            "-lsnappy",
-            "-lz",
-            "-lbz2",
-            "-llz4",
-            "-lzstd",
-            "-lstdc++",
-        ],
+    deps = select({
+        "//deploy/bazel:asan": [":rocksdb_shared"],
+        "//deploy/bazel:tsan": [":rocksdb_shared"],
+        "//conditions:default": [":rocksdb_static"],
     }),
 )
 

@@ -65,8 +65,8 @@ static struct engine_batch *ops_batch_create(struct engine *engine) {
 static enum status ops_write(struct engine *engine, struct engine_batch *batch, bool sync) {
     struct sim_log *self = (struct sim_log *)engine;
     const struct pair *pair = (struct pair *)batch;
-    const enum status st = engine_write(self->model, pair->model, sync);
-    return st == STATUS_OK ? engine_write(seglog_engine(self->log), pair->real, sync) : st;
+    const enum status st = engine_write(seglog_engine(self->log), pair->real, sync);
+    return st == STATUS_OK ? engine_write(self->model, pair->model, sync) : st;
 }
 
 static struct engine_cursor *ops_cursor_create(struct engine *engine, enum engine_family family) {

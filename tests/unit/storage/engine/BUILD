@@ -35,6 +35,17 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "rocksdb_io_test",
+    srcs = ["rocksdb_io_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":scratch_dir",
+        "//dataplane/base",
+        "//storage/engine:rocksdb_engine",
+    ],
+)
+
 # A tmpfs cannot be mounted inside the sandbox.
 lightcone_cc_test(
     name = "rocksdb_full_disk_test",

@@ -460,20 +460,59 @@ static struct engine_pressure pressure(struct fixture *f) {
     return result;
 }
 
-static void test_seglog_full_disk_fails_all_writes_and_loses_nothing(void **state) {
+// The disk runs out of space at random calls, also in the middle of a write.
+static struct seglog_dir roomy_dir;
+static struct prng space_prng;
+
+static enum status create_if_space(struct seglog_dir *dir, const char *name, int *out_file) {
+    return prng_chance(&space_prng, 1, 4) ? STATUS_NO_SPACE : roomy_dir.create(dir, name, out_file);
+}
+
+static enum status rename_if_space(struct seglog_dir *dir, const char *from, const char *to) {
+    return prng_chance(&space_prng, 1, 4) ? STATUS_NO_SPACE : roomy_dir.rename(dir, from, to);
+}
+
+static enum status write_if_space(struct seglog_dir *dir, int file, uint64_t offset,
+                                  struct slice data) {
+    if (prng_chance(&space_prng, 3, 4)) { return roomy_dir.write(dir, file, offset, data); }
+    data.size = data.size / SECTOR / 2 * SECTOR;
+    assert_int_equal(roomy_dir.write(dir, file, offset, data), STATUS_OK);
+    return STATUS_NO_SPACE;
+}
+
+static void test_seglog_write_resumes_wherever_space_ran_out(void **state) {
     (void)state;
     struct fixture f;
     init_converted(&f, SEGMENT_SIZE, 1);
-    sim_dir_set_full(f.sim.dir, true);
-    write_one(&f, 1, 1, 1000);
-    finish_background_work(&f);
-    put(&f, 1, 2, 20000);
-    assert_int_equal(engine_write(&f.sim.engine, f.batch, true), STATUS_NO_SPACE);
-    sim_dir_set_full(f.sim.dir, false);
-    assert_int_equal(engine_write(&f.sim.engine, f.batch, true), STATUS_NO_SPACE);
-    struct seglog_dir *dir = sim_dir_clone(f.sim.dir);
-    sim_dir_set_full(dir, true);
-    assert_int_equal(recovered_digest(&f, dir), f.acknowledged);
+    write_one(&f, QUIET, 1, 900);
+    prng_init(&space_prng, 1);
+    roomy_dir = *f.sim.dir;
+    f.sim.dir->create = create_if_space;
+    f.sim.dir->rename = rename_if_space;
+    f.sim.dir->write = write_if_space;
+    for (uint64_t i = 0; i < 500; i++) {
+        put(&f, 1, 1 + i % 3, prng_below(&f.prng, 5000));
+        uint64_t with_batch = 0;
+        for (enum status st = STATUS_NO_SPACE; st != STATUS_OK;) {
+            assert_int_equal(st, STATUS_NO_SPACE);
+            seglog_set_space(f.sim.log, i / 50 % 2 == 0 ? 1 << 20 : 1 << 30, 1 << 20);
+            seglog_prepare(f.sim.log);
+            assert_int_equal(seglog_maintain(f.sim.log), STATUS_OK);
+            st = engine_write(&f.sim.engine, f.batch, true);
+            struct seglog_dir *dir = sim_dir_clone(f.sim.dir);
+            sim_dir_crash(dir, sim_dir_steps(dir), &f.prng);
+            sim_dir_set_full(dir, true);
+            const uint64_t digest = recovered_digest(&f, dir);
+            if (st == STATUS_OK || digest != f.acknowledged) {
+                assert_true(with_batch == 0 || with_batch == digest);
+                with_batch = digest;
+            }
+        }
+        assert_int_equal(with_batch, sim_log_digest(f.sim.model));
+        engine_batch_clear(f.batch);
+        assert_intact(&f);
+    }
+    assert_in_range(pressure(&f).files, 1, 30);
     deinit(&f);
 }
 
@@ -563,7 +602,7 @@ int main(void) {
         cmocka_unit_test(test_seglog_conversion_survives_a_crash_at_any_step),
         cmocka_unit_test(test_seglog_cursor_continues_across_the_conversion),
         cmocka_unit_test(test_seglog_failed_conversion_keeps_the_legacy_store),
-        cmocka_unit_test(test_seglog_full_disk_fails_all_writes_and_loses_nothing),
+        cmocka_unit_test(test_seglog_write_resumes_wherever_space_ran_out),
         cmocka_unit_test(test_seglog_full_disk_postpones_reclaiming),
         cmocka_unit_test(test_seglog_ten_thousand_idle_shards_do_not_pin_segments),
         cmocka_unit_test(test_seglog_truncation_returns_memory_and_space),

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+// RocksDB under a disk quota, which this program imposes by replacing write and statvfs.
+#include "dataplane/base/prng.h"
+#include "storage/engine/rocksdb_engine.h"
+#include "tests/unit/storage/engine/scratch_dir.h"
+
+#include <dirent.h>
+#include <pthread.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stddef.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+// Builds without jemalloc have a sanitizer, and link a RocksDB whose calls are not redirected.
+#if defined(LIGHTCONE_JEMALLOC) && !LIGHTCONE_JEMALLOC
+#define REDIRECTED 0
+#else
+#define REDIRECTED 1
+#endif
+
+enum { VALUE_SIZE = 64 << 10, BALLAST_SIZE = 1 << 20, KEYS = 48 };
+
+static struct scratch_dir dir;
+static struct ballast *ballast;
+static struct engine *engine;
+static _Atomic uint64_t quota;  // 0 = none
+static atomic_uint refusals;
+
+static uint64_t used_size(void) {
+    uint64_t size = 0;
+    DIR *files = opendir(dir.path);
+    for (const struct dirent *it = NULL; (it = readdir(files)) != NULL;) {
+        struct stat info;
+        if (fstatat(dirfd(files), it->d_name, &info, 0) == 0 && S_ISREG(info.st_mode)) {
+            size += (uint64_t)info.st_size;
+        }
+    }
+    (void)closedir(files);
+    return size;
+}
+
+#if REDIRECTED
+ssize_t write(int fd, const void *data, size_t size) {
+    const uint64_t limit = quota;
+    if (fd > STDERR_FILENO && limit != 0 && used_size() + size > limit) {
+        refusals++;
+        errno = EDQUOT;
+        return -1;
+    }
+    return syscall(SYS_write, fd, data, size);
+}
+
+int statvfs(const char *path, struct statvfs *out) {
+    (void)path;
+    const fsblkcnt_t blocks = quota != 0 ? 0 : 1 << 20;
+    *out =
+        (struct statvfs){.f_bsize = 4096, .f_frsize = 4096, .f_bfree = blocks, .f_bavail = blocks};
+    return 0;
+}
+#endif
+
+static void open_store(void) {
+    ballast = ballast_create(dir.path);
+    const struct rocksdb_engine_options options = {.use = ROCKSDB_ENGINE_DATA,
+                                                   .path = dir.path,
+                                                   .create_if_missing = true,
+                                                   .manual_compaction = true,
+                                                   .ballast = ballast};
+    struct err err = {0};
+    if (rocksdb_engine_open(&options, &engine, &err) != STATUS_OK) { fail_msg("%s", err.message); }
+}
+
+static void close_store(void) {
+    engine_close(engine);
+    ballast_destroy(ballast);
+}
+
+static int setup(void **state) {
+    (void)state;
+    scratch_dir_init(&dir);
+    open_store();
+    ballast_fill(ballast, BALLAST_SIZE);
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    quota = 0;
+    close_store();
+    scratch_dir_deinit(&dir);
+    return 0;
+}
+
+// Gives the first keys values that do not compress.
+static void put(uint8_t count, size_t size) {
+    static uint64_t value[VALUE_SIZE / 8];
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (size_t i = 0; i < size / 8; i++) {
+        value[i] = prng_next(&prng);
+    }
+    struct engine_batch *batch = engine_batch_create(engine);
+    for (uint8_t key = 1; key <= count; key++) {
+        engine_put(batch, ENGINE_LOCAL, slice_make(&key, 1), slice_make(value, size));
+    }
+    assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
+    engine_batch_destroy(batch);
+}
+
+static struct engine_pressure pressure(void) {
+    struct engine_pressure result;
+    engine_pressure(engine, &result);
+    return result;
+}
+
+static void test_the_ballast_covers_a_flush_and_a_restart(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    quota = used_size();
+    put(2, VALUE_SIZE);
+    assert_int_equal(engine_flush(engine), STATUS_OK);
+    assert_true(ballast_status(ballast).is_short);
+    assert_in_range(ballast_status(ballast).size, BALLAST_SIZE - 3 * VALUE_SIZE, BALLAST_SIZE);
+    assert_true(ballast_release(ballast, BALLAST_SIZE));
+    assert_false(ballast_release(ballast, 1));
+    close_store();
+    quota = used_size();
+    open_store();
+    ballast_fill(ballast, BALLAST_SIZE);
+    assert_false(ballast_status(ballast).is_short);
+}
+
+static void *flush(void *out_status) {
+    *(enum status *)out_status = engine_flush(engine);
+    return NULL;
+}
+
+// Returns the status of a flush that has found no space before `then` runs.
+static enum status flush_on_full_disk(void (*then)(void)) {
+    static enum status status;
+    pthread_t thread;
+    ballast_fill(ballast, 0);
+    put(2, VALUE_SIZE);
+    refusals = 0;
+    quota = 1;
+    assert_int_equal(pthread_create(&thread, NULL, flush, &status), 0);
+    while (refusals < 3 && pressure().background_errors == 0) {
+        (void)usleep(1000);
+    }
+    then();
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    return status;
+}
+
+static void write_and_free_space(void) {
+    if (pressure().background_errors == 0) { put(KEYS, VALUE_SIZE); }
+    quota = 0;
+}
+
+static void stop_waiting(void) {
+    rocksdb_engine_stop_compacting(engine);
+}
+
+// Regression: after a failed flush, the store refused committed entries and the node exited.
+static void test_a_flush_waits_for_space_while_writes_continue(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    assert_int_equal(flush_on_full_disk(write_and_free_space), STATUS_OK);
+    assert_int_equal(pressure().background_errors, 0);
+    assert_int_equal(flush_on_full_disk(stop_waiting), STATUS_NO_SPACE);
+}
+
+static void test_garbage_is_dropped_after_a_compaction_has_failed(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    for (int i = 0; i < 2; i++) {
+        put(KEYS, VALUE_SIZE);
+        assert_int_equal(engine_flush(engine), STATUS_OK);
+    }
+    quota = used_size();
+    engine_compact(engine, ENGINE_LOCAL, SLICE_LITERAL("\1"), SLICE_LITERAL("z"));
+    assert_int_equal(pressure().background_errors, 1);
+    put(KEYS, 8);
+    assert_int_equal(engine_flush(engine), STATUS_OK);
+    engine_compact(engine, ENGINE_LOCAL, SLICE_LITERAL("\1"), SLICE_LITERAL("z"));
+    assert_in_range(pressure().files_size, 1, VALUE_SIZE);
+}
+
+#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(test_the_ballast_covers_a_flush_and_a_restart),
+        TEST(test_a_flush_waits_for_space_while_writes_continue),
+        TEST(test_garbage_is_dropped_after_a_compaction_has_failed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
