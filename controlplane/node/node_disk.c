@@ -12,6 +12,7 @@
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_resign.h"
+#include "dataplane/replica/replica_room.h"
 
 void node_core_on_sync_started(struct node_core *self) {
     node_watchdog_started(&self->watchdog, env_now(self->config.env));
@@ -39,6 +40,9 @@ void node_core__disk_init(struct node_core *self) {
 void node_core__disk_turn(struct node_core *self) {
     enum node_disk_state before = self->disk;
     self->disk = node_watchdog_check(&self->watchdog, env_now(self->config.env));
+    if (self->disk < NODE_DISK_SICK && replica_table_room(self->table) == REPLICA_ROOM_BLOCKED) {
+        self->disk = NODE_DISK_SICK;
+    }
     bool was_sick = before >= NODE_DISK_SICK;
     bool is_sick = self->disk >= NODE_DISK_SICK;
     bool is_due = before == NODE_DISK_OK ||

@@ -80,6 +80,7 @@ void node_core__operations_deinit(struct node_core *self) {
 }
 
 void node_core_set_free_percent(struct node_core *self, uint32_t percent) {
+    if (percent == 0) { percent = 1; }  // to peers, 0 means below the reserve
     self->operations->free_percent = percent < PERCENT_MAX ? percent : PERCENT_MAX;
 }
 

@@ -156,6 +156,7 @@ struct replica_peer {
     struct support_link *link;
     struct replica_waiter *line_head;
     struct replica_waiter *line_tail;
+    enum replica_peer_disk disk;
     uint32_t debt;
     uint64_t debt_until_ns;
     uint64_t unsynced_size;  // of the entries that it sent
@@ -231,6 +232,8 @@ struct replica_table {
     enum replica_room room;
     uint64_t spare_size;
     char room_text[160];
+    char quorum_text[160];
+    bool had_full_peer;
     struct replica_debt debt;
     bool disk_sick;
     bool sick;               // that, or stalled for long
@@ -377,7 +380,7 @@ void replica__note_role(struct replica *self);
 
 // replica_room.c: what is refused or dropped for want of room on the disk.
 bool replica__has_room(const struct replica *self, const struct replica_proposal *proposal);
-bool replica__drops(const struct replica_table *table, const struct raft_message *message);
+bool replica__drops(const struct replica *self, const struct raft_message *message);
 bool replica__drops_snapshot(const struct replica_table *table);
 
 // replica_resign.c

@@ -90,7 +90,7 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
     }
     struct replica *replica = replica__wanted(table, shard, message.to_incarnation);
     // NULL: the map that places it here has not arrived yet. Raft resends.
-    if (replica != NULL && !replica__drops(table, &message) &&
+    if (replica != NULL && !replica__drops(replica, &message) &&
         replica__accepts(replica, from, &message)) {
         message.from = from;
         message.to = table->config.self;

@@ -7,12 +7,16 @@
 // more slowly, and catches it up (or sends a snapshot) when there is room again. It still votes.
 // Rejected: to stop the process, which would take from the shard a voter that is fine.
 //
+// A shard that needs full voters for a quorum would stop serving reads that way. There, the leader
+// refuses commits as if it were full itself, and the followers store the little that remains.
+//
 // The node gives its leaderships away meanwhile: see controlplane/operations/operations_leaders.c.
 
 #include "dataplane/replica/replica_room.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 
 #include <stdio.h>
@@ -35,17 +39,81 @@ const char *replica_table_room_text(const struct replica_table *self) {
     return self->room_text;
 }
 
-bool replica__has_room(const struct replica *self, const struct replica_proposal *proposal) {
-    enum replica_room room = self->table->room;
-    if (room == REPLICA_ROOM_ENOUGH || shard_id_equal(self->descriptor.id, SHARD_CATALOG)) {
-        return true;
-    }
-    return room == REPLICA_ROOM_RESERVE && proposal->in_reserve;
+void replica_table_set_peer_disk(struct replica_table *self, struct node_id node,
+                                 enum replica_peer_disk disk) {
+    struct replica_peer *peer = replica__peer(self, node);
+    if (peer != NULL) { peer->disk = disk; }
+    self->had_full_peer |= disk == REPLICA_DISK_FULL;
 }
 
-bool replica__drops(const struct replica_table *table, const struct raft_message *message) {
+static enum replica_peer_disk disk_of(struct replica_table *table, struct node_id node) {
+    if (node_id_equal(node, table->config.self)) {
+        return table->room == REPLICA_ROOM_ENOUGH ? REPLICA_DISK_WRITABLE : REPLICA_DISK_FULL;
+    }
+    const struct replica_peer *peer = replica__peer(table, node);
+    return peer != NULL ? peer->disk : REPLICA_DISK_UNKNOWN;
+}
+
+// Returns a full voter if the writable ones are not a quorum, or else node 0.
+static struct node_id needed_full_voter(const struct replica *self) {
+    const struct raft_membership *members = raft_members(self->raft);
+    for (int outgoing = 0; outgoing <= 1; outgoing++) {
+        struct node_id full = {0};
+        int margin = 0;
+        for (uint32_t i = 0; i < members->count; i++) {
+            const struct raft_member *member = &members->members[i];
+            if (outgoing ? !member->outgoing : member->role != RAFT_VOTER) { continue; }
+            const enum replica_peer_disk disk = disk_of(self->table, member->node);
+            margin += disk == REPLICA_DISK_WRITABLE ? 1 : -1;
+            if (disk == REPLICA_DISK_FULL) { full = member->node; }
+        }
+        if (margin <= 0 && full.v != 0) { return full; }
+    }
+    return (struct node_id){0};
+}
+
+const char *replica_space_refusal(const struct replica *self) {
+    struct replica_table *table = self->table;
+    if (table->room != REPLICA_ROOM_ENOUGH) { return table->room_text; }
+    if (!table->had_full_peer || MUTANT(FULL_QUORUM_ADMITS)) { return NULL; }
+    const struct node_id full = needed_full_voter(self);
+    if (full.v == 0) { return NULL; }
+    (void)snprintf(table->quorum_text, sizeof(table->quorum_text),
+                   "not enough space on the disk of node %u, which the shard needs for a quorum: "
+                   "free more than disk.reserve_mb there",
+                   full.v);
+    return table->quorum_text;
+}
+
+struct replica_proposal *replica_next_pending(const struct replica *self,
+                                              const struct replica_proposal *previous) {
+    return previous != NULL ? previous->next : self->pending_head;
+}
+
+bool replica__has_room(const struct replica *self, const struct replica_proposal *proposal) {
+    return proposal->in_reserve || shard_id_equal(self->descriptor.id, SHARD_CATALOG) ||
+           replica_space_refusal(self) == NULL;
+}
+
+static bool must_store(const struct replica *self, const struct raft_message *message) {
+    const enum replica_room room = self->table->room;
+    if (room == REPLICA_ROOM_BLOCKED || MUTANT(FULL_QUORUM_DROPS)) { return false; }
+    if (shard_id_equal(self->descriptor.id, SHARD_CATALOG)) { return true; }
+    const bool is_far_behind = message->index + message->entry_count < message->commit;
+    if (room == REPLICA_ROOM_CRITICAL && is_far_behind) { return false; }
+    for (uint32_t i = 0; i < message->entry_count; i++) {
+        if (message->entries[i].kind == LOG_ENTRY_COMMAND) {
+            return needed_full_voter(self).v != 0;
+        }
+    }
+    return true;
+}
+
+bool replica__drops(const struct replica *self, const struct raft_message *message) {
     bool stores = message->type == RAFT_APPEND_REQUEST && message->entry_count > 0;
-    if (table->room != REPLICA_ROOM_NONE || !stores) { return false; }
+    if (self->table->room < REPLICA_ROOM_NONE || !stores || must_store(self, message)) {
+        return false;
+    }
     MARK("replica.room.append_dropped");
     return true;
 }

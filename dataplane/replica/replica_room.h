@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_room.h - what a table still takes in when the disk under it fills up.
-// Invariants: votes, elections, empty entries, reads, trimming and the catalogue go on whatever the
-//             room; a commit is refused before it is proposed, never afterwards.
+// Invariants: votes, elections, reads, trimming and the catalog continue while the log can be
+//             written; a commit is refused before it is proposed, never afterwards.
 // Ownership:  the table copies the text.
 // Thread:     confined to the shard loop.
 // See:        api/node/node_room.h decides; tests/unit/dataplane/replica/replica_room_test.c
 #pragma once
 
+#include "dataplane/replica/replica.h"
 #include "dataplane/replica/replica_table.h"
 
 enum replica_room {
@@ -14,11 +15,25 @@ enum replica_room {
     // What is left is kept for what makes room or must go on: commits that only delete, the
     // catalogue. Other commits end STATUS_NO_SPACE, and no snapshot is taken in.
     REPLICA_ROOM_RESERVE,
-    // And now not even those; entries of other leaders are not stored either, as if their messages
-    // were lost, since a log that cannot be written would stop the process.
+    // A follower also drops entries, unless their shard has no quorum without it.
     REPLICA_ROOM_NONE,
+    // The log's own space is running out. Deletes are refused, and followers do not catch up.
+    REPLICA_ROOM_CRITICAL,
+    // A log write is waiting for space. No entries are accepted.
+    REPLICA_ROOM_BLOCKED,
     REPLICA_ROOM_COUNT
 };
+
+enum replica_peer_disk { REPLICA_DISK_WRITABLE, REPLICA_DISK_FULL, REPLICA_DISK_UNKNOWN };
+
+void replica_table_set_peer_disk(struct replica_table *self, struct node_id node,
+                                 enum replica_peer_disk disk);
+// Returns why the leader accepts only proposals that are `in_reserve`, or NULL if it accepts all.
+// The text is valid until the next call.
+const char *replica_space_refusal(const struct replica *self);
+// Iterates over the unanswered proposals, starting from NULL.
+struct replica_proposal *replica_next_pending(const struct replica *self,
+                                              const struct replica_proposal *previous);
 
 // text says to a human which disk it is, and what the threshold is.
 void replica_table_set_room(struct replica_table *self, enum replica_room room, const char *text);

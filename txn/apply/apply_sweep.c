@@ -37,6 +37,7 @@ struct apply_sweep {
     struct hlc_ts expiry_last;
     struct hlc_ts expiry_bound;  // of all versions; HLC_MAX after a read error
     bool has_shares;
+    bool failed;    // a compaction, usually for lack of space
     uint64_t life;  // of the shard; 0 = it had no state
     struct command_census census;
 };
@@ -139,8 +140,20 @@ static void share_expiries(struct apply *self, const struct apply_sweep *sweep) 
     }
 }
 
+// No further write may come to make the shard due again.
+static void schedule_retry(struct apply *self, const struct apply_sweep *sweep,
+                           struct apply_garbage *garbage) {
+    const struct hlc_ts overdue = {1};
+    if (sweep->wanted[APPLY_SPAN_VERSIONS]) { garbage->versions_due = overdue; }
+    if (sweep->wanted[APPLY_SPAN_OUTCOMES]) { garbage->outcomes_due = overdue; }
+    self->flushed_since = true;
+}
+
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     struct apply_shard *shard = apply__shard(self, sweep->shard);
+    if (sweep->failed && !MUTANT(FAILED_GC_FORGOTTEN)) {
+        schedule_retry(self, sweep, &shard->garbage);
+    }
     const bool whole = apply_sweep_is_over(sweep) && sweep->census.gc.v != 0;
     if (whole && shard->range_end == sweep->age.end) {
         shard->garbage.census = sweep->census;
@@ -242,6 +255,12 @@ static bool is_dead(const struct stretch *stretch) {
            stretch->dead_size >= stretch->size / DEAD_SHARE;
 }
 
+static uint64_t store_errors(struct engine *engine) {
+    struct engine_pressure pressure;
+    engine_pressure(engine, &pressure);
+    return pressure.background_errors;
+}
+
 struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
     ASSERT(!apply_sweep_is_over(sweep));
     const struct snapshot_span *span = &sweep->spans.items[sweep->span];
@@ -249,12 +268,16 @@ struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
     buf_init(&stretch.first, MVCC_KEY_SIZE_MAX);
     buf_init(&stretch.last, MVCC_KEY_SIZE_MAX);
     if (sweep->wanted[sweep->span]) { walk(sweep, span, &stretch); }
+    bool failed = false;
     if (is_dead(&stretch)) {
+        const uint64_t errors = store_errors(sweep->engine);
         // Deletes go in a second pass, behind the versions that they hide.
         for (int pass = stretch.has_delete ? 2 : 1; pass > 0; pass--) {
             engine_compact(sweep->engine, span->family, buf_slice(&stretch.first),
                            buf_slice(&stretch.last));
         }
+        failed = store_errors(sweep->engine) != errors;
+        sweep->failed |= failed;
     } else if (span->family == ENGINE_VERSION) {
         sweep->census.dead += stretch.dead_size;
     }
@@ -263,6 +286,7 @@ struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
     buf_deinit(&stretch.last);
     return (struct apply_sweep_stretch){
         .size = stretch.size,
+        .failed = failed,
         .is_behind = is_dead(&stretch) && stretch.dead_size >= stretch.size / BEHIND_SHARE,
     };
 }

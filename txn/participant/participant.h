@@ -114,8 +114,9 @@ struct participant_exec {
     struct story *story;            // of the call, or of the served request; may be NULL
     bool lasting;                   // payload lives as long as this: it is a call of this gateway
     enum command_kind kind;
-    bool alone;    // PREPARE: the attempt is nowhere else yet
-    bool latched;  // what waiter.txn prepares is latched, while it is pending
+    bool alone;                  // PREPARE: the attempt is nowhere else yet
+    struct txn_id proposed_txn;  // of a pending commit or prepare
+    bool latched;                // what waiter.txn prepares is latched, while it is pending
     struct shard_id shard;
     uint64_t epoch;        // of the descriptor that the gateway used
     struct slice payload;  // empty once it is gone: what was answered cannot be executed again

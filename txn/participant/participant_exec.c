@@ -73,9 +73,8 @@ void participant__answer_route(struct participant_exec *self, enum status status
     if (replica == NULL) { return; }
     if (status == STATUS_NOT_LEADER) { answer_not_leader(replica, out); }
     if (status == STATUS_STALE_SHARD_MAP) { answer_stale(self, replica_descriptor(replica), out); }
-    if (status == STATUS_NO_SPACE) {
-        out->detail = slice_from_string(replica_table_room_text(self->participant->config.table));
-    }
+    const char *why = status == STATUS_NO_SPACE ? replica_space_refusal(replica) : NULL;
+    if (why != NULL) { out->detail = slice_from_string(why); }
 }
 
 // --- Execution ---

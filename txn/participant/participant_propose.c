@@ -179,22 +179,49 @@ static void on_proposed(struct replica_proposal *proposal,
 
 // --- Proposing ---
 
-// Resolving gives back room and locks; acts, pins that go, and a commit that only deletes or
-// consumes, make room, in time.
-static bool makes_room(const struct participant_exec *self) {
-    if (self->kind == COMMAND_RESOLVE || self->kind == COMMAND_ACTS ||
-        self->kind == COMMAND_RETAIN) {
-        return true;
+static bool is_of_txn(const struct participant_exec *self) {
+    return self->kind == COMMAND_COMMIT || self->kind == COMMAND_PREPARE;
+}
+
+// Returns whether an earlier request with this id has committed, or still may.
+static bool is_retry(const struct participant_exec *self, const struct replica *replica) {
+    struct apply *apply = self->participant->config.apply;
+    const struct txn_id txn = self->proposed_txn;
+    for (struct replica_proposal *it = NULL; (it = replica_next_pending(replica, it)) != NULL;) {
+        if (it->done != on_proposed) { continue; }
+        const struct participant_exec *other = exec_of_proposal(it);
+        if (is_of_txn(other) && txn_id_equal(other->proposed_txn, txn)) { return true; }
     }
-    if (self->kind != COMMAND_COMMIT) { return false; }
-    struct command_commit_reader reader = command_commit_mutations(self->payload);
+    struct command_outcome outcome;
+    const enum command_txn_state state = apply_txn_state(apply, self->shard, txn);
+    return state == COMMAND_TXN_PREPARED || state == COMMAND_TXN_COMMITTED ||
+           apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND;
+}
+
+// A part without mutations may guard the deletes of another shard.
+static bool only_removes(const struct participant_exec *self) {
+    struct command_prepare_view prepare = {.part = self->payload};
+    const bool is_part = self->kind == COMMAND_PREPARE;
+    if (is_part && command_prepare_decode(self->payload, &prepare) != STATUS_OK) { return false; }
+    struct command_commit_reader reader = command_commit_mutations(prepare.part);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (mutation.kind != COMMAND_DELETE && mutation.kind != COMMAND_DELETE_RANGE &&
             mutation.kind != COMMAND_CONSUME) {
             return false;
         }
     }
-    return reader.mutation_count > 0;
+    return is_part || reader.mutation_count > 0;
+}
+
+// The reserve is for whatever frees space or locks, and for retries, which must get their outcome.
+static bool may_use_reserve(const struct participant_exec *self, const struct replica *replica) {
+    if (!is_of_txn(self)) {
+        return self->kind == COMMAND_RESOLVE || self->kind == COMMAND_ACTS ||
+               self->kind == COMMAND_RETAIN;
+    }
+    const enum replica_room room = replica_table_room(self->participant->config.table);
+    return (room < REPLICA_ROOM_CRITICAL && only_removes(self)) ||
+           (is_retry(self, replica) && !MUTANT(FULL_DISK_REFUSES_RETRY));
 }
 
 static enum replica_pace pace_of(const struct participant_exec *self) {
@@ -230,9 +257,8 @@ bool participant__propose(struct participant_exec *self, struct replica *replica
                                                .shard_epoch = replica_descriptor(replica)->epoch,
                                                .done = on_proposed,
                                                .pace = pace_of(self)};
-    if (replica_table_room(self->participant->config.table) != REPLICA_ROOM_ENOUGH) {
-        self->proposal.in_reserve = makes_room(self);
-    }
+    self->proposal.in_reserve =
+        replica_space_refusal(replica) != NULL && may_use_reserve(self, replica);
     const enum status st = replica_propose(replica, &self->proposal);
     if (st != STATUS_OK) {
         participant__answer_route(self, st, out);
@@ -248,6 +274,7 @@ static bool propose_of(struct participant_exec *self, struct replica *replica,
                        const struct txn_id *txn, struct trace_event event,
                        struct command_response *out) {
     const struct txn_id id = *txn;
+    self->proposed_txn = id;
     const bool ended = participant__propose(self, replica, out);
     if (!ended) {
         event.kind = TRACE_PROPOSED;

@@ -65,7 +65,8 @@ static void test_replica_room_reserve_is_for_what_makes_room(void **state) {
     cluster_run(cluster, 100);
     assert_int_equal(applied(cluster, 1, 1), applied(cluster, 2, 1));
     set_room(cluster, 1, REPLICA_ROOM_NONE);
-    assert_int_equal(remove_something(cluster, 1, 0), STATUS_NO_SPACE);
+    assert_int_equal(remove_something(cluster, 1, 0), STATUS_OK);
+    cluster_run(cluster, 100);
     set_room(cluster, 1, REPLICA_ROOM_ENOUGH);
     assert_int_equal(cluster_put(cluster, 0), STATUS_OK);
 }
@@ -106,6 +107,33 @@ static void test_replica_room_follower_falls_behind_and_catches_up(void **state)
     assert_int_equal(applied(cluster, 3, 0), applied(cluster, 2, 0));
 }
 
+static void announce_room(struct cluster *cluster, uint32_t node, enum replica_room room) {
+    set_room(cluster, node, room);
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        replica_table_set_peer_disk(cluster->nodes[i].table, (struct node_id){node},
+                                    room == REPLICA_ROOM_ENOUGH ? REPLICA_DISK_WRITABLE
+                                                                : REPLICA_DISK_FULL);
+    }
+}
+
+// Regression: two full followers dropped every entry, so commits and reads timed out.
+static void test_replica_room_full_quorum_stores_what_must_continue(void **state) {
+    struct cluster *cluster = *state;
+    const uint64_t before = applied(cluster, 1, 0);
+    announce_room(cluster, 2, REPLICA_ROOM_NONE);
+    assert_int_equal(cluster_put(cluster, 0), STATUS_OK);
+    announce_room(cluster, 3, REPLICA_ROOM_CRITICAL);
+    assert_int_equal(cluster_put(cluster, 0), STATUS_NO_SPACE);
+    assert_int_equal(remove_something(cluster, 1, 0), STATUS_OK);
+    cluster_run(cluster, 500);
+    const bool stored =
+        applied(cluster, 2, 0) >= before + 2 && applied(cluster, 3, 0) >= before + 2;
+    announce_room(cluster, 2, REPLICA_ROOM_ENOUGH);
+    assert_int_equal(cluster_put(cluster, 0), STATUS_OK);
+    cluster_run(cluster, 1000);
+    assert_true(stored);
+}
+
 // Goal: the chunks of a snapshot are as if lost.
 static void test_replica_room_takes_no_snapshots_in(void **state) {
     struct cluster *cluster = *state;
@@ -125,6 +153,7 @@ int main(void) {
         ROOM_TEST(test_replica_room_reserve_is_for_what_makes_room),
         ROOM_TEST(test_replica_room_reads_and_leases_go_on),
         ROOM_TEST(test_replica_room_follower_falls_behind_and_catches_up),
+        ROOM_TEST(test_replica_room_full_quorum_stores_what_must_continue),
         ROOM_TEST(test_replica_room_takes_no_snapshots_in),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -510,6 +510,34 @@ static void test_a_shard_that_falls_due_while_others_wait_is_swept(void **state)
     assert_int_equal(sweeps, 2);
 }
 
+static void compact_nothing(struct engine *engine, enum engine_family family, struct slice first,
+                            struct slice last) {
+    (void)engine, (void)family, (void)first, (void)last;
+}
+
+static void fail_first_compaction(struct engine *engine, struct engine_pressure *out) {
+    static uint32_t calls;
+    (void)engine;
+    *out = (struct engine_pressure){.background_errors = calls++ > 0};
+}
+
+static void test_a_failed_sweep_is_retried_without_a_write(void **state) {
+    (void)state;
+    static struct engine_ops ops;
+    for (int i = 0; i < 4100; i++) {
+        (void)run(&f, OPS(PUT("a", "1")));
+    }
+    (void)frontier(&f, run(&f, OPS(PUT("a", "2"))));
+    const struct engine_ops *original = f.engine->ops;
+    ops = *original;
+    ops.pressure = fail_first_compaction;
+    ops.compact = compact_nothing;
+    f.engine->ops = &ops;
+    (void)sweep_all();
+    f.engine->ops = original;
+    assert_int_equal(stretches_behind, 2);
+}
+
 static void test_a_pin_holds_expiries_back_without_entries(void **state) {
     (void)state;
     (void)run(&f, OPS(PUT_UNTIL("a", "1", hlc_from_wall(102 * HOUR_US).v)));
@@ -681,6 +709,7 @@ int main(void) {
         TEST(test_a_shard_that_splits_under_its_sweep_keeps_its_expiries),
         TEST(test_a_shard_that_falls_due_while_others_wait_is_swept),
         TEST(test_a_pin_holds_expiries_back_without_entries),
+        TEST(test_a_failed_sweep_is_retried_without_a_write),
         TEST(test_a_snapshot_has_expiries_but_nothing_that_has_expired),
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
         TEST(test_sweeps_are_behind_when_half_is_dead),

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which commits a leader with a full disk still proposes.
+#include "dataplane/replica/replica_room.h"
+#include "tests/unit/txn/router/router_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static void expect(struct world *world, struct world_call *call, enum status status) {
+    world_run(world, 100);
+    assert_int_equal(call->ended, 1);
+    assert_int_equal(call->status, status);
+    world_call_deinit(call);
+}
+
+// Regression: the retry of a commit got NO_SPACE instead of its outcome.
+static void test_full_disk_answers_retries(void **state) {
+    (void)state;
+    struct world *world = world_create_led();
+    struct world_node *leader = world_node(world, 1);
+    struct world_call first;
+    struct world_call retry;
+    world_put(leader, &first, 1, KEY("a"), SLICE_LITERAL("x"));
+    replica_table_set_room(leader->table, REPLICA_ROOM_CRITICAL, "full");
+    for (int i = 0; i < 2; i++) {  // while the first is in flight, and after it is applied
+        world_put(leader, &retry, 1, KEY("a"), SLICE_LITERAL("x"));
+        expect(world, &retry, STATUS_OK);
+    }
+    expect(world, &first, STATUS_OK);
+    world_put(leader, &first, 2, KEY("a"), SLICE_LITERAL("x"));
+    expect(world, &first, STATUS_NO_SPACE);
+    world_destroy(world);
+}
+
+static void test_full_disk_admits_parts_that_add_nothing(void **state) {
+    (void)state;
+    struct world *world = world_create_led();
+    struct world_node *leader = world_node(world, 1);
+    const struct hlc_ts now = hlc_peek(&leader->hlc, env_wall_us(&leader->env));
+    const struct world_part part = {
+        .id = 1, .attempt = 1, .begin = now, .snapshot = now, .key = KEY("a"), .reads = true};
+    struct world_call call;
+    replica_table_set_room(leader->table, REPLICA_ROOM_CRITICAL, "full");
+    world_prepare(leader, &call, &part, 1000);
+    expect(world, &call, STATUS_NO_SPACE);
+    replica_table_set_room(leader->table, REPLICA_ROOM_NONE, "full");
+    world_prepare(leader, &call, &part, 1000);
+    expect(world, &call, STATUS_OK);
+    world_destroy(world);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_full_disk_answers_retries),
+        cmocka_unit_test(test_full_disk_admits_parts_that_add_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
