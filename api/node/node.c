@@ -25,10 +25,9 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 
+#define NODE_LOG_RETRY_NS    UINT64_C(100000000)
 #define NODE_HOUSEKEEPING_NS UINT64_C(200000000)
-#define NODE_ROOM_NS         UINT64_C(500000000)
 enum {
     NODE_DEFAULT_CACHE = 256 << 20,
     NODE_DEFAULT_WRITE_BUFFER = 64 << 20,
@@ -82,13 +81,19 @@ static bool env_crowded_peer(void *ctx, struct node_id peer) {
 // --- log writer
 
 static void log_job_run(struct worker_job *job) {
-    raftlog_group_write(((struct node_log_job *)job)->group);
+    struct node_log_job *log_job = (struct node_log_job *)job;
+    log_job->status = raftlog_group_try_write(log_job->group);
 }
 
 static void log_job_done(struct worker_job *job) {
     struct node_log_job *log_job = (struct node_log_job *)job;
     if (log_job->node->core != NULL) { node_core_on_sync_finished(log_job->node->core); }
-    raftlog_group_done(log_job->node->log, log_job->group);
+    log_job->blocked = log_job->status == STATUS_NO_SPACE;
+    if (log_job->blocked) {
+        log_job->retry_ns = loop_monotonic_ns() + NODE_LOG_RETRY_NS;
+    } else {
+        raftlog_group_done(log_job->node->log, log_job->group);
+    }
 }
 
 static void log_start(void *ctx, struct raftlog_group *group) {
@@ -96,6 +101,7 @@ static void log_start(void *ctx, struct raftlog_group *group) {
     if (self->stopping) { return; }  // nothing of this group was acknowledged
     self->log_job.node = self;
     self->log_job.group = group;
+    self->log_job.retry_ns = UINT64_MAX;
     self->log_job.job = (struct worker_job){.run = log_job_run, .done = log_job_done};
     enum status st = worker_submit(self->log_writer, &self->log_job.job, self->loop);
     ASSERT(st == STATUS_OK);  // one group at a time
@@ -126,58 +132,6 @@ static void watch_disk(struct node *self) {
         FATAL("the disk under %s/log has not finished a sync for %llu ms (disk.stop_ms)",
               self->data_dir, (unsigned long long)(disk.pending_ns / 1000000));
     }
-}
-
-// Every table of a store stays open: without a descriptor for the next one the node stops, and does
-// not start again.
-static void watch_files(struct node *self, uint64_t files, uint64_t files_max) {
-    const bool many = files > files_max / 2;
-    if (many && !self->many_files) {
-        LOG_WARN("node.files.many", LOG_U64("files", files), LOG_U64("may_be_open", files_max),
-                 LOG_STR("what_to_do", "raise the open file limit (LimitNOFILE, ulimit -n)"));
-    }
-    self->many_files = many;
-}
-
-static uint64_t disk_free_size(struct node *self) {
-    struct engine_pressure log;
-    struct engine_pressure data;
-    engine_pressure(self->log_engine, &log);
-    engine_pressure(self->data_engine, &data);
-    seglog_set_space(self->segments.log, log.disk_free_size, self->options.disk_reserve_size);
-    watch_files(self, log.files + data.files, data.files_max);
-    return log.disk_free_size < data.disk_free_size ? log.disk_free_size : data.disk_free_size;
-}
-
-// Returns 100 for a file system that does not tell its size.
-static uint32_t free_percent(const struct node *self, const char *store) {
-    char path[NODE_PATH_SIZE_MAX + 8];
-    struct statvfs fs;
-    (void)snprintf(path, sizeof(path), "%s/%s", self->data_dir, store);
-    if (statvfs(path, &fs) != 0) { return 100; }
-    const uint64_t usable = fs.f_blocks - fs.f_bfree + fs.f_bavail;  // as df counts
-    return usable > 0 ? (uint32_t)(fs.f_bavail * 100 / usable) : 100;
-}
-
-// The stores share a disk, or each has its own: the fuller one counts.
-static void watch_room(struct node *self, uint64_t now_ns) {
-    uint64_t reserve = self->options.disk_reserve_size;
-    if (now_ns < self->room_due_ns) { return; }
-    self->room_due_ns = now_ns + NODE_ROOM_NS;
-    uint64_t free_size = disk_free_size(self);
-    const uint32_t log_percent = free_percent(self, "log");
-    const uint32_t data_percent = free_percent(self, "data");
-    node_core_set_free_percent(self->core, log_percent < data_percent ? log_percent : data_percent);
-    replica_table_set_spare(node_core_table(self->core),
-                            free_size > reserve ? free_size - reserve : 0);
-    if (reserve == 0) { return; }
-    enum replica_room room = node_room_judge(self->room, free_size, reserve);
-    char text[160];
-    node_room_text(self->self.id, free_size, reserve, text, sizeof(text));
-    if (room > self->room) { LOG_WARN("node.disk.full", LOG_STR("what", text)); }
-    if (room < self->room) { LOG_INFO("node.disk.room", LOG_STR("what", text)); }
-    self->room = room;
-    replica_table_set_room(node_core_table(self->core), room, text);
 }
 
 // --- loop hooks
@@ -212,6 +166,7 @@ static void on_turn(void *ctx) {
     if (self->core != NULL) {
         const uint64_t now = loop_monotonic_ns();
         heat_note_busy(node_core_heat(self->core), now, now - loop_work_began_ns(self->loop));
+        node__space_turn(self, now);
         node_events_turn(&self->events, self, now);
     }
     schedule(self);
@@ -220,9 +175,9 @@ static void on_turn(void *ctx) {
 static void on_time(void *ctx) {
     struct node *self = ctx;
     uint64_t now = loop_monotonic_ns();
-    if (self->core != NULL) {
-        node_core_on_time(self->core);
-        watch_room(self, now);
+    if (self->core != NULL) { node_core_on_time(self->core); }
+    if (self->log_job.blocked && now >= self->log_job.retry_ns) {
+        log_start(self, self->log_job.group);
     }
     node__flush_on_time(self, now);
     node__sweep_on_time(self, now);
@@ -248,9 +203,10 @@ static void on_stop(void *ctx) {
     if (self->reads.pool != NULL) { pool_stop(self->reads.pool); }
     if (self->log_writer != NULL) { worker_stop(self->log_writer); }
     if (self->segments.preparer != NULL) { worker_stop(self->segments.preparer); }
+    if (self->data_store != NULL) { rocksdb_engine_stop_compacting(self->data_store); }
     if (self->store_writer != NULL) { worker_stop(self->store_writer); }
     if (self->flusher != NULL) { worker_stop(self->flusher); }
-    if (self->data_store != NULL) { rocksdb_engine_stop_compacting(self->data_store); }
+    if (self->metadata_writer != NULL) { worker_stop(self->metadata_writer); }
     if (self->sweeper != NULL) { worker_stop(self->sweeper); }
     if (self->transport != NULL) { transport_close(self->transport); }
 }
@@ -419,6 +375,7 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
         .create_if_missing = !is_founded(self),
         .cache_size = use == ROCKSDB_ENGINE_LOG ? 8 << 20 : cache,
         .write_buffer_size = memtable_size(self, use),
+        .ballast = use == ROCKSDB_ENGINE_LOG ? self->space.log : self->space.data,
     };
     if (use == ROCKSDB_ENGINE_LOG) { return node__log_open(self, &options, err); }
     return rocksdb_engine_open(&options, &self->data_store, err);
@@ -447,8 +404,11 @@ static enum status open_threads(struct node *self, struct err *err) {
     struct worker_config writer = {.name = "logwriter", .jobs_max = 4};
     st = worker_create(&writer, &self->log_writer, err);
     if (st != STATUS_OK) { return st; }
-    struct worker_config flusher = {.name = "flusher", .jobs_max = 8};
+    struct worker_config flusher = {.name = "flusher", .jobs_max = 1};
     st = worker_create(&flusher, &self->flusher, err);
+    if (st != STATUS_OK) { return st; }
+    struct worker_config metadata = {.name = "metadata", .jobs_max = 8};
+    st = worker_create(&metadata, &self->metadata_writer, err);
     if (st != STATUS_OK) { return st; }
     st = node__reads_open(self, err);
     if (st != STATUS_OK) { return st; }
@@ -493,7 +453,11 @@ enum status node_create(const struct node_options *options, struct node **out_no
     self->machine.wall_us = machine_wall;
     self->mark.fd = -1;
     buf_init(&self->peers.job.bytes, NODE_PEERS_SIZE_MAX);
-    enum status st = identity_open(self->data_dir, &self->identity, err);
+    node__space_init(self);
+    enum status st = STATUS_OK;
+    do {
+        st = identity_open(self->data_dir, &self->identity, err);
+    } while (node__make_space(self, st));
     if (st == STATUS_OK) {
         st = identity_check_version(self->identity, node_spoken_version(self), err);
     }
@@ -570,12 +534,14 @@ void node_destroy(struct node *self) {
     worker_destroy(self->log_writer);
     worker_destroy(self->store_writer);
     worker_destroy(self->flusher);
+    worker_destroy(self->metadata_writer);
     worker_destroy(self->sweeper);
     transport_destroy(self->transport);
     loop_destroy(self->loop);
     if (self->data_engine != NULL) { engine_close(self->data_engine); }
     if (self->data_store != NULL) { engine_close(self->data_store); }
     node__log_close(self);
+    node__space_deinit(self);
     for (uint32_t i = 0; i < self->joiner_count; i++) {
         buf_deinit(&self->joiners[i].payload);
     }

@@ -71,7 +71,7 @@ static bool flush_wanted(struct node *self, uint64_t now_ns) {
     return ripe || growth > FLUSH_LOG_GROWTH || catalog || period;
 }
 
-// --- The clock's mark, by the same thread: it waits for the disk as well.
+// --- The clock's mark, on another thread, because a flush may be waiting for space
 
 static void mark_run(struct worker_job *job) {
     struct node_mark_job *mark = (struct node_mark_job *)job;
@@ -95,7 +95,7 @@ void node__mark_on_time(struct node *self) {
     mark->node = self;
     mark->job = (struct worker_job){.run = mark_run, .done = mark_done};
     mark->running = true;
-    enum status st = worker_submit(self->flusher, &mark->job, self->loop);
+    enum status st = worker_submit(self->metadata_writer, &mark->job, self->loop);
     ASSERT(st == STATUS_OK);  // one job at a time, and the worker outlives the loop's work
 }
 
@@ -104,8 +104,10 @@ void node__mark_on_time(struct node *self) {
 static void versions_run(struct worker_job *job) {
     struct node_versions_job *versions = (struct node_versions_job *)job;
     struct err err = {STATUS_OK, ""};
-    versions->kept = identity_keep_versions(versions->node->identity, versions->versions.needed,
-                                            versions->versions.known, &err) == STATUS_OK;
+    do {
+        versions->kept = identity_keep_versions(versions->node->identity, versions->versions.needed,
+                                                versions->versions.known, &err) == STATUS_OK;
+    } while (!versions->kept && node__make_space(versions->node, err.status));
     if (!versions->kept) { LOG_WARN("node.version.not_kept", LOG_STR("why", err.message)); }
 }
 
@@ -128,7 +130,7 @@ void node__versions_on_time(struct node *self) {
     versions->node = self;
     versions->job = (struct worker_job){.run = versions_run, .done = versions_done};
     versions->running = true;
-    enum status st = worker_submit(self->flusher, &versions->job, self->loop);
+    enum status st = worker_submit(self->metadata_writer, &versions->job, self->loop);
     ASSERT(st == STATUS_OK);  // one job at a time, and the worker outlives the loop's work
 }
 
@@ -137,8 +139,10 @@ void node__versions_on_time(struct node *self) {
 static void support_run(struct worker_job *job) {
     struct node_support_job *support = (struct node_support_job *)job;
     struct err err = {STATUS_OK, ""};
-    support->kept =
-        identity_keep_support(support->node->identity, support->record_ns, &err) == STATUS_OK;
+    do {
+        support->kept =
+            identity_keep_support(support->node->identity, support->record_ns, &err) == STATUS_OK;
+    } while (!support->kept && node__make_space(support->node, err.status));
     if (!support->kept) { LOG_WARN("node.support.not_kept", LOG_STR("why", err.message)); }
 }
 
@@ -160,7 +164,7 @@ void node__support_on_time(struct node *self, uint64_t now_ns) {
     support->node = self;
     support->job = (struct worker_job){.run = support_run, .done = support_done};
     support->running = true;
-    enum status st = worker_submit(self->flusher, &support->job, self->loop);
+    enum status st = worker_submit(self->metadata_writer, &support->job, self->loop);
     ASSERT(st == STATUS_OK);  // one job at a time, and the worker outlives the loop's work
 }
 
@@ -169,6 +173,7 @@ void node__flush_on_time(struct node *self, uint64_t now_ns) {
     bool soon = node_core_flush_wanted(self->core);
     if (!soon && now_ns < self->flush_due_ns + FLUSH_CHECK_NS) { return; }
     if (!soon && !flush_wanted(self, now_ns)) { return; }
+    if (!soon && node__space_defers_flush(self, now_ns)) { return; }
     self->flush_due_ns = now_ns;
     self->flush_logged = raftlog_stats(self->log).bytes;
     if (!node_core_flush_begin(self->core)) { return; }

@@ -47,6 +47,28 @@ struct node_log_job {
     struct worker_job job;
     struct node *node;
     struct raftlog_group *group;
+    enum status status;
+    bool blocked;  // the last attempt found no space
+    uint64_t retry_ns;
+};
+
+struct node_disks {
+    struct worker_job job;  // fills the ballasts
+    struct ballast *log;
+    struct ballast *data;
+    uint64_t log_target;
+    uint64_t data_target;
+    uint64_t log_free_size;
+    uint64_t data_free_size;
+    uint64_t measure_ns;
+    uint64_t update_ns;
+    // As of the last flush that node__space_defers_flush allowed.
+    uint64_t catalog_version;
+    uint64_t log_bytes;
+    uint64_t progress_ns;  // when the backoff began
+    uint64_t flush_ns;     // no other flush starts before
+    bool filling;
+    bool was_short;
 };
 
 struct node_segments_job {
@@ -171,6 +193,7 @@ struct node {
     struct worker *log_writer;
     struct worker *store_writer;
     struct worker *flusher;
+    struct worker *metadata_writer;
     struct worker *sweeper;
     struct node_reads reads;
     struct transport *transport;
@@ -195,7 +218,7 @@ struct node {
     enum node_disk_state disk;  // as told to the log
     enum replica_room room;
     bool many_files;  // beside the limit; as told to the log
-    uint64_t room_due_ns;
+    struct node_disks space;
     uint64_t flush_due_ns;
     uint64_t flush_look_ns;
     uint64_t flush_logged;  // bytes that the raft log had taken when the last flush began
@@ -249,6 +272,15 @@ void node__roster_turn(struct node *self);
 NODISCARD enum status node__reads_open(struct node *self, struct err *err);
 // Sets the metrics of the pool; on any thread.
 void node__reads_measure(struct node *self);
+
+// node_space.c
+void node__space_init(struct node *self);
+void node__space_deinit(struct node *self);
+void node__space_turn(struct node *self, uint64_t now_ns);
+// Returns whether to skip a flush that is due.
+bool node__space_defers_flush(struct node *self, uint64_t now_ns);
+// Returns whether to retry the write of a small file that ended with `status`. On any thread.
+bool node__make_space(struct node *self, enum status status);
 
 // node_sweep.c
 void node__sweep_on_time(struct node *self, uint64_t now_ns);

@@ -16,10 +16,11 @@ enum { SEGMENT_SIZE = 16 << 20 };
 enum status node__log_open(struct node *self, const struct rocksdb_engine_options *legacy,
                            struct err *err) {
     struct node_segments *segments = &self->segments;
-    const struct worker_config config = {.name = "logfiles", .jobs_max = 1};
+    const struct worker_config config = {.name = "logfiles", .jobs_max = 2};
     enum status st = worker_create(&config, &segments->preparer, err);
     if (st != STATUS_OK) { return st; }
     segments->dir = seglog_posix_create(legacy->path);
+    seglog_posix_set_ballast(segments->dir, legacy->ballast);
     struct seglog_options options = {
         .dir = segments->dir,
         .close_legacy = engine_close,

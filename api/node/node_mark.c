@@ -75,6 +75,8 @@ enum status node_mark_open(struct node_mark *self, const char *data_dir, struct 
             take_slot(self, bytes, (size_t)size);
         }
     }
+    // So that no write needs space later.
+    (void)fallocate(self->fd, FALLOC_FL_KEEP_SIZE, 0, SLOT_COUNT * SLOT_DISTANCE);
     if (st != STATUS_OK) { node_mark_close(self); }
     return st;
 }

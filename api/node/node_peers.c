@@ -136,7 +136,7 @@ static void keep(struct node *self) {
     job->node = self;
     job->job = (struct worker_job){.run = keep_run, .done = keep_done};
     job->running = true;
-    st = worker_submit(self->flusher, &job->job, self->loop);
+    st = worker_submit(self->metadata_writer, &job->job, self->loop);
     ASSERT(st == STATUS_OK);  // one job at a time, and the worker outlives the loop's work
 }
 

@@ -30,7 +30,7 @@ void node_store_rebuild(struct node *self, const struct catalog_rebuild *order) 
     node_core_rebuild_begin(self->core);
     self->rebuild_job =
         (struct node_rebuild_job){{.run = store, .done = on_stored}, self, *order, .running = true};
-    const enum status st = worker_submit(self->flusher, &self->rebuild_job.job, self->loop);
+    const enum status st = worker_submit(self->metadata_writer, &self->rebuild_job.job, self->loop);
     ASSERT(st == STATUS_OK);  // one job at a time, and the worker outlives the loop's work
 }
 

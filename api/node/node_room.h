@@ -15,6 +15,20 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct node_core;
+
+struct node_room_report {
+    struct node_id node;
+    uint64_t free_size;
+    uint64_t reserve_size;
+    bool log_is_critical;  // it has used half of its ballast
+    bool log_is_blocked;   // a group is waiting for space
+};
+
+// Tells the replicas how full this node and its peers are. Call it on the shard loop, several times
+// per second.
+void node_room_update(struct node_core *core, const struct node_room_report *report);
+
 // Bytes free on a disk, the reserve, and the state so far.
 enum replica_room node_room_judge(enum replica_room now, uint64_t free_size, uint64_t reserve);
 // The sentence that refused clients read. out holds size bytes.

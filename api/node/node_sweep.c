@@ -5,6 +5,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/thread.h"
 
+#define RETRY_NS UINT64_C(10000000000)
+
 enum { BYTES_PER_S = 32 << 20, SLACK_NS = 100000000 };
 
 static void run(struct worker_job *job) {
@@ -17,6 +19,7 @@ static void run(struct worker_job *job) {
     const uint64_t busy_ns = stretch.is_behind ? worked_ns : 2 * worked_ns;
     if (self->due_ns < begin_ns) { self->due_ns = begin_ns; }
     self->due_ns += paced_ns > busy_ns ? paced_ns : busy_ns;
+    if (stretch.failed) { self->due_ns += RETRY_NS; }
 }
 
 void node__sweep_end(struct node *self) {

@@ -11,8 +11,9 @@ from typing import Any
 import nemeses
 import netns
 import txn_nemeses
+from all_workload import KEYSPACE
 from apart import start_relay
-from cluster import OFFLOAD_READS, ROOT, Cluster, Node, free_ports, wait
+from cluster import OFFLOAD_READS, ROOT, Cluster, Node, cli, free_ports, wait
 from stubs import pb
 
 REGIONS = ("us-east", "us-west", "eu-west", "ap-south")
@@ -104,7 +105,7 @@ class SyncHang(nemeses.SyncHang):
 
 
 class FullDisks(nemeses.Nemesis):
-    """Two nodes have a tmpfs each. One or both shrink until the free space is below the reserve, or below a quarter of it."""
+    """Two nodes have a tmpfs each. One or both shrink until the free space is below the reserve, or no byte is left."""
     name = "full-disk"
     SIZE_MB = 4096
 
@@ -125,14 +126,20 @@ class FullDisks(nemeses.Nemesis):
         victims = self.chance.sample(self.disks, self.chance.choice((1, 2)))
         for node in victims:
             self.resize(node, (shutil.disk_usage(node.data).used >> 20) + RESERVE_MB // self.chance.choice((2, 5)))
+            if self.chance.random() < 0.7:
+                nemeses.fill_disk(node.data / "filler", 0)
         time.sleep(self.chance.uniform(3, 5))
         if len(victims) == 1:
             nemeses.progress(loads)
+        # Strong reads and changes of the catalog work even if a quorum is full.
+        for line in (f"kv scan {KEYSPACE}", f"cluster settings disks.low_percent={self.chance.randint(14, 16)}"):
+            wait(lambda: cli(*line.split(), address=cluster.addresses, check=False).returncode == 0, 60, f"`{line}` on full disks")
         self.heal(cluster)
         nemeses.progress(loads)
 
     def heal(self, cluster: Cluster) -> None:
         for node in self.disks:
+            (node.data / "filler").unlink(missing_ok=True)
             self.resize(node, self.SIZE_MB)
 
 

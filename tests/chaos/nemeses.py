@@ -4,8 +4,10 @@
 A nemesis prepares the cluster, and attacks round after round; each round ends healed and serving. A fault that it
 finds itself is an AssertionError; what clients saw is up to the judges.
 """
+import errno
 import os
 import pathlib
+import shutil
 import subprocess
 import tempfile
 import time
@@ -205,6 +207,17 @@ class SyncHang(Shimmed):
         progress(loads)
 
 
+def fill_disk(path, keep_mb):
+    """Extends a file until `keep_mb` MiB are free. With 0, no byte is left."""
+    with open(path, "ab", buffering=0) as file:
+        try:
+            while keep_mb == 0 or shutil.disk_usage(path).free >> 20 > keep_mb:
+                file.write(bytes(1 << 20))
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
+
+
 class FullDisk(Nemesis):
     """All nodes on one small file system, which somebody else fills."""
     name = "full-disk"
@@ -236,15 +249,6 @@ class FullDisk(Nemesis):
     def ballast(self):
         return os.path.join(self.mount, "ballast")
 
-    def fill(self, keep_mb):
-        with open(self.ballast, "ab") as file:
-            while True:
-                fs = os.statvfs(self.mount)
-                if fs.f_bavail * fs.f_frsize >> 20 <= keep_mb:
-                    return
-                file.write(bytes(1 << 20))
-                file.flush()
-
     def heal(self, cluster):
         if os.path.exists(self.ballast):
             os.remove(self.ballast)
@@ -261,7 +265,7 @@ class FullDisk(Nemesis):
         node = self.chance.choice(cluster.nodes)
         key = b"\x20-full-%016x" % self.chance.getrandbits(64)
         put(node, "t", key, b"before")
-        self.fill(self.RESERVE_MB - 8)
+        fill_disk(self.ballast, self.chance.choice((0, 0, self.RESERVE_MB - 8)))
         wait(lambda: self.refusal(node, b"\x20-full") is not None, 10, "a refused write")
         error = self.refusal(node, b"\x20-full")
         assert error is not None and error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED, f"refused by {error}"

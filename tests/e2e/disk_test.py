@@ -4,18 +4,20 @@
 A slow disk is made by a library that is preloaded into a node and holds up its syncs; a full one is a
 small tmpfs, which only root can mount: without root that test is skipped, and says so.
 """
+import contextlib
 import os
 import pathlib
 import re
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 
 import grpc
 
-from cluster import Cluster, get, put, serves, wait
+from cluster import Cluster, cli, get, put, put_request, serves, table_megabytes, wait
 from load import Load
 from slow_sync import slow_sync_library
 from stubs import pb
@@ -150,9 +152,12 @@ class FullDiskTest(unittest.TestCase):
         if done.returncode != 0:
             self.skip_loudly(f"no tmpfs can be mounted: {done.stderr.strip()}")
         self.addCleanup(subprocess.run, ["umount", "-l", self.mount], check=False)
+        logs = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         before, tempfile.tempdir = tempfile.tempdir, self.mount
         self.addCleanup(setattr, tempfile, "tempdir", before)
         cluster = Cluster(3, f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {self.RESERVE_MB}}}")
+        for node in cluster.nodes:
+            node.log = logs / node.log.name
         cluster.__enter__()
         self.addCleanup(cluster.__exit__, None, None, None)
         self.cluster = cluster.found().create("t", shards=3)
@@ -175,6 +180,87 @@ class FullDiskTest(unittest.TestCase):
                 file.write(bytes(1 << 20))
                 file.flush()
 
+    @contextlib.contextmanager
+    def no_byte_free(self):
+        """Another program takes all free space, and whatever is freed later."""
+        done = threading.Event()
+        with tempfile.TemporaryFile(dir=self.mount, buffering=0) as file:
+            def take():
+                with contextlib.suppress(OSError):
+                    while True:
+                        file.write(bytes(1 << 20))
+
+            def keep_taking():
+                while not done.wait(0.01):
+                    take()
+            take()
+            thread = threading.Thread(target=keep_taking)
+            thread.start()
+            try:
+                yield
+            finally:
+                done.set()
+                thread.join()
+
+    def eventually(self, line, stdin=None):
+        def run():
+            return cli(*line.split(), address=self.cluster.addresses, check=False, stdin=stdin)
+        wait(lambda: run().returncode == 0, 60, line)
+
+    # Regression: nodes exited when another program took the last byte.
+    def test_space_can_be_freed_when_no_node_has_a_byte_left(self):
+        nodes = self.cluster.nodes
+        self.eventually("keyspace create shop --split-at m")
+        payments = [(f"txn run shop - --txn-id {1:032}", "put a 1\nput z 1"), (f"kv put shop paid once --txn-id {2:032}",)]
+        for payment in payments:
+            self.eventually(*payment)
+        self.cluster.create("old", shards=1)
+        for number in range(48):
+            put(nodes[0], "t", b"overwritten", self.VALUE)
+            put(nodes[0], "old", b"%d" % number, self.VALUE)
+        wait(lambda: all((node.data / "data/ballast").stat().st_size >= 32 << 20 for node in nodes), 60, "the ballasts")
+        with self.no_byte_free():
+            wait(lambda: not any(serves(node) for node in nodes), 60, "three full disks")
+            for node in nodes:
+                node.kill()
+            for node in nodes:
+                node.start()
+            self.eventually("kv get shop paid")
+            wait(lambda: self.refusal(b"new").code() == grpc.StatusCode.RESOURCE_EXHAUSTED, 60, "NO_SPACE")
+            for payment in payments:
+                self.eventually(*payment)
+            self.eventually("txn run shop -", "delete a z")
+            wait(lambda: all(table_megabytes(node) >= 24 for node in nodes), 60, "flushes")
+            self.eventually("keyspace alter t --retention 10s")
+            self.eventually("keyspace delete old")
+            self.eventually("keyspace erase old")
+            wait(lambda: all(table_megabytes(node) < 2 for node in nodes), 120, "garbage collection")
+        self.eventually("kv put shop after 1")
+        self.assertTrue(all(node.alive for node in nodes))
+
+    def test_writes_resume_after_the_ballasts_were_used_up(self):
+        nodes = self.cluster.nodes
+        retry = put_request("t", b"before", self.VALUE, txn_id=os.urandom(16))
+        nodes[0].data_service.Commit(retry, timeout=30)
+        wait(lambda: all((node.data / "data/ballast").exists() for node in nodes), 60, "the ballasts")
+        for node in nodes:
+            node.pause()
+            for path in node.data.glob("*/ballast"):
+                os.truncate(path, 0)
+        with self.no_byte_free():
+            for node in nodes:
+                node.resume()
+
+            def is_blocked():  # retries add entries to the log
+                with contextlib.suppress(grpc.RpcError):
+                    nodes[0].data_service.Commit(retry, timeout=2)
+                return sum("to=sick" in node.log_text() for node in nodes) >= 2
+            wait(is_blocked, 120, "logs that cannot be written")
+            time.sleep(11)  # longer than disk.stop_ms
+        self.eventually("kv put t after 1")
+        self.assertEqual(get(nodes[0], "t", b"before"), self.VALUE)
+        self.assertTrue(all(node.alive for node in nodes))
+
     def test_a_full_disk_refuses_writes_and_nothing_else(self):
         cluster, node = self.cluster, self.cluster.nodes[0]
         put(node, "t", b"before", b"1")
@@ -184,7 +270,7 @@ class FullDiskTest(unittest.TestCase):
                 put(node, "t", b"k%d" % (number % 16), self.VALUE)
             except grpc.RpcError as error:
                 self.assertEqual(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED, error.details())
-                self.assertRegex(error.details(), rf"disk of node \d: \d+ MiB are free, and {self.RESERVE_MB} MiB \(disk.reserve_mb\)")
+                self.assertRegex(error.details(), rf"disk of node \d(: \d+ MiB are free, and {self.RESERVE_MB} MiB \(|, .* quorum.*)disk.reserve_mb")
                 break
         else:
             self.fail("nothing was refused")

@@ -461,7 +461,7 @@ static bool disk_hangs(const struct sim_checks *self, const struct sim_node *nod
 
 static bool may_vote(const struct sim_checks *self, struct node_id id) {
     const struct sim_node *node = sim_world_node(self->world, id);
-    return node != NULL && node->up && !disk_hangs(self, node);
+    return node != NULL && node->up && !disk_hangs(self, node) && !node->full_disk.log_blocked;
 }
 
 // Whether another could be elected: votes, too, have to become durable.

@@ -313,6 +313,10 @@ static void strobe(struct sim_faults *self) {
 static void break_disk(struct sim_faults *self, enum sim_disk_trouble trouble) {
     struct sim_node *node = &self->world->nodes[draw_node(self)];
     uint64_t down = draw_duration(self);
+    if (trouble == SIM_DISK_FULL && self->world->plan.id >= SIM_PLAN_V12) {
+        sim_full_disk_begin(node, down, &self->prng);
+        return;
+    }
     if (!node->up || node->trouble != SIM_DISK_WELL) { return; }
     node->trouble = trouble;
     node->trouble_down_ns = down;
@@ -572,6 +576,7 @@ static void heal_node(struct sim_node *node) {
     node->stall_ns = 0;
     if (node->data_full) { sim_engine_set_full(node->data_engine, false); }
     node->data_full = false;
+    node->full_disk.until_ns = 0;
     if (!node->up && node->id.v != 0) { sim_node_start(node); }
 }
 

@@ -26,15 +26,18 @@ struct engine *sim_log_disk_engine(struct sim_node *node) {
 }
 
 void sim_log_disk_write(struct sim_node *node, struct raftlog_group *group) {
+    const bool full = sim_full_disk_level(node) == SIM_FULL_LOG;
     if (node->segments != NULL) {
+        sim_dir_set_full(node->segments->dir, full);
         struct seglog *log = node->segments->log;
         if (node->versions.known >= CLUSTER_VERSION_LOG_SEGMENTS) { seglog_convert(log); }
         if (prng_chance(&node->prng, 1, 2)) { seglog_prepare(log); }
-        if (prng_chance(&node->prng, 1, 2) && seglog_maintain(log) != STATUS_OK) {
+        const enum status st = prng_chance(&node->prng, 1, 2) ? seglog_maintain(log) : STATUS_OK;
+        if (st != STATUS_OK && (st != STATUS_NO_SPACE || seglog_is_converted(log))) {
             sim_fail(node->world, "node %u cannot maintain its log", node->id.v);
         }
     }
-    raftlog_group_write(group);
+    node->full_disk.log_blocked = raftlog_group_try_write(group) == STATUS_NO_SPACE;
 }
 
 void sim_log_disk_synced(struct sim_node *node) {
@@ -45,7 +48,10 @@ void sim_log_disk_synced(struct sim_node *node) {
 uint64_t sim_log_disk_crash(struct sim_node *node) {
     if (node->segments == NULL) { return sim_engine_crash(node->log_engine, &node->prng); }
     const uint64_t written = sim_engine_sequence(node->log_engine);
-    if (!sim_log_crash(node->segments, &node->prng)) {
+    const bool recovered = sim_log_crash(node->segments, &node->prng);
+    sim_dir_set_full(node->segments->dir, false);  // for the faults that rewrite a stopped log
+    node->full_disk.log_blocked = false;
+    if (!recovered) {
         sim_fail(node->world, "node %u lost its log: %s", node->id.v, node->segments->err.message);
         // The model lets the current event finish.
         sim_log_deinit(node->segments);

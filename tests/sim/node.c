@@ -22,9 +22,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define WALL_BASE_US  UINT64_C(1795000000000000)  // November 2026
-#define RECORD_NS_MAX UINT64_C(2000000000)
-#define PPM           1000000
+#define WALL_BASE_US   UINT64_C(1795000000000000)  // November 2026
+#define RECORD_NS_MAX  UINT64_C(2000000000)
+#define PPM            1000000
+#define SPACE_RETRY_NS UINT64_C(100000000)
 enum { FLUSH_SOON_NS = 1000000, TIMER_GRAIN_NS = 10000, LYING_GROUPS = 20 };
 
 // --- Clocks ---
@@ -104,6 +105,11 @@ static void writer_start(void *ctx, struct raftlog_group *group) {
     if (self->core != NULL) { node_core_on_sync_started(self->core); }
     // A full disk takes nothing of it; after a sync that failed any part of it may be there.
     if (self->trouble != SIM_DISK_FULL) { sim_log_disk_write(self, group); }
+    if (self->full_disk.log_blocked) {
+        if (self->core != NULL) { node_core_on_sync_finished(self->core); }
+        sim_world_put(self->world, &self->sync_done, self->world->now_ns + SPACE_RETRY_NS);
+        return;
+    }
     if (self->trouble == SIM_DISK_SYNC_FAILS && MUTANT(SYNC_ERROR_IGNORED)) {
         self->trouble = SIM_DISK_WELL;
         self->sync_hole = true;  // recovery ends at the hole
@@ -123,6 +129,12 @@ static void writer_start(void *ctx, struct raftlog_group *group) {
 static void on_sync_done(struct sim_world *world, struct sim_event *event) {
     struct sim_node *self = event->node;
     struct raftlog_group *group = self->group;
+    if (self->full_disk.log_blocked) {
+        SIM_NOTE(world, self, SIM_TRACE_LOG, "no space", 0, 0, 0);
+        self->group = NULL;
+        writer_start(self, group);
+        return;
+    }
     SIM_NOTE(world, self, SIM_TRACE_LOG, "synced", self->group_sequence, 0, 0);
     self->group = NULL;
     bool lies = world->plan.mutant == SIM_MUTANT_LYING_DISK;
@@ -143,7 +155,9 @@ static void on_durable(void *ctx, const struct log_completion *items, uint32_t c
 static void on_flush(struct sim_world *world, struct sim_event *event) {
     struct sim_node *self = event->node;
     uint64_t next = prng_between(&self->prng, world->plan.flush_ns / 2, world->plan.flush_ns);
-    if (self->flushing) {
+    if (self->flushing && sim_full_disk_level(self) >= SIM_FULL_DATA) {
+        next = SPACE_RETRY_NS;
+    } else if (self->flushing) {
         self->flushing = false;
         sim_engine_make_durable(self->data_engine, self->flush_sequence);
         SIM_NOTE(world, self, SIM_TRACE_FLUSH, "flushed", self->flush_sequence, 0, 0);
@@ -219,6 +233,7 @@ void sim_node_turn(struct sim_node *self) {
     if (!self->up) { return; }
     world->acting = self;
     set_release(self);
+    sim_full_disk_turn(self);
     node_core_turn(self->core);
     struct node_disk_status disk;
     node_core_disk(self->core, &disk);

@@ -11,6 +11,7 @@
 #include "dataplane/base/heap.h"
 #include "dataplane/base/prng.h"
 #include "tests/sim/budgets.h"
+#include "tests/sim/full_disk.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/workers.h"
 
@@ -26,6 +27,7 @@ struct sim_event {
 };
 
 // What the next write meets; a node stops on it, since it cannot know what its disk holds.
+// From plan v12 on, full_disk.h replaces SIM_DISK_FULL.
 enum sim_disk_trouble { SIM_DISK_WELL, SIM_DISK_FULL, SIM_DISK_SYNC_FAILS };
 
 struct sim_node {
@@ -63,6 +65,7 @@ struct sim_node {
     uint64_t flush_sequence;
     bool flushing;
     uint64_t slow_disk_until_ns;
+    struct sim_full_disk full_disk;
     enum sim_disk_trouble trouble;
     uint64_t trouble_down_ns;  // how long the node is down after it
     uint64_t stall_ns;         // how much longer the next sync takes

@@ -47,7 +47,7 @@ enum sim_fault {
     SIM_FAULT_REPLAY,      // messages arrive once more up to minutes later
     SIM_FAULT_STROBE,      // a wall clock jumps to and fro many times a second
     SIM_FAULT_ROLLING,     // all nodes restart, one after the other
-    SIM_FAULT_FULL_DISK,   // a node stops on its next write, and comes back with room
+    SIM_FAULT_FULL_DISK,   // see full_disk.h; before plan v12, a node stops on its next write
     SIM_FAULT_SYNC_ERROR,  // a node stops on a sync that failed
     SIM_FAULT_DISK_STALL,  // one sync hangs, for up to many seconds
     SIM_FAULT_OLD_FORMAT,  // nodes are of the release before until they are upgraded, one by one

@@ -155,7 +155,7 @@ def pack(folder: pathlib.Path, target: pathlib.Path) -> None:
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:xz") as archive:
         for path in sorted(folder.rglob("*")):
-            if path.is_file() and not path.name.startswith(("LOCK", "LOG", "OPTIONS-", "node1.")):
+            if path.is_file() and not path.name.startswith(("LOCK", "LOG", "OPTIONS-", "ballast", "node1.")):
                 content = path.read_bytes()
                 assert folder.name.encode() not in content and socket.gethostname().encode() not in content, f"{path} names this machine"
                 entry = tarfile.TarInfo(str(path.relative_to(folder)))

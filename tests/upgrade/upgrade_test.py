@@ -49,7 +49,7 @@ def version(node):
 
 
 def log_suffixes(node: Node) -> set[str]:
-    return {path.suffix for path in (node.data / "log").iterdir() if path.name != "CURRENT"}
+    return {path.suffix for path in (node.data / "log").iterdir() if path.name not in ("CURRENT", "ballast")}
 
 
 def upgrade(node, *arguments):
