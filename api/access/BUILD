@@ -29,6 +29,7 @@ lightcone_cc_library(
         "//api/rpc",
         "//controlplane/catalog",
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/shard",

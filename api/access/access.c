@@ -5,6 +5,7 @@
 #include "api/rpc/peer.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
@@ -103,14 +104,32 @@ static void refuse(struct access_pass *pass, const struct access_fault *fault) {
     rpc_fail(pass->call, &error);
 }
 
+// Administration has its own reserve, so that it works even if root's applications fill a pool.
+// Without TLS, every client is an administrator.
+static struct rpc_caller identify(void *ctx, struct rpc_call *call, const void *rule) {
+    struct access_pass *pass = rpc_call_pass(call);
+    struct rpc_caller caller = {0};
+    pass->call = call;
+    pass->method = rule;
+    if (pass->method->level == ACCESS_PUBLIC) { return caller; }
+    const bool has_tls = access__identify(pass, ctx);
+    const bool is_root = access_caller_is_root(&pass->caller);
+    if (has_tls) { caller.user = pass->caller.name; }
+    if (pass->method->level == ACCESS_DATA) {
+        caller.reserve = is_root ? FAIR_OWNER_ROOT : 0;
+    } else if (!has_tls || is_root || pass->caller.proof == ACCESS_NODE_CERTIFICATE) {
+        caller.reserve = FAIR_OWNER_SYSTEM;
+    }
+    return caller;
+}
+
 static bool admit(void *ctx, struct rpc_call *call, const void *rule, struct slice request) {
     struct access *self = ctx;
     struct access_pass *pass = rpc_call_pass(call);
     const struct access_fault *fault = NULL;
-    pass->call = call;
-    pass->method = rule;
+    (void)rule;
     if (pass->method->level == ACCESS_PUBLIC) { return true; }
-    const bool has_tls = access__identify(pass, self);
+    const bool has_tls = pass->caller.proof != ACCESS_PLAIN;
     if (!has_tls && access__has_token(call)) {
         pass->access = self;
         fault = &PLAIN_TOKEN;
@@ -227,6 +246,7 @@ enum status access_create(const char *audit_file, struct access **out, struct er
     self->audit = audit;
     self->gate = (struct rpc_gate){.pass_size = sizeof(struct access_pass),
                                    .rule = rule_of,
+                                   .identify = identify,
                                    .admit = admit,
                                    .keeps = keeps,
                                    .ended = ended,

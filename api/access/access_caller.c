@@ -123,3 +123,8 @@ const char *access_by(struct rpc_call *call, const char *claimed) {
     const struct access_caller *caller = access_caller_of(call);
     return caller->proof == ACCESS_PLAIN ? claimed : caller->name;
 }
+
+bool access_is_change(struct rpc_call *call) {
+    const struct access_pass *pass = rpc_call_pass(call);
+    return pass != NULL && pass->target != NULL;
+}

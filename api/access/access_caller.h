@@ -29,3 +29,5 @@ const struct access_caller *access_caller_of(struct rpc_call *call);
 bool access_caller_is_root(const struct access_caller *self);
 // Returns the name to record with a change: the caller's, or `claimed` where the node has no TLS.
 const char *access_by(struct rpc_call *call, const char *claimed);
+// Returns whether the call is audited because it may change the cluster.
+bool access_is_change(struct rpc_call *call);

@@ -4,8 +4,10 @@
 
 #include "api/admin/admin.h"
 
+#include "api/access/access_caller.h"
 #include "api/admin/admin_homes.h"
 #include "api/admin/admin_internal.h"
+#include "api/rpc/admission.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"
@@ -161,6 +163,7 @@ void admin__not_found(struct admin_call *call, const char *field, const char *wh
 
 void admin__reply(struct admin_call *call, const ProtobufCMessage *response) {
     size_t size = protobuf_c_message_get_packed_size(response);
+    if (!access_is_change(call->call) && rpc_refuse_reply(call->call, size)) { return; }
     uint8_t *bytes = mem_alloc(size + 1);
     size_t packed = protobuf_c_message_pack(response, bytes);
     ASSERT(packed == size);
@@ -213,6 +216,7 @@ void admin__read(struct admin_call *call, enum command_kind kind, struct slice k
         .key = key,
         .payload = buf_slice(&call->payload),
         .deadline_ns = admin__deadline_ns(call),
+        .privileged = rpc_call_is_privileged(call->call),
         .done = done,
     };
     gateway_start(node_core_gateway(admin__core(call)), &call->router);

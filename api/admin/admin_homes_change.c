@@ -7,6 +7,7 @@
 // the seals, so a failure changes that version: this stops a late command, and the leaders unseal.
 #include "api/admin/admin_fence.h"
 #include "api/admin/admin_homes.h"
+#include "api/rpc/admission.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_home_status.h"
 #include "dataplane/base/assert.h"
@@ -198,6 +199,7 @@ static void count_outbox(struct admin_call *call) {
     self->router = (struct router_call){
         COMMAND_TALLY, .key = self->page.from.key, .payload = buf_slice(&call->payload),
         .deadline_ns = admin__deadline_ns(call), .done = on_counted};
+    self->router.privileged = rpc_call_is_privileged(call->call);
     gateway_start(node_core_gateway(admin__core(call)), &self->router);
 }
 

@@ -2,6 +2,7 @@
 // Outbox.Show: pages of one shard after the other, written into the answer until that is full.
 // `resume` is a position and a user key.
 #include "api/admin/admin_permit.h"
+#include "api/rpc/admission.h"
 #include "api/stream/effect_wire.h"
 #include "dataplane/loop/clock.h"
 #include "txn/command/command_outbox.h"
@@ -33,6 +34,7 @@ static void reply(struct admin_call *call) {
         admin__fail(call, self->w.status, NULL, "out of memory for the response");
         return;
     }
+    if (rpc_refuse_reply(call->call, call->answer.size)) { return; }
     rpc_reply(call->call, buf_slice(&call->answer));
 }
 

@@ -3,6 +3,7 @@
 // can be heard knows.
 #include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
+#include "api/rpc/admission.h"
 #include "controlplane/node/node_topic_deletion.h"
 #include "dataplane/loop/clock.h"
 
@@ -238,6 +239,7 @@ static void delete_if_empty(struct admin_call *call) {
     self->router.deadline_ns =
         self->steps.phase == NODE_TOPIC_REOPEN ? now_ns + REOPEN_NS : admin__deadline_ns(call);
     self->router.done = on_deletion_step;
+    self->router.privileged = rpc_call_is_privileged(call->call);
     gateway_start(node_core_gateway(admin__core(call)), &self->router);
 }
 

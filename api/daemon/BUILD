@@ -25,6 +25,7 @@ lightcone_cc_library(
         "//api/rpc:core_init",
         "//api/stream",
         "//dataplane/base",
+        "//dataplane/base:memory_shares",
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/transport",
@@ -56,6 +57,8 @@ lightcone_cc_library(
 lightcone_cc_binary(
     name = "lightconed",
     srcs = [
+        "allocator.c",
+        "allocator.h",
         "certificates.c",
         "certificates.h",
         "main.c",

@@ -20,6 +20,7 @@
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/memory_shares.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_address.h"
@@ -227,8 +228,9 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     struct rpc_config config = {
         .address = options->rpc_listen,
         .poller_count = options->poller_count,
-        .calls_max = options->node.calls_max,
-        .bytes_max = options->requests_size_max,
+        .calls_max = options->open_calls_max,
+        .bytes_max = memory_share(MEMORY_REQUESTS, options->node.memory_mb),
+        .reply_bytes_max = memory_share(MEMORY_REPLIES, options->node.memory_mb),
         .tls = options->node.tls,
         .stream_age_ms = options->node.tls != NULL ? DAEMON_STREAM_AGE_MS : 0,
         .gate = access_gate(self->access),
@@ -242,7 +244,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
         .env = node_env(self->node),
         .jobs = node_jobs(self->node),
         .commit_size_max = options->commit_size_max,
-        .transact_bytes_max = options->requests_size_max,
+        .transact_bytes_max = memory_share(MEMORY_TRANSACTIONS, options->node.memory_mb),
     };
     self->data = data_create(&data);
     self->admin = admin_create(self->node, options->dev);

@@ -15,12 +15,12 @@ struct retained_log;
 
 struct daemon_options {
     struct node_options node;
-    const char *rpc_listen;      // "host:port"
-    const char *rpc_advertise;   // NULL: rpc_listen with the bound port
-    const char *http_listen;     // NULL: the default address, if it is free
-    const char *audit_file;      // NULL: audit lines go into the log
-    uint64_t commit_size_max;    // 0 = the largest
-    uint64_t requests_size_max;  // in flight, and separately in transactions; 0 = the default
+    const char *rpc_listen;     // "host:port"
+    const char *rpc_advertise;  // NULL: rpc_listen with the bound port
+    const char *http_listen;    // NULL: the default address, if it is free
+    const char *audit_file;     // NULL: audit lines go into the log
+    uint64_t commit_size_max;   // 0 = the largest
+    uint32_t open_calls_max;    // 0 = the default
     uint32_t poller_count;
     bool dev;
     struct retained_log *retained_log;  // NULL = none; borrowed until daemon_stop

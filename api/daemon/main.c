@@ -4,6 +4,7 @@
 // SIGTERM, SIGINT and SIGHUP are blocked in every thread and taken by the main thread (watch.c), so
 // that what they do is ordinary code.
 
+#include "api/daemon/allocator.h"
 #include "api/daemon/daemon.h"
 #include "api/daemon/notify.h"
 #include "api/daemon/process.h"
@@ -243,7 +244,7 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     log_set_level(config->log_level);  // only now, so that it cannot hide the warnings above
     struct daemon_options options;
     options_from(config, &options);
-    options.requests_size_max = settings.memory.requests_size;
+    options.open_calls_max = (uint32_t)settings.memory.open_calls_max;
     options.node.log_write_buffer_size = settings.memory.log_write_buffer_size;
     options.node.memory_mb = settings.memory.limit_mb;
     options.node.read_offload_min = settings_read_offload_min(&settings);
@@ -307,6 +308,7 @@ static int serve(const struct arguments *arguments) {
 }
 
 int main(int argc, const char **argv) {
+    allocator_init();
     process_unblock(STDOUT_FILENO);
     process_unblock(STDERR_FILENO);
     process_ignore_write_signals();

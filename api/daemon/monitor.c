@@ -6,9 +6,11 @@
 #include "api/http/http.h"
 #include "api/node/node_metrics.h"
 #include "api/node/node_verdict.h"
+#include "api/rpc/admission.h"
 #include "api/rpc/core_init.h"
 #include "controlplane/node/node_ready.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/memory_shares.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
@@ -103,12 +105,31 @@ static void set_calls(const struct monitor *self) {
     metrics_set(METRIC_rpc_refused_total, "tls", (int64_t)rpc_core_handshakes_failed());
 }
 
+static void set_pool_memory(const struct monitor *self, enum memory_owner owner,
+                            enum rpc_pool pool) {
+    metrics_set(METRIC_memory_used_bytes, memory_owner_name(owner),
+                (int64_t)rpc_pool_stats(self->server, pool).used);
+}
+
+static void set_pools(const struct monitor *self) {
+    for (enum rpc_pool pool = 0; pool < RPC_POOL_COUNT; pool++) {
+        const struct rpc_pool_stats stats = rpc_pool_stats(self->server, pool);
+        metrics_set(METRIC_rpc_pool_used_percent, stats.name,
+                    (int64_t)(100 * stats.used / stats.capacity));
+        metrics_set(METRIC_rpc_pool_refused_total, stats.name, (int64_t)stats.refused);
+    }
+    set_pool_memory(self, MEMORY_REQUESTS, RPC_POOL_REQUESTS);
+    set_pool_memory(self, MEMORY_REPLIES, RPC_POOL_REPLIES);
+    set_pool_memory(self, MEMORY_TRANSACTIONS, RPC_POOL_TRANSACTIONS);
+}
+
 bool monitor_write_metrics(void *ctx, struct buf *body) {
     const struct monitor *self = ctx;
     struct node *node = self->node;
     set_process();
     if (node != NULL) {
         set_calls(self);
+        set_pools(self);
         node_metrics_scrape(node);
     }
     return metrics_write_text(body) == STATUS_OK;

@@ -32,7 +32,7 @@
 enum {
     DATA_REPLY_HINT = 100,
     DATA_STREAM_OUT_MAX = 32 << 20,
-    DATA_STREAM_OUT_KEPT_MAX = 1 << 20,
+    DATA_STREAM_OUT_KEPT_MAX = 16 << 10,
     DATA_UNREAD_MAX = 8 << 20,
     DATA_REPLIES_MAX = 16 << 20,
     DATA_DETAIL_HINT = 60,
@@ -73,6 +73,8 @@ struct data_stream {
     uint64_t started;  // requests in the gateway, and batches being started
     struct data_batch *batches;
     struct buf out;
+    uint64_t charged;   // for `out`, in RPC_POOL_REPLIES
+    uint64_t answered;  // items to release from RPC_POOL_BATCH_ITEMS at the next flush
     bool flushing;
     struct data_stream *next_flushing;
 };
@@ -98,6 +100,8 @@ struct data_batch {
     struct data_batch *previous;
     uint64_t arrived_ns;
     uint8_t *encoded;
+    uint64_t charged;  // in RPC_POOL_REQUESTS
+    bool admitted;     // its items are charged in RPC_POOL_BATCH_ITEMS
     uint32_t count;
     uint32_t left;  // not answered; one more while the batch is being walked
     struct data_item items[];
@@ -106,8 +110,11 @@ struct data_batch {
 // --- Reading on ---
 
 static bool data_stream_may_read(struct data_stream *stream) {
+    struct rpc_call *call = rpc_call_of(stream);
+    const uint64_t unread = atomic_load(&stream->unsent) + rpc_gathered(call);
+    // Replies to commits cannot be refused, so a full pool has to stop the requests.
     return atomic_load(&stream->in_flight) < stream->data->config.stream_items_max &&
-           atomic_load(&stream->unsent) + rpc_gathered(rpc_call_of(stream)) < DATA_UNREAD_MAX;
+           unread < DATA_UNREAD_MAX && (unread == 0 || rpc_pool_admits(call, RPC_POOL_REPLIES, 0));
 }
 
 static void data_stream_read_on(struct data_stream *stream) {
@@ -175,6 +182,14 @@ static bool data_reply_is_too_much(struct data_stream *stream, const struct data
     return waiting > 0 && waiting + size > DATA_REPLIES_MAX;
 }
 
+// Small replies are charged together, which saves a lock for most.
+static bool data_reply_charge(struct data_stream *stream, const struct data_answer *answer) {
+    if (answer == NULL || answer->kind != COMMAND_READ) { return true; }
+    const size_t size = stream->out.size + answer->result->payload.size;
+    return size <= stream->charged + RPC_SMALL_SIZE ||
+           rpc_pool_try_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, size);
+}
+
 static void data_stream_reply(struct data_stream *stream, const struct data_item *item,
                               const struct data_answer *answer, const struct rpc_error *error) {
     const size_t before = stream->out.size;
@@ -184,6 +199,9 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
                               .message = SLICE_LITERAL("too much unread response data")};
     if (error == NULL && data_reply_is_too_much(stream, answer)) {
         MARK("data.batch.unread");
+        error = &later;
+    } else if (error == NULL && !data_reply_charge(stream, answer)) {
+        later = rpc_pool_error(rpc_call_of(stream), RPC_POOL_REPLIES);
         error = &later;
     }
     enum status st = data_put_reply(stream, item, answer, error);
@@ -209,6 +227,7 @@ static void data_batch_drop(struct data_batch *batch) {
     for (uint32_t i = 0; i < batch->count; i++) {
         mem_free(batch->items[i].refusal);
     }
+    rpc_pool_release(rpc_call_of(batch->stream), RPC_POOL_REQUESTS, batch->charged);
     mem_free(batch->encoded);
     mem_free(batch);
 }
@@ -230,7 +249,7 @@ static void data_item_ended(struct data_item *item) {
     struct data_stream *stream = item->batch->stream;
     item->running = false;
     atomic_fetch_sub(&stream->in_flight, 1);
-    atomic_fetch_sub_explicit(&stream->data->items, 1, memory_order_relaxed);
+    stream->answered += item->batch->admitted;
     data_batch_unhold(item->batch);
 }
 
@@ -389,9 +408,10 @@ static void data_stream_send(struct data_stream *stream) {
 }
 
 static void data_stream_flush(struct data_stream *stream) {
+    rpc_pool_resize(rpc_call_of(stream), RPC_POOL_BATCH_ITEMS, &stream->answered, 0);
     if (stream->out.size > 0 && !stream->overflow) {
         struct proto_writer w;
-        uint64_t items = atomic_load_explicit(&stream->data->items, memory_order_relaxed);
+        uint64_t items = rpc_pool_stats(stream->data->config.server, RPC_POOL_BATCH_ITEMS).used;
         proto_writer_init(&w, &stream->out);
         // The last of several load hints in one message counts.
         proto_put_uint(&w, 2, items * 100 / stream->data->config.items_max);
@@ -404,6 +424,7 @@ static void data_stream_flush(struct data_stream *stream) {
         buf_deinit(&stream->out);
         buf_init(&stream->out, DATA_STREAM_OUT_MAX);
     }
+    rpc_pool_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, stream->out.size);
     atomic_store(&stream->unsent, stream->out.size);
     data_stream_try_end(stream);
     if (!atomic_load(&stream->stopped)) { data_stream_read_on(stream); }
@@ -510,6 +531,7 @@ static void data_item_prepare(struct data_item *item, const struct data_prepared
         .payload = {(const uint8_t *)prepared->payload.at, prepared->payload.size},
         .done = data_item_done,
         .partial_ms = prepared->partial_ms,
+        .privileged = rpc_call_is_privileged(rpc_call_of(item->batch->stream)),
     };
 }
 
@@ -527,9 +549,23 @@ static void data_item_refuse(struct data_item *item, const struct data_refusal *
     *item->refusal = *refusal;
 }
 
+static bool data_batch_admit(struct data_batch *batch, size_t size, struct data_refusal *refusal) {
+    struct rpc_call *call = rpc_call_of(batch->stream);
+    enum rpc_pool pool = RPC_POOL_REQUESTS;
+    if (rpc_pool_try_resize(call, pool, &batch->charged, size)) {
+        pool = RPC_POOL_BATCH_ITEMS;
+        if (rpc_pool_take(call, pool, batch->count)) { return true; }
+    }
+    data__refusal_init(refusal);
+    data__refuse_overload(refusal, call, pool);
+    return false;
+}
+
 // Decodes item after item; false when the message itself is garbage.
 static bool data_batch_items(struct data_batch *batch, struct data_scratch *scratch,
-                             struct slice message, bool overloaded) {
+                             struct slice message) {
+    struct data_refusal overload;
+    batch->admitted = data_batch_admit(batch, message.size, &overload);
     struct proto_reader r;
     struct proto_field field;
     uint32_t count = 0;
@@ -543,11 +579,10 @@ static bool data_batch_items(struct data_batch *batch, struct data_scratch *scra
         item->batch = batch;
         struct slice body = proto_get_bytes(&r, &field);
         enum status st = data_item_decode(scratch, body, item, &prepared, &refusal);
-        if (st == STATUS_OK && overloaded) {
-            st = data__refuse(&refusal, STATUS_OVERLOADED, NULL,
-                              batch->stream->data->config.items_max, "too many requests in flight");
-        }
-        if (st == STATUS_OK) {
+        if (st == STATUS_OK && !batch->admitted) {
+            data_item_refuse(item, &overload);
+            buf_reset(&scratch->encoded);
+        } else if (st == STATUS_OK) {
             data_item_prepare(item, &prepared);
         } else {
             data_item_refuse(item, &refusal);
@@ -619,16 +654,14 @@ static struct data_batch *data_batch_make(struct data_stream *stream, struct sli
     batch->count = count;
     batch->task.run = data_batch_run;
     thread_worked(count);
-    uint64_t before = atomic_fetch_add_explicit(&data->items, count, memory_order_relaxed);
     atomic_fetch_add(&stream->in_flight, count);
     struct data_scratch *scratch = data__scratch_take_for(data, rpc_call_of(stream));
     scratch->trace = stream->trace;
-    bool ok = data_batch_items(batch, scratch, message, before + count > data->config.items_max) &&
-              data_batch_place(batch, &scratch->encoded);
+    bool ok =
+        data_batch_items(batch, scratch, message) && data_batch_place(batch, &scratch->encoded);
     data__scratch_give(data, scratch);
     if (ok) { return batch; }
     (void)data__refuse(refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
-    atomic_fetch_sub_explicit(&data->items, count, memory_order_relaxed);
     atomic_fetch_sub(&stream->in_flight, count);
     data_batch_drop(batch);
     return NULL;
@@ -650,6 +683,7 @@ static void data_batch_message(void *ctx, struct rpc_call *call, struct slice me
     atomic_fetch_add_explicit(&data->messages, 1, memory_order_relaxed);
     data__refusal_init(&stream->garbage);
     struct data_batch *batch = data_batch_make(stream, message, &stream->garbage);
+    rpc_drop_message(call);
     if (batch == NULL) {
         atomic_store(&stream->stopped, true);
         data_end_post(stream, DATA_END_GARBAGE);

@@ -9,6 +9,7 @@ enum {
     DATA_ITEMS_MAX = 16384,
     DATA_STREAM_ITEMS_MAX = 4096,
     DATA_SCRATCH_KEPT_MAX = 1 << 20,
+    DATA_SCRATCHES_SIZE_MAX = 8 << 20,  // of all unused ones
     DATA_ENCODED_SIZE_MAX = 2 * RPC_MESSAGE_SIZE_MAX,
     DATA_KEYS_SIZE_MAX = 4 * RPC_MESSAGE_SIZE_MAX,
 };
@@ -40,6 +41,8 @@ struct data *data_create(const struct data_config *config) {
     directory_holder_init(&self->directory);
     data_set_slow_ms(self, DATA_SLOW_MS);
     buf_init(&self->out, DATA_RESPONSE_SIZE_MAX);
+    rpc_pool_set_capacity(config->server, RPC_POOL_BATCH_ITEMS, self->config.items_max);
+    rpc_pool_set_capacity(config->server, RPC_POOL_TRANSACTIONS, self->config.transact_bytes_max);
     data__unary_register(self);
     data__batch_register(self);
     data__scan_register(self);
@@ -94,10 +97,28 @@ void data_turn(struct data *self) {
     }
 }
 
+void data__refuse_overload(struct data_refusal *out, const struct rpc_call *call,
+                           enum rpc_pool pool) {
+    const struct rpc_error error = rpc_pool_error(call, pool);
+    (void)data__refuse(out, error.status, NULL, error.limit, "%s",
+                       (const char *)error.message.data);
+}
+
+static size_t data_scratch_size(const struct data_scratch *scratch) {
+    return scratch->mutation_capacity * sizeof(*scratch->mutations) +
+           scratch->condition_capacity * sizeof(*scratch->conditions) +
+           scratch->read_capacity * sizeof(*scratch->reads) +
+           COMMAND_READ_KEYS_MAX * sizeof(*scratch->keys) + scratch->full_keys.capacity +
+           scratch->encoded.capacity + scratch->merges.capacity + scratch->joined.capacity;
+}
+
 struct data_scratch *data__scratch_take(struct data *self) {
     (void)pthread_mutex_lock(&self->mu);
     struct data_scratch *scratch = self->scratches;
-    if (scratch != NULL) { self->scratches = scratch->next; }
+    if (scratch != NULL) {
+        self->scratches = scratch->next;
+        self->scratches_size -= data_scratch_size(scratch);
+    }
     (void)pthread_mutex_unlock(&self->mu);
     if (scratch == NULL) {
         scratch = mem_alloc(sizeof(*scratch));
@@ -131,14 +152,16 @@ void data__scratch_give(struct data *self, struct data_scratch *scratch) {
     directory_unref(scratch->directory);
     scratch->directory = NULL;
     access_view_close(&scratch->access);
-    if (data_scratch_is_large(scratch)) {
-        data_scratch_destroy(scratch);
-        return;
-    }
     (void)pthread_mutex_lock(&self->mu);
-    scratch->next = self->scratches;
-    self->scratches = scratch;
+    const bool is_kept =
+        !data_scratch_is_large(scratch) && self->scratches_size < DATA_SCRATCHES_SIZE_MAX;
+    if (is_kept) {
+        scratch->next = self->scratches;
+        self->scratches = scratch;
+        self->scratches_size += data_scratch_size(scratch);
+    }
     (void)pthread_mutex_unlock(&self->mu);
+    if (!is_kept) { data_scratch_destroy(scratch); }
 }
 
 struct command_trace data__trace(const struct rpc_call *call) {
@@ -181,6 +204,6 @@ void data_stats(const struct data *self, struct data_stats *out) {
         .statuses = atomic_load_explicit(&self->statuses, memory_order_relaxed),
         .refused = atomic_load_explicit(&self->refused, memory_order_relaxed),
         .messages = atomic_load_explicit(&self->messages, memory_order_relaxed),
-        .in_flight = atomic_load_explicit(&self->items, memory_order_relaxed),
+        .in_flight = rpc_pool_stats(self->config.server, RPC_POOL_BATCH_ITEMS).used,
     };
 }

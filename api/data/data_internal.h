@@ -11,6 +11,7 @@
 #include "api/data/data.h"
 #include "api/data/slow.h"
 #include "api/homes/home_wire.h"
+#include "api/rpc/admission.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_trace.h"
 
@@ -48,6 +49,9 @@ static inline void data__refusal_init(struct data_refusal *self) {
 enum status data__refuse(struct data_refusal *out, enum status st, const char *field,
                          uint64_t limit, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
+// The same for a pool that has refused the call.
+void data__refuse_overload(struct data_refusal *out, const struct rpc_call *call,
+                           enum rpc_pool pool);
 struct rpc_error data__refusal_error(const struct data_refusal *self);
 
 // Memory for decoding one message.
@@ -292,6 +296,7 @@ struct data {
     struct directory_holder directory;
     pthread_mutex_t mu;
     struct data_scratch *scratches;  // guarded by mu
+    size_t scratches_size;           // guarded by mu
     // The loop's.
     struct buf out;                // one answer
     struct data_stream *flushing;  // streams with answers that gathered in this turn
@@ -300,14 +305,12 @@ struct data {
     // Requests of Batch count as their unary twins; those that name no method, as Batch.
     struct rpc_meter meters[COMMAND_KIND_COUNT];
     // Relaxed counters.
-    atomic_uint_fast64_t items;  // in flight, of all Batch streams
     atomic_uint_fast64_t reads;
     atomic_uint_fast64_t scans;
     atomic_uint_fast64_t commits;
     atomic_uint_fast64_t statuses;
     atomic_uint_fast64_t refused;
     atomic_uint_fast64_t messages;
-    atomic_uint_fast64_t transact_bytes;  // kept for transactions under way
 };
 
 struct data_scratch *data__scratch_take(struct data *self);

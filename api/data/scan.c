@@ -52,6 +52,7 @@ struct data_scan {
     struct codec_reader rows;                // of that answer, those not sent yet
     struct buf *offered;                     // their memory, while the router's result lasts
     struct buf kept;                         // holds them after that; empty = none are left
+    uint64_t charged;                        // for them, in RPC_POOL_REPLIES
     struct data_page page;                   // the latest one written
     enum status status;                      // of writing it
     struct job job;
@@ -135,6 +136,9 @@ static void data_scan_write(struct data_scan *state, struct buf *out) {
 
 // Ends the call after the last page. Returns whether another follows.
 static bool data_scan_written(struct data_scan *state) {
+    if (codec_remaining(&state->rows) == 0) {
+        rpc_pool_resize(rpc_call_of(state), RPC_POOL_REPLIES, &state->charged, 0);
+    }
     if (state->status != STATUS_OK) {
         data_scan_fail_status(state, state->status);
         return false;
@@ -285,6 +289,10 @@ static void data_scan_done(struct router_call *router_call, const struct router_
         data_scan_fail(state, &error);
     } else if (state->request.pins) {
         data_scan_pinned(state, result);
+    } else if (!rpc_pool_try_resize(rpc_call_of(state), RPC_POOL_REPLIES, &state->charged,
+                                    result->payload.size)) {
+        const struct rpc_error error = rpc_pool_error(rpc_call_of(state), RPC_POOL_REPLIES);
+        data_scan_fail(state, &error);
     } else {
         state->far = data__now(state->data) - state->asked_ns >= DATA_SCAN_FAR_NS;
         state->certificate = result->certificate;
@@ -324,6 +332,7 @@ static void data_scan_page(struct data_scan *state) {
         .deadline_ns = data__deadline(state->asked_ns, state->deadline_ns),
         .done = data_scan_done,
         .story = &state->timer.story,
+        .privileged = rpc_call_is_privileged(rpc_call_of(state)),
     };
     if (state->request.pins) {
         state->call.partial_ms = partial_ms;

@@ -44,6 +44,10 @@ static void data_transact_done_with_request(struct data_transact *state) {
     }
     if (state->scratch != NULL) { data__scratch_give(state->data, state->scratch); }
     state->scratch = NULL;
+    buf_deinit(&state->fold);
+    rpc_drop_message(rpc_call_of(state));
+    rpc_pool_resize(rpc_call_of(state), RPC_POOL_REQUESTS, &state->request_size, 0);
+    rpc_pool_resize(rpc_call_of(state), RPC_POOL_REPLIES, &state->reply_size, 0);
 }
 
 // Ends the stream; the handler's reference goes.
@@ -166,22 +170,18 @@ static void data_transact_take_snapshot(struct data_transact *state,
     state->buffer.now = hlc_larger(state->begin, state->snapshot);
 }
 
-// What is read and written counts against the node's memory.
-bool data__transact_charge(struct data_transact *state) {
-    struct data *data = state->data;
-    const uint64_t bytes = state->buffer.bytes;
-    const uint64_t before = atomic_fetch_add_explicit(&data->transact_bytes, bytes - state->charged,
-                                                      memory_order_relaxed);
-    const bool fits = bytes <= state->charged ||
-                      before + (bytes - state->charged) <= data->config.transact_bytes_max;
-    state->charged = bytes;
-    return fits;
+static bool data_transact_resize(struct data_transact *state, enum rpc_pool pool, uint64_t *charged,
+                                 uint64_t size) {
+    if (rpc_pool_try_resize(rpc_call_of(state), pool, charged, size)) { return true; }
+    MARK("data.transact.overloaded");
+    data__refuse_overload(&state->refusal, rpc_call_of(state), pool);
+    return false;
 }
 
-enum status data__transact_overloaded(struct data_refusal *out, const struct data *data) {
-    MARK("data.transact.overloaded");
-    return data__refuse(out, STATUS_OVERLOADED, NULL, data->config.transact_bytes_max,
-                        "open transactions on this node are using too much memory");
+bool data__transact_charge(struct data_transact *state) {
+    return data_transact_resize(state, RPC_POOL_TRANSACTIONS, &state->charged,
+                                state->buffer.bytes) &&
+           data_transact_resize(state, RPC_POOL_REPLIES, &state->reply_size, state->out.size);
 }
 
 // --- Begin ---
@@ -211,6 +211,7 @@ static void data_transact_begin(struct data_transact *state) {
     gateway_claim_init(&state->hold, data->config.gateway);
     state->hold.txn = state->txn;
     state->hold.begin = state->begin;
+    state->hold.privileged = state->call.privileged;
     state->hold.done = data__transact_held;
     state->hold.story = &state->timer.story;
     data__transact_writer(state);
@@ -458,9 +459,7 @@ static void data_transact_write(struct data_transact *state) {
     for (uint32_t i = 0; i < state->scratch->operation_count; i++) {
         if (data_transact_write_one(state, i) != STATUS_OK) { return; }
     }
-    if (!data__transact_charge(state)) {
-        (void)data__transact_overloaded(&state->refusal, state->data);
-    }
+    (void)data__transact_charge(state);
 }
 
 static void data_transact_message(void *ctx, struct rpc_call *call, struct slice message) {
@@ -471,6 +470,11 @@ static void data_transact_message(void *ctx, struct rpc_call *call, struct slice
     state->scratch = data__scratch_take_for(data, call);
     // What was read and written before must still be granted, above all at the commit.
     enum status st = state->refusal.status = access_need_again(call, &state->refusal.err);
+    if (st == STATUS_OK &&
+        !data_transact_resize(state, RPC_POOL_REQUESTS, &state->request_size, message.size)) {
+        st = STATUS_OVERLOADED;
+        rpc_drop_message(call);
+    }
     if (st == STATUS_OK) {
         st = data__decode_transact(state->scratch, state->keyspace, message, &state->request,
                                    &state->refusal);
@@ -489,6 +493,7 @@ static void data_transact_open(void *ctx, struct rpc_call *call, struct slice re
     (void)request;
     state->data = data;
     state->call.done = data_transact_done;
+    state->call.privileged = rpc_call_is_privileged(call);
     state->call.story = &state->timer.story;
     state->trace = data__trace(call);
     state->deadline_ns = rpc_call_deadline_ns(call);
@@ -524,7 +529,6 @@ static void data_transact_released(void *ctx, struct rpc_call *call) {
     (void)ctx;
     if (state->data == NULL) { return; }
     ASSERT(!state->running && state->scratch == NULL);
-    atomic_fetch_sub_explicit(&state->data->transact_bytes, state->charged, memory_order_relaxed);
     interactive_deinit(&state->buffer);
     buf_deinit(&state->out);
     buf_deinit(&state->fold);

@@ -13,7 +13,7 @@
 #include "txn/interactive/interactive.h"
 
 enum {
-    DATA_TRANSACT_KEPT_MAX = 1 << 16,
+    DATA_TRANSACT_KEPT_MAX = RPC_SMALL_SIZE,
     DATA_TRANSACT_HINT = 100,
     DATA_TRANSACT_ERROR = 1,  // fields of TransactResponse
     DATA_TRANSACT_BEGUN = 2,
@@ -53,11 +53,13 @@ struct data_transact {
     struct hlc_ts begin;
     struct hlc_ts snapshot;  // zero = not chosen yet
     struct interactive buffer;
-    uint64_t charged;  // of data->transact_bytes
+    uint64_t charged;  // in RPC_POOL_TRANSACTIONS
     struct gateway_claim hold;
     // Of the request at hand.
     struct data_scratch *scratch;
     struct data_transact_request request;
+    uint64_t request_size;  // charged in RPC_POOL_REQUESTS
+    uint64_t reply_size;    // charged in RPC_POOL_REPLIES
     struct data_timer timer;
     enum status failure;          // that the client was told
     struct data_refusal refusal;  // status OK = to be done
@@ -92,8 +94,7 @@ void data__transact_fail_status(struct data_transact *state, enum status st, con
 void data__transact_refuse(struct data_transact *state);
 void data__transact_refused(struct data_refusal *out, enum status st, const char *field,
                             const struct interactive_refusal *why);
-enum status data__transact_overloaded(struct data_refusal *out, const struct data *data);
-// What is read and written counts against the node's memory: false when that is used up.
+// Charges the buffer and the reply so far. Sets state->refusal if it returns false.
 bool data__transact_charge(struct data_transact *state);
 uint64_t data__transact_deadline(const struct data_transact *state);
 // The snapshot, or what chooses it.

@@ -24,7 +24,6 @@ static void data_transact_send_rows(struct data_transact *state,
         data__transact_fail_status(state, STATUS_RESOURCE_EXHAUSTED,
                                    "the values read exceed 16 MiB in total; read fewer keys");
     } else if (!data__transact_charge(state)) {
-        (void)data__transact_overloaded(&state->refusal, state->data);
         data__transact_refuse(state);
     } else {
         data__transact_send(state, false);
@@ -217,6 +216,8 @@ void data__transact_scanned(struct data_transact *state, const struct router_res
     const enum status st = interactive_scan_page(&state->buffer, scan, result->payload);
     if (st != STATUS_OK) {
         data_transact_fail_rows(state, st);
+    } else if (!data__transact_charge(state)) {
+        data__transact_refuse(state);
     } else if (scan->more && scan->rows_left > 0 && scan->bytes_left > 0) {
         data_transact_scan_page(state);
     } else {

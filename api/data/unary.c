@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The requests of DATA_METHODS as calls of their own: decode on the poller, one task to the loop,
-// the gateway, one reply, sent by the poller when the turn has ended. The request's bytes and the
-// encoded command stay in the call until it is released. A client that goes away is not noticed
+// the gateway, one reply, sent by the poller when the turn has ended. The
+// encoded command stays in the call until it is released. A client that goes away is not noticed
 // before the reply (that would cost each call a second trip through the core); its deadline bounds
 // what it leaves behind.
 #include "api/data/data_internal.h"
@@ -49,6 +49,7 @@ static void data_unary_answer(struct data_unary *state, enum command_kind kind,
         data__tell_slow(data, &state->timer, &slow);
     }
     if (data__is_success(&answer)) {
+        if (kind == COMMAND_READ && rpc_refuse_reply(call, result->payload.size)) { return; }
         struct proto_writer w;
         buf_reset(&data->out);
         proto_writer_init(&w, &data->out);
@@ -163,6 +164,7 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
         .story = &state->timer.story,
         .done = data_unary_done,
         .partial_ms = prepared->partial_ms,
+        .privileged = rpc_call_is_privileged(rpc_call_of(state)),
     };
     return true;
 }
@@ -190,6 +192,7 @@ static void data_unary_start(struct data *data, struct rpc_call *call, struct sl
         st = data__refuse(&refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
     }
     data__scratch_give(data, scratch);
+    rpc_drop_message(call);
     if (st != STATUS_OK) {
         data_unary_refuse(data, call, &refusal);
         return;

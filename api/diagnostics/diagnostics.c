@@ -3,6 +3,7 @@
 #include "api/diagnostics/diagnostics.h"
 
 #include "api/proto/lightcone.pb-c.h"
+#include "api/rpc/admission.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/release.h"
@@ -34,7 +35,9 @@ static void fail(struct rpc_call *rpc, enum status st, const char *message) {
 }
 
 static void reply(struct call *call, const ProtobufCMessage *response) {
-    uint8_t *bytes = mem_alloc(protobuf_c_message_get_packed_size(response) + 1);
+    const size_t size = protobuf_c_message_get_packed_size(response);
+    if (rpc_refuse_reply(rpc_call_of(call), size)) { return; }
+    uint8_t *bytes = mem_alloc(size + 1);
     rpc_reply(rpc_call_of(call), slice_make(bytes, protobuf_c_message_pack(response, bytes)));
     mem_free(bytes);
 }

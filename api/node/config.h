@@ -99,7 +99,7 @@ NODISCARD enum status node_config_gather(const struct node_config_source *source
 struct node_config_memory {
     uint64_t limit_mb;  // 0 = unlimited
     uint64_t log_write_buffer_size;
-    uint64_t requests_size;  // for requests in flight, and separately for interactive transactions
+    uint64_t open_calls_max;  // gRPC calls and streams, which take memory even when idle
 };
 // Scales the defaults down to limits.memory_mb, or else to the cgroup's limit in bytes (UINT64_MAX
 // if there is none). Explicit settings keep their values.

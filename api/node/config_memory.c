@@ -8,16 +8,21 @@ enum {
     MIB = 1 << 20,
     // Five memtables stall writes. The write buffer and the last batch add three quarters of one.
     MEMTABLE_QUARTERS = 23,
-    // These leave room for commits of the maximum size.
+    // This leaves room for commits of the maximum size.
     PROPOSALS_MB_MIN = 32,
-    REQUESTS_MB_MIN = 64,
+    OPEN_CALLS_PER_MB = 10,
 };
 
-static void set_default(struct node_config *self, uint64_t *field, uint64_t value) {
-    const uint64_t offset = (uint64_t)((char *)field - (char *)self);
+static bool is_explicit(const struct node_config *self, const uint64_t *field) {
+    const uint64_t offset = (uint64_t)((const char *)field - (const char *)self);
     for (uint32_t i = 0; i < CONFIG__SETTING_COUNT; i++) {
-        if (CONFIG__SETTINGS[i].offset == offset && !self->is_explicit[i]) { *field = value; }
+        if (CONFIG__SETTINGS[i].offset == offset) { return self->is_explicit[i]; }
     }
+    return false;
+}
+
+static void set_default(struct node_config *self, uint64_t *field, uint64_t value) {
+    if (!is_explicit(self, field)) { *field = value; }
 }
 
 struct node_config_memory node_config_fit_memory(struct node_config *self, uint64_t cgroup_limit) {
@@ -33,6 +38,8 @@ struct node_config_memory node_config_fit_memory(struct node_config *self, uint6
     return (struct node_config_memory){
         .limit_mb = limit_mb,
         .log_write_buffer_size = memory_share(MEMORY_LOG_INDEX, mb),
-        .requests_size = max_u64(mb / 8, REQUESTS_MB_MIN) * MIB,
+        .open_calls_max = is_explicit(self, &self->max_inflight_calls)
+                              ? self->max_inflight_calls
+                              : min_u64(self->max_inflight_calls, mb * OPEN_CALLS_PER_MB),
     };
 }

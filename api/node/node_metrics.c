@@ -75,6 +75,11 @@ static void set_core(const struct node *node) {
     const struct gateway_stats gateway = gateway_stats(node_core_gateway(node->core));
     struct node_disk_status disk;
     node_core_disk(node->core, &disk);
+    const struct watches *watches = node_core_watches(node->core);
+    set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_WATCHES),
+        watches->prefetched.used + watches->urgent.used);
+    set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_LOCKS),
+        participant_stats(node_core_participant(node->core)).locks_size);
     set(METRIC_lock_waiters, NULL, locks.waiting + gateway.queued);
     set(METRIC_lock_oldest_seconds, NULL, locks.oldest_age_us * 1000);
     set(METRIC_clock_refused_total, NULL, router.clock_ahead + gateway.turned_away);

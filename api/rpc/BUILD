@@ -17,6 +17,7 @@ lightcone_cc_library(
     name = "rpc",
     srcs = [
         "accept.c",
+        "admission.c",
         "call.c",
         "core.c",
         "descriptors.c",
@@ -33,8 +34,10 @@ lightcone_cc_library(
         "server.c",
         "streams.c",
         "tls.c",
+        "uploads.c",
     ],
     hdrs = [
+        "admission.h",
         "gate.h",
         "metadata.h",
         "peer.h",
@@ -45,6 +48,7 @@ lightcone_cc_library(
         ":core_init",
         "//api/proto:wire",
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/tls",

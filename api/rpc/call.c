@@ -34,10 +34,10 @@ enum { RPC_STATUS_DETAIL_SIZE_MAX = 1024 };
 static void rpc_release(struct rpc_call *call) {
     struct rpc_server *server = call->server;
     const struct rpc_method *method = &call->slot->method;
+    rpc__release_pools(call);
     if (method->handler->released != NULL) { method->handler->released(method->ctx, call); }
     if (method->kind != RPC_UNARY) { rpc__stream_remove(call); }
     if (call->slot->gate != NULL) { call->slot->gate->released(call->slot->gate->ctx, call); }
-    atomic_fetch_sub_explicit(&server->bytes_in_flight, call->bytes, memory_order_relaxed);
     rpc__recycle(call);
     // Last, and under the mutex: rpc_stop may free the server once it has seen zero.
     (void)pthread_mutex_lock(&server->mu);
@@ -95,9 +95,14 @@ static void rpc_batch_buffer(struct rpc_batch *batch, struct rpc_call *call) {
     rpc_batch_add(batch, GRPC_OP_SEND_MESSAGE)->data.send_message.send_message = call->write_buffer;
 }
 
+static void rpc_charge_unsent(struct rpc_call *call, size_t size) {
+    rpc_pool_resize(call, RPC_POOL_REPLIES, &call->unsent_size, size);
+}
+
 static void rpc_batch_message(struct rpc_batch *batch, struct rpc_call *call, struct slice bytes) {
     ASSERT(call->write_buffer == NULL);
     call->write_buffer = rpc__byte_buffer(bytes);
+    rpc_charge_unsent(call, bytes.size);
     rpc_batch_buffer(batch, call);
 }
 
@@ -231,13 +236,15 @@ void rpc_reply_later(struct rpc_call *call, struct slice message) {
     bool before = atomic_exchange_explicit(&call->finishing, true, memory_order_relaxed);
     ASSERT(!before && call->write_buffer == NULL);
     call->write_buffer = rpc__byte_buffer(message);
+    rpc_charge_unsent(call, message.size);
     rpc__poller_push(call->poller, call);
 }
 
 // Takes what gathered as one message; with the mutex held.
 static void rpc_take_gathered(struct rpc_batch *batch, struct rpc_call *call) {
-    rpc_batch_message(batch, call, buf_slice(&call->gathered));
-    buf_reset(&call->gathered);
+    ASSERT(call->write_buffer == NULL);
+    call->write_buffer = rpc__byte_buffer_steal(&call->gathered);
+    rpc_batch_buffer(batch, call);
 }
 
 // Sends what there is to send when no write is in flight, the end included. Takes and releases mu.
@@ -296,10 +303,6 @@ void rpc_fail(struct rpc_call *call, const struct rpc_error *error) {
     rpc_unary_end(call, NULL);
 }
 
-void rpc__refuse(struct rpc_call *call, const struct rpc_error *error) {
-    rpc_fail(call, error);
-}
-
 // --- Streams ---
 
 enum status rpc_gather(struct rpc_call *call, struct slice bytes) {
@@ -307,7 +310,10 @@ enum status rpc_gather(struct rpc_call *call, struct slice bytes) {
     enum status st = STATUS_OK;
     (void)pthread_mutex_lock(&call->mu);
     ASSERT(!call->finish_wanted);
-    if (!call->broken) { st = buf_append(&call->gathered, bytes); }
+    if (!call->broken) {
+        st = buf_append(&call->gathered, bytes);
+        if (st == STATUS_OK) { rpc_charge_unsent(call, call->unsent_size + bytes.size); }
+    }
     (void)pthread_mutex_unlock(&call->mu);
     return st;
 }
@@ -347,12 +353,20 @@ size_t rpc_gathered(struct rpc_call *call) {
 
 void rpc_read(struct rpc_call *call) {
     ASSERT(call->slot->method.kind == RPC_BIDI_STREAM);
+    rpc_drop_message(call);
+    rpc__receive(call, RPC_OP_READ);
+}
+
+void rpc_drop_message(struct rpc_call *call) {
     rpc__payload_reset(&call->payload);
+}
+
+void rpc__receive(struct rpc_call *call, enum rpc_op completion) {
     grpc_op op;
     memset(&op, 0, sizeof(op));
     op.op = GRPC_OP_RECV_MESSAGE;
     op.data.recv_message.recv_message = &call->payload.buffer;
-    rpc__start(call, &op, 1, RPC_OP_READ);
+    rpc__start(call, &op, 1, completion);
 }
 
 // --- Completions (poller threads); the batch's reference is dropped by the caller ---
@@ -409,6 +423,7 @@ void rpc__on_write(struct rpc_call *call, bool ok) {
     (void)pthread_mutex_lock(&call->mu);
     ASSERT(call->writing);
     rpc__written(call);
+    rpc_charge_unsent(call, call->gathered.size);
     call->writing = false;
     if (!ok) { call->broken = true; }
     bool more = call->gathered.size > 0 || call->finish_wanted;

@@ -9,11 +9,19 @@
 
 #include "api/rpc/rpc.h"
 
+// To whom the pools of admission.h charge a call.
+struct rpc_caller {
+    const char *user;  // valid as long as the call; NULL = the connection is the owner
+    uint64_t reserve;  // a privileged owner of fair_pool.h to charge instead; 0 = none
+};
+
 // All functions are required.
 struct rpc_gate {
     size_t pass_size;  // bytes that each call has for the gate
     // Returns what `admit` gets for a method. With NULL, rpc_register ends the process.
     const void *(*rule)(const char *path);
+    // On a poller, before the request is read. `admit` follows unless the server refuses the call.
+    struct rpc_caller (*identify)(void *ctx, struct rpc_call *call, const void *rule);
     // On a poller. Returns false after it has failed the call.
     bool (*admit)(void *ctx, struct rpc_call *call, const void *rule, struct slice request);
     // On a poller, about once a second for each stream that may be recalled, beside its handler.
@@ -26,7 +34,7 @@ struct rpc_gate {
     void *ctx;
 };
 
-// Returns the gate's bytes, zeroed before `admit`; NULL on a server without a gate.
+// Returns the gate's bytes, zeroed before `identify`; NULL on a server without a gate.
 void *rpc_call_pass(struct rpc_call *call);
 // Returns the name under which the method is metered: "Data.Read".
 const char *rpc_call_method_name(const struct rpc_call *call);

@@ -126,16 +126,10 @@ static void rpc_watch_start(void *ctx, struct rpc_call *call, struct slice reque
         return;
     }
     (void)pthread_mutex_lock(&self->mu);
-    bool room = self->watch_count < RPC_WATCHERS_MAX;
-    if (room) {
-        self->watch_count++;
-        watch->linked = true;
-        DL_PREPEND2(self->watches, watch, previous, next);
-        rpc_watch_tell(self, watch);
-    }
-    watch->finished = !room;
+    watch->linked = true;
+    DL_PREPEND2(self->watches, watch, previous, next);
+    rpc_watch_tell(self, watch);
     (void)pthread_mutex_unlock(&self->mu);
-    if (!room) { rpc_health_refuse(call, STATUS_OVERLOADED, "too many watchers"); }
 }
 
 // The client went away, or the server stops: the first of the two ends the call.
@@ -153,10 +147,7 @@ static void rpc_watch_released(void *ctx, struct rpc_call *call) {
     struct rpc_health *self = &((struct rpc_server *)ctx)->health;
     struct rpc_watch *watch = rpc_call_state(call);
     (void)pthread_mutex_lock(&self->mu);
-    if (watch->linked) {
-        DL_DELETE2(self->watches, watch, previous, next);
-        self->watch_count--;
-    }
+    if (watch->linked) { DL_DELETE2(self->watches, watch, previous, next); }
     (void)pthread_mutex_unlock(&self->mu);
 }
 
@@ -203,6 +194,9 @@ void rpc__health_register(struct rpc_server *server) {
                                .state_size = sizeof(struct rpc_watch),
                                .handler = &rpc_watch_handler,
                                .ctx = server};
-    rpc_register(server, &check);
-    rpc_register(server, &watch);
+    rpc_pool_set_capacity(server, RPC_POOL_HEALTH_CHECKS,
+                          server->config.calls_max + RPC_HEALTH_CALLS_MAX);
+    rpc_pool_set_capacity(server, RPC_POOL_HEALTH_WATCHES, RPC_HEALTH_CALLS_MAX);
+    rpc__register_in(server, &check, RPC_POOL_HEALTH_CHECKS);
+    rpc__register_in(server, &watch, RPC_POOL_HEALTH_WATCHES);
 }

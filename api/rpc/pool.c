@@ -5,13 +5,14 @@
 // (the transport's stream limit then holds clients back).
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
 
 #include <string.h>
 
 enum {
     RPC_REFUSALS_MAX = 1024,
-    RPC_GATHERED_KEPT_MAX = 64 << 10,  // memory that a pooled call keeps
+    RPC_FREE_CALLS_MAX = 256,  // per method
     RPC_CHUNK_SIZE = 4096,
     RPC_ARENA_SIZE_MAX = 64 << 20,
 };
@@ -77,10 +78,12 @@ struct ProtobufCAllocator *rpc_call_allocator(struct rpc_call *call) {
 
 // --- Calls ---
 
-struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_method *method) {
+struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_method *method,
+                                  enum rpc_pool pool) {
     struct rpc_slot *self = mem_alloc(sizeof(*self));
     self->server = server;
     self->method = *method;
+    self->pool = pool;
     rpc_meter_init(&self->meter, method->path);
     const size_t align = _Alignof(max_align_t);
     self->gate = method->path[0] != '\0' ? server->config.gate : NULL;
@@ -92,10 +95,20 @@ struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_me
         if (self->rule == NULL) { FATAL("no access rule for %s", method->path); }
     }
     self->accept_count = server->config.accept_count;
-    self->call_count_max = self->accept_count + server->config.calls_max + RPC_REFUSALS_MAX;
+    self->call_count_max = self->accept_count +
+                           fair_pool_slots((uint32_t)rpc_pool_stats(server, pool).capacity) +
+                           RPC_REFUSALS_MAX;
     int error = pthread_mutex_init(&self->mu, NULL);
     ASSERT(error == 0);
     return self;
+}
+
+static void rpc_call_destroy(struct rpc_call *call) {
+    grpc_metadata_array_destroy(&call->metadata);
+    buf_deinit(&call->gathered);
+    rpc__arena_deinit(&call->arena);
+    (void)pthread_mutex_destroy(&call->mu);
+    mem_free(call);
 }
 
 void rpc__slot_destroy(struct rpc_slot *self) {
@@ -103,11 +116,7 @@ void rpc__slot_destroy(struct rpc_slot *self) {
     while (self->free_calls != NULL) {
         struct rpc_call *call = self->free_calls;
         self->free_calls = call->next;
-        grpc_metadata_array_destroy(&call->metadata);
-        buf_deinit(&call->gathered);
-        rpc__arena_deinit(&call->arena);
-        (void)pthread_mutex_destroy(&call->mu);
-        mem_free(call);
+        rpc_call_destroy(call);
         freed++;
     }
     ASSERT(freed == self->call_count);
@@ -137,6 +146,7 @@ static struct rpc_call *rpc_take(struct rpc_slot *self) {
     bool make = call == NULL && self->call_count < self->call_count_max;
     if (call != NULL) {
         self->free_calls = call->next;
+        self->free_count--;
     } else if (make) {
         self->call_count++;
     } else {
@@ -158,10 +168,8 @@ static void rpc_request(struct rpc_call *call) {
         error = grpc_server_request_call(server, &call->call, &call->details, &call->metadata,
                                          call->poller->cq, call->poller->cq, tag);
     } else {
-        grpc_byte_buffer **payload =
-            slot->method.kind == RPC_BIDI_STREAM ? NULL : &call->payload.buffer;
         error = grpc_server_request_registered_call(server, slot->handle, &call->call,
-                                                    &call->deadline, &call->metadata, payload,
+                                                    &call->deadline, &call->metadata, NULL,
                                                     call->poller->cq, call->poller->cq, tag);
     }
     // Only a queue that is shut down refuses, and rpc_stop waits for the event of every accept.
@@ -183,7 +191,7 @@ static void rpc_clear(struct rpc_call *call) {
     if (call->call != NULL) { grpc_call_unref(call->call); }
     call->call = NULL;
     call->metadata.count = 0;
-    if (call->gathered.capacity > RPC_GATHERED_KEPT_MAX) {
+    if (call->gathered.capacity > RPC_SMALL_SIZE) {
         buf_deinit(&call->gathered);
         buf_init(&call->gathered, call->server->config.stream_bytes_max);
     }
@@ -212,11 +220,18 @@ void rpc__recycle(struct rpc_call *call) {
     struct rpc_poller *poller = call->poller;
     rpc_clear(call);
     (void)pthread_mutex_lock(&slot->mu);
-    call->next = slot->free_calls;
-    slot->free_calls = call;
+    const bool is_kept = slot->free_count < RPC_FREE_CALLS_MAX;
+    if (is_kept) {
+        call->next = slot->free_calls;
+        slot->free_calls = call;
+        slot->free_count++;
+    } else {
+        slot->call_count--;
+    }
     bool missing = slot->accepts_missing > 0 &&
                    !atomic_load_explicit(&slot->server->stopping, memory_order_acquire);
     if (missing) { slot->accepts_missing--; }
     (void)pthread_mutex_unlock(&slot->mu);
+    if (!is_kept) { rpc_call_destroy(call); }
     if (missing) { rpc__post_accept(slot, poller); }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // rpc.h - a gRPC server over the C core: methods are registered, calls are pooled, replies may be
 //         given from any thread.
-// Invariants: I1 each accepted call is answered exactly once. I2 beyond calls_max or bytes_max a
+// Invariants: I1 each accepted call is answered exactly once. I2 if a pool has no space for it, a
 //             call is refused at once with OVERLOADED and a time to retry. I3 a stream has at most
 //             one write in flight; what is sent meanwhile gathers, up to stream_bytes_max, and goes
 //             as one message. I4 a message given to a handler stays valid until released().
@@ -119,6 +119,7 @@ struct rpc_config {
     uint32_t accept_count;        // accepts kept posted per method; 0 = 16
     uint32_t calls_max;           // in flight; 0 = 16384
     uint64_t bytes_max;           // of requests in flight; 0 = 256 MiB
+    uint64_t reply_bytes_max;     // of replies that clients have not read; 0 = 256 MiB
     size_t stream_bytes_max;      // gathered per stream; 0 = 32 MiB
     uint32_t streams_max;         // concurrent calls per connection; 0 = 4096
     uint32_t retry_after_ms;      // sent with a refusal; 0 = 50
@@ -179,6 +180,9 @@ void rpc_call_ref(struct rpc_call *call);
 void rpc_call_unref(struct rpc_call *call);
 // Memory for decoding, at most 64 MiB, freed with the call. Poller thread, before the reply.
 struct ProtobufCAllocator *rpc_call_allocator(struct rpc_call *call);
+
+// Frees the latest message early. No rpc_read may be pending.
+void rpc_drop_message(struct rpc_call *call);
 
 // Unary: the answer. Consumes the handler's reference.
 void rpc_reply(struct rpc_call *call, struct slice message);

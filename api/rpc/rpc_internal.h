@@ -7,6 +7,7 @@
 // See:        api/rpc/README.md
 #pragma once
 
+#include "api/rpc/admission.h"
 #include "api/rpc/gate.h"
 
 #include <grpc/grpc.h>
@@ -17,8 +18,9 @@
 #include <stdbool.h>
 
 enum rpc_op {
-    RPC_OP_ACCEPT,  // a posted accept
-    RPC_OP_CLOSE,   // the call is over for the client: ended or cancelled
+    RPC_OP_ACCEPT,   // a posted accept
+    RPC_OP_CLOSE,    // the call is over for the client: ended or cancelled
+    RPC_OP_REQUEST,  // the only message of a call that is not bidirectional
     RPC_OP_READ,
     RPC_OP_WRITE,
     RPC_OP_FINISH,  // the status went out
@@ -54,9 +56,9 @@ struct rpc_arena {
 struct rpc_call {
     struct rpc_server *server;
     struct rpc_slot *slot;
-    // Of the free list or of the live streams: guarded by their mutex.
+    // Of its poller's uploads; or of the free list or the live streams, guarded by their mutex.
     struct rpc_call *next;
-    struct rpc_call *previous;    // of the live streams
+    struct rpc_call *previous;    // of the uploads or the live streams
     struct rpc_call *next_reply;  // of its poller's replies
     bool listed;                  // in the live streams; guarded by their mutex
     atomic_bool drained;          // relaxed: only its own order matters
@@ -70,7 +72,11 @@ struct rpc_call {
     grpc_metadata_array metadata;
     grpc_call_details details;  // of unknown methods only
     struct rpc_payload payload;
-    uint64_t bytes;  // counted in server->bytes_in_flight
+    uint64_t owner;                 // in the pools
+    const char *user;               // see rpc_caller
+    uint64_t held[RPC_POOL_COUNT];  // see admission.c
+    bool uploading;                 // it waits for its request; only its poller uses this
+    uint64_t received_before;       // see uploads.c
     // Released with release order, the last drop acquires: its thread sees all earlier writes.
     atomic_uint_fast32_t refs;
     atomic_bool cancelled;  // relaxed: a hint
@@ -89,6 +95,7 @@ struct rpc_call {
     bool finish_started;
     uint64_t writing_since_ns;
     grpc_byte_buffer *write_buffer;
+    uint64_t unsent_size;  // charged for `gathered` and write_buffer
     enum status finish_status;
     struct bytes *finish_detail;   // encoded ErrorDetail, NULL = none
     struct bytes *finish_message;  // text, NULL = none
@@ -106,13 +113,15 @@ struct rpc_slot {
     struct rpc_meter meter;
     const struct rpc_gate *gate;  // NULL = none, as for the methods that do not exist
     const void *rule;
-    size_t pass_at;     // in the state of a call
-    size_t state_size;  // with the pass
-    void *handle;       // of the core; NULL = every method that is not registered
+    enum rpc_pool pool;  // that counts its calls
+    size_t pass_at;      // in the state of a call
+    size_t state_size;   // with the pass
+    void *handle;        // of the core; NULL = every method that is not registered
     uint32_t accept_count;
     pthread_mutex_t mu;
     struct rpc_call *free_calls;  // guarded by mu
-    uint32_t call_count;          // made so far; guarded by mu
+    uint32_t call_count;          // allocated; guarded by mu
+    uint32_t free_count;          // guarded by mu
     uint32_t call_count_max;
     uint32_t accepts_missing;  // not posted because the pool was empty; guarded by mu
 };
@@ -123,6 +132,8 @@ struct rpc_poller {
     pthread_t thread;
     uint32_t index;
     uint32_t burst;  // events since the first call of which burst_end was not told; its thread's
+    struct rpc_call *uploads;  // oldest first; its thread's
+    int64_t backlog_min;       // see uploads.c
     // What wakes it: see poller.c.
     grpc_channel *lame;
     grpc_call *bell;
@@ -132,7 +143,7 @@ struct rpc_poller {
     atomic_uint_fast32_t ringing;  // threads that are waking it
 };
 
-enum { RPC_SERVICE_NAME_SIZE = 128, RPC_WATCHERS_MAX = 1024 };
+enum { RPC_SERVICE_NAME_SIZE = 128, RPC_HEALTH_CALLS_MAX = 1024 };
 
 struct rpc_service {
     char name[RPC_SERVICE_NAME_SIZE];
@@ -144,7 +155,6 @@ struct rpc_health {
     struct rpc_service services[RPC_SERVICES_MAX];
     uint32_t service_count;
     struct rpc_watch *watches;
-    uint32_t watch_count;
 };
 
 struct rpc_server {
@@ -162,11 +172,11 @@ struct rpc_server {
     bool stopped;
     struct bytes *descriptors;
     struct rpc_health health;
+    struct rpc_admission *admission;
     // Relaxed counters, but for stopping: released by rpc_stop, acquired by accepts.
     atomic_bool stopping;
     atomic_uint_fast64_t in_flight;
     atomic_uint_fast64_t posted;  // accepts whose events were not taken yet
-    atomic_uint_fast64_t bytes_in_flight;
     atomic_uint_fast64_t calls;
     atomic_uint_fast64_t refused;
     atomic_uint_fast64_t unknown;
@@ -187,7 +197,8 @@ size_t rpc__server_args(const struct rpc_config *config, grpc_arg args[RPC_ARGS_
 grpc_server_credentials *rpc__server_credentials(struct rpc_server *server);
 
 // pool.c: calls and their memory.
-struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_method *method);
+struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_method *method,
+                                  enum rpc_pool pool);
 void rpc__slot_destroy(struct rpc_slot *self);
 // Posts one more accept on cq, or notes that one is missing.
 void rpc__post_accept(struct rpc_slot *self, struct rpc_poller *poller);
@@ -203,11 +214,28 @@ void rpc__accept_bound(uint16_t port);
 void rpc__accept_unbound(uint16_t port);
 uint64_t rpc__accept_refused(void);
 
+// admission.c
+struct rpc_admission *rpc__admission_create(void);
+void rpc__admission_destroy(struct rpc_admission *self);
+// Sets the call's owner.
+void rpc__identify(struct rpc_call *call);
+void rpc__count_refusal(struct rpc_call *call, enum rpc_pool pool);
+void rpc__release_pools(struct rpc_call *call);
+
+// uploads.c: calls that wait for their request, on their poller.
+void rpc__upload_add(struct rpc_call *call);
+void rpc__upload_remove(struct rpc_call *call);
+void rpc__uploads_note_delivery(size_t size);
+// Refuses some if they hold too much memory.
+void rpc__uploads_check(struct rpc_poller *self);
+
 // payload.c
 // NOT_SUPPORTED for compressed messages. An absent message is INVALID_ARGUMENT.
 NODISCARD enum status rpc__payload_view(struct rpc_payload *self, struct slice *out);
 void rpc__payload_reset(struct rpc_payload *self);
 grpc_byte_buffer *rpc__byte_buffer(struct slice message);
+// Leaves `message` empty, and takes its memory if that is large.
+grpc_byte_buffer *rpc__byte_buffer_steal(struct buf *message);
 
 // call.c
 void rpc__call_opened(struct rpc_call *call);
@@ -216,7 +244,7 @@ void rpc__on_read(struct rpc_call *call, bool ok);
 // Drops the message that was sent.
 void rpc__written(struct rpc_call *call);
 void rpc__on_write(struct rpc_call *call, bool ok);
-void rpc__refuse(struct rpc_call *call, const struct rpc_error *error);
+void rpc__receive(struct rpc_call *call, enum rpc_op completion);
 void rpc__start(struct rpc_call *call, const grpc_op *ops, size_t count, enum rpc_op op);
 
 // Sends what rpc_reply_later or rpc_flush_later left with the poller.
@@ -233,6 +261,11 @@ void rpc__poller_push(struct rpc_poller *self, struct rpc_call *call);
 
 // server.c
 void rpc__on_accept(struct rpc_call *call, bool ok);
+void rpc__on_request(struct rpc_call *call);
+// Fails a call whose handler has not started.
+void rpc__refuse_overload(struct rpc_call *call, enum rpc_pool pool);
+// As rpc_register, with the pool that counts the method's calls.
+void rpc__register_in(struct rpc_server *self, const struct rpc_method *method, enum rpc_pool pool);
 
 // streams.c: the list of live streams.
 void rpc__stream_add(struct rpc_call *call);

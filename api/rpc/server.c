@@ -34,15 +34,16 @@ static const uint64_t RPC_BYTES_MAX = UINT64_C(256) << 20;
 
 // --- Accepting ---
 
-static void rpc_refuse_overload(struct rpc_call *call) {
-    struct rpc_server *server = call->server;
+static void rpc_refuse(struct rpc_call *call, const struct rpc_error *error) {
+    rpc__call_opened(call);
+    rpc_fail(call, error);
+}
+
+void rpc__refuse_overload(struct rpc_call *call, enum rpc_pool pool) {
     MARK("rpc.call.refused");
-    atomic_fetch_add_explicit(&server->refused, 1, memory_order_relaxed);
-    struct rpc_error error = {.status = STATUS_OVERLOADED,
-                              .limit = server->config.calls_max,
-                              .retry_after_ms = server->config.retry_after_ms,
-                              .message = SLICE_LITERAL("too many calls or bytes in flight")};
-    rpc__refuse(call, &error);
+    atomic_fetch_add_explicit(&call->server->refused, 1, memory_order_relaxed);
+    const struct rpc_error error = rpc_pool_error(call, pool);
+    rpc_refuse(call, &error);
 }
 
 static void rpc_refuse_payload(struct rpc_call *call, enum status st) {
@@ -54,11 +55,7 @@ static void rpc_refuse_payload(struct rpc_call *call, enum status st) {
             SLICE_LITERAL("the request has no message, or its message exceeds the size limit");
         error.limit = RPC_MESSAGE_SIZE_MAX;
     }
-    rpc__refuse(call, &error);
-}
-
-static bool rpc_is_overloaded(const struct rpc_server *server, uint64_t in_flight, uint64_t bytes) {
-    return in_flight > server->config.calls_max || bytes > server->config.bytes_max;
+    rpc_refuse(call, &error);
 }
 
 // A stream is listed once it has started, so that a stop drains only started ones; one that
@@ -74,38 +71,49 @@ static void rpc_open_stream(struct rpc_call *call, struct slice request) {
     rpc_call_unref(call);
 }
 
-static void rpc_open(struct rpc_call *call, uint64_t in_flight) {
-    struct rpc_server *server = call->server;
+static void rpc_open(struct rpc_call *call, struct slice request) {
     const struct rpc_method *method = &call->slot->method;
-    struct slice request = SLICE_EMPTY;
-    bool expects = method->kind != RPC_BIDI_STREAM && call->slot->handle != NULL;
-    if (call->payload.buffer != NULL) {
-        call->bytes = grpc_byte_buffer_length(call->payload.buffer);
-    }
-    uint64_t bytes = call->bytes + atomic_fetch_add_explicit(&server->bytes_in_flight, call->bytes,
-                                                             memory_order_relaxed);
-    rpc__call_opened(call);
-    if (atomic_load_explicit(&server->stopping, memory_order_acquire)) {
+    if (atomic_load_explicit(&call->server->stopping, memory_order_acquire)) {
         struct rpc_error error = {.status = STATUS_UNAVAILABLE,
                                   .message = SLICE_LITERAL("the server is stopping")};
-        rpc__refuse(call, &error);
+        rpc_refuse(call, &error);
         return;
     }
-    if (rpc_is_overloaded(server, in_flight, bytes)) {
-        rpc_refuse_overload(call);
-        return;
-    }
-    enum status st = expects ? rpc__payload_view(&call->payload, &request) : STATUS_OK;
-    if (st != STATUS_OK) {
-        rpc_refuse_payload(call, st);
-        return;
-    }
+    rpc__call_opened(call);
     const struct rpc_gate *gate = call->slot->gate;
     if (gate != NULL && !gate->admit(gate->ctx, call, call->slot->rule, request)) { return; }
     if (method->kind == RPC_UNARY) {
         method->handler->start(method->ctx, call, request);
     } else {
         rpc_open_stream(call, request);
+    }
+}
+
+void rpc__on_request(struct rpc_call *call) {
+    if (!call->uploading) { return; }  // it was refused meanwhile
+    rpc__upload_remove(call);
+    struct slice request = SLICE_EMPTY;
+    const enum status st = rpc__payload_view(&call->payload, &request);
+    if (st != STATUS_OK) {
+        rpc_refuse_payload(call, st);
+    } else if (rpc_pool_take(call, RPC_POOL_REQUESTS, request.size)) {
+        rpc_open(call, request);
+    } else {
+        rpc_drop_message(call);
+        rpc__refuse_overload(call, RPC_POOL_REQUESTS);
+    }
+}
+
+static void rpc_admit(struct rpc_call *call) {
+    const struct rpc_slot *slot = call->slot;
+    rpc__identify(call);
+    if (!rpc_pool_take(call, slot->pool, 1)) {
+        rpc__refuse_overload(call, slot->pool);
+    } else if (slot->method.kind == RPC_BIDI_STREAM || slot->handle == NULL) {
+        rpc_open(call, SLICE_EMPTY);
+    } else {
+        rpc__upload_add(call);
+        rpc__receive(call, RPC_OP_REQUEST);
     }
 }
 
@@ -124,15 +132,14 @@ void rpc__on_accept(struct rpc_call *call, bool ok) {
         rpc_accept_taken(server);
         return;
     }
-    call->bytes = 0;
     call->counted_as = STATUS_OK;
     call->accepted_ns = loop_monotonic_ns();
     atomic_store_explicit(&call->refs, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&server->calls, 1, memory_order_relaxed);
-    uint64_t in_flight = 1 + atomic_fetch_add(&server->in_flight, 1);
+    atomic_fetch_add(&server->in_flight, 1);
     rpc__post_accept(call->slot, call->poller);
     rpc_accept_taken(server);
-    rpc_open(call, in_flight);
+    rpc_admit(call);
 }
 
 static void rpc_unknown_start(void *ctx, struct rpc_call *call, struct slice request) {
@@ -146,7 +153,7 @@ static void rpc_unknown_start(void *ctx, struct rpc_call *call, struct slice req
     (void)snprintf(text, sizeof(text), "no such method: %.*s", shown,
                    (const char *)GRPC_SLICE_START_PTR(path));
     struct rpc_error error = {.status = STATUS_NOT_SUPPORTED, .message = slice_from_string(text)};
-    rpc__refuse(call, &error);
+    rpc_fail(call, &error);
 }
 
 static const struct rpc_handler rpc_unknown_handler = {.start = rpc_unknown_start};
@@ -159,6 +166,7 @@ static void rpc_defaults(struct rpc_config *config) {
     if (config->accept_count == 0) { config->accept_count = RPC_ACCEPT_COUNT; }
     if (config->calls_max == 0) { config->calls_max = RPC_CALLS_MAX; }
     if (config->bytes_max == 0) { config->bytes_max = RPC_BYTES_MAX; }
+    if (config->reply_bytes_max == 0) { config->reply_bytes_max = RPC_BYTES_MAX; }
     if (config->stream_bytes_max == 0) { config->stream_bytes_max = RPC_STREAM_BYTES_MAX; }
     if (config->streams_max == 0) { config->streams_max = RPC_STREAMS_MAX; }
     if (config->retry_after_ms == 0) { config->retry_after_ms = RPC_RETRY_AFTER_MS; }
@@ -205,6 +213,10 @@ enum status rpc_create(const struct rpc_config *config, struct rpc_server **out_
     (void)snprintf(self->address, sizeof(self->address), "%s", config->address);
     self->descriptors = bytes_copy(config->descriptors);
     rpc_init_waiting(self);
+    self->admission = rpc__admission_create();
+    rpc_pool_set_capacity(self, RPC_POOL_CALLS, self->config.calls_max);
+    rpc_pool_set_capacity(self, RPC_POOL_REQUESTS, self->config.bytes_max);
+    rpc_pool_set_capacity(self, RPC_POOL_REPLIES, self->config.reply_bytes_max);
     rpc__health_init(self);
     enum status st = rpc_bind(self, err);
     if (st != STATUS_OK) {
@@ -218,17 +230,19 @@ enum status rpc_create(const struct rpc_config *config, struct rpc_server **out_
 }
 
 void rpc_register(struct rpc_server *self, const struct rpc_method *method) {
+    rpc__register_in(self, method, RPC_POOL_CALLS);
+}
+
+void rpc__register_in(struct rpc_server *self, const struct rpc_method *method,
+                      enum rpc_pool pool) {
     ASSERT(!self->started);
     ASSERT(self->slot_count < RPC_METHODS_MAX);
     ASSERT(method->handler->start != NULL);
     ASSERT(!method->may_be_recalled || method->handler->drain != NULL);
     ASSERT((method->kind == RPC_BIDI_STREAM) == (method->handler->message != NULL));
-    struct rpc_slot *slot = rpc__slot_create(self, method);
-    slot->handle = grpc_server_register_method(self->server, method->path, NULL,
-                                               method->kind == RPC_BIDI_STREAM
-                                                   ? GRPC_SRM_PAYLOAD_NONE
-                                                   : GRPC_SRM_PAYLOAD_READ_INITIAL_BYTE_BUFFER,
-                                               0);
+    struct rpc_slot *slot = rpc__slot_create(self, method, pool);
+    slot->handle =
+        grpc_server_register_method(self->server, method->path, NULL, GRPC_SRM_PAYLOAD_NONE, 0);
     ASSERT(slot->handle != NULL);  // NULL: registered twice
     self->slots[self->slot_count++] = slot;
     rpc__health_add(self, method->path);
@@ -242,7 +256,7 @@ void rpc_set_burst_end(struct rpc_server *self, void (*burst_end)(void *ctx), vo
 
 static void rpc_register_unknown(struct rpc_server *self) {
     struct rpc_method method = {.path = "", .handler = &rpc_unknown_handler, .ctx = self};
-    struct rpc_slot *slot = rpc__slot_create(self, &method);
+    struct rpc_slot *slot = rpc__slot_create(self, &method, RPC_POOL_CALLS);
     slot->accept_count = RPC_ACCEPT_COUNT_UNKNOWN;
     self->slots[self->slot_count++] = slot;
 }
@@ -348,6 +362,7 @@ void rpc_destroy(struct rpc_server *self) {
         rpc__slot_destroy(self->slots[i]);
     }
     rpc__health_deinit(self);
+    rpc__admission_destroy(self->admission);
     bytes_unref(self->descriptors);
     (void)pthread_cond_destroy(&self->changed);
     (void)pthread_mutex_destroy(&self->mu);
@@ -362,7 +377,7 @@ void rpc_stats(const struct rpc_server *self, struct rpc_stats *out) {
         .unknown = atomic_load_explicit(&self->unknown, memory_order_relaxed),
         .cancelled = atomic_load_explicit(&self->cancelled, memory_order_relaxed),
         .in_flight = atomic_load_explicit(&self->in_flight, memory_order_relaxed),
-        .bytes_in_flight = atomic_load_explicit(&self->bytes_in_flight, memory_order_relaxed),
+        .bytes_in_flight = rpc_pool_stats(self, RPC_POOL_REQUESTS).used,
         .connections_refused = rpc__accept_refused(),
     };
 }

@@ -13,6 +13,7 @@ enum {
     MESSAGE_SIZE_MAX = 4 << 20,
     MESSAGES_MAX = 64,
     BEAT_NS = 1000000000,
+    FILL_RETRY_NS = 20000000,
     STALLS_MAX = 5
 };
 
@@ -23,12 +24,34 @@ struct stream_message {
 
 // --- Messages ---
 
+static uint64_t queued_size(const struct stream *self) {
+    uint64_t size = 0;
+    for (const struct stream_message *it = self->messages; it != NULL; it = it->next) {
+        size += it->bytes.size;
+    }
+    return size;
+}
+
+bool stream__charge(struct stream *self) {
+    return rpc_pool_try_resize(rpc_call_of(self), RPC_POOL_REPLIES, &self->charged,
+                               queued_size(self));
+}
+
+bool stream__may_fill(struct stream *self, size_t size) {
+    if (size <= RPC_SMALL_SIZE || rpc_pool_admits(rpc_call_of(self), RPC_POOL_REPLIES, size)) {
+        return true;
+    }
+    timer_by(node_core_timers(self->core), &self->flush, loop_monotonic_ns() + FILL_RETRY_NS);
+    return false;
+}
+
 static void drop_message(struct stream *self) {
     struct stream_message *message = self->messages;
     DL_DELETE(self->messages, message);
     self->message_count--;
     buf_deinit(&message->bytes);
     mem_free(message);
+    rpc_pool_resize(rpc_call_of(self), RPC_POOL_REPLIES, &self->charged, queued_size(self));
 }
 
 struct buf *stream__out(struct stream *self) {
@@ -103,7 +126,7 @@ void stream__end(struct stream *self, enum status st, const char *text) {
     self->ended = true;
     if (self->core != NULL) {
         self->kind->end(self);
-        self->streams->count--;
+        rpc_pool_release(rpc_call_of(self), RPC_POOL_STREAMS, 1);
         timer_stop(node_core_timers(self->core), &self->flush);
         timer_stop(node_core_timers(self->core), &self->beat);
     }
@@ -164,11 +187,10 @@ static enum status admit(struct stream *self, struct err *err) {
             err, STATUS_FAILED_PRECONDITION,
             "watches and subscriptions require cluster version 4: run `lightcone cluster upgrade`");
     }
-    if (self->streams->count == STREAMS_MAX) {
-        return err_set(err, STATUS_OVERLOADED, "this node has reached its limit of %d streams",
-                       STREAMS_MAX);
+    if (!rpc_pool_take(rpc_call_of(self), RPC_POOL_STREAMS, 1)) {
+        const struct rpc_error error = rpc_pool_error(rpc_call_of(self), RPC_POOL_STREAMS);
+        return err_set(err, error.status, "%s", (const char *)error.message.data);
     }
-    self->streams->count++;
     self->core = core;
     self->flush = (struct timer){.fire = flush, .ctx = self};
     self->beat = (struct timer){.fire = beat, .ctx = self};
@@ -252,6 +274,7 @@ void streams_register(struct streams *self, struct node *node, struct rpc_server
     const struct rpc_method subscribe = stream__subscribe_method(self);
     const struct rpc_method watch = stream__watch_method(self);
     *self = (struct streams){.node = node};
+    rpc_pool_set_capacity(server, RPC_POOL_STREAMS, STREAMS_MAX);
     rpc_register(server, &subscribe);
     rpc_register(server, &watch);
 }

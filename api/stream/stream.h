@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // stream.h - the calls that stay open for hours: their place in a server.
-// Invariants: a node serves at most STREAMS_MAX of them; none holds the node up when it stops.
+// Invariants: they share a fair pool of STREAMS_MAX; none holds the node up when it stops.
 // Ownership:  borrows the node; the caller keeps the struct until the server has stopped.
 // Thread:     pollers only pass events on; all else happens on the loop.
 // See:        api/stream/README.md
@@ -13,7 +13,6 @@ enum { STREAMS_MAX = 4096 };
 
 struct streams {
     struct node *node;
-    uint32_t count;  // private
 };
 
 // Registers the methods, before the server starts.

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "api/access/access_view.h"
+#include "api/rpc/admission.h"
 #include "api/stream/stream.h"
 #include "controlplane/node/node_core.h"
 
@@ -37,6 +38,7 @@ struct stream {
     struct slice request;
     struct stream_message *messages;
     uint32_t message_count;
+    uint64_t charged;  // for the messages, in RPC_POOL_REPLIES
     struct timer flush;
     struct timer beat;
     uint32_t keyspace;
@@ -54,6 +56,10 @@ void stream__start(struct streams *streams, struct rpc_call *call, const struct 
 // Returns the buffer that takes the next item of a repeated field; NULL when the client lags too
 // far.
 struct buf *stream__out(struct stream *self);
+// Charges the queued messages. Returns false if the pool is full.
+NODISCARD bool stream__charge(struct stream *self);
+// Returns whether `fill` may add so many bytes. If not, it is called again soon.
+bool stream__may_fill(struct stream *self, size_t size);
 // Has `fill` called once the client can take a message. The argument is the stream.
 void stream__wake(void *stream);
 // Ends the call; `text` is for a status other than OK.

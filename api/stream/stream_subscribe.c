@@ -25,7 +25,7 @@ static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tr
         proto_writer_init(&w, out);
         effect_wire_put(&w, self->topic, row, tries);
     }
-    if (out != NULL && w.status == STATUS_OK) {
+    if (out != NULL && w.status == STATUS_OK && stream__charge(&self->stream)) {
         stream__wake(self);
     } else {
         stream__end(&self->stream, STATUS_OVERLOADED, "too many unread deliveries");

@@ -3,6 +3,7 @@
 #include "api/homes/home_wire.h"
 #include "api/stream/stream_internal.h"
 #include "controlplane/catalog/catalog_homes.h"
+#include "dataplane/base/minmax.h"
 
 #include <string.h>
 
@@ -106,6 +107,7 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     self->awaits_upgrade = config->expirations && !supports_expirations(stream);
     if (self->awaits_upgrade) { config->expirations = false; }
     self->expirations = config->expirations;
+    config->owner = rpc_call_owner(rpc_call_of(self));
     self->watch = watch_open(node_core_watches(stream->core), config);
     return STATUS_OK;
 }
@@ -163,7 +165,9 @@ static bool fill(struct stream *stream, struct proto_writer *w) {
     struct watcher *self = (struct watcher *)stream;
     const struct hlc_ts before = self->resolved;
     struct command_change change;
-    while (before.v != 0 && w->buf->size < COMMAND_WATCH_PAGE_SIZE &&
+    const size_t size = min_u64(watch_pending_size(self->watch), COMMAND_WATCH_PAGE_SIZE);
+    const bool takes_changes = before.v != 0 && stream__may_fill(stream, size);
+    while (takes_changes && w->buf->size < COMMAND_WATCH_PAGE_SIZE &&
            watch_next(self->watch, &change)) {
         put_change(self, w, &change);
     }

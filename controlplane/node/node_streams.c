@@ -3,9 +3,12 @@
 // peer messages, also within this node, where a letter waits for the next firing of the timers.
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/memory_shares.h"
 #include "dataplane/base/tables.h"
 
 #include <string.h>
+
+enum { QUEUED_PAGE_SIZE_MAX = 8 << 10 };
 
 struct node_letter {
     struct node_letter *prev, *next;
@@ -19,6 +22,15 @@ static void send_anywhere(void *ctx, struct node_id peer, enum peer_message_type
     struct node_core *self = ctx;
     if (!node_id_equal(peer, self->config.self.id)) {
         env_send(&self->env, peer, type, body);
+        return;
+    }
+    // One commit can answer thousands of watches. Their pages must be admitted one by one instead
+    // of piling up here. Taking a page only sets timers, so it is safe at any point of a turn.
+    if ((type == PEER_CHANGES || type == PEER_EFFECTS) && body.size > QUEUED_PAGE_SIZE_MAX) {
+        const enum status st = type == PEER_CHANGES
+                                   ? watches_on_page(&self->range_watches, peer, body)
+                                   : subscriptions_on_page(&self->subscriptions, peer, body);
+        ASSERT(st == STATUS_OK);
         return;
     }
     struct node_letter *letter = mem_try_alloc(sizeof(*letter) + body.size);
@@ -98,6 +110,7 @@ void node_core__sources_destroy(struct node_core *self) {
 }
 
 void node_core__streams_init(struct node_core *self) {
+    const uint64_t pages_size = memory_share(MEMORY_WATCHES, self->config.memory_mb);
     self->range_watches = (struct watches){
         .self = self->config.self.id,
         .env = &self->streams_env,
@@ -105,6 +118,8 @@ void node_core__streams_init(struct node_core *self) {
         .hlc = &self->hlc,
         .router = self->router,
         .map = catalog_shard_map(self->catalog),
+        .prefetched.capacity = pages_size - pages_size / 4,
+        .urgent.capacity = pages_size / 4,
     };
     self->subscriptions = (struct subscriptions){
         .env = &self->streams_env,

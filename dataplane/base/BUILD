@@ -60,6 +60,14 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
 )
 
+lightcone_cc_library(
+    name = "fair_pool",
+    srcs = ["fair_pool.c"],
+    hdrs = ["fair_pool.h"],
+    visibility = ["//visibility:public"],
+    deps = [":base"],
+)
+
 filegroup(
     name = "release_header",
     srcs = ["release.h"],

@@ -22,6 +22,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
         "//dataplane/obs",
         "//dataplane/port",
         "//deploy/bazel/sys:pthread",

@@ -11,6 +11,7 @@
 #include "dataplane/loop/pool.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/thread.h"
 
@@ -23,12 +24,18 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+// Threads start no job while the loop has this many bytes of their results to pick up.
+enum { RESULTS_SIZE_MAX = 4 << 20 };
+
 struct pool_queue {
     pthread_mutex_t mu;  // a leaf; guards all of the queue, and `job` of its threads
     sem_t work;          // posted once for each job, and for each thread at the end
     struct job *first;
     struct job *last;
     struct pool_stats stats;
+    struct fair_pool waiting;
+    size_t results_size;
+    pthread_cond_t drained;  // results_size has fallen, or the pool stops
     bool stopping;
 };
 
@@ -57,9 +64,16 @@ static void check(int rc) {
     ASSERT(rc == 0);
 }
 
-static void call_done(struct job *job) {
+static void call_done(struct pool *self, struct job *job) {
     while (job != NULL) {
         struct job *next = job->next;  // read first: done may free the job, or submit it again
+        if (job->result_size > 0) {
+            struct pool_queue *queue = &self->queues[job->rank];
+            check(pthread_mutex_lock(&queue->mu));
+            queue->results_size -= job->result_size;
+            check(pthread_cond_broadcast(&queue->drained));
+            check(pthread_mutex_unlock(&queue->mu));
+        }
         job->done(job);
         job = next;
     }
@@ -80,7 +94,7 @@ static void deliver(uv_poll_t *ear, int status, int events) {
         oldest = job;
         job = next;
     }
-    call_done(oldest);
+    call_done(self, oldest);
 }
 
 static void finish(struct pool *self, struct job *job) {
@@ -97,10 +111,14 @@ static struct job *take(struct pool_thread *self, struct pool_queue *queue) {
         ASSERT(errno == EINTR);
     }
     check(pthread_mutex_lock(&queue->mu));
+    while (queue->results_size >= RESULTS_SIZE_MAX && !queue->stopping) {
+        check(pthread_cond_wait(&queue->drained, &queue->mu));
+    }
     struct job *job = queue->stopping ? NULL : queue->first;
     if (job != NULL) {
         queue->first = job->next;
         queue->stats.waiting--;
+        fair_pool_release(&queue->waiting, job->owner, 1);
         queue->stats.jobs++;
     }
     self->job = job;
@@ -126,6 +144,7 @@ static void *thread_main(void *arg) {
         }
         check(pthread_mutex_lock(&queue->mu));
         self->job = NULL;
+        queue->results_size += job->result_size;
         check(pthread_mutex_unlock(&queue->mu));
         finish(self->pool, job);
     }
@@ -137,11 +156,12 @@ static enum status submit(void *ctx, struct job *job) {
     ASSERT(self->config.threads[job->rank] > 0);
     struct pool_queue *queue = &self->queues[job->rank];
     check(pthread_mutex_lock(&queue->mu));
-    const bool full = queue->stats.waiting >= self->config.waiting_max;
+    const bool full = !fair_pool_take(&queue->waiting, job->owner, 1);
     if (full) {
         queue->stats.refused++;
     } else {
         job->next = NULL;
+        job->result_size = 0;
         *(queue->first == NULL ? &queue->first : &queue->last->next) = job;
         queue->last = job;
         queue->stats.waiting++;
@@ -173,6 +193,8 @@ enum status pool_create(const struct pool_config *config, struct pool **out, str
         ASSERT(config->threads[rank] <= POOL_THREADS_MAX);
         count += config->threads[rank];
         check(pthread_mutex_init(&self->queues[rank].mu, NULL));
+        self->queues[rank].waiting.capacity = config->waiting_max;
+        check(pthread_cond_init(&self->queues[rank].drained, NULL));
         check(sem_init(&self->queues[rank].work, 0, 0));
     }
     self->threads = mem_alloc_array(count, sizeof(self->threads[0]));
@@ -208,6 +230,7 @@ void pool_stop(struct pool *self) {
         struct pool_queue *queue = &self->queues[thread->rank];
         check(pthread_mutex_lock(&queue->mu));
         queue->stopping = true;
+        check(pthread_cond_broadcast(&queue->drained));
         if (thread->job != NULL) { job_abandon(thread->job); }
         check(pthread_mutex_unlock(&queue->mu));
         check(sem_post(&queue->work));
@@ -220,9 +243,11 @@ void pool_stop(struct pool *self) {
 void pool_destroy(struct pool *self) {
     if (self == NULL) { return; }
     ASSERT(self->stopped);
-    call_done(atomic_load(&self->finished));
+    call_done(self, atomic_load(&self->finished));
     for (int rank = 0; rank < JOB_RANK_COUNT; rank++) {
-        call_done(self->queues[rank].first);
+        call_done(self, self->queues[rank].first);
+        fair_pool_deinit(&self->queues[rank].waiting);
+        check(pthread_cond_destroy(&self->queues[rank].drained));
         check(sem_destroy(&self->queues[rank].work));
         check(pthread_mutex_destroy(&self->queues[rank].mu));
     }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // pool.h - threads that run the jobs of one loop: the real port of dataplane/port/job.h.
 // Invariants: I1 each rank has a queue and threads of its own, and begins its jobs in order. I2 at
-//             most waiting_max jobs of a rank wait. I3 done runs once for each accepted job.
+//             most waiting_max jobs of a rank and owner wait. I3 done runs once per accepted job.
 // Ownership:  jobs are the submitter's memory; the loop has ended before pool_destroy.
 // Thread:     the loop's, but pool_stats (any), and pool_create and pool_destroy (the owner).
 // See:        dataplane/loop/README.md; tests/unit/dataplane/loop/pool_test.c

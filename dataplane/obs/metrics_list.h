@@ -14,6 +14,8 @@ X(COUNTER, rpc_requests_total,                                                  
 X(HISTOGRAM, rpc_duration_seconds, "Request latency, excluding streams.", "method")                \
 X(GAUGE, rpc_in_flight_requests, "Calls, streams and Batch requests in progress.", NULL)           \
 X(COUNTER, rpc_refused_total, "Calls and connections rejected on arrival.", "reason")              \
+X(GAUGE, rpc_pool_used_percent, "Use of a pool that clients share; can exceed 100.", "pool")       \
+X(COUNTER, rpc_pool_refused_total, "Requests rejected because a pool was full.", "pool")           \
 X(COUNTER, gateway_attempts_total, "Attempts to route a request to a shard.", "result")            \
 X(COUNTER, gateway_unknown_outcomes_total, "Commits that returned UNKNOWN_OUTCOME.", NULL)         \
 X(COUNTER, txn_commits_total, "Successful commits.", "shards")                                     \

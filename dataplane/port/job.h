@@ -13,6 +13,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 enum job_rank {
     JOB_SHORT,   // a few blocks: it never waits for a long one
@@ -27,7 +28,9 @@ struct job {
     enum job_rank rank;
     // Set by job_abandon. `run` may then end early or be left out, and `done` only frees the job.
     atomic_bool abandoned;
-    struct job *next;  // the provider's
+    struct job *next;    // the provider's
+    uint64_t owner;      // in the fair pool of waiting jobs
+    size_t result_size;  // set by `run`: the memory that it leaves for `done`
 };
 
 // At a node's end the provider lets no job run any more, the node's core is destroyed and abandons

@@ -73,6 +73,7 @@ TAGS = {
     "disk_test": ["full"],
     "distance_test": ["full"],
     "read_replicas_test": ["full"],
+    "request_memory_test": ["full"],
     "report_test": ["cpu:3"],  # a starved node is a fault too
     "drill_test": ["full"],
     "examples_test": ["full"],

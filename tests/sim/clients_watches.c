@@ -84,9 +84,10 @@ static void open_watch(struct sim_stream *stream) {
         self->expirations_after = hlc_smaller(self->expirations_after, self->resolved);
     }
     const bool expirations = !hlc_equal(self->expirations_after, HLC_MAX);
-    self->watch = watch_open(node_core_watches(stream->node->core),
-                             &(struct watch_config){self->start, self->end, self->resolved, true,
-                                                    INTERVAL_NS, wake, self, expirations, false});
+    self->watch =
+        watch_open(node_core_watches(stream->node->core),
+                   &(struct watch_config){self->start, self->end, self->resolved, true, INTERVAL_NS,
+                                          wake, self, .expirations = expirations});
 }
 
 static void close_watch(struct sim_stream *stream) {

@@ -62,6 +62,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
         "//dataplane/codec",
         "//dataplane/hlc",
         "//dataplane/obs",

@@ -121,6 +121,10 @@ static struct hlc_ts port_unresolved(void *ctx, struct shard_id id) {
     return lock_table_min_prepared(apply__shard(ctx, id)->locks);
 }
 
+struct fair_pool *apply_lock_pool(struct apply *self) {
+    return &self->lock_pool;
+}
+
 const struct lock_table *apply_locks(struct apply *self, struct shard_id shard) {
     return apply__shard(self, shard)->locks;
 }
@@ -172,6 +176,7 @@ void apply_destroy(struct apply *self) {
     apply__size_abandon(self);
     apply__filters_end(self);
     apply__shards_destroy(self);
+    fair_pool_deinit(&self->lock_pool);
     mem_free(self->unswept);
     mem_free(self->ranged);
     apply_touched_deinit(&self->touched);

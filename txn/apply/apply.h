@@ -114,6 +114,8 @@ NODISCARD enum status apply_outcome(struct apply *self, struct shard_id shard, s
 enum mvcc_kind apply_merge_kind(enum command_merge_type type);
 // The locks of prepared transactions, as of everything applied. Valid until the shard is removed.
 const struct lock_table *apply_locks(struct apply *self, struct shard_id shard);
+// Returns the pool that the locks of all shards are charged to. Only leaders enforce its capacity.
+struct fair_pool *apply_lock_pool(struct apply *self);
 // Called at end(), after the effects are visible, for each transaction whose locks on a shard went.
 void apply_on_resolved(struct apply *self,
                        void (*resolved)(void *ctx, struct shard_id shard, struct txn_id txn),

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "dataplane/base/err.h"
+#include "dataplane/base/fair_pool.h"
 #include "storage/snapshot/snapshot.h"
 #include "txn/apply/apply.h"
 #include "txn/apply/apply_decided.h"
@@ -44,6 +45,7 @@ enum { LOCAL_VALUE_SIZE_MAX = 256 + COMMAND_COUNTERS_SIZE_MAX };
 
 struct apply {
     struct engine *engine;
+    struct fair_pool lock_pool;
     struct engine_batch *batch;
     struct mvcc_reader *reader;
     bool reader_stale;  // something was written since its last refresh
@@ -368,7 +370,7 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
 
 // The locks of the shard, from its records.
 void apply__locks_load(struct apply *self, struct apply_shard *shard);
-void apply__locks_clear(struct apply_shard *shard);
+void apply__locks_clear(struct apply *self, struct apply_shard *shard);
 // The locks of the transaction are gone: those who wait hear of it at the end of the turn.
 void apply__resolved(struct apply *self, struct shard_id shard, struct txn_id txn);
 

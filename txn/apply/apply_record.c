@@ -243,9 +243,9 @@ void apply__record_put(struct apply *self, const struct apply_shard *shard, stru
     apply_decided_put_record(&self->decided, txn, &decided);
 }
 
-void apply__locks_clear(struct apply_shard *shard) {
+void apply__locks_clear(struct apply *self, struct apply_shard *shard) {
     lock_table_destroy(shard->locks);
-    shard->locks = lock_table_create();
+    shard->locks = lock_table_create_in(&self->lock_pool);
 }
 
 static void load_lock(struct apply_shard *shard, struct slice key, struct slice value) {

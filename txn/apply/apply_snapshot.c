@@ -329,7 +329,7 @@ void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
     shard->applied = 0;
     shard->written = 0;
     shard->timestamp = (struct hlc_ts){0};
-    apply__locks_clear(shard);
+    apply__locks_clear(self, shard);
     apply__forget(self, shard);
 }
 

@@ -116,7 +116,7 @@ struct apply_shard *apply__shard(struct apply *self, struct shard_id id) {
         struct shard_node *head = (struct shard_node *)self->shards;
         node = mem_alloc(sizeof(*node));
         node->shard.id = id;
-        node->shard.locks = lock_table_create();
+        node->shard.locks = lock_table_create_in(&self->lock_pool);
         load(self, &node->shard);
         apply__held_load(self, &node->shard);
         if (!node->shard.hollow) { apply__locks_load(self, &node->shard); }
@@ -355,7 +355,7 @@ void apply__remove_shard(struct apply *self, struct shard_id id) {
     apply__range_remove(self, shard);
     apply__write_batch(self);
     snapshot_ingest_destroy(shard->ingest);
-    apply__locks_clear(shard);
+    apply__locks_clear(self, shard);
     apply__forget(self, shard);
     // What this node was told of the shard is no part of the replica: another one, that was told of
     // before this one went, may be opened next.

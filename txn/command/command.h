@@ -321,6 +321,7 @@ struct command_request {
     struct hlc_ts hlc;   // of the sender
     uint64_t budget_us;  // what is left until the caller's deadline
     struct slice payload;
+    bool privileged;  // as in router_call; needs CLUSTER_VERSION_PRIVILEGE
 };
 void command_request_encode(struct codec_writer *w, const struct command_request *self);
 NODISCARD enum status command_request_decode(struct slice encoded, struct command_request *out);

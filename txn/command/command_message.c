@@ -29,6 +29,8 @@ enum status command_certificate_decode(struct codec_reader *r, struct command_ce
     return r->status;
 }
 
+enum { REQUEST_PRIVILEGED = 1 };
+
 void command_request_encode(struct codec_writer *w, const struct command_request *self) {
     ASSERT(self->boot != 0 && self->sequence != 0);
     ASSERT(self->kind >= COMMAND_COMMIT && self->kind < COMMAND_KIND_COUNT);
@@ -42,6 +44,7 @@ void command_request_encode(struct codec_writer *w, const struct command_request
     codec_put_u64(w, self->hlc.v);
     codec_put_varint(w, self->budget_us);
     codec_put_slice(w, self->payload);
+    if (self->privileged) { codec_put_u8(w, REQUEST_PRIVILEGED); }
 }
 
 enum status command_request_decode(struct slice encoded, struct command_request *out) {
@@ -57,6 +60,8 @@ enum status command_request_decode(struct slice encoded, struct command_request 
     request.hlc.v = codec_get_u64(&r);
     request.budget_us = codec_get_varint(&r);
     request.payload = codec_get_slice(&r, COMMAND_PAYLOAD_SIZE_MAX);
+    request.privileged = codec_remaining(&r) > 0;
+    if (request.privileged && codec_get_u8(&r) != REQUEST_PRIVILEGED) { codec_fail(&r); }
     const bool catalog_kind = request.kind == COMMAND_CATALOG;
     if (request.boot == 0 || request.sequence == 0 || request.shard.v == 0 ||
         catalog_kind != shard_id_equal(request.shard, SHARD_CATALOG)) {

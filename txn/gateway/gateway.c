@@ -18,6 +18,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/timers.h"
 #include "txn/gateway/gateway_internal.h"
@@ -40,9 +41,11 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     heap_init(&self->batch_timers);
     heap_init(&self->claim_timers);
     gateway__queue_init(self);
-    self->txns = mem_alloc_array((size_t)config->txns_max + config->recoveries_max,
-                                 sizeof(struct gateway_txn *));
-    self->reads = mem_alloc_array(config->txns_max, sizeof(struct gateway_read *));
+    self->txn_pool.capacity = self->read_pool.capacity = config->txns_max;
+    self->row_pool.capacity = memory_share(MEMORY_REPLIES, config->memory_mb);
+    const size_t slots = fair_pool_slots(config->txns_max);
+    self->txns = mem_alloc_array(slots + config->recoveries_max, sizeof(struct gateway_txn *));
+    self->reads = mem_alloc_array(slots, sizeof(struct gateway_read *));
     buf_init(&self->scratch, COMMAND_PAYLOAD_SIZE_MAX);
     buf_init(&self->told, COMMAND_PAYLOAD_SIZE_MAX);
     const enum status st = buf_reserve(&self->told, TOLD_KEPT_SIZE);
@@ -78,6 +81,9 @@ void gateway_destroy(struct gateway *self) {
     heap_deinit(&self->claim_timers);
     buf_deinit(&self->scratch);
     buf_deinit(&self->told);
+    fair_pool_deinit(&self->txn_pool);
+    fair_pool_deinit(&self->read_pool);
+    fair_pool_deinit(&self->row_pool);
     mem_free(self->txns);
     mem_free(self->reads);
     mem_free(self);
@@ -315,7 +321,7 @@ void gateway_each(const struct gateway *self,
 
 struct gateway_stats gateway_stats(const struct gateway *self) {
     struct gateway_stats stats = self->stats;
-    stats.in_flight = self->txns_used + self->reads_used;
+    stats.in_flight = self->txn_pool.used + self->read_pool.used;
     stats.recovering = self->recoveries_used;
     stats.held = self->admit.end - self->admit.first;
     return stats;
@@ -335,6 +341,6 @@ void gateway_check(const struct gateway *self) {
         gateway__read_check(self->reads[i]);
         reads += self->reads[i]->call != NULL ? 1 : 0;
     }
-    ASSERT(txns == self->txns_used && recoveries == self->recoveries_used);
-    ASSERT(reads == self->reads_used);
+    ASSERT(txns == self->txn_pool.used && recoveries == self->recoveries_used);
+    ASSERT(reads == self->read_pool.used);
 }

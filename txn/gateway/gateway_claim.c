@@ -122,6 +122,7 @@ static void take_next(struct gateway_claim *self) {
                              .payload = buf_slice(&self->payload),
                              .deadline_ns = self->deadline_ns < most ? self->deadline_ns : most,
                              .done = take_done,
+                             .privileged = self->privileged,
                              .story = self->story};
     self->taking = true;
     router_start(self->gateway->config.router, &self->call);

@@ -27,6 +27,7 @@ struct gateway_claim {
     // as of a commit: an older transaction has one of them, and this one holds others.
     void (*done)(struct gateway_claim *self, const struct router_result *result);
     struct story *story;  // of the takes; may be NULL
+    bool privileged;      // as in router_call
     // Private.
     struct gateway *gateway;
     struct router_call call;  // the key that is being taken

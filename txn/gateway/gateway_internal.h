@@ -93,6 +93,7 @@ struct gateway_txn {
     enum status refusal;              // a prepare was refused by this without a certificate
     uint32_t retry_after_ms;          // of that refusal
     char text[GATEWAY_TEXT_SIZE];     // and this detail
+    uint64_t owner;                   // in the pools
 };
 
 // Takes over the call, which touches several shards, or of which the map knows too little.
@@ -101,7 +102,7 @@ struct gateway_txn *gateway__txn_of_call(const struct gateway *self,
                                          const struct router_call *call);
 void gateway__txn_cancel(struct gateway_txn *txn);
 // Free, with an empty coordinator; NULL when there are too many.
-struct gateway_txn *gateway__txn_take(struct gateway *self, bool recovering);
+struct gateway_txn *gateway__txn_take(struct gateway *self, bool recovering, uint64_t owner);
 // Forgets what it had; no call of the router may point to it.
 void gateway__txn_release(struct gateway_txn *txn);
 struct gateway_txn *gateway__txn_find(const struct gateway *self, struct txn_id id,
@@ -262,6 +263,8 @@ struct gateway_read {
     uint32_t failure_capacity;
     uint64_t map_until_ns;  // then holes in the map become gaps
     bool has_gaps;          // set for `join`
+    uint64_t owner;         // in the pools
+    size_t charged;         // in row_pool
 };
 
 struct gateway_read_part *gateway__read_add_part(struct gateway_read *read,
@@ -338,14 +341,15 @@ struct gateway {
     struct heap txn_timers;
     struct gateway_txn **txns;  // txns_max + recoveries_max, made when first needed
     uint32_t txn_count;         // made
-    uint32_t txns_used;
+    struct fair_pool txn_pool;
     uint32_t recoveries_used;
     struct gateway_txn *txns_free;
     struct gateway_txn *buckets[GATEWAY_BUCKETS];
     struct heap read_timers;
     struct gateway_read **reads;  // txns_max
     uint32_t read_count;
-    uint32_t reads_used;
+    struct fair_pool read_pool;
+    struct fair_pool row_pool;  // bytes that reads have gathered
     struct gateway_read *reads_free;
     struct heap batch_timers;
     struct heap claim_timers;

@@ -239,6 +239,7 @@ static void look_up(struct gateway_ticket *ticket) {
         .key = ticket->set.home,
         .payload = slice_make(ticket->set.txn.v, sizeof(ticket->set.txn.v)),
         .deadline_ns = wait_end_ns(ticket->call, gateway__now(ticket->gateway)),
+        .privileged = ticket->call->privileged,
         .done = on_looked_up};
     router_start(ticket->gateway->config.router, &ticket->lookup);
 }

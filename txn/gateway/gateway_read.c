@@ -32,8 +32,8 @@ enum {
 
 // --- Pool ---
 
-static struct gateway_read *take_read(struct gateway *self) {
-    if (self->reads_used == self->config.txns_max) { return NULL; }
+static struct gateway_read *take_read(struct gateway *self, uint64_t owner) {
+    if (!fair_pool_take(&self->read_pool, owner, 1)) { return NULL; }
     struct gateway_read *read = self->reads_free;
     if (read != NULL) {
         self->reads_free = read->next;
@@ -43,7 +43,7 @@ static struct gateway_read *take_read(struct gateway *self) {
         read->place = self->read_count;
         self->reads[self->read_count++] = read;
     }
-    self->reads_used++;
+    read->owner = owner;
     read->round = GATEWAY_READ_SPLIT;
     read->part_count = 0;
     read->calling = 0;
@@ -80,8 +80,9 @@ static void end(struct gateway_read *read, const struct router_result *result) {
         gateway__buf_trim(&read->parts[i].request);
         gateway__buf_trim(&read->parts[i].rows);
     }
-    ASSERT(self->reads_used > 0);
-    self->reads_used--;
+    fair_pool_release(&self->read_pool, read->owner, 1);
+    fair_pool_release(&self->row_pool, read->owner, read->charged);
+    read->charged = 0;
     read->next = self->reads_free;
     self->reads_free = read;
     call->id = 0;
@@ -411,7 +412,7 @@ static void part_done(struct router_call *call, const struct router_result *resu
     if (st != STATUS_OK) {
         end_text(read, st,
                  st == STATUS_CORRUPT ? "cannot decode a shard's rows"
-                                      : "out of memory for the rows");
+                                      : "too little memory for the rows; read fewer keys at once");
         return;
     }
     if (read->calling == 0 && !read->starting) { end_round(read); }
@@ -466,6 +467,7 @@ static void ask_part(struct gateway_read_part *part) {
     const struct command_snapshot snapshot = part_snapshot(read, part);
     struct codec_writer w = codec_rewrite(&part->request);
     part->call = (struct router_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
+    part->call.privileged = read->call->privileged;
     part->call.story = story_fork(read->call->story, &part->story);
     if (read->call->partial_ms != 0) {
         part->call.deadline_ns = partial_deadline_ns(read);
@@ -595,7 +597,7 @@ static void split_and_begin(struct gateway_read *read) {
 }
 
 void gateway__read_start(struct gateway *self, struct router_call *call) {
-    struct gateway_read *read = take_read(self);
+    struct gateway_read *read = take_read(self, router_call_owner(call));
     if (read == NULL) {
         self->stats.overloaded++;
         gateway__end_call(call, STATUS_OVERLOADED, "too many cross-shard reads in flight");

@@ -107,11 +107,28 @@ static bool same_versions(struct gateway_read_part *part, struct slice now) {
     return true;
 }
 
+static size_t rows_size(const struct gateway_read *read) {
+    size_t size = 0;
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        size += read->parts[i].rows.size;
+    }
+    return size;
+}
+
 static enum status take(struct gateway_read_part *part, struct slice payload) {
     struct gateway_read *read = part->read;
     if (read->round == GATEWAY_READ_VALIDATE) {
         read->changed = read->changed || !same_versions(part, payload);
         return STATUS_OK;
+    }
+    if (payload.size > part->rows.size) {
+        const size_t growth = payload.size - part->rows.size;
+        if (!fair_pool_take(&read->gateway->row_pool, read->owner, growth)) {
+            // A retry cannot help a read that is too large by itself.
+            return rows_size(read) + growth > COMMAND_READ_SIZE_MAX ? STATUS_RESOURCE_EXHAUSTED
+                                                                    : STATUS_OVERLOADED;
+        }
+        read->charged += growth;
     }
     buf_reset(&part->rows);
     return buf_append(&part->rows, payload);

@@ -184,6 +184,7 @@ void gateway__settle_start(struct gateway *self, struct router_call *call) {
             (struct router_call){.kind = COMMAND_TXN_STATUS,
                                  .payload = slice_make(settling->txn.v, sizeof(settling->txn.v)),
                                  .deadline_ns = call->deadline_ns,
+                                 .privileged = call->privileged,
                                  .done = on_answer};
     }
     settling->next = self->settling;

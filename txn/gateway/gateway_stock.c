@@ -214,7 +214,8 @@ static void start_read(struct gateway_sale *self) {
     struct router_call *read = &self->inner;
     struct slice keys[STOCKS_MAX];
     *read = (struct router_call){COMMAND_READ, self->items[0].key,
-                                 .deadline_ns = self->call->deadline_ns, .done = on_read};
+                                 .deadline_ns = self->call->deadline_ns,
+                                 .privileged = self->call->privileged, .done = on_read};
     for (uint32_t i = 0; i < self->item_count; i++) {
         keys[i] = self->items[i].key;
         if (slice_compare(keys[i], read->key) < 0) { read->key = keys[i]; }

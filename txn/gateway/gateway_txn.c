@@ -31,7 +31,7 @@ enum { ANCHORS_SIZE_MAX = COMMAND_PARTICIPANTS_MAX * (SHARD_KEY_SIZE_MAX + CODEC
 // --- Pool ---
 
 static struct gateway_txn *make_txn(struct gateway *self) {
-    ASSERT(self->txn_count < self->config.txns_max + self->config.recoveries_max);
+    ASSERT(self->txn_count < fair_pool_slots(self->config.txns_max) + self->config.recoveries_max);
     struct gateway_txn *txn = mem_alloc(sizeof(*txn));
     txn->gateway = self;
     txn->place = self->txn_count;
@@ -43,11 +43,13 @@ static struct gateway_txn *make_txn(struct gateway *self) {
     return txn;
 }
 
-struct gateway_txn *gateway__txn_take(struct gateway *self, bool recovering) {
-    uint32_t *used = recovering ? &self->recoveries_used : &self->txns_used;
-    const uint32_t max = recovering ? self->config.recoveries_max : self->config.txns_max;
-    if (*used == max) { return NULL; }
-    (*used)++;
+struct gateway_txn *gateway__txn_take(struct gateway *self, bool recovering, uint64_t owner) {
+    if (recovering) {
+        if (self->recoveries_used == self->config.recoveries_max) { return NULL; }
+        self->recoveries_used++;
+    } else if (!fair_pool_take(&self->txn_pool, owner, 1)) {
+        return NULL;
+    }
     struct gateway_txn *txn = self->txns_free;
     if (txn != NULL) {
         self->txns_free = txn->next;
@@ -56,6 +58,7 @@ struct gateway_txn *gateway__txn_take(struct gateway *self, bool recovering) {
     }
     ASSERT(txn->state == GATEWAY_TXN_FREE && txn->call == NULL);
     txn->recovering = recovering;
+    txn->owner = owner;
     txn->state = GATEWAY_TXN_WAITING;
     txn->linger_ns = UINT64_MAX;
     txn->retry_at_ns = UINT64_MAX;
@@ -131,9 +134,12 @@ void gateway__txn_release(struct gateway_txn *txn) {
     if (txn->state == GATEWAY_TXN_RUNNING) { end_attempt(txn); }
     ASSERT(txn->state == GATEWAY_TXN_WAITING);
     heap_remove(&self->txn_timers, &txn->timer);
-    uint32_t *used = txn->recovering ? &self->recoveries_used : &self->txns_used;
-    ASSERT(*used > 0);
-    (*used)--;
+    if (txn->recovering) {
+        ASSERT(self->recoveries_used > 0);
+        self->recoveries_used--;
+    } else {
+        fair_pool_release(&self->txn_pool, txn->owner, 1);
+    }
     txn->state = GATEWAY_TXN_FREE;
     txn->generation++;
     txn->next = self->txns_free;
@@ -366,7 +372,7 @@ void gateway__txn_start(struct gateway *self, struct router_call *call) {
         router_start(self->config.router, call);
         return;
     }
-    struct gateway_txn *txn = gateway__txn_take(self, false);
+    struct gateway_txn *txn = gateway__txn_take(self, false, router_call_owner(call));
     if (txn == NULL) {
         MARK("gateway.overloaded");
         self->stats.overloaded++;
@@ -452,7 +458,7 @@ static bool is_refusal(enum status st) {
 // A fence ends the attempt, and another one follows.
 static bool waits_at_fence(const struct gateway_txn *txn, enum command_barrier barrier) {
     const struct gateway *self = txn->gateway;
-    return barrier != COMMAND_BARRIER_NONE && self->txns_used <= self->config.txns_max / 2 &&
+    return barrier != COMMAND_BARRIER_NONE && self->txn_pool.used <= self->config.txns_max / 2 &&
            router_route_waits_at(barrier, txn->waits, gateway__now(self), txn->deadline_ns);
 }
 
@@ -533,6 +539,7 @@ static void send_prepare(struct gateway_txn *txn, uint32_t i) {
         .payload = member->prepare,
         .deadline_ns = txn->deadline_ns,
         .done = prepare_done,
+        .privileged = fair_owner_is_privileged(txn->owner),
         .epoch = MUTANT(REROUTE_PREPARE) ? 0 : member->epoch,
         .story = story_fork(story_of(txn), &member->story),
     };
@@ -707,7 +714,7 @@ void gateway_recover(struct gateway *self, struct shard_id shard,
         MARK("gateway.recover_corrupt");
         return;
     }
-    struct gateway_txn *txn = gateway__txn_take(self, true);
+    struct gateway_txn *txn = gateway__txn_take(self, true, FAIR_OWNER_SYSTEM);
     if (txn == NULL) {
         MARK("gateway.recoveries_full");
         return;

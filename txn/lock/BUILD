@@ -14,6 +14,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
         "//dataplane/hlc",
         "//dataplane/shard",
         "//deploy/bazel/sys:uthash",

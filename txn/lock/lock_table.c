@@ -13,6 +13,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "txn/command/command_merge.h"
@@ -32,6 +33,8 @@ struct lock_entry {
     UT_hash_handle hh;  // next to the id, so that a lookup touches few cache lines
     struct lock_holder holder;
     uint32_t item_count;
+    uint32_t keyspace;
+    size_t charged;
     struct lock_entry *older;  // in order of p
     struct lock_entry *newer;
     uint8_t copy[];  // of the prepare
@@ -57,6 +60,7 @@ struct lock_table {
     struct lock_entry *newest;
     struct lock_items keys;
     struct lock_items spans;
+    struct fair_pool *pool;  // may be NULL
 };
 
 static unsigned hash_id(const struct txn_id *txn) {
@@ -294,9 +298,18 @@ bool lock_table_blocks_effects(const struct lock_table *self, struct slice start
 // --- Holders ---
 
 struct lock_table *lock_table_create(void) {
+    return lock_table_create_in(NULL);
+}
+
+struct lock_table *lock_table_create_in(struct fair_pool *pool) {
     struct lock_table *self = mem_alloc(sizeof(*self));
-    *self = (struct lock_table){0};
+    *self = (struct lock_table){.pool = pool};
     return self;
+}
+
+static void free_entry(struct lock_table *self, struct lock_entry *entry) {
+    if (self->pool != NULL) { fair_pool_release(self->pool, entry->keyspace, entry->charged); }
+    mem_free(entry);
 }
 
 void lock_table_destroy(struct lock_table *self) {
@@ -304,7 +317,7 @@ void lock_table_destroy(struct lock_table *self) {
     while (self->by_id != NULL) {
         struct lock_entry *entry = self->by_id;
         HASH_DEL(self->by_id, entry);
-        mem_free(entry);
+        free_entry(self, entry);
     }
     mem_free(self->keys.items);
     mem_free(self->spans.items);
@@ -334,18 +347,23 @@ static void take_items(struct lock_table *self, struct lock_entry *entry, struct
     struct lock_item item;
     uint32_t keys = 0;
     uint32_t spans = 0;
+    entry->keyspace = 0;
     wishes_init(&wishes, part);
     while (wishes_next(&wishes, &item)) {
         if (MUTANT(READ_LOCK_SKIPPED) && item.mode == LOCK_READ) { continue; }
         struct lock_items *items = item.end.size > 0 ? &self->spans : &self->keys;
         items_reserve(items, 1);
         item.entry = entry;
+        if (self->pool != NULL) { entry->keyspace = shard_keyspace_of(item.start); }
         items->items[items->count++] = item;
         *(item.end.size > 0 ? &spans : &keys) += 1;
     }
     items_merge(&self->keys, keys);
     items_merge(&self->spans, spans);
     entry->item_count = keys + spans;
+    // The list of participants is left out, so that the largest transaction fits the smallest pool.
+    entry->charged = sizeof(*entry) + part.size + entry->item_count * sizeof(item);
+    if (self->pool != NULL) { fair_pool_charge(self->pool, entry->keyspace, entry->charged); }
 }
 
 void lock_table_add(struct lock_table *self, const struct lock_holder *holder) {
@@ -373,7 +391,7 @@ bool lock_table_remove(struct lock_table *self, struct txn_id txn) {
     items_drop(&self->spans, entry);
     unlink_entry(self, entry);
     HASH_DEL(self->by_id, entry);
-    mem_free(entry);
+    free_entry(self, entry);
     return true;
 }
 

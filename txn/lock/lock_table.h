@@ -10,6 +10,7 @@
 
 #include "txn/command/command_txn.h"
 
+struct fair_pool;
 struct lock_table;
 
 // One prepared transaction on this shard. Views are the table's.
@@ -29,6 +30,8 @@ struct lock_conflict {
 };
 
 struct lock_table *lock_table_create(void);
+// The same, but charges the bytes of each holder to its keyspace. The pool must outlive the table.
+struct lock_table *lock_table_create_in(struct fair_pool *pool);
 void lock_table_destroy(struct lock_table *self);
 // Takes the locks of a decoded prepare (mutations write, merges merge, conditions and reads read);
 // the id holds none yet, and nothing conflicts.

@@ -43,6 +43,8 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
+        "//dataplane/base:memory_shares",
         "//dataplane/port",
         "//dataplane/replica",
         "//dataplane/shard",

@@ -5,6 +5,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/memory_shares.h"
 #include "txn/participant/participant_internal.h"
 
 enum { MESSAGE_SIZE_MAX = 32 << 20 };
@@ -18,11 +19,13 @@ struct participant *participant_create(const struct participant_config *config) 
     buf_init(&self->message, MESSAGE_SIZE_MAX);
     buf_init(&self->descriptors, COMMAND_DESCRIPTORS_SIZE_MAX);
     participant_windows_init(&self->windows);
-    self->served = mem_alloc_array(config->served_max, sizeof(self->served[0]));
-    for (uint32_t i = config->served_max; i-- > 0;) {
-        self->served[i].next_free = self->served_free;
-        self->served_free = &self->served[i];
-    }
+    self->served = mem_alloc_array(fair_pool_slots(config->served_max), sizeof(self->served[0]));
+    self->serving.capacity = config->served_max;
+    self->kept.capacity = memory_share(MEMORY_REQUESTS, config->memory_mb);
+    self->unconfirmed.capacity = memory_share(MEMORY_REPLIES, config->memory_mb);
+    participant_claims_init(&self->claims);
+    self->latches.pool = apply_lock_pool(config->apply);
+    self->latches.pool->capacity = memory_share(MEMORY_LOCKS, config->memory_mb);
     participant__park_create(self);
     return self;
 }
@@ -39,6 +42,9 @@ static void free_if_closed(struct participant *self) {
     participant_latches_deinit(&self->latches);
     buf_deinit(&self->message);
     buf_deinit(&self->descriptors);
+    fair_pool_deinit(&self->serving);
+    fair_pool_deinit(&self->kept);
+    fair_pool_deinit(&self->unconfirmed);
     mem_free(self->served);
     mem_free(self);
 }
@@ -59,6 +65,8 @@ bool participant__reported(struct participant_exec *self) {
     ASSERT(self->pending && participant->pending > 0);
     self->pending = false;
     participant->pending--;
+    fair_pool_release(&participant->unconfirmed, self->owner, self->rows_charged);
+    self->rows_charged = 0;
     if (!participant->closing) { return true; }
     participant_finish(self);
     if (self->lasting) { self->done(self, &(struct command_response){.status = STATUS_CANCELLED}); }
@@ -101,6 +109,7 @@ void participant_on_split(struct participant *self, struct shard_id shard) {
 struct participant_stats participant_stats(const struct participant *self) {
     struct participant_stats stats = self->stats;
     stats.locks = waitroom_stats(self->room);
+    stats.locks_size = self->latches.pool->used + self->claims.pool.used;
     return stats;
 }
 
@@ -111,7 +120,7 @@ struct waitroom *participant_waitroom(struct participant *self) {
 void participant_check(const struct participant *self) {
     uint32_t pending = 0;
     size_t kept = 0;
-    for (uint32_t i = 0; i < self->config.served_max; i++) {
+    for (uint32_t i = 0; i < self->served_count; i++) {
         const struct participant_exec *exec = &self->served[i].exec;
         pending += exec->pending ? 1 : 0;
         kept += exec->kept.size;
@@ -119,6 +128,7 @@ void participant_check(const struct participant *self) {
         ASSERT_IF(exec->job != NULL, !exec->pending && exec->waiter.room == NULL);
     }
     waitroom_check(self->room);
-    ASSERT(kept == self->kept_bytes);
+    ASSERT(kept == self->kept.used);
+    ASSERT(self->serving.used == self->stats.served);
     ASSERT(pending <= self->pending);
 }

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "dataplane/base/err.h"
+#include "dataplane/base/fair_pool.h"
 #include "dataplane/port/env.h"
 #include "dataplane/replica/replica_table.h"
 #include "dataplane/shard/shard_map.h"
@@ -74,6 +75,7 @@ struct participant_config {
     uint32_t read_offload_min;
     // Returns the limit of the key's keyspace (may be NULL: none has one).
     struct participant_read_age (*read_age)(void *ctx, struct slice key);
+    uint64_t memory_mb;  // the node's limit; 0 = none
 };
 
 struct participant *participant_create(const struct participant_config *config);
@@ -98,6 +100,18 @@ struct participant_peers {
 // Must be called before the first request.
 void participant_set_peers(struct participant *self, const struct participant_peers *peers);
 
+// Returns to whom the fair pools of gateways and replicas charge a request: usually the keyspace of
+// `key`. Resolutions free locks, so they must not queue behind the requests that wait for those.
+static inline uint64_t participant_owner(enum command_kind kind, struct slice key,
+                                         bool privileged) {
+    if (kind == COMMAND_CATALOG || kind == COMMAND_RESOLVE || kind == COMMAND_SPLIT ||
+        kind == COMMAND_CEDE || kind == COMMAND_RETAIN) {
+        return FAIR_OWNER_SYSTEM;
+    }
+    if (privileged) { return FAIR_OWNER_ROOT; }
+    return key.size >= SHARD_KEYSPACE_PREFIX_SIZE ? shard_keyspace_of(key) : 0;
+}
+
 struct participant_exec;
 struct participant_job;
 struct participant_proposed;
@@ -107,12 +121,13 @@ typedef void (*participant_exec_done_fn)(struct participant_exec *exec,
 // One request executed on this node's replica. It ends at once, or the table of replicas holds it
 // (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning,
 // or a job reads its rows.
-// The caller sets the first four fields.
+// The caller sets the first five fields.
 struct participant_exec {
     struct participant *participant;
     participant_exec_done_fn done;  // of an execution that did not end at once
     struct story *story;            // of the call, or of the served request; may be NULL
     bool lasting;                   // payload lives as long as this: it is a call of this gateway
+    uint64_t owner;                 // see participant_owner
     enum command_kind kind;
     bool alone;                  // PREPARE: the attempt is nowhere else yet
     struct txn_id proposed_txn;  // of a pending commit or prepare
@@ -139,6 +154,7 @@ struct participant_exec {
     struct participant_job *job;
     uint64_t life;  // of the shard when the job began (apply_life)
     struct replica_read read;
+    size_t rows_charged;         // while the read waits for its confirmation
     enum command_method method;  // of the read's certificate, if it needs no confirmation
     enum status read_status;     // what the rows say: OK or NOT_FOUND
     struct buf rows;             // answer of a read; memory is lent by the participant's spares
@@ -181,6 +197,7 @@ struct participant_stats {
     uint64_t served;      // requests of other nodes now
     uint64_t overloaded;  // of those, refused for want of room
     uint64_t duplicates;  // copies of requests not processed again
+    uint64_t locks_size;  // bytes of prepared transactions and claims
     struct waitroom_stats locks;
 };
 struct participant_stats participant_stats(const struct participant *self);

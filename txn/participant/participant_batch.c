@@ -29,13 +29,13 @@ static void run(struct job *job) {
     struct engine_view view;
     engine_view_init(&view, self->reads[0]->store, ENGINE_REACH_CACHE);
     struct mvcc_reader *reader = mvcc_reader_create(&view.base);
-    for (size_t size = 0; self->run_count < self->count && size < ROWS_SIZE_MAX;) {
+    while (self->run_count < self->count && job->result_size < ROWS_SIZE_MAX) {
         struct participant_job *read = self->reads[self->run_count++];
         if (job_is_abandoned(&read->job)) { continue; }
         participant__allow_little(&view);
         read->walk.reader = reader;
         participant__walk(&read->walk);
-        size += read->walk.rows.size;
+        job->result_size += read->walk.rows.size;
     }
     mvcc_reader_destroy(reader);
 }

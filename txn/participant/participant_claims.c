@@ -7,13 +7,20 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <string.h>
 
 #define NS_PER_MS UINT64_C(1000000)
 
+enum { CLAIM_SIZE_MIN = 256 };
+
 static struct slice key_of(const struct participant_claim *claim) {
     return slice_make(claim->key, claim->key_size);
+}
+
+static uint64_t size_of(struct slice key) {
+    return max_u64(sizeof(struct participant_claim) + key.size, CLAIM_SIZE_MIN);
 }
 
 static void drop(struct participant_claims *self, struct participant_claim **link) {
@@ -21,6 +28,7 @@ static void drop(struct participant_claims *self, struct participant_claim **lin
     *link = claim->next;
     ASSERT(self->count > 0);
     self->count--;
+    fair_pool_release(&self->pool, shard_keyspace_of(key_of(claim)), size_of(key_of(claim)));
     mem_free(claim);
 }
 
@@ -35,11 +43,17 @@ static void drop_expired(struct participant_claims *self, uint32_t bucket, uint6
     }
 }
 
+void participant_claims_init(struct participant_claims *self) {
+    *self = (struct participant_claims){.pool.capacity =
+                                            (uint64_t)PARTICIPANT_CLAIMS_MAX * CLAIM_SIZE_MIN};
+}
+
 void participant_claims_deinit(struct participant_claims *self) {
     for (uint32_t i = 0; i < PARTICIPANT_CLAIM_BUCKETS; i++) {
         drop_expired(self, i, UINT64_MAX);
     }
     ASSERT(self->count == 0);
+    fair_pool_deinit(&self->pool);
 }
 
 static struct participant_claim **find(struct participant_claims *self, struct slice key,
@@ -67,9 +81,11 @@ const struct participant_claim *participant_claims_take(struct participant_claim
     struct participant_claim **link = find(self, request->key, now_ns);
     if (*link != NULL && !txn_id_equal((*link)->txn, request->txn)) { return *link; }
     if (*link == NULL) {
-        struct participant_claim *claim = self->count < PARTICIPANT_CLAIMS_MAX
-                                              ? mem_try_alloc(sizeof(*claim) + request->key.size)
-                                              : NULL;
+        const uint32_t keyspace = shard_keyspace_of(request->key);
+        struct participant_claim *claim =
+            fair_pool_admits(&self->pool, keyspace, size_of(request->key))
+                ? mem_try_alloc(sizeof(*claim) + request->key.size)
+                : NULL;
         if (claim == NULL) {
             MARK("participant.claims_full");
             return NULL;
@@ -81,6 +97,7 @@ const struct participant_claim *participant_claims_take(struct participant_claim
         memcpy(claim->key, request->key.data, request->key.size);
         *link = claim;
         self->count++;
+        fair_pool_charge(&self->pool, keyspace, size_of(request->key));
     }
     (*link)->until_ns = now_ns + request->lease_ms * NS_PER_MS;
     return NULL;

@@ -9,6 +9,7 @@
 //             tests/unit/txn/participant/participant_claims_test.c
 #pragma once
 
+#include "dataplane/base/fair_pool.h"
 #include "txn/command/command_claim.h"
 
 enum { PARTICIPANT_CLAIMS_MAX = 1 << 14, PARTICIPANT_CLAIM_BUCKETS = 1024 };
@@ -26,9 +27,11 @@ struct participant_claim {
 struct participant_claims {
     struct participant_claim *buckets[PARTICIPANT_CLAIM_BUCKETS];
     uint32_t count;
-    uint32_t sweep;  // bucket to be looked through next
+    struct fair_pool pool;  // bytes, by keyspace
+    uint32_t sweep;         // bucket to be looked through next
 };
 
+void participant_claims_init(struct participant_claims *self);
 void participant_claims_deinit(struct participant_claims *self);
 // The key's holder at that time, or NULL.
 const struct participant_claim *participant_claims_find(struct participant_claims *self,

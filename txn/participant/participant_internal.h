@@ -28,7 +28,6 @@ enum {
     PARTICIPANT_RESUMES = 256,
     PARTICIPANT_SPARES_MAX = 64,
     PARTICIPANT_SPARE_SIZE_MAX = 1 << 16,
-    PARTICIPANT_KEPT_BYTES_MAX = 64 << 20
 };
 
 // A recent merge. Gateways learn of older ones from the catalog.
@@ -54,6 +53,8 @@ struct participant {
     struct participant_peers peers;
     struct participant_served *served;
     struct participant_served *served_free;
+    uint32_t served_count;  // slots that were ever used; the rest is untouched memory
+    struct fair_pool serving;
     struct participant_windows windows;
     struct buf message;      // being encoded for sending
     struct buf descriptors;  // delta of an answer being made
@@ -69,7 +70,8 @@ struct participant {
     struct participant_pause *pauses;  // of shards that are about to split or merge
     struct participant_union unions[PARTICIPANT_UNIONS_MAX];
     uint32_t union_count;
-    size_t kept_bytes;                  // payloads of requests that wait
+    struct fair_pool kept;              // bytes: payloads of requests that wait
+    struct fair_pool unconfirmed;       // bytes: rows of reads that wait for a quorum
     struct participant_job *jobs;       // that are not abandoned
     struct participant_batch *batches;  // the point reads of this turn, oldest first
     uint32_t busy_batches;              // how many more may be offloaded although they are small

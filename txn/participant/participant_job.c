@@ -43,6 +43,7 @@ static void run(struct job *job) {
     self->walk.reader = mvcc_reader_create(&view.base);
     participant__walk(&self->walk);
     mvcc_reader_destroy(self->walk.reader);
+    job->result_size = self->walk.rows.size;
 }
 
 // --- On the loop ---
@@ -124,6 +125,7 @@ struct participant_job *participant__job_create(struct participant_exec *exec,
     job->job.run = run;
     job->job.done = done;
     job->job.rank = rank;
+    job->job.owner = exec->owner;
     job->exec = exec;
     job->store = apply_store(apply);
     memcpy(job->payload, walk->payload.data, walk->payload.size);

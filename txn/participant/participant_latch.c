@@ -48,7 +48,7 @@ void participant_latches_add(struct participant_latches *self, struct shard_id s
     if (at == NULL) {
         at = mem_alloc(sizeof(*at));
         at->shard = shard;
-        at->locks = lock_table_create();
+        at->locks = lock_table_create_in(self->pool);
         at->next = self->buckets[bucket_of(shard)];
         self->buckets[bucket_of(shard)] = at;
     }

@@ -17,6 +17,7 @@ struct participant_latch_shard;
 
 struct participant_latches {
     struct participant_latch_shard *buckets[PARTICIPANT_LATCH_BUCKETS];
+    struct fair_pool *pool;  // shared with the locks; may be NULL
 };
 
 void participant_latches_deinit(struct participant_latches *self);

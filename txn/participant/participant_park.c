@@ -57,7 +57,7 @@ void participant__park_create(struct participant *self) {
     const uint64_t after = self->config.recovery_after_us;
     const struct waitroom_config config = {
         .waiters_max = waits,
-        .holders_max = waits,
+        .holders_max = fair_pool_slots(waits),
         .recovery_after_us = after == 0 ? PARTICIPANT_RECOVERY_AFTER_US : after,
         .now_ns = participant__now(self),
         .farthest_us = farthest_us,
@@ -72,10 +72,10 @@ void participant__park_create(struct participant *self) {
 
 void participant__park_destroy(struct participant *self) {
     apply_on_resolved(self->config.apply, NULL, NULL);
-    for (uint32_t i = 0; i < self->config.served_max; i++) {
+    for (uint32_t i = 0; i < self->served_count; i++) {
         participant__park_end(&self->served[i].exec);
     }
-    ASSERT(self->kept_bytes == 0 || self->pending > 0);
+    ASSERT(self->kept.used == 0 || self->pending > 0);
     waitroom_destroy(self->room);
     self->room = NULL;
 }
@@ -84,8 +84,7 @@ void participant__park_destroy(struct participant *self) {
 
 void participant__unkeep(struct participant_exec *self) {
     if (self->kept.data == NULL) { return; }
-    ASSERT(self->participant->kept_bytes >= self->kept.size);
-    self->participant->kept_bytes -= self->kept.size;
+    fair_pool_release(&self->participant->kept, self->owner, self->kept.size);
     buf_deinit(&self->kept);
     self->kept = (struct buf){0};
     self->payload = SLICE_EMPTY;
@@ -100,7 +99,7 @@ void participant__park_end(struct participant_exec *self) {
 bool participant__keep(struct participant_exec *self) {
     struct participant *participant = self->participant;
     if (self->lasting || self->kept.data != NULL) { return true; }
-    if (participant->kept_bytes + self->payload.size > PARTICIPANT_KEPT_BYTES_MAX) { return false; }
+    if (!fair_pool_admits(&participant->kept, self->owner, self->payload.size)) { return false; }
     buf_init(&self->kept, COMMAND_PAYLOAD_SIZE_MAX);
     if (buf_append(&self->kept, self->payload) != STATUS_OK) {
         buf_deinit(&self->kept);
@@ -108,7 +107,7 @@ bool participant__keep(struct participant_exec *self) {
         return false;
     }
     self->payload = buf_slice(&self->kept);
-    participant->kept_bytes += self->kept.size;
+    fair_pool_charge(&participant->kept, self->owner, self->kept.size);
     return true;
 }
 
@@ -146,6 +145,7 @@ static enum status wait_until(struct participant_exec *self, enum waitroom_line 
     if (!participant__keep(self)) { return STATUS_OVERLOADED; }
     self->waiter.shard = self->shard;
     self->waiter.holder = holder;
+    self->waiter.owner = self->owner;
     self->waiter.line = line;
     self->waiter.begin = self->begin;
     self->waiter.again_ns = again_ns;

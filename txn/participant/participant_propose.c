@@ -486,6 +486,20 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
     return false;
 }
 
+// The log does not say who prepared, so locks are charged to keyspaces and root is never refused.
+static bool refuses_locks(const struct participant_exec *self,
+                          const struct command_prepare_view *prepare,
+                          struct command_response *out) {
+    if (fair_pool_admits(self->participant->latches.pool, self->owner, prepare->part.size) ||
+        is_prepared(self, prepare)) {
+        return false;
+    }
+    participant__refuse(out, STATUS_OVERLOADED,
+                        "prepared transactions on the leader are using too much memory "
+                        "(limits.memory_mb); commit fewer large ones at once");
+    return true;
+}
+
 bool participant__exec_prepare(struct participant_exec *self, struct replica *replica,
                                struct command_response *out) {
     struct command_prepare_view prepare;
@@ -505,6 +519,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     }
     bool ended = false;
     if (participant__waits_for_split(self, prepare.txn, out, &ended)) { return ended; }
+    if (refuses_locks(self, &prepare, out)) { return true; }
     return admit_prepare(self, replica, &prepare, out);
 }
 

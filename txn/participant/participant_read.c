@@ -179,6 +179,13 @@ static void on_confirmed(struct replica_read *read, enum status status) {
 // Executed first, confirmed after (docs/internals/protocols/time.md, "The read").
 static bool read_confirm(struct participant_exec *self, struct replica *replica,
                          struct command_response *out) {
+    struct fair_pool *pool = &self->participant->unconfirmed;
+    if (!fair_pool_admits(pool, self->owner, self->rows.size)) {
+        participant__refuse(out, STATUS_OVERLOADED,
+                            "reads that wait for a quorum are using too much memory "
+                            "(limits.memory_mb); retry later");
+        return true;
+    }
     const enum status st = replica_read_confirm(replica, &self->read);
     if (st == STATUS_OK) {
         answer_read(self, out);
@@ -190,6 +197,8 @@ static bool read_confirm(struct participant_exec *self, struct replica *replica,
     }
     self->pending = true;
     self->participant->pending++;
+    self->rows_charged = self->rows.size;
+    fair_pool_charge(pool, self->owner, self->rows_charged);
     story_blame(self->story, COMMAND_WAIT_REPLICATION);
     return false;
 }

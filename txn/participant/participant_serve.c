@@ -34,6 +34,7 @@ static void refuse(struct participant *self, struct node_id to, uint64_t id, enu
 static void served_end(struct participant_served *served) {
     struct participant *self = served->exec.participant;
     participant_finish(&served->exec);
+    fair_pool_release(&self->serving, served->exec.owner, 1);
     served->next_free = self->served_free;
     self->served_free = served;
     ASSERT(self->stats.served > 0);
@@ -54,16 +55,25 @@ static void served_done(struct participant_exec *exec, const struct command_resp
 
 static void serve(struct participant *self, struct node_id from,
                   const struct command_request *request) {
-    struct participant_served *served = self->served_free;
-    if (served == NULL) {
+    const struct shard_descriptor *shard = shard_map_by_id(self->config.map, request->shard);
+    const uint64_t owner =
+        participant_owner(request->kind, shard != NULL ? bytes_slice(shard->start) : SLICE_EMPTY,
+                          request->privileged);
+    if (!fair_pool_take(&self->serving, owner, 1)) {
         self->stats.overloaded++;
         refuse(self, from, request->id, STATUS_OVERLOADED,
                "the node has too many requests in flight");
         return;
     }
+    if (self->served_free == NULL) {
+        ASSERT(self->served_count < fair_pool_slots(self->config.served_max));
+        self->served_free = &self->served[self->served_count++];
+    }
+    struct participant_served *served = self->served_free;
     self->served_free = served->next_free;
     self->stats.served++;
     served->exec.participant = self;
+    served->exec.owner = owner;
     served->exec.done = served_done;
     served->exec.story = tells_waits(self) ? &served->story : NULL;
     served->from = from;

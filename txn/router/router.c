@@ -10,6 +10,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "txn/router/router_internal.h"
 
 #include <string.h>
@@ -17,19 +18,29 @@
 enum { MESSAGE_SIZE_MAX = 32 << 20 };
 
 static void init_slots(struct router *self) {
-    const uint64_t now_random = env_random(self->config.env);
-    self->slots = mem_alloc_array(self->config.calls_max, sizeof(self->slots[0]));
-    for (uint32_t i = self->config.calls_max; i-- > 0;) {
-        struct router_slot *slot = &self->slots[i];
-        slot->router = self;
+    // Random per boot: an answer to a call of an earlier boot does not match by chance.
+    self->first_generation = env_random(self->config.env);
+    self->calls.capacity = self->config.calls_max;
+    self->slot_count_max =
+        (uint32_t)min_u64(fair_pool_slots(self->config.calls_max), ROUTER_CALLS_MAX - 1);
+    self->slots = mem_alloc_array(self->slot_count_max, sizeof(self->slots[0]));
+}
+
+static struct router_slot *take_slot(struct router *self, uint64_t owner) {
+    if (self->calls.used == self->slot_count_max || !fair_pool_take(&self->calls, owner, 1)) {
+        return NULL;
+    }
+    struct router_slot *slot = self->slots_free;
+    if (slot == NULL) {
+        slot = &self->slots[self->slot_count++];
         slot->exec.participant = self->config.participant;
         slot->exec.done = router__exec_done;
         slot->exec.lasting = true;
-        // Random per boot: an answer to a call of an earlier boot does not match by chance.
-        slot->generation = now_random;
-        slot->next = self->slots_free;
-        self->slots_free = slot;
+        slot->generation = self->first_generation;
     }
+    self->slots_free = slot->next;
+    slot->exec.owner = owner;
+    return slot;
 }
 
 static enum participant_belief follow(void *ctx, struct node_id from, struct hlc_ts hlc) {
@@ -61,6 +72,7 @@ void router__free_if_closed(struct router *self) {
     if (!self->closing || self->ended > 0) { return; }
     heap_deinit(&self->timers);
     buf_deinit(&self->message);
+    fair_pool_deinit(&self->calls);
     mem_free(self->slots);
     mem_free(self);
 }
@@ -69,7 +81,7 @@ void router_destroy(struct router *self) {
     if (self == NULL) { return; }
     ASSERT(!self->closing);
     self->closing = true;  // calls that a callback starts now end at once
-    for (uint32_t i = 0; i < self->config.calls_max; i++) {
+    for (uint32_t i = 0; i < self->slot_count; i++) {
         if (self->slots[i].call != NULL) { router__give_up(&self->slots[i], STATUS_CANCELLED); }
     }
     router__free_if_closed(self);
@@ -99,13 +111,12 @@ void router_start(struct router *self, struct router_call *call) {
         end_unstarted(call, STATUS_CANCELLED, "the node is stopping");
         return;
     }
-    struct router_slot *slot = self->slots_free;
+    struct router_slot *slot = take_slot(self, router_call_owner(call));
     if (slot == NULL) {
         self->stats.overloaded++;
         end_unstarted(call, STATUS_OVERLOADED, "too many calls in flight on this node");
         return;
     }
-    self->slots_free = slot->next;
     ASSERT(slot->state == ROUTER_SLOT_FREE && slot->call == NULL);
     const uint64_t generation = slot->generation;
     // Clears all but the execution, which is large.
@@ -220,11 +231,12 @@ static void check_slot(const struct router *self, const struct router_slot *slot
 void router_check(const struct router *self) {
     uint64_t in_flight = 0;
     uint32_t ended = 0;
-    for (uint32_t i = 0; i < self->config.calls_max; i++) {
+    for (uint32_t i = 0; i < self->slot_count; i++) {
         check_slot(self, &self->slots[i]);
         in_flight += self->slots[i].call != NULL ? 1 : 0;
         ended += self->slots[i].state == ROUTER_SLOT_ENDED ? 1 : 0;
     }
     ASSERT(in_flight == self->stats.in_flight);
     ASSERT(ended == self->ended);
+    ASSERT(in_flight + ended == self->calls.used);
 }

@@ -28,7 +28,7 @@ struct router_config {
     struct replica_table *table;
     struct participant *participant;  // executes what goes to this node
     struct shard_map *map;            // the node's copy; leader hints are noted in it
-    uint32_t calls_max;               // in flight as gateway; beyond: OVERLOADED at once
+    uint32_t calls_max;               // capacity of the fair pool of calls in flight
     // An attempt without an answer is repeated elsewhere after this (500 ms), and two round trips.
     uint64_t attempt_ns;
     // The peers that may hold a catalogue replica, for COMMAND_CATALOG when no leader is known;
@@ -96,6 +96,7 @@ struct router_call {
     bool maybe_applied;  // by an attempt from before it was taken back
     bool holds_claims;   // COMMIT: its transaction has locked keys with for_update
     bool is_only_copy;   // COMMIT: no other call can carry the same commit
+    bool privileged;     // it is root's, and may use the reserves of full pools
     // READ and PIN at a gateway: how long to wait for a shard before reporting its keys as missing
     // (gateway_partial.h); 0 = all shards are required.
     uint32_t partial_ms;
@@ -103,6 +104,10 @@ struct router_call {
     // Private to the gateway: the call's place in the commit queue, or NULL.
     struct gateway_ticket *ticket;
 };
+
+static inline uint64_t router_call_owner(const struct router_call *call) {
+    return participant_owner(call->kind, call->key, call->privileged);
+}
 
 struct router *router_create(const struct router_config *config);
 // Ends every call, as router_cancel does. Call it before participant_destroy.

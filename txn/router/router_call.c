@@ -17,6 +17,7 @@
 // route only updates the map.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 #include "txn/router/router_count.h"
 #include "txn/router/router_internal.h"
 
@@ -39,7 +40,7 @@ static uint64_t request_id(const struct router_slot *slot) {
 // The slot whose call the id names, whichever attempt; NULL when that call is over.
 static struct router_slot *slot_of_id(const struct router *self, uint64_t id) {
     const uint64_t place = low_bits(id, ID_PLACE_BITS);
-    if (place >= self->config.calls_max) { return NULL; }
+    if (place >= self->slot_count) { return NULL; }
     struct router_slot *slot = &self->slots[place];
     const uint64_t generation = id >> (ID_ATTEMPT_BITS + ID_PLACE_BITS);
     const bool same = low_bits(slot->generation, ID_GENERATION_BITS) == generation;
@@ -48,7 +49,7 @@ static struct router_slot *slot_of_id(const struct router *self, uint64_t id) {
 
 struct router_slot *router__slot_of_call(const struct router *self,
                                          const struct router_call *call) {
-    if (call->id == 0 || call->id > self->config.calls_max) { return NULL; }
+    if (call->id == 0 || call->id > self->slot_count) { return NULL; }
     struct router_slot *slot = &self->slots[call->id - 1];
     return slot->call == call ? slot : NULL;
 }
@@ -113,6 +114,14 @@ void router__trace_commit(const struct router_slot *slot, struct trace_event eve
     trace_note(trace, &reader.txn, event);
 }
 
+static void free_slot(struct router_slot *slot) {
+    struct router *self = slot->router;
+    fair_pool_release(&self->calls, slot->exec.owner, 1);
+    slot->state = ROUTER_SLOT_FREE;
+    slot->next = self->slots_free;
+    self->slots_free = slot;
+}
+
 // Parts the slot from its call. Returns the rows, in which a result may lie while the slot already
 // serves the next call.
 static struct buf release(struct router_slot *slot) {
@@ -129,9 +138,7 @@ static struct buf release(struct router_slot *slot) {
     if (slot->exec.pending) {
         self->ended++;
     } else {
-        slot->state = ROUTER_SLOT_FREE;
-        slot->next = self->slots_free;
-        self->slots_free = slot;
+        free_slot(slot);
     }
     return rows;
 }
@@ -407,6 +414,8 @@ static struct command_request make_request(struct router_slot *slot, uint64_t no
         .hlc = hlc_peek(self->config.hlc, router__wall(self)),
         .budget_us = budget_us > 0 ? budget_us : 1,
         .payload = slot->call->payload,
+        .privileged = slot->call->privileged && !MUTANT(PRIVILEGE_NOT_FORWARDED) &&
+                      env_has_version(self->config.env, CLUSTER_VERSION_PRIVILEGE),
     };
 }
 
@@ -484,9 +493,7 @@ static void free_ended(struct router_slot *slot) {
     struct router *self = slot->router;
     ASSERT(slot->state == ROUTER_SLOT_ENDED && !slot->exec.pending);
     participant_finish(&slot->exec);
-    slot->state = ROUTER_SLOT_FREE;
-    slot->next = self->slots_free;
-    self->slots_free = slot;
+    free_slot(slot);
     self->ended--;
     router__free_if_closed(self);
 }

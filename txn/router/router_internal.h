@@ -58,6 +58,10 @@ struct router {
     struct router_config config;
     struct router_slot *slots;
     struct router_slot *slots_free;
+    uint32_t slot_count;  // that were ever used; the rest is untouched memory
+    uint32_t slot_count_max;
+    uint64_t first_generation;
+    struct fair_pool calls;  // slots that are not free
     struct heap timers;
     struct router_slot *waiters[ROUTER_WAITER_BUCKETS];  // by shard
     struct router_silences silences;

@@ -8,6 +8,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
         "//dataplane/hlc",
         "//dataplane/obs",
         "//dataplane/shard",

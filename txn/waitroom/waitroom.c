@@ -15,6 +15,7 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -49,6 +50,7 @@ struct waitroom {
     struct waitroom_config config;
     struct waitroom_holder *buckets[BUCKETS];
     uint32_t holder_count;
+    struct fair_pool waiters;
     struct heap looks;    // of holders
     struct heap waiting;  // every waiter that is not ready
     struct waitroom_waiter *ready_first;
@@ -176,7 +178,7 @@ static void make_ready(struct waitroom *self, struct waitroom_waiter *waiter) {
 
 enum status waitroom_wait(struct waitroom *self, struct waitroom_waiter *waiter, uint64_t now_ns) {
     ASSERT(waiter->room == NULL && waiter->wake != NULL);
-    if (self->stats.waiting == self->config.waiters_max) {
+    if (!fair_pool_admits(&self->waiters, waiter->owner, 1)) {
         MARK("waitroom.overloaded");
         self->stats.overloaded++;
         return STATUS_OVERLOADED;
@@ -201,6 +203,7 @@ enum status waitroom_wait(struct waitroom *self, struct waitroom_waiter *waiter,
     waiter->next = NULL;
     waiter->previous = NULL;
     self->stats.waiting++;
+    fair_pool_charge(&self->waiters, waiter->owner, 1);
     self->stats.waits++;
     if (holder != NULL) { enter(holder, waiter); }
     heap_put(&self->waiting, &waiter->timer, min_u64(waiter->again_ns, waiter->deadline_ns));
@@ -224,6 +227,7 @@ static void take_out(struct waitroom_waiter *waiter) {
     waiter->room = NULL;
     ASSERT(self->stats.waiting > 0);
     self->stats.waiting--;
+    fair_pool_release(&self->waiters, waiter->owner, 1);
 }
 
 void waitroom_leave(struct waitroom_waiter *waiter) {
@@ -463,6 +467,7 @@ struct waitroom *waitroom_create(const struct waitroom_config *config) {
     ASSERT(config->locks != NULL);
     struct waitroom *self = mem_alloc(sizeof(*self));
     self->config = *config;
+    self->waiters.capacity = config->waiters_max;
     self->now_ns = config->now_ns;
     self->sweep_ns = UINT64_MAX;
     heap_init(&self->looks);
@@ -480,6 +485,7 @@ void waitroom_destroy(struct waitroom *self) {
     }
     heap_deinit(&self->looks);
     heap_deinit(&self->waiting);
+    fair_pool_deinit(&self->waiters);
     mem_free(self->shards);
     mem_free(self);
 }
@@ -557,5 +563,5 @@ void waitroom_check(const struct waitroom *self) {
     ASSERT(self->looks.count == self->holder_count);
     ASSERT(self->holder_count <= self->config.holders_max);
     ASSERT(self->stats.waiting == ready + self->waiting.count);
-    ASSERT(self->stats.waiting <= self->config.waiters_max);
+    ASSERT(self->stats.waiting <= fair_pool_slots(self->config.waiters_max));
 }

@@ -63,6 +63,7 @@ struct waitroom_waiter {
     uint64_t again_ns;           // look again then at the latest
     uint64_t deadline_ns;
     void (*wake)(struct waitroom_waiter *self, enum waitroom_wake why);
+    uint64_t owner;  // in the fair pool of waiters
     // private
     uint64_t since_ns;
     struct waitroom *room;  // NULL outside

@@ -12,6 +12,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
         "//dataplane/shard",
         "//txn/command",
         "//txn/router",

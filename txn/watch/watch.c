@@ -47,7 +47,8 @@ static void restart_feeds(struct watch *self, struct hlc_ts after) {
 // A leader whose clock is behind could still commit at or below the origin.
 static void open_when_closed(struct watch *self) {
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
-        if (hlc_equal(feed->after, self->origin) && !feed->scanning && !MUTANT(ORIGIN_NOT_CLOSED)) {
+        if (hlc_equal(feed->after, self->origin) && !feed->scanning && feed->floor.v == 0 &&
+            !MUTANT(ORIGIN_NOT_CLOSED)) {
             return;
         }
     }
@@ -131,11 +132,26 @@ struct hlc_ts watch_origin(const struct watch *self) {
     return self->phase == WATCH_OPEN ? self->origin : HLC_ZERO;
 }
 
+size_t watch_pending_size(const struct watch *self) {
+    if (self->urgent != NULL) { return 0; }
+    return self->size + ((const struct watch_feed *)heap_peek(&self->order))->dropped_size;
+}
+
 bool watch_next(struct watch *self, struct command_change *out) {
+    if (self->offer == WATCH_OFFERED) {
+        self->offer = WATCH_ACCEPTED;
+        timer_by(self->table->timers, &self->timer, TIMER_AT_ONCE);
+    }
     do {
         struct watch_feed *feed = (struct watch_feed *)heap_peek(&self->order);
+        // Among equals the urgent page goes first, since the others may be waiting for its memory.
+        if (self->urgent != NULL && self->urgent->has_head &&
+            self->urgent->order.key == feed->order.key) {
+            feed = self->urgent;
+        }
         if (self->phase != WATCH_OPEN || !feed->has_head) { return false; }
         *out = feed->head;
+        self->offer = WATCH_NOT_OFFERED;
         watch__feed_step(feed);
     } while (shard_key_is_progress(out->key) && !self->config.progress);
     return true;
@@ -190,4 +206,6 @@ void watches_deinit(struct watches *self) {
     while (self->feeds != NULL) {
         watch_close(self->feeds->watch);
     }
+    fair_pool_deinit(&self->prefetched);
+    fair_pool_deinit(&self->urgent);
 }

@@ -8,6 +8,7 @@
 // See:        txn/watch/README.md; docs/internals/protocols/watch.md
 #pragma once
 
+#include "dataplane/base/fair_pool.h"
 #include "txn/command/command_watch.h"
 #include "txn/router/router.h"
 
@@ -21,9 +22,12 @@ struct watches {
     struct hlc_clock *hlc;
     struct router *router;
     const struct shard_map *map;
+    // Bytes of pages; the caller sets the capacities. `urgent` takes only the page that a watch
+    // needs next, so it always drains.
+    struct fair_pool prefetched;
+    struct fair_pool urgent;
     // Private; zero at first.
     struct watch_feed *feeds;
-    size_t size;  // of all pages
 };
 // Closes all, before the router ends.
 void watches_deinit(struct watches *self);
@@ -41,12 +45,16 @@ struct watch_config {
     void *ctx;
     bool expirations;  // needs CLUSTER_VERSION_WATCH_EXPIRY
     bool progress;     // includes the changes of a home's progress key
+    uint64_t owner;    // in the pools
 };
 struct watch *watch_open(struct watches *table, const struct watch_config *config);
 void watch_close(struct watch *self);
 // Returns the timestamp behind which the changes begin. Of a watch from now it is zero until all
 // later commits lie above.
 struct hlc_ts watch_origin(const struct watch *self);
+// Returns how much space the consumer should have before it calls watch_next. That is 0 for an
+// urgent change, which it has already accepted.
+size_t watch_pending_size(const struct watch *self);
 // Takes the next change, if none can come before it. Views live until the timers fire.
 bool watch_next(struct watch *self, struct command_change *out);
 // Returns the timestamp up to which all changes have been taken; zero without an origin.

@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // A feed begins with this node's replica, and stays with a replica while that is of use. The others
 // stand by: they buffer the same changes, so that a failover needs no scan.
+//
+// A page that does not fit in memory is dropped, and fetched again once space is reserved for it.
+// The feed remembers the page's first timestamp, so earlier changes of other shards need not wait.
+#include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/watch/watch_internal.h"
 
@@ -9,8 +14,7 @@ enum {
     SWITCH_NS = 2000000000,
     PAUSE_NS = 100000000,  // after a refusal, and between renewals
     RENEWAL_NS = 2000000000,
-    WATCH_SIZE = 64 << 20,  // of the pages of a watch
-    NODE_SIZE = 256 << 20,  // of all watches; beyond it a page has one change
+    WATCH_SHARE_DIVISOR = 2,  // of the pool, for the pages of one watch
 };
 
 static struct command_place place_of(const struct watch_feed *feed) {
@@ -21,6 +25,79 @@ static bool lacks(const struct watch_feed *feed, struct hlc_ts ts) {
     return command_place_compare(place_of(feed), (struct command_place){.ts = ts}) < 0;
 }
 
+// --- Memory ---
+
+static void charge(struct watch_feed *feed, struct fair_pool *pool, size_t size) {
+    struct watch *watch = feed->watch;
+    if (feed->pool != NULL) { fair_pool_release(feed->pool, watch->config.owner, feed->charged); }
+    if (watch->urgent == feed) { watch->urgent = NULL; }
+    feed->pool = size > 0 ? pool : NULL;
+    feed->charged = size;
+    if (feed->pool != NULL) { fair_pool_charge(pool, watch->config.owner, size); }
+    if (feed->pool == &watch->table->urgent) { watch->urgent = feed; }
+}
+
+static bool reserve_in(struct watch_feed *feed, struct fair_pool *pool, size_t size) {
+    if (!fair_pool_admits(pool, feed->watch->config.owner, size)) { return false; }
+    charge(feed, pool, size);
+    return true;
+}
+
+// Returns whether the feed may ask for its next page.
+static bool reserve(struct watch_feed *feed) {
+    struct watch *watch = feed->watch;
+    if (feed->dropped_size == 0 || feed->pool != NULL ||
+        reserve_in(feed, &watch->table->prefetched, feed->dropped_size)) {
+        return true;
+    }
+    if (heap_peek(&watch->order) != &feed->order || watch->urgent != NULL ||
+        MUTANT(WATCH_WAITS_FOR_PREFETCH)) {
+        return false;
+    }
+    // A consumer that has stopped reading must not occupy the urgent pool.
+    if (watch->offer != WATCH_ACCEPTED) {
+        watch->offer = WATCH_OFFERED;
+        watch->config.wake(watch->config.ctx);
+        return false;
+    }
+    watch->offer = WATCH_NOT_OFFERED;
+    return reserve_in(feed, &watch->table->urgent, feed->dropped_size);
+}
+
+// An urgent page must hold only a change that can be delivered at once. After a split, the dropped
+// change may belong to another feed.
+static bool admit_page(struct watch_feed *feed, struct slice rows) {
+    if (rows.size == 0) { return true; }
+    struct codec_reader r;
+    struct command_change first = {0};
+    codec_reader_init(&r, rows);
+    (void)command_change_next(&r, &first);
+    if (feed->watch->urgent == feed && !hlc_equal(first.now.version, feed->floor)) {
+        charge(feed, NULL, 0);
+    }
+    if (feed->pool != NULL || reserve_in(feed, &feed->watch->table->prefetched, rows.size)) {
+        return true;
+    }
+    MARK("watch.page_dropped");
+    feed->floor = first.now.version;
+    feed->dropped_size = rows.size - codec_remaining(&r);
+    feed->first_number = feed->number + 1;
+    feed->ask_ns = 0;
+    watch__feed_step(feed);
+    return false;
+}
+
+// A page has at least one change, whatever this returns.
+static uint32_t page_size(const struct watch_feed *feed) {
+    const struct watch *watch = feed->watch;
+    const struct fair_pool *pool = &watch->table->prefetched;
+    const uint64_t share =
+        min_u64(pool->capacity / WATCH_SHARE_DIVISOR / watch->order.count, COMMAND_WATCH_PAGE_SIZE);
+    return feed->dropped_size == 0 && fair_pool_admits(pool, watch->config.owner, share)
+               ? (uint32_t)share
+               : 0;
+}
+
 // --- Pages ---
 
 void watch__feed_step(struct watch_feed *feed) {
@@ -28,12 +105,15 @@ void watch__feed_step(struct watch_feed *feed) {
     const bool whole = !lacks(feed, feed->after) || MUTANT(RESOLVED_SPLITS);
     feed->has_head = command_change_next(&feed->rows, &feed->head);
     heap_put(&watch->order, &feed->order,
-             feed->has_head ? feed->head.now.version.v : feed->after.v + whole);
+             feed->has_head ? feed->head.now.version.v
+                            : max_u64(feed->after.v + whole, feed->floor.v));
     if (!feed->has_head) { timer_by(watch->table->timers, &watch->timer, TIMER_AT_ONCE); }
 }
 
 static void set_page(struct watch_feed *feed, struct slice rows) {
-    feed->watch->table->size += rows.size - bytes_slice(feed->page).size;
+    charge(feed, feed->pool, rows.size);
+    feed->dropped_size = 0;
+    feed->watch->size += rows.size - bytes_slice(feed->page).size;
     bytes_unref(feed->page);
     feed->page = rows.size > 0 ? bytes_copy(rows) : NULL;
     codec_reader_init(&feed->rows, bytes_slice(feed->page));
@@ -110,8 +190,10 @@ enum status watches_on_page(struct watches *table, struct node_id from, struct s
     feed->scanning = page.state == COMMAND_CHANGES_WALKING;
     feed->next_expiry = page.next_expiry;
     note_gap(feed, &page);
-    set_page(feed, page.rows);
-    watch__feed_move(feed, page.next);
+    if (admit_page(feed, page.rows)) {
+        set_page(feed, page.rows);
+        watch__feed_move(feed, page.next);
+    }
     watch->latest = hlc_larger(watch->latest, page.latest);
     watch->need = hlc_larger(watch->need, page.latest);
     watch->config.wake(watch->config.ctx);
@@ -128,6 +210,8 @@ static void cut(struct watch_feed *feed, const struct shard_descriptor *shard) {
     struct watch_feed *rest = watch__feed_create(feed->watch, bytes_slice(shard->end),
                                                  bytes_slice(feed->end), place_of(feed));
     rest->gap = feed->gap;
+    rest->floor = feed->floor;
+    if (rest->floor.v != 0) { watch__feed_step(rest); }
     rest->next = feed->next;
     feed->next = rest;
     bytes_unref(feed->end);
@@ -150,23 +234,21 @@ static void choose(struct watch_feed *feed, const struct shard_descriptor *shard
 static void ask(struct watch_feed *feed, struct shard_id shard, struct node_id node,
                 enum command_watch_mode mode) {
     struct watch *watch = feed->watch;
-    const uint32_t share = watch->table->size < NODE_SIZE ? WATCH_SIZE / watch->order.count : 0;
     feed->need = lacks(feed, watch->need) ? watch->need : HLC_ZERO;
     struct codec_writer w = codec_rewrite(&watch->message);
-    command_watch_encode(
-        &w, &(struct command_watch){
-                .feed = feed->id,
-                .number = feed->number,
-                .shard = shard,
-                .start = bytes_slice(feed->start),
-                .end = bytes_slice(feed->end),
-                .after = place_of(feed),
-                .need = feed->need,
-                .page_size = share < COMMAND_WATCH_PAGE_SIZE ? share : COMMAND_WATCH_PAGE_SIZE,
-                .old_values = watch->config.old_values,
-                .expirations = watch->config.expirations,
-                .mode = mode,
-            });
+    command_watch_encode(&w, &(struct command_watch){
+                                 .feed = feed->id,
+                                 .number = feed->number,
+                                 .shard = shard,
+                                 .start = bytes_slice(feed->start),
+                                 .end = bytes_slice(feed->end),
+                                 .after = place_of(feed),
+                                 .need = feed->need,
+                                 .page_size = page_size(feed),
+                                 .old_values = watch->config.old_values,
+                                 .expirations = watch->config.expirations,
+                                 .mode = mode,
+                             });
     if (w.status == STATUS_OK) {
         env_send(watch->table->env, node, PEER_WATCH, buf_slice(&watch->message));
     }
@@ -219,8 +301,15 @@ void watch__feed_tend(struct watch_feed *feed, uint64_t now_ns) {
     renew(feed, now_ns);
     if (feed->has_head) { return; }
     if (feed->page != NULL) {
+        // Another feed may be waiting for this memory.
+        if (watch->urgent == feed) { timer_by(watch->table->timers, &watch->timer, TIMER_AT_ONCE); }
         set_page(feed, SLICE_EMPTY);
         feed->good_ns = now_ns;  // the time since was the client's
+    }
+    if (!reserve(feed)) {
+        feed->good_ns = now_ns;
+        timer_by(watch->table->timers, &watch->timer, now_ns + PAUSE_NS);
+        return;
     }
     if (now_ns >= feed->ask_ns || (feed->need.v == 0 && lacks(feed, watch->need))) {
         const struct shard_descriptor *shard =

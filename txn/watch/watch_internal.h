@@ -22,6 +22,11 @@ struct watch_feed {
     struct codec_reader rows;
     struct command_change head;
     bool has_head;
+    // Memory.
+    struct fair_pool *pool;  // that is charged for the page, or for the next one; NULL = none
+    size_t charged;
+    size_t dropped_size;  // of the first change of a page that did not fit; 0 = none
+    struct hlc_ts floor;  // the timestamp of the latest such change
     // Asking.
     struct node_id node;
     uint64_t number;            // of the latest request
@@ -46,6 +51,10 @@ struct watch {
     struct watch_config config;
     struct watch_feed *feeds;
     struct heap order;
+    struct watch_feed *urgent;  // the feed that is charged to that pool, or NULL
+    size_t size;                // of its pages
+    // Whether the consumer has asked for a change since it was offered an urgent one.
+    enum { WATCH_NOT_OFFERED, WATCH_OFFERED, WATCH_ACCEPTED } offer;
     // WATCH_NOTING: the replicas begin their notes; WATCH_CLOSING: they close the origin.
     enum { WATCH_NOTING, WATCH_CLOSING, WATCH_OPEN } phase;
     struct hlc_ts origin;

@@ -26,6 +26,7 @@ static const char LOG_NUMBERS[] =
 static const struct rule LOG_TEXTS[] = {
     {"raft.election.* raft.leader.*", "reason"},
     {"members.changed", "reason voters learners leaving"},
+    {"rpc.pool_full", "pool"},
     {"rpc.slow", "method keyspace status waited holder txn"},
     {"peer.silent", "state reason"},
     {"node.clock.* replicas.degraded", "state"},

@@ -117,13 +117,13 @@ static void test_config_memory_defaults_follow_the_limit(void **state) {
     struct node_config config = defaults;
     assert_int_equal(node_config_fit_memory(&config, UINT64_MAX).limit_mb, 0);
     node_config_each_pending(&defaults, &config, reported);
-    assert_int_equal(node_config_fit_memory(&config, UINT64_C(64) << 30).requests_size, 256 << 20);
+    assert_int_equal(node_config_fit_memory(&config, UINT64_C(64) << 30).open_calls_max, 16384);
     node_config_each_pending(&defaults, &config, reported);
     assert_int_equal(node_config_fit_memory(&config, 512 << 20).log_write_buffer_size, 16 << 20);
     assert_int_equal(config.cache_mb, 64);
     assert_int_equal(config.write_buffer_mb, 16);
     assert_int_equal(config.max_inflight_bytes, 32 << 20);
-    assert_int_equal(node_config_fit_memory(&config, 0).requests_size, 64 << 20);
+    assert_int_equal(node_config_fit_memory(&config, 0).open_calls_max, 1280);
     assert_int_equal(node_config_check(&config, NULL), STATUS_OK);
 }
 

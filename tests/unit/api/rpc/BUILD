@@ -51,3 +51,14 @@ lightcone_cc_test(
         "//dataplane/base",
     ],
 )
+
+lightcone_cc_test(
+    name = "uploads_test",
+    srcs = ["uploads_test.c"],
+    tags = ["net"],
+    deps = [
+        ":test_client",
+        "//api/rpc",
+        "//dataplane/base",
+    ],
+)

@@ -27,6 +27,13 @@ static const void *rule(const char *path) {
     return strstr(path, "Forgotten") == NULL ? path : NULL;
 }
 
+static struct rpc_caller identify(void *ctx, struct rpc_call *call, const void *path) {
+    (void)ctx;
+    (void)call;
+    (void)path;
+    return (struct rpc_caller){0};
+}
+
 static bool admit(void *ctx, struct rpc_call *call, const void *path, struct slice request) {
     bool *is_used = rpc_call_pass(call);
     const bool passes = !is_shut && !*is_used;
@@ -74,7 +81,8 @@ static void leave(void *ctx, struct rpc_call *call) {
 }
 
 static struct rpc_server *serve(const char *echo_path) {
-    static const struct rpc_gate gate = {sizeof(bool), rule, admit, keeps, ended, released, NULL};
+    static const struct rpc_gate gate = {sizeof(bool), rule,  identify, admit,
+                                         keeps,        ended, released, NULL};
     static const struct rpc_handler echoes = {.start = echo};
     static const struct rpc_handler idles = {.start = greet, .drain = leave};
     const struct rpc_config config = {.address = "127.0.0.1:0", .accept_count = 1, .gate = &gate};

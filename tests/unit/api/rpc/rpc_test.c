@@ -439,6 +439,12 @@ static void test_rpc_overload_is_refused_at_once(void **state) {
     assert_int_equal(retry_after_ms, 33);
     assert_int_equal(mark_count("rpc.call.refused"), 1);
     test_reply_free(&reply);
+    // Health checks and other connections still get in.
+    expect(test_client_call(world->client, "/grpc.health.v1.Health/Check", SLICE_EMPTY, 0), 0,
+           SLICE_LITERAL("\x08\x02"));
+    struct test_client *other = test_client_create(world->address);
+    expect(test_client_call(other, "/test.T/Echo", SLICE_EMPTY, 0), 0, SLICE_EMPTY);
+    test_client_destroy(other);
     hold_release(world);
     for (uint32_t i = 0; i < 16; i++) {
         struct bytes *message = test_stream_receive(streams[i]);

@@ -15,6 +15,7 @@ lightcone_cc_library(
     deps = [
         ":death",
         "//dataplane/base",
+        "//dataplane/base:fair_pool",
         "//deploy/bazel/sys:pthread",
     ],
 ) for name in [
@@ -24,6 +25,7 @@ lightcone_cc_library(
     "checksum_test",
     "civil_test",
     "err_test",
+    "fair_pool_test",
     "heap_test",
     "mark_test",
     "mem_test",

@@ -24,6 +24,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
     "participant_locks_test",
     "participant_merge_test",
     "participant_room_test",
+    "participant_pools_test",
     "participant_versions_test",
     "participant_window_test",
 ]]

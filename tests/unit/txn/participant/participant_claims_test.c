@@ -20,7 +20,7 @@ static struct participant_claims holds;
 static int setup(void **state) {
     (void)state;
     mark_reset_all();
-    memset(&holds, 0, sizeof(holds));
+    participant_claims_init(&holds);
     return 0;
 }
 

@@ -245,8 +245,14 @@ static void create_router(struct world_node *node) {
                                node->id,   topic_settings, node->world,  NULL};
     node->changes = changes_create(&(struct changes_config){
         &node->env, &node->timers, node->table, node->apply, node->engine, {8000, 4, 1000}});
-    node->watches = (struct watches){node->id,   &node->env,   &node->timers,
-                                     &node->hlc, node->router, .map = node->map};
+    node->watches = (struct watches){node->id,
+                                     &node->env,
+                                     &node->timers,
+                                     &node->hlc,
+                                     node->router,
+                                     node->map,
+                                     .prefetched.capacity = 64 << 20,
+                                     .urgent.capacity = 1 << 20};
 }
 
 static void destroy_router(struct world_node *node) {
@@ -453,6 +459,7 @@ static struct codec_writer prepare(struct world_node *node, struct world_call *c
 
 static void start(struct world_node *node, struct world_call *call) {
     call->call.payload = buf_slice(&call->payload);
+    call->call.privileged = node->world->privileged;
     call->call.story = node->world->next_story;
     node->world->next_story = NULL;
     router_start(node->router, &call->call);

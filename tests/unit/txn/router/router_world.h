@@ -77,6 +77,7 @@ struct world {
     struct bytes *kept_request;  // copy of the last PEER_REQUEST
     uint32_t calls_max;
     uint32_t served_max;
+    bool privileged;             // the calls that start are root's
     struct story *next_story;    // of the next call that starts; may be NULL
     struct command_topic topic;  // the settings of every topic
 };

@@ -575,8 +575,31 @@ static void test_a_lagging_replica_does_not_end_a_restore(void **state) {
     assert_int_equal(watch_snapshot(watch).v, 40);
 }
 
+static void test_a_watch_delivers_in_order_with_memory_for_one_change(void **state) {
+    (void)state;
+    const struct slice keys[] = {KEY("c"), KEY("x"), KEY("d")};
+    struct watches *table = &world_node(world, 4)->watches;
+    table->prefetched.capacity = table->urgent.capacity = 1;
+    open_at(4, 0);
+    for (uint32_t round = 0; round < 2; round++) {
+        for (uint32_t i = 0; i < 12; i++) {
+            (void)put(keys[i % 3], &LETTERS[i]);
+        }
+        world_run(world, 4000);
+        assert_false(watch_is_stalled(watch));
+        assert_in_range(table->prefetched.used, 1, 64);
+        assert_int_equal(table->urgent.used, 0);
+        assert_string_equal(within(2000), "abcdefghijkl");
+        assert_int_equal(table->prefetched.used + table->urgent.used, round);
+        fair_pool_charge(&table->prefetched, 1, 1);  // another client's watch takes it all
+    }
+    assert_true(mark_count("watch.page_dropped") > 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_watch_delivers_in_order_with_memory_for_one_change,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_a_change_passes_an_idle_shard_and_an_idle_watch_costs_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_is_prepared_holds_later_changes_back, setup,

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each of jemalloc's arenas keeps freed memory for ten seconds, and only its own threads can reuse
+// it. Bursts on different threads would therefore add up. So all threads take large blocks from
+// one arena, the one for "oversize" allocations.
+#include "api/daemon/allocator.h"
+
+#include "dataplane/base/mem.h"
+
+#include <dlfcn.h>
+#include <stdio.h>
+#include <sys/types.h>
+
+enum { DECAY_MS = 10000, PURGED_SIZE_MIN = 8 << 20 };
+
+const char *malloc_conf __attribute__((used, visibility("default"))) = "oversize_threshold:65536";
+
+// By default, that arena returns every block to the kernel at once, which costs page faults. A
+// failure here only leaves it that way.
+void allocator_init(void) {
+    int (*control)(const char *name, void *out, size_t *out_size, void *in, size_t in_size);
+    *(void **)&control = dlsym(RTLD_DEFAULT, "mallctl");
+    if (control == NULL) { return; }
+    void *block = mem_alloc(PURGED_SIZE_MIN);
+    unsigned arena = 0;
+    if (control("arenas.lookup", &arena, &(size_t){sizeof(arena)}, &block, sizeof(block)) == 0) {
+        char name[64];
+        (void)snprintf(name, sizeof(name), "arena.%u.dirty_decay_ms", arena);
+        (void)control(name, NULL, NULL, &(ssize_t){DECAY_MS}, sizeof(ssize_t));
+        (void)snprintf(name, sizeof(name), "arena.%u.oversize_threshold", arena);
+        (void)control(name, NULL, NULL, &(size_t){PURGED_SIZE_MIN}, sizeof(size_t));
+    }
+    mem_free(block);
+}

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A careless client floods a node that has 512 MiB. The node stays within that, and serves everyone else."""
+import pathlib
+import queue
+import re
+import unittest
+
+import grpc
+
+from cluster import Cluster, detail, get, put, serves, wait
+from log_lines import line
+from scrape import series
+from stubs import pb, rpc
+
+LIMIT_MB = 512
+VALUE = b"v" * ((1 << 20) - 100)
+KEYS = [b"k%02d" % i for i in range(16)]
+TIMEOUT = 90
+
+
+def puts(count):
+    return [pb.Mutation(put=pb.Put(key=key, value=VALUE)) for key in KEYS[:count]]
+
+
+class RequestMemoryTest(unittest.TestCase):
+    def setUp(self):
+        cluster = self.enterContext(Cluster(1, f"  memory_mb: {LIMIT_MB}", http=True))
+        cluster.found().create("busy", shards=2, replicas=1, splits=[KEYS[8]])
+        cluster.create("quiet", shards=1, replicas=1)
+        self.node = cluster.nodes[0]
+        self.commit_the_largest_transaction()
+        # Without probing, the windows stay small, so unread responses remain on the server.
+        options = [("grpc.http2.bdp_probe", 0), ("grpc.max_receive_message_length", -1)]
+        self.channel = self.enterContext(grpc.insecure_channel(self.node.rpc, options))
+        self.data = rpc.DataStub(self.channel)
+        self.calls = []
+
+    def commit_the_largest_transaction(self):
+        def commits():
+            return self.succeeds(self.node.data_service.Commit.future(pb.CommitRequest(keyspace="busy", mutations=puts(16)), timeout=TIMEOUT))
+        wait(commits, TIMEOUT, "a commit of 16 MiB")
+
+    def succeeds(self, future):
+        error = future.exception()
+        if error is not None:
+            self.assertEqual(getattr(detail(error), "status", error), "OVERLOADED")
+        return error is None
+
+    def stream(self, method, *requests):
+        pending = queue.Queue()
+        for request in requests:
+            pending.put(request)
+        self.addCleanup(pending.put, None)
+        self.calls.append(method(iter(pending.get, None), timeout=TIMEOUT))
+        return self.calls[-1]
+
+    def answered_reads(self):
+        return sum(count for name, count in series(self.node).items() if name.startswith('rpc_requests_total{method="Data.Read"'))
+
+    def check(self):
+        self.assertTrue(serves(self.node))
+        self.node.admin.NodeShow(pb.NodeShowRequest(), timeout=TIMEOUT)
+        put(self.node, "quiet", b"a", b"1", TIMEOUT)
+        self.assertEqual(get(self.node, "quiet", b"a", TIMEOUT), b"1")
+        process = pathlib.Path(f"/proc/{self.node.process.pid}")
+        peak_mb = int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1]) >> 10
+        print(f"{self.id()}: peak {peak_mb} MiB")
+        if "libjemalloc" in (process / "maps").read_text():  # sanitizers replace it, and multiply the memory
+            self.assertLess(peak_mb, LIMIT_MB)
+        self.channel.close()
+        names = [f'memory_used_bytes{{owner="{owner}"}}' for owner in ("requests", "replies", "transactions", "locks", "watches")]
+        wait(lambda: not any(map(series(self.node).get, names)), TIMEOUT, "empty pools")
+        self.commit_the_largest_transaction()
+
+    def large_puts(self):
+        for count, size_mb in (400, 1), (80, 8):
+            request = pb.CommitRequest(keyspace="busy", mutations=puts(size_mb)).SerializeToString()
+            commit = self.channel.unary_unary("/lightcone.v1.Data/Commit")
+            self.node.pause()  # so that they all arrive together
+            futures = [commit.future(request, timeout=TIMEOUT) for _ in range(count)]
+            self.node.resume()
+            self.assertGreater(sum(map(self.succeeds, futures)), 0)
+
+    def unread_gets(self):
+        read = self.channel.unary_stream("/lightcone.v1.Data/Read", pb.ReadRequest.SerializeToString)
+        self.calls += [read(pb.ReadRequest(keyspace="busy", keys=KEYS[4:12]), timeout=TIMEOUT) for _ in range(100)]
+        items = [pb.BatchItem(tag=tag, read=pb.ReadRequest(keyspace="busy", keys=[key])) for tag, key in enumerate(KEYS)]
+        for _ in range(40):
+            self.stream(self.data.Batch, pb.BatchRequest(items=items))
+        wait(lambda: self.answered_reads() == 100 + 40 * len(items), TIMEOUT, "answers to all reads")
+
+    def unread_scans(self):
+        scans = [self.data.Scan(pb.ScanRequest(keyspace="busy"), timeout=TIMEOUT) for _ in range(250)]
+        self.calls += scans
+        wait(lambda: sum(scan.done() for scan in scans) > 200, TIMEOUT, "refused scans")
+
+    def open_transactions(self, count, size_mb):
+        requests = pb.TransactRequest(begin=pb.TransactBegin(keyspace="busy")), pb.TransactRequest(write=pb.TransactWrite(mutations=puts(size_mb)))
+        for call in [self.stream(self.data.Transact, *requests) for _ in range(count)]:
+            try:
+                next(call)
+                self.assertIn(next(call).error.status, ("", "OVERLOADED"))
+            except grpc.RpcError:
+                self.assertFalse(self.succeeds(call))
+
+    def watches(self, count):
+        watches = [self.data.Watch(pb.WatchRequest(keyspace="busy"), timeout=TIMEOUT) for _ in range(count)]
+        for watch in watches:
+            next(response for response in watch if response.resolved)
+        self.calls += watches
+
+    def test_large_puts(self):
+        self.large_puts()
+        self.check()
+
+    def test_unread_gets(self):
+        self.unread_gets()
+        line(self.node, "rpc.pool_full", pool="reply_bytes")
+        self.check()
+
+    def test_unread_scans(self):
+        self.unread_scans()
+        self.check()
+
+    def test_open_transactions(self):
+        self.open_transactions(400, 1)
+        self.open_transactions(80, 8)
+        self.check()
+
+    def test_unread_watches(self):
+        self.watches(400)
+        other = self.node.data_service.Watch(pb.WatchRequest(keyspace="quiet"), timeout=TIMEOUT)
+        next(response for response in other if response.resolved)
+        self.commit_the_largest_transaction()
+        wait(lambda: series(self.node)['rpc_pool_used_percent{pool="reply_bytes"}'] > 80, TIMEOUT, "unread changes")
+        put(self.node, "quiet", b"a", b"0", TIMEOUT)
+        next(response for response in other if response.changes)
+        other.cancel()
+        self.check()
+
+    def test_a_mix(self):
+        self.watches(100)
+        self.open_transactions(100, 1)
+        self.unread_gets()
+        self.unread_scans()
+        self.large_puts()
+        self.check()
+
+
+if __name__ == "__main__":
+    unittest.main()
