@@ -6,11 +6,13 @@
 enum { DEFAULT_THREADS = 4, DEFAULT_WAITING_MAX = 4096 };
 // A lookup costs about as much as the rest of a get, so one loop cannot keep more threads busy.
 enum { CACHE_THREADS = 2 };
+// Each shard has one walk at a time, so this many can take long before another one has to wait.
+enum { URGENT_THREADS = 4 };
 
 // A long walk passes the cache by, so its blocks say nothing about the size that the cache needs.
 static void run(void *ctx, struct job *job) {
     struct node *self = ctx;
-    rocksdb_engine_count_blocks(job->rank != JOB_LONG);
+    rocksdb_engine_count_blocks(job->rank != JOB_LONG && job->rank != JOB_URGENT);
     const struct rocksdb_engine_blocks before = rocksdb_engine_blocks();
     job->run(job);
     const struct rocksdb_engine_blocks after = rocksdb_engine_blocks();
@@ -25,7 +27,8 @@ enum status node__reads_open(struct node *self, struct err *err) {
         .loop = self->loop,
         .threads = {[JOB_SHORT] = threads,
                     [JOB_LONG] = (threads + 1) / 2,
-                    [JOB_CACHED] = options->read_offload_min != 0 ? CACHE_THREADS : 0},
+                    [JOB_CACHED] = options->read_offload_min != 0 ? CACHE_THREADS : 0,
+                    [JOB_URGENT] = URGENT_THREADS},
         .waiting_max =
             options->read_waiting_max != 0 ? options->read_waiting_max : DEFAULT_WAITING_MAX,
         .run = run,
@@ -39,8 +42,10 @@ const struct jobs *node_jobs(struct node *self) {
 }
 
 void node__reads_measure(struct node *self) {
-    static const char *const names[] = {
-        [JOB_SHORT] = "short", [JOB_LONG] = "long", [JOB_CACHED] = "cached"};
+    static const char *const names[] = {[JOB_SHORT] = "short",
+                                        [JOB_LONG] = "long",
+                                        [JOB_CACHED] = "cached",
+                                        [JOB_URGENT] = "urgent"};
     for (int rank = 0; rank < JOB_RANK_COUNT; rank++) {
         const struct pool_stats stats = pool_stats(self->reads.pool, (enum job_rank)rank);
         metrics_set(METRIC_read_jobs_total, names[rank], (int64_t)stats.jobs);

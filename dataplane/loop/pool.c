@@ -130,10 +130,12 @@ static void *thread_main(void *arg) {
     struct pool_thread *self = arg;
     const struct pool_config *config = &self->pool->config;
     struct pool_queue *queue = &self->pool->queues[self->rank];
-    static const char *const names[] = {
-        [JOB_SHORT] = "reader", [JOB_LONG] = "walker", [JOB_CACHED] = "cache-reader"};
+    static const char *const names[] = {[JOB_SHORT] = "reader",
+                                        [JOB_LONG] = "walker",
+                                        [JOB_CACHED] = "cache-reader",
+                                        [JOB_URGENT] = "shard-walker"};
     (void)pthread_setname_np(pthread_self(), names[self->rank]);
-    if (self->rank == JOB_CACHED) {
+    if (self->rank == JOB_CACHED || self->rank == JOB_URGENT) {
         thread_never_preempts();
     } else {
         thread_stands_back(self->rank == JOB_LONG ? THREAD_A_TENTH : THREAD_A_QUARTER);

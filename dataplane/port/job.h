@@ -19,6 +19,7 @@ enum job_rank {
     JOB_SHORT,   // a few blocks: it never waits for a long one
     JOB_LONG,    // a walk: it leaves the processor to all other work
     JOB_CACHED,  // never waits for the disk, and runs at the priority of the loop
+    JOB_URGENT,  // a walk that a shard waits for: it runs at the priority of the loop
     JOB_RANK_COUNT
 };
 

@@ -25,6 +25,23 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
+    name = "skip_cache",
+    srcs = [
+        "skip_cache.c",
+        "skip_cache_cursor.c",
+        "skip_cache_internal.h",
+    ],
+    hdrs = ["skip_cache.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":engine",
+        "//dataplane/base",
+        "//dataplane/codec",
+        "//dataplane/port",
+    ],
+)
+
+lightcone_cc_library(
     name = "write_buffer",
     srcs = [
         "id_bounds.c",

@@ -2,12 +2,23 @@
 // What can be said of every engine in terms of its interface.
 #include "storage/engine/engine.h"
 
+#include "dataplane/base/minmax.h"
+
 // Only a range deletion has its files compacted soon, so few large rows go by range too.
 enum { CLEAR_KEYS_MAX = 1000, CLEAR_SIZE_MAX = 4 << 20 };
 
+struct engine_cursor *engine_cursor_create_limited(struct engine *engine, enum engine_family family,
+                                                   struct slice end, uint64_t *steps) {
+    struct engine_cursor *cursor = engine_cursor_create(engine, family);
+    engine_cursor_limit(cursor, (uint32_t)min_u64(max_u64(*steps, 1), ENGINE_SKIPS_MAX), steps);
+    if (cursor->ops->bound != NULL) { cursor->ops->bound(cursor, end); }
+    return cursor;
+}
+
 void engine_clear(struct engine *engine, struct engine_batch *batch, enum engine_family family,
                   struct slice start, struct slice end) {
-    struct engine_cursor *cursor = engine_cursor_create_below(engine, family, end);
+    uint64_t steps = ENGINE_SKIPS_MAX;
+    struct engine_cursor *cursor = engine_cursor_create_limited(engine, family, end, &steps);
     engine_cursor_seek(cursor, start);
     uint32_t keys = 0;
     size_t size = 0;

@@ -41,6 +41,9 @@ enum engine_reach {
     ENGINE_REACH_BULK,   // it reads the block, and leaves the cache as it is
 };
 
+// The most tombstones that one move of a cursor on the shard loop may skip.
+enum { ENGINE_SKIPS_MAX = 1024 };
+
 struct engine;
 struct engine_batch;
 struct engine_cursor;
@@ -109,17 +112,23 @@ struct engine_batch_ops {
 
 struct engine_cursor_ops {
     void (*refresh)(struct engine_cursor *self);
-    void (*bound)(struct engine_cursor *self, struct slice end);         // may be NULL
-    void (*reach)(struct engine_cursor *self, enum engine_reach reach);  // may be NULL
+    void (*bound)(struct engine_cursor *self, struct slice end);                     // may be NULL
+    void (*reach)(struct engine_cursor *self, enum engine_reach reach);              // may be NULL
+    void (*limit)(struct engine_cursor *self, uint32_t skips_max, uint64_t *steps);  // may be NULL
     void (*seek)(struct engine_cursor *self, struct slice key);
     void (*seek_for_prev)(struct engine_cursor *self, struct slice key);
     void (*next)(struct engine_cursor *self);
     void (*prev)(struct engine_cursor *self);
     bool (*valid)(const struct engine_cursor *self);
+    bool (*is_buffered)(const struct engine_cursor *self);  // may be NULL
     struct slice (*key)(const struct engine_cursor *self);
     struct slice (*value)(const struct engine_cursor *self);
     enum status (*status)(const struct engine_cursor *self);
     void (*destroy)(struct engine_cursor *self);
+};
+
+struct engine_put_observer {
+    void (*put)(struct engine_put_observer *self, enum engine_family family, struct slice key);
 };
 
 struct engine {
@@ -127,6 +136,7 @@ struct engine {
 };
 struct engine_batch {
     const struct engine_batch_ops *ops;
+    struct engine_put_observer *observer;  // may be NULL
 };
 struct engine_cursor {
     const struct engine_cursor_ops *ops;
@@ -201,11 +211,13 @@ static inline struct engine_batch *engine_batch_create(struct engine *e) {
 }
 static inline void engine_put(struct engine_batch *b, enum engine_family f, struct slice k,
                               struct slice v) {
+    if (b->observer != NULL) { b->observer->put(b->observer, f, k); }
     b->ops->put(b, f, k, v, SLICE_EMPTY);
 }
 // The value is head followed by tail: spares the caller a copy to put a header before it.
 static inline void engine_put_parts(struct engine_batch *b, enum engine_family f, struct slice k,
                                     struct slice head, struct slice tail) {
+    if (b->observer != NULL) { b->observer->put(b->observer, f, k); }
     b->ops->put(b, f, k, head, tail);
 }
 static inline void engine_remove(struct engine_batch *b, enum engine_family f, struct slice k) {
@@ -260,6 +272,16 @@ static inline struct engine_cursor *engine_point_cursor_create(struct engine *e,
 static inline void engine_cursor_reach(struct engine_cursor *c, enum engine_reach reach) {
     if (c->ops->reach != NULL) { c->ops->reach(c, reach); }
 }
+// Limits the tombstones that a cursor skips, from its next refresh, bound or reach on. They are
+// subtracted from *steps, which must outlive the cursor. A move ends with STATUS_NOT_CACHED if it
+// would skip more than skips_max, or if no steps are left.
+static inline void engine_cursor_limit(struct engine_cursor *c, uint32_t skips_max,
+                                       uint64_t *steps) {
+    if (c->ops->limit != NULL) { c->ops->limit(c, skips_max, steps); }
+}
+// Returns a cursor as engine_cursor_create_below does, limited to *steps tombstones.
+struct engine_cursor *engine_cursor_create_limited(struct engine *engine, enum engine_family family,
+                                                   struct slice end, uint64_t *steps);
 // Shows the present state from now on; the cursor is invalid until the next seek. Costs one atomic
 // load when nothing was written since.
 static inline void engine_cursor_refresh(struct engine_cursor *c) {
@@ -282,6 +304,10 @@ static inline void engine_cursor_prev(struct engine_cursor *c) {
 }
 static inline bool engine_cursor_valid(const struct engine_cursor *c) {
     return c->ops->valid(c);
+}
+// Returns whether only a write buffer has the key of a valid cursor.
+static inline bool engine_cursor_is_buffered(const struct engine_cursor *c) {
+    return c->ops->is_buffered != NULL && c->ops->is_buffered(c);
 }
 // Of a valid cursor; views valid until it moves.
 static inline struct slice engine_cursor_key(const struct engine_cursor *c) {

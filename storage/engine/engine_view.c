@@ -5,6 +5,9 @@
 
 #include "dataplane/base/mem.h"
 
+// The skips of a point cursor may go uncounted, so it gets fewer.
+enum { POINT_SKIPS_MAX = 64 };
+
 struct view_cursor {
     struct engine_cursor base;
     struct engine_view *view;
@@ -30,7 +33,7 @@ static bool may_move(struct view_cursor *self) {
 
 static void count_move(const struct view_cursor *self) {
     struct engine_view *view = self->view;
-    view->steps--;
+    view->steps -= view->steps > 0;
     if (view->bytes == UINT64_MAX || !engine_cursor_valid(self->inner)) { return; }
     const uint64_t size =
         engine_cursor_key(self->inner).size + engine_cursor_value(self->inner).size;
@@ -40,6 +43,11 @@ static void count_move(const struct view_cursor *self) {
 static void ops_refresh(struct engine_cursor *base) {
     self_of(base)->refused = false;
     engine_cursor_refresh(self_of(base)->inner);
+}
+
+static void ops_bound(struct engine_cursor *base, struct slice end) {
+    struct engine_cursor *inner = self_of(base)->inner;
+    if (inner->ops->bound != NULL) { inner->ops->bound(inner, end); }
 }
 
 static void ops_seek(struct engine_cursor *base, struct slice key) {
@@ -93,9 +101,11 @@ static void ops_destroy(struct engine_cursor *base) {
     mem_free(base);
 }
 
-static struct engine_cursor *wrap(struct engine_view *view, struct engine_cursor *inner) {
+static struct engine_cursor *wrap(struct engine_view *view, struct engine_cursor *inner,
+                                  uint32_t skips_max) {
     static const struct engine_cursor_ops ops = {
         .refresh = ops_refresh,
+        .bound = ops_bound,
         .seek = ops_seek,
         .seek_for_prev = ops_seek_for_prev,
         .next = ops_next,
@@ -106,7 +116,10 @@ static struct engine_cursor *wrap(struct engine_view *view, struct engine_cursor
         .status = ops_status,
         .destroy = ops_destroy,
     };
-    if (view->reach != ENGINE_REACH_DISK) { engine_cursor_reach(inner, view->reach); }
+    if (view->counts_skips) { engine_cursor_limit(inner, skips_max, &view->steps); }
+    if (view->counts_skips || view->reach != ENGINE_REACH_DISK) {
+        engine_cursor_reach(inner, view->reach);
+    }
     struct view_cursor *self = mem_alloc(sizeof(*self));
     *self = (struct view_cursor){.base.ops = &ops, .view = view, .inner = inner};
     return &self->base;
@@ -114,18 +127,22 @@ static struct engine_cursor *wrap(struct engine_view *view, struct engine_cursor
 
 static struct engine_cursor *ops_cursor_create(struct engine *base, enum engine_family family) {
     struct engine_view *self = (struct engine_view *)(void *)base;
-    return wrap(self, engine_cursor_create(self->store, family));
+    return wrap(self, engine_cursor_create(self->store, family), ENGINE_SKIPS_MAX);
 }
 
 static struct engine_cursor *ops_point_cursor_create(struct engine *base,
                                                      enum engine_family family) {
     struct engine_view *self = (struct engine_view *)(void *)base;
-    return wrap(self, engine_point_cursor_create(self->store, family));
+    return wrap(self, engine_point_cursor_create(self->store, family), POINT_SKIPS_MAX);
 }
 
 void engine_view_init(struct engine_view *self, struct engine *store, enum engine_reach reach) {
     static const struct engine_ops ops = {.cursor_create = ops_cursor_create,
                                           .point_cursor_create = ops_point_cursor_create};
-    *self = (struct engine_view){
-        .base.ops = &ops, .store = store, .reach = reach, .steps = UINT64_MAX, .bytes = UINT64_MAX};
+    *self = (struct engine_view){.base.ops = &ops,
+                                 .store = store,
+                                 .reach = reach,
+                                 .steps = UINT64_MAX,
+                                 .bytes = UINT64_MAX,
+                                 .counts_skips = reach == ENGINE_REACH_CACHE};
 }

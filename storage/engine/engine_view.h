@@ -20,9 +20,10 @@ struct engine_view {
     // and the bytes of the record that it comes to. The move that takes the last ones succeeds.
     uint64_t steps;
     uint64_t bytes;
+    bool counts_skips;        // its new cursors also take a step for each tombstone
     bool spent;               // a move was refused; the caller clears it
     const atomic_bool *stop;  // may be NULL
 };
 
-// Begins with an allowance that never ends.
+// Begins with an allowance that never ends. A view of the cache counts skips.
 void engine_view_init(struct engine_view *self, struct engine *store, enum engine_reach reach);

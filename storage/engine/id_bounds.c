@@ -94,6 +94,9 @@ static enum status seek_last(struct engine *store, const uint8_t *key,
     memset(out, UINT8_MAX, ID_BOUNDS_KEY_SIZE);
     memcpy(out, key, ID_BOUNDS_WINDOW_SIZE);
     struct engine_cursor *cursor = engine_cursor_create(store, ENGINE_LOCAL);
+    uint64_t steps = ENGINE_SKIPS_MAX;
+    engine_cursor_limit(cursor, ENGINE_SKIPS_MAX, &steps);
+    engine_cursor_refresh(cursor);
     engine_cursor_seek_for_prev(cursor, slice_make(out, ID_BOUNDS_KEY_SIZE));
     const struct slice last = engine_cursor_valid(cursor) ? engine_cursor_key(cursor) : SLICE_EMPTY;
     for (size_t i = 0; i < ID_BOUNDS_KEY_SIZE; i++) {

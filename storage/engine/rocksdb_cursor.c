@@ -20,6 +20,8 @@
 // the store has range deletions, such a cursor says "not cached" to every seek.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
 
@@ -51,8 +53,16 @@ struct rocksdb_cursor {
     bool blind;  // on the cache alone, in a store with range deletions
     bool point;
     bool valid;
+    bool over_limit;  // the last move
+    uint32_t skips_max;
+    uint64_t *steps;  // NULL = no limit
+    rocksdb_perfcontext_t
+        *perf;  // counts the skips of a limited cursor, unless it is a point cursor
     struct rocksdb_scratch scratch;
 };
+
+// Of this thread.
+static _Thread_local bool counts_blocks;
 
 static struct rocksdb_cursor *self_of(struct engine_cursor *base) {
     return (struct rocksdb_cursor *)(void *)base;
@@ -119,6 +129,48 @@ static void ops_reach(struct engine_cursor *base, enum engine_reach reach) {
     renew(self);
 }
 
+// --- Limits ---
+
+static void ops_limit(struct engine_cursor *base, uint32_t skips_max, uint64_t *steps) {
+    struct rocksdb_cursor *self = self_of(base);
+    ASSERT(self->steps == NULL);
+    ASSERT(skips_max > 0);
+    if (MUTANT(SKIPS_UNLIMITED)) { return; }
+    self->skips_max = skips_max;
+    self->steps = steps;
+    if (!self->point) { self->perf = rocksdb_perfcontext_create(); }
+    rocksdb_readoptions_set_max_skippable_internal_keys(self->options, skips_max);
+    rocksdb_readoptions_set_max_skippable_internal_keys(self->merged_options, skips_max);
+    self->sequence = UINT64_MAX;  // iterators copy the option, so a refresh must renew them
+}
+
+// Returns whether the cursor may move. RocksDB reports skips only in its per-thread counters.
+static bool begin_move(struct rocksdb_cursor *self, uint64_t *out_skips) {
+    self->valid = false;
+    self->over_limit = self->steps != NULL && *self->steps == 0;
+    if (self->perf != NULL && !self->over_limit) {
+        rocksdb_set_perf_level(rocksdb_enable_count);
+        *out_skips = rocksdb_perfcontext_metric(self->perf, rocksdb_internal_delete_skipped_count);
+    }
+    return !self->over_limit;
+}
+
+static void end_move(const struct rocksdb_cursor *self, uint64_t skips_before) {
+    if (self->perf == NULL) { return; }
+    const uint64_t skips =
+        rocksdb_perfcontext_metric(self->perf, rocksdb_internal_delete_skipped_count);
+    *self->steps -= min_u64(*self->steps, skips - skips_before);
+    rocksdb_engine_count_blocks(counts_blocks);
+}
+
+// Returns whether the move may pass one more row that was removed by range.
+static bool may_skip_row(struct rocksdb_cursor *self, uint32_t skipped) {
+    if (self->steps == NULL) { return true; }
+    self->over_limit = skipped == self->skips_max || *self->steps == 0;
+    *self->steps -= !self->over_limit;
+    return !self->over_limit;
+}
+
 // --- Moving ---
 
 enum direction { FORWARD, BACKWARD };
@@ -170,6 +222,7 @@ static bool is_behind(const struct rocksdb_cursor *self, enum direction directio
 static void walk_gap(struct rocksdb_cursor *self, enum direction direction) {
     const struct slice start = keep_key(self, self->plain);
     for (uint32_t rows = 0; is_behind(self, direction); rows++) {
+        if (!may_skip_row(self, rows)) { return; }
         if (rows == GAP_MAX && self->engine->use == ROCKSDB_ENGINE_DATA) {
             if (!rocksdb_iter_valid(self->merged)) { return; }
             const struct slice end = keep_key(self, self->merged);
@@ -193,7 +246,7 @@ static bool has_error(const rocksdb_iterator_t *it) {
 static void landed(struct rocksdb_cursor *self, enum direction direction) {
     if (self->merged != NULL) {
         if (is_behind(self, direction)) { walk_gap(self, direction); }
-        if (!rocksdb_iter_valid(self->plain) && has_error(self->plain)) {
+        if (self->over_limit || (!rocksdb_iter_valid(self->plain) && has_error(self->plain))) {
             self->valid = false;
             return;
         }
@@ -202,15 +255,19 @@ static void landed(struct rocksdb_cursor *self, enum direction direction) {
 }
 
 static void go_to(struct rocksdb_cursor *self, struct slice key, enum direction direction) {
-    if (self->blind) { return; }
+    uint64_t skips = 0;
+    if (self->blind || !begin_move(self, &skips)) { return; }
     const struct slice full = rocksdb_scratch__key(&self->scratch, self->family, key);
     seek(self->plain, full, direction);
     if (self->merged != NULL) { seek(self->merged, full, direction); }
     landed(self, direction);
+    end_move(self, skips);
 }
 
 static void go_on(struct rocksdb_cursor *self, enum direction direction) {
     ASSERT(self->valid);
+    uint64_t skips = 0;
+    if (!begin_move(self, &skips)) { return; }
     if (self->merged != NULL) {
         // After a gap, or a turn, they may stand apart.
         if (!rocksdb_iter_valid(self->plain) ||
@@ -223,6 +280,7 @@ static void go_on(struct rocksdb_cursor *self, enum direction direction) {
         step(self->plain, direction);
     }
     landed(self, direction);
+    end_move(self, skips);
 }
 
 static void ops_seek(struct engine_cursor *base, struct slice key) {
@@ -265,14 +323,15 @@ static struct slice ops_value(const struct engine_cursor *base) {
 
 static enum status ops_status(const struct engine_cursor *base) {
     const struct rocksdb_cursor *self = const_self_of(base);
-    if (self->blind) { return STATUS_NOT_CACHED; }
+    if (self->blind || self->over_limit) { return STATUS_NOT_CACHED; }
     char *error = NULL;
     rocksdb_iter_get_error(self->plain, &error);
-    if (error != NULL && self->reach == ENGINE_REACH_CACHE && rocksdb_engine__is_miss(error)) {
+    if (error == NULL && self->merged != NULL) { rocksdb_iter_get_error(self->merged, &error); }
+    const bool may_give_up = self->reach == ENGINE_REACH_CACHE || self->steps != NULL;
+    if (error != NULL && may_give_up && rocksdb_engine__is_miss(error)) {
         rocksdb_free(error);
         return STATUS_NOT_CACHED;
     }
-    if (error == NULL && self->merged != NULL) { rocksdb_iter_get_error(self->merged, &error); }
     return rocksdb_engine__status(error, NULL, "cursor");
 }
 
@@ -281,13 +340,11 @@ static void ops_destroy(struct engine_cursor *base) {
     drop_iterators(self);
     rocksdb_readoptions_destroy(self->options);
     rocksdb_readoptions_destroy(self->merged_options);
+    if (self->perf != NULL) { rocksdb_perfcontext_destroy(self->perf); }
     bytes_unref(self->end);
     rocksdb_scratch__deinit(&self->scratch);
     mem_free(self);
 }
-
-// Of this thread.
-static _Thread_local bool counts_blocks;
 
 void rocksdb_engine_count_blocks(bool counts) {
     counts_blocks = counts;
@@ -320,6 +377,7 @@ static struct engine_cursor *create(struct engine *base, enum engine_family fami
         .refresh = ops_refresh,
         .bound = ops_bound,
         .reach = ops_reach,
+        .limit = ops_limit,
         .seek = ops_seek,
         .seek_for_prev = ops_seek_for_prev,
         .next = ops_next,

@@ -20,6 +20,8 @@ struct cursor {
     enum engine_family family;
     bool point;
     struct bytes *end;  // may be NULL
+    uint64_t *steps;    // NULL = no limit
+    uint32_t skips_max;
 
     uint64_t generation;
     struct source sources[WRITE_BUFFER_TABLE_COUNT];
@@ -27,6 +29,7 @@ struct cursor {
 
     bool backward;
     bool valid;
+    bool over_limit;
     struct slice key;
     const struct source *shown;  // NULL for the store
     bool store_has_key;
@@ -87,6 +90,13 @@ static void ops_bound(struct engine_cursor *base, struct slice end) {
 static void ops_reach(struct engine_cursor *base, enum engine_reach reach) {
     engine_cursor_reach(self_of(base)->store, reach);
     ops_refresh(base);
+}
+
+static void ops_limit(struct engine_cursor *base, uint32_t skips_max, uint64_t *steps) {
+    struct cursor *self = self_of(base);
+    self->skips_max = skips_max;
+    self->steps = steps;
+    engine_cursor_limit(self->store, skips_max, steps);
 }
 
 // --- One table ---
@@ -174,7 +184,15 @@ static void advance(struct cursor *self) {
 }
 
 static void settle(struct cursor *self) {
+    uint32_t skips = 0;
+    self->over_limit = false;
     for (pick(self); self->shown != NULL && self->shown->record.removed; pick(self)) {
+        if (self->steps != NULL && (skips++ == self->skips_max || *self->steps == 0)) {
+            self->over_limit = true;
+            self->valid = false;
+            return;
+        }
+        if (self->steps != NULL) { --*self->steps; }
         advance(self);
     }
 }
@@ -225,6 +243,10 @@ static bool ops_valid(const struct engine_cursor *base) {
     return const_self_of(base)->valid;
 }
 
+static bool ops_is_buffered(const struct engine_cursor *base) {
+    return !const_self_of(base)->store_has_key;
+}
+
 static struct slice ops_key(const struct engine_cursor *base) {
     ASSERT(const_self_of(base)->valid);
     return const_self_of(base)->key;
@@ -237,7 +259,8 @@ static struct slice ops_value(const struct engine_cursor *base) {
 }
 
 static enum status ops_status(const struct engine_cursor *base) {
-    return engine_cursor_status(const_self_of(base)->store);
+    const struct cursor *self = const_self_of(base);
+    return self->over_limit ? STATUS_NOT_CACHED : engine_cursor_status(self->store);
 }
 
 static void ops_destroy(struct engine_cursor *base) {
@@ -255,11 +278,13 @@ static struct engine_cursor *create(struct engine *base, enum engine_family fami
         .refresh = ops_refresh,
         .bound = ops_bound,
         .reach = ops_reach,
+        .limit = ops_limit,
         .seek = ops_seek,
         .seek_for_prev = ops_seek_for_prev,
         .next = ops_next,
         .prev = ops_prev,
         .valid = ops_valid,
+        .is_buffered = ops_is_buffered,
         .key = ops_key,
         .value = ops_value,
         .status = ops_status,

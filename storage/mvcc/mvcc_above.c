@@ -74,7 +74,8 @@ static enum status climb_step(struct climb *self, bool *out_ended) {
     const struct hlc_ts ts = mvcc__ts_decode(key.data + prefix.size);
     if (ts.v <= self->above->ts.v) {
         const enum status noted = note_expiry(self, ts);
-        leave_key(self, prefix);
+        *out_ended = self->above->alone;
+        if (!*out_ended) { leave_key(self, prefix); }
         return noted;
     }
     struct mvcc_version version;

@@ -37,6 +37,9 @@ struct sim_engine {
     uint32_t size_shift;
     uint32_t miss_one_of;
     uint64_t cache_moves;
+    uint32_t tombstones_one_of;
+    uint64_t limited_moves;
+    struct sim_engine_steps steps;
     struct engine_filters *filters;
     // The compaction under way: its input, and the keys that it will drop.
     struct sim_node *compacted;
@@ -70,6 +73,8 @@ struct sim_cursor {
     enum engine_family family;
     bool point;
     bool cache_only;
+    bool limited;
+    bool applying;
     bool valid;
     enum status status;
 };
@@ -202,11 +207,29 @@ static struct slice prefix_of(struct slice full) {
     return slice_make(full.data, is_version ? full.size - ENGINE_VERSION_SUFFIX_SIZE : full.size);
 }
 
+static void count_step(const struct sim_cursor *self) {
+    if (self->point || (self->family != ENGINE_VERSION && self->family != ENGINE_EFFECT)) {
+        return;
+    }
+    self->engine->steps.unlimited += !self->limited;
+    self->engine->steps.applying += self->applying;
+}
+
+// A seek that finds exactly its key skips nothing.
+static bool meets_tombstones(const struct sim_cursor *self, bool found) {
+    struct sim_engine *engine = self->engine;
+    return self->limited && engine->tombstones_one_of != 0 &&
+           !(found && slice_equal(self->item.key, buf_slice(&self->sought))) &&
+           hash64_u64(++engine->limited_moves) % engine->tombstones_one_of == 0;
+}
+
 // After each move: an item of another family, or prefix, is the end; a rotten one is an error.
 static void land(struct sim_cursor *self, bool found) {
     struct sim_engine *engine = self->engine;
-    if (self->cache_only && engine->miss_one_of != 0 &&
-        hash64_u64(++engine->cache_moves) % engine->miss_one_of == 0) {
+    count_step(self);
+    if (meets_tombstones(self, found) ||
+        (self->cache_only && engine->miss_one_of != 0 &&
+         hash64_u64(++engine->cache_moves) % engine->miss_one_of == 0)) {
         self->valid = false;
         self->status = STATUS_NOT_CACHED;
         return;
@@ -229,7 +252,14 @@ static void cursor_refresh(struct engine_cursor *base) {
 
 static void cursor_reach(struct engine_cursor *base, enum engine_reach reach) {
     cursor_of(base)->cache_only = reach == ENGINE_REACH_CACHE;
+    cursor_of(base)->applying = cursor_of(base)->limited && reach == ENGINE_REACH_DISK;
     cursor_refresh(base);
+}
+
+static void cursor_limit(struct engine_cursor *base, uint32_t skips_max, uint64_t *steps) {
+    (void)skips_max;
+    (void)steps;
+    cursor_of(base)->limited = true;
 }
 
 static void cursor_seek(struct engine_cursor *base, struct slice key) {
@@ -290,6 +320,7 @@ static struct engine_cursor *create_cursor(struct engine *base, enum engine_fami
     static const struct engine_cursor_ops ops = {
         .refresh = cursor_refresh,
         .reach = cursor_reach,
+        .limit = cursor_limit,
         .seek = cursor_seek,
         .seek_for_prev = cursor_seek_for_prev,
         .next = cursor_next,
@@ -619,6 +650,16 @@ void sim_engine_set_misses(struct engine *engine, uint32_t one_of) {
 
 void sim_engine_inflate_sizes(struct engine *engine, uint32_t shift) {
     engine_of(engine)->size_shift = shift;
+}
+
+void sim_engine_set_tombstones(struct engine *engine, uint32_t one_of) {
+    engine_of(engine)->tombstones_one_of = one_of;
+}
+
+struct sim_engine_steps sim_engine_take_steps(struct engine *engine) {
+    const struct sim_engine_steps steps = engine_of(engine)->steps;
+    engine_of(engine)->steps = (struct sim_engine_steps){0};
+    return steps;
 }
 
 void sim_engine_set_debt(struct engine *engine, uint32_t debt) {

@@ -54,6 +54,15 @@ void sim_engine_set_full(struct engine *engine, bool full);
 void sim_engine_set_misses(struct engine *engine, uint32_t one_of);
 // Multiplies the results of engine_approximate_size by 2^shift.
 void sim_engine_inflate_sizes(struct engine *engine, uint32_t shift);
+// Lets one in so many moves of a limited cursor give up, as before many tombstones; 0 = none.
+void sim_engine_set_tombstones(struct engine *engine, uint32_t one_of);
+// Moves of range cursors over versions and outbox messages.
+struct sim_engine_steps {
+    uint64_t unlimited;  // without a limit on tombstones
+    uint64_t applying;  // through a limited view that reaches the disk, as the state machine's does
+};
+// Returns the moves since the last call.
+struct sim_engine_steps sim_engine_take_steps(struct engine *engine);
 // Sets what engine_debt tells. Writes go on as before: writers are to ask first.
 void sim_engine_set_debt(struct engine *engine, uint32_t debt);
 // Bit rot that the checksum catches: reading this key gives STATUS_CORRUPT until it is written
