@@ -32,7 +32,10 @@ static bool walk_shard(struct node_backlog *self, struct node_core *core,
     if (self->at.key.size == 0) { self->at.key = bytes_slice(shard->start); }
     struct outbox_walk walk;
     outbox_walk_open(&walk, apply_effects(core->apply, shard->id), self->at);
-    for (; *room > 0 && outbox_walk_next(&walk) == STATUS_OK; (*room)--) {
+    enum status st = STATUS_OK;
+    for (; *room > 0; (*room)--) {
+        st = outbox_walk_next(&walk);
+        if (st != STATUS_OK) { break; }
         if (walk.at.topic >= COMMAND_TOPIC_DEAD) {
             self->dead_count++;
             continue;
@@ -44,7 +47,7 @@ static bool walk_shard(struct node_backlog *self, struct node_core *core,
     self->at = walk.at;
     self->at.key.data = self->key;
     outbox_walk_close(&walk);
-    return *room > 0;
+    return *room > 0 && st != STATUS_NOT_CACHED;
 }
 
 static void publish(const struct node_backlog *self, struct node_core *core) {

@@ -31,6 +31,7 @@ enum {
 void node_core_config_defaults(struct node_core_config *config) {
     *config = (struct node_core_config){
         .boot = 1,
+        .turn_steps = 8192,
         .founded_version = CLUSTER_VERSION_1,
         .cluster_version = CLUSTER_VERSION_1,
         .spoken_version = CLUSTER_VERSION_MAX,
@@ -279,6 +280,8 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     self->apply = apply_create(config->data);
     apply_set_trace(self->apply, self->trace);
     apply_set_jobs(self->apply, config->jobs);
+    apply_recover(self->apply);
+    apply_begin_turn(self->apply, config->turn_steps);
     uint64_t incarnation = 0;
     enum status st = node_core__group_load(self, &incarnation, err);
     if (st != STATUS_OK) { goto fail; }
@@ -471,6 +474,7 @@ static bool wake_requests(struct node_core *self) {
 }
 
 void node_core_turn(struct node_core *self) {
+    apply_begin_turn(self->apply, self->config.turn_steps);
     node_core__disk_turn(self);
     node_core__skew_turn(self, false);
     bool again = true;

@@ -41,6 +41,7 @@ struct node_core_config {
     uint32_t spoken_version;   // the newest that this program speaks
     const struct env *env;
     const struct jobs *jobs;  // NULL = everything is read on the loop
+    uint32_t turn_steps;      // see apply_begin_turn
     struct engine *data;
     struct raftlog *log;
     struct engine *log_engine;  // under `log`, for its statistics; may be NULL

@@ -98,6 +98,10 @@ static bool scan(struct node_purge *self, const struct shard_descriptor *shard,
     if (may_gain_messages(self, shard->id) && !MUTANT(PURGE_ENDS_EARLY)) { self->clean = false; }
     for (; left > 0; left--) {
         const enum status st = outbox_walk_next(&walk);
+        if (st == STATUS_NOT_CACHED) {
+            left = 0;
+            break;
+        }
         if (st != STATUS_OK) {
             self->clean = self->clean && st == STATUS_NOT_FOUND;
             break;

@@ -83,7 +83,6 @@ void node_core__sources_create(struct node_core *self) {
         .timers = &self->timers,
         .table = self->table,
         .apply = self->apply,
-        .engine = self->config.data,
         .limits = self->config.changes,
     });
     self->dispatch = dispatch_create(&(struct dispatch_config){

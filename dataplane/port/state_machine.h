@@ -54,6 +54,9 @@ struct state_machine {
     // buffered until end().
     void (*apply)(void *ctx, struct shard_id shard, const struct log_entry *entry,
                   struct apply_result *out);
+    // Returns whether a job still reads for an entry to which apply() answered STATUS_NOT_CACHED.
+    // Such an entry has had no effect, and must be applied again. NULL = entries never wait.
+    bool (*waits)(void *ctx, struct shard_id shard);
     // Makes everything applied in this turn visible to reads. Results are told to clients only
     // after end().
     void (*end)(void *ctx);
@@ -125,6 +128,8 @@ struct state_machine {
     void (*rerange)(void *ctx, struct shard_id shard, const struct shard_range *range);
     // Returns whether the shard has applied a CEDE, and so serves nothing.
     bool (*ceded)(void *ctx, struct shard_id shard);
+    // Reads what absorb() needs, and returns true while a job does that. May be NULL.
+    bool (*absorb_waits)(void *ctx, struct shard_id shard, struct shard_id right);
     // Applies an ABSORB of the shard's epoch in the place of apply. `right` is the ceded neighbor
     // in this store. It is hollow afterward, and holds no keys.
     void (*absorb)(void *ctx, struct shard_id shard, const struct log_entry *entry,

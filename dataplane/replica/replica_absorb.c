@@ -104,11 +104,17 @@ static void await_snapshot(struct replica *self) {
     step(self, (struct raft_event){.type = RAFT_EVENT_HOLLOWED});
 }
 
+static bool awaits_reads(const struct replica *self, const struct replica *right) {
+    const struct state_machine *machine = self->machine;
+    return machine->absorb_waits != NULL &&
+           machine->absorb_waits(machine->ctx, self->descriptor.id, right->descriptor.id);
+}
+
 // Returns whether anything was applied, which may have changed the list.
 static bool advance(struct replica *self) {
     struct replica *right = replica_table_find(self->table, self->absorbing.entry.right);
     if (right != NULL && replica_is_ceded(right)) {
-        if (!replica__may_apply(self)) { return false; }
+        if (!replica__may_apply(self) || awaits_reads(self, right)) { return false; }
         absorb(self, right);
         return true;
     }

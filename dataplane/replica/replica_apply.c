@@ -78,12 +78,30 @@ static void apply_one(struct replica *self, const struct log_entry *entry) {
     if (!replica__apply_split(self, entry, &result)) {
         self->machine->apply(self->machine->ctx, self->descriptor.id, entry, &result);
     }
+    if (result.status == STATUS_NOT_CACHED) {
+        self->deferred = self->table->any_deferred = true;
+        return;
+    }
     replica__applied(self, entry, &result);
     if (merges) { replica__follow_ceded(self); }
 }
 
+// The end of a job brings a turn, and so does the side channel's timer.
+void replica__resume_deferred(struct replica_table *table) {
+    if (!table->any_deferred) { return; }
+    table->any_deferred = false;
+    for (uint32_t i = 0; i < table->count; i++) {
+        struct replica *it = table->replicas[i];
+        if (!it->deferred) { continue; }
+        it->deferred = it->machine->waits(it->machine->ctx, it->descriptor.id);
+        table->any_deferred = table->any_deferred || it->deferred;
+        if (!it->deferred) { replica__mark_dirty(it); }
+    }
+}
+
 static bool may_go_on(struct replica *self, bool despite_debt) {
-    return self->absorbing.index == 0 && (despite_debt || replica__may_apply(self));
+    return self->absorbing.index == 0 && !self->deferred &&
+           (despite_debt || replica__may_apply(self));
 }
 
 // Applies everything committed, as far as the store takes it. Entries come from raft's window;

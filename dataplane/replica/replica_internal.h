@@ -103,6 +103,7 @@ struct replica {
     uint64_t split_flushing;   // that index when the flush under way began
     bool ceded;
     struct replica_absorbing absorbing;
+    bool deferred;  // the next entry waits for a job of the state machine
 
     // Digests.
     uint64_t written;             // index of the latest command applied
@@ -242,6 +243,7 @@ struct replica_table {
     struct replica_halves *halves;  // of this turn's splits, in order
     bool removal_waits;             // for a flush (replica__may_go)
     struct replica *absorbing;
+    bool any_deferred;
     struct replica_retiring *retiring;
     uint32_t retiring_count;
     bool holds_proposals;
@@ -315,6 +317,7 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index);
 // replica_apply.c
 void replica__touch_machine(struct replica_table *table, const struct state_machine *machine);
 void replica__apply(struct replica *self, bool despite_debt);
+void replica__resume_deferred(struct replica_table *table);
 // The state machine has applied the entry.
 void replica__applied(struct replica *self, const struct log_entry *entry,
                       const struct apply_result *result);

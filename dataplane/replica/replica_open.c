@@ -139,7 +139,7 @@ static void wipe(struct recovery *self) {
 }
 
 // The seal is durable, so the state that it completes is as good as flushed.
-// LIMIT: the node's loop waits for this, about as long as it takes to write the stage once.
+// A node has done this before its first turn (apply_recover), unless the store failed then.
 static void finish_move(const struct replica *self) {
     const struct state_machine *machine = self->machine;
     enum status st = machine->stage_move == NULL ? STATUS_NOT_FOUND : STATUS_OK;

@@ -92,6 +92,10 @@ typedef enum status (*snapshot_check_fn)(void *ctx, uint32_t span, struct slice 
 struct snapshot_ingest *snapshot_ingest_create(const struct snapshot_range *range,
                                                snapshot_check_fn check, void *ctx);
 void snapshot_ingest_destroy(struct snapshot_ingest *self);
+// Shows `seen` every record of the snapshot, including those that a brief confirms. It may also get
+// local records that the snapshot replaces. Its context is that of the check.
+typedef void (*snapshot_seen_fn)(void *ctx, uint32_t span, struct slice key, struct slice value);
+void snapshot_ingest_observe(struct snapshot_ingest *self, snapshot_seen_fn seen);
 // Before the first chunk: the caller has emptied the spans, and nothing that was there is read, not
 // even to find it gone. What lay there may be unreadable.
 void snapshot_ingest_on_empty(struct snapshot_ingest *self);

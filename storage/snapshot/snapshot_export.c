@@ -17,6 +17,7 @@ enum { PAYLOAD_SIZE_MAX = 1 << 30 };
 struct state_export {
     struct snapshot__spans spans;
     struct engine_cursor *cursors[SNAPSHOT_SPANS_MAX];
+    uint32_t sought;  // cursors that have been positioned
     uint8_t kind;
     struct bytes *meta;
     uint32_t number;  // of the next chunk
@@ -74,7 +75,6 @@ struct state_export *snapshot_export_open_with(const struct snapshot_range *rang
                                ? cursors[i]
                                : engine_cursor_create_below(range->engine, range->spans[i].family,
                                                             range->spans[i].end);
-        engine_cursor_seek(self->cursors[i], bytes_slice(self->spans.items[i].start));
     }
     self->kind = range->kind;
     self->meta = bytes_copy(meta);
@@ -172,6 +172,11 @@ static enum status build(struct state_export *self, uint32_t size_max) {
     self->end_at = 0;
     codec_writer_init(&w, &self->payload);
     put_head(self, self->number, &w);
+    // A seek may skip any number of tombstones, so it belongs on the thread that builds chunks.
+    for (; self->sought < self->spans.count; self->sought++) {
+        engine_cursor_seek(self->cursors[self->sought],
+                           bytes_slice(self->spans.items[self->sought].start));
+    }
     if (MUTANT(SNAPSHOT_MOVING)) { forget_moment(self); }
     const enum status st = fill(self, size_max, &w);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return st; }

@@ -28,7 +28,9 @@ struct snapshot_ingest {
     struct engine *engine;
     struct engine_batch *batch;
     snapshot_check_fn check;
+    snapshot_seen_fn seen;  // may be NULL
     void *ctx;
+    bool cleared[SNAPSHOT_SPANS_MAX];  // see snapshot__stock
     uint8_t kind;
     bool on_empty;
     struct snapshot_stage stage;  // without an engine: none
@@ -63,6 +65,10 @@ void snapshot_ingest_destroy(struct snapshot_ingest *self) {
     buf_deinit(&self->last_key);
     buf_deinit(&self->meta);
     mem_free(self);
+}
+
+void snapshot_ingest_observe(struct snapshot_ingest *self, snapshot_seen_fn seen) {
+    self->seen = seen;
 }
 
 void snapshot_ingest_on_empty(struct snapshot_ingest *self) {
@@ -121,16 +127,15 @@ static bool is_in_place(const struct snapshot_ingest *self, uint32_t span, struc
 }
 
 // Opens what lies here already, from behind the last record taken on.
-static void stock_open(struct snapshot__stock *out, const struct snapshot_ingest *self) {
+static void stock_open(struct snapshot__stock *out, struct snapshot_ingest *self,
+                       struct engine_batch *batch) {
     *out = (struct snapshot__stock){.engine = self->engine,
-                                    .batch = self->batch,
+                                    .batch = batch,
+                                    .cleared = self->cleared,
                                     .spans = &self->spans,
                                     .stage = self->stage.engine != NULL ? &self->stage : NULL};
     const struct slice last = buf_slice(&self->last_key);
     snapshot__stock_open(out, self->on_empty ? self->spans.count : self->last_span, last);
-    if (snapshot__stock_has(out) && snapshot__stock_compare(out, self->last_span, last) == 0) {
-        snapshot__stock_next(out);
-    }
 }
 
 // --- Chunks
@@ -142,6 +147,7 @@ static enum status take_record(struct snapshot_ingest *self, struct snapshot__st
     if (r->status != STATUS_OK || !is_in_place(self, span, key)) { return STATUS_CORRUPT; }
     enum status st = self->check(self->ctx, span, key, value);
     if (st != STATUS_OK) { return st; }
+    if (self->seen != NULL) { self->seen(self->ctx, span, key, value); }
     snapshot__stock_take(stock, span, key, value);
     self->sum = snapshot__sum(self->sum, span, key, value);
     self->count++;
@@ -193,7 +199,7 @@ static enum status take_chunk(struct snapshot_ingest *self, struct slice chunk, 
     struct snapshot__stock stock;
     enum status st = open_payload(self, chunk, self->kind, &r);
     if (st != STATUS_OK) { return st; }
-    stock_open(&stock, self);
+    stock_open(&stock, self, self->batch);
     st = take_body(self, &stock, &r, out_last);
     snapshot__stock_close(&stock);
     if (st != STATUS_OK) { return st; }
@@ -255,6 +261,9 @@ static enum state_brief compare(const struct snapshot_ingest *self, const struct
             brief->last ||
             (!brief->empty && snapshot__stock_compare(stock, brief->span, brief->key) <= 0);
         if (!inside) { break; }
+        if (self->seen != NULL && !MUTANT(BRIEF_HIDES_LOCKS)) {
+            self->seen(self->ctx, stock->span, stock->key, stock->value);
+        }
         sum = snapshot__sum(sum, stock->span, stock->key, stock->value);
         count++;
     }
@@ -270,9 +279,13 @@ enum status snapshot_ingest_brief(struct snapshot_ingest *self, struct slice sea
     enum status st = open_payload(self, sealed, (uint8_t)(self->kind | SNAPSHOT_BRIEF), &r);
     if (st == STATUS_OK) { st = read_brief(self, &r, &brief); }
     if (st == STATUS_OK) {
-        stock_open(&stock, self);
+        stock_open(&stock, self, NULL);
         *out = compare(self, &brief, &stock);
-        st = stock.status;
+        if (stock.status == STATUS_NOT_CACHED) {
+            *out = STATE_DIFFERS;
+        } else {
+            st = stock.status;
+        }
         snapshot__stock_close(&stock);
     }
     if (st != STATUS_OK) { self->phase = FAILED; }

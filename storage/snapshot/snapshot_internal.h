@@ -63,7 +63,8 @@ void snapshot__stage_clear(const struct snapshot_stage *self, struct engine_batc
 struct snapshot__stock {
     // Set before the opening.
     struct engine *engine;
-    struct engine_batch *batch;  // takes the changes
+    struct engine_batch *batch;  // takes the changes; NULL = it only compares
+    bool *cleared;               // per span: the rest was removed unread; kept from chunk to chunk
     const struct snapshot__spans *spans;
     const struct snapshot_stage *stage;  // NULL: changes go to the spans
     // Read-only: the record at which it stands.
@@ -77,9 +78,12 @@ struct snapshot__stock {
     bool at_own;
     bool at_staged;
     struct buf keys[2];
+    struct buf unread;  // the first key of the span that was not passed yet
+    uint64_t steps;
 };
 
-// Stands at the first record from that place on. From behind the last span nothing is read.
+// Stands at the first record after that place. From behind the last span nothing is read.
+// Without a batch, too many tombstones end it with STATUS_NOT_CACHED.
 void snapshot__stock_open(struct snapshot__stock *self, uint32_t span, struct slice from);
 void snapshot__stock_close(struct snapshot__stock *self);
 bool snapshot__stock_has(const struct snapshot__stock *self);

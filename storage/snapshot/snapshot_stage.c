@@ -20,9 +20,11 @@ static bool stands_before(const struct engine_cursor *cursor, struct slice end) 
     return engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
 }
 
-// What cannot be read counts as a record.
+// What cannot be read counts as a record, and so do many tombstones.
 static bool has_records(struct engine *engine, const struct snapshot_span *span) {
-    struct engine_cursor *cursor = engine_cursor_create_below(engine, span->family, span->end);
+    uint64_t steps = ENGINE_SKIPS_MAX;
+    struct engine_cursor *cursor =
+        engine_cursor_create_limited(engine, span->family, span->end, &steps);
     engine_cursor_seek(cursor, span->start);
     const bool any = stands_before(cursor, span->end) || engine_cursor_status(cursor) != STATUS_OK;
     engine_cursor_destroy(cursor);
@@ -81,7 +83,7 @@ enum status snapshot_stage_move(const struct snapshot_stage *self, uint32_t size
     uint8_t high[BOUND_SIZE];
     const struct slice end = bound(self, SNAPSHOT_CHANGE_END, high);
     struct engine_batch *batch = engine_batch_create(self->engine);
-    struct engine_cursor *cursor = engine_cursor_create(self->engine, ENGINE_LOCAL);
+    struct engine_cursor *cursor = engine_cursor_create_below(self->engine, ENGINE_LOCAL, end);
     engine_cursor_seek(cursor, *io_next == NULL ? bound(self, SNAPSHOT_REMOVAL, low)
                                                 : bytes_slice(*io_next));
     enum status st = STATUS_OK;

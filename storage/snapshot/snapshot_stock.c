@@ -4,11 +4,15 @@
 // With a stage they are those of the spans and of the stage together, and the stage wins. Removals
 // are only noted, and hide nothing: a stream never looks behind itself, and the next stream notes
 // its own. Rejected: to hide records by tombstones, of which one chunk may need millions.
+//
+// Comparing only saves writes. Where it would skip too many tombstones, the rest of the span is
+// removed by range instead, and counts as empty from then on.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "storage/snapshot/snapshot_internal.h"
 
 enum { STRAY_MAX = 256 };  // records removed one by one before a range takes the rest
+enum { SKIPS_PER_SPAN = 4 * ENGINE_SKIPS_MAX };
 
 static struct slice staged_key(const struct snapshot__stock *self, enum snapshot__change change,
                                uint32_t span, struct slice key, struct buf *out) {
@@ -22,22 +26,42 @@ static struct slice staged_key(const struct snapshot__stock *self, enum snapshot
     return buf_slice(out);
 }
 
-static void seek(struct snapshot__stock *self, struct slice key) {
+static void set_unread(struct snapshot__stock *self, struct slice key, bool passed) {
+    struct codec_writer w = codec_rewrite(&self->unread);
+    codec_put_raw(&w, key);
+    if (passed) { codec_put_u8(&w, 0); }
+    ASSERT(w.status == STATUS_OK);
+}
+
+static void seek(struct snapshot__stock *self, struct slice from, bool passed) {
+    set_unread(self, from, passed);
+    const struct slice key = buf_slice(&self->unread);
     engine_cursor_seek(self->own, key);
     if (self->staged == NULL) { return; }
     engine_cursor_seek(self->staged,
                        staged_key(self, SNAPSHOT_RECORD, self->span, key, &self->keys[0]));
 }
 
-// An empty `from` is the start of the span.
-static void enter(struct snapshot__stock *self, uint32_t span, struct slice from) {
+// An empty `after` is the start of the span.
+static void enter(struct snapshot__stock *self, uint32_t span, struct slice after) {
     if (self->own != NULL) { engine_cursor_destroy(self->own); }
-    self->own = NULL;
+    if (self->staged != NULL) { engine_cursor_destroy(self->staged); }
+    self->own = self->staged = NULL;
+    for (; span < self->spans->count && self->cleared[span]; span++) {
+        after = SLICE_EMPTY;
+    }
     self->span = span;
     if (span == self->spans->count) { return; }
-    self->own = engine_cursor_create_below(self->engine, self->spans->items[span].family,
-                                           bytes_slice(self->spans->items[span].end));
-    seek(self, from.size > 0 ? from : bytes_slice(self->spans->items[span].start));
+    const struct snapshot__span *item = &self->spans->items[span];
+    const struct slice end = bytes_slice(item->end);
+    self->steps = SKIPS_PER_SPAN;
+    self->own = engine_cursor_create_limited(self->engine, item->family, end, &self->steps);
+    if (self->stage != NULL) {
+        self->staged = engine_cursor_create_limited(
+            self->engine, ENGINE_LOCAL,
+            staged_key(self, SNAPSHOT_RECORD, span, end, &self->keys[0]), &self->steps);
+    }
+    seek(self, after.size > 0 ? after : bytes_slice(item->start), after.size > 0);
 }
 
 static bool stands_before(struct snapshot__stock *self, const struct engine_cursor *cursor,
@@ -72,19 +96,33 @@ static void choose(struct snapshot__stock *self) {
     }
 }
 
+static void remove_here(struct snapshot__stock *self, struct slice end);
+
+static void clear_unread(struct snapshot__stock *self) {
+    const struct slice end = bytes_slice(self->spans->items[self->span].end);
+    self->key = buf_slice(&self->unread);
+    if (slice_compare(self->key, end) < 0 && !MUTANT(UNREAD_STOCK_STAYS)) {
+        remove_here(self, end);
+    }
+    self->cleared[self->span] = true;
+    self->at_own = self->at_staged = false;
+    self->status = STATUS_OK;
+}
+
 // Goes on to the next span until there is a record, or an error, or nothing.
 static void settle(struct snapshot__stock *self) {
     while (snapshot__stock_has(self)) {
         choose(self);
+        if (self->status == STATUS_NOT_CACHED && self->batch != NULL) { clear_unread(self); }
         if (self->at_own || self->at_staged) { return; }
         enter(self, self->span + 1, SLICE_EMPTY);
     }
 }
 
 void snapshot__stock_open(struct snapshot__stock *self, uint32_t span, struct slice from) {
-    buf_init(&self->keys[0], SNAPSHOT_STAGE_HEAD_SIZE + SNAPSHOT_KEY_SIZE_MAX);
+    buf_init(&self->keys[0], SNAPSHOT_STAGE_HEAD_SIZE + SNAPSHOT_KEY_SIZE_MAX + 1);
     buf_init(&self->keys[1], SNAPSHOT_STAGE_HEAD_SIZE + SNAPSHOT_KEY_SIZE_MAX);
-    if (self->stage != NULL) { self->staged = engine_cursor_create(self->engine, ENGINE_LOCAL); }
+    buf_init(&self->unread, SNAPSHOT_KEY_SIZE_MAX + 1);
     enter(self, span, from);
     settle(self);
 }
@@ -94,6 +132,7 @@ void snapshot__stock_close(struct snapshot__stock *self) {
     if (self->staged != NULL) { engine_cursor_destroy(self->staged); }
     buf_deinit(&self->keys[0]);
     buf_deinit(&self->keys[1]);
+    buf_deinit(&self->unread);
 }
 
 bool snapshot__stock_has(const struct snapshot__stock *self) {
@@ -101,6 +140,7 @@ bool snapshot__stock_has(const struct snapshot__stock *self) {
 }
 
 void snapshot__stock_next(struct snapshot__stock *self) {
+    set_unread(self, self->key, true);
     if (self->at_own) { engine_cursor_next(self->own); }
     if (self->at_staged) { engine_cursor_next(self->staged); }
     settle(self);
@@ -126,7 +166,7 @@ static void remove_here(struct snapshot__stock *self, struct slice end) {
     }
     if (end.size > 0) {
         engine_remove_range(self->batch, family, key, end);
-    } else {
+    } else if (self->stage == NULL || self->at_staged) {
         engine_remove(self->batch, family, key);
     }
 }
@@ -142,7 +182,7 @@ void snapshot__stock_remove_before(struct snapshot__stock *self, uint32_t span, 
         const struct slice end =
             self->span == span ? key : bytes_slice(self->spans->items[self->span].end);
         remove_here(self, end);
-        seek(self, end);
+        seek(self, end, false);
         settle(self);
     }
 }

@@ -101,6 +101,7 @@ TABLE = [
     "//tests/unit/storage/snapshot:snapshot_stage_test",
     "//tests/unit/storage/snapshot:snapshot_test",
     "//tests/unit/txn/apply:apply_absorb_test",
+    "//tests/unit/txn/apply:apply_defer_test",
     "//tests/unit/txn/apply:apply_effect_test",
     "//tests/unit/txn/apply:apply_expiry_test",
     "//tests/unit/txn/apply:apply_home_test",

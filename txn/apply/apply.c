@@ -50,7 +50,16 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     self->applying = id;
     if (entry->index == 1) { shard->expiry_bound_known = true; }  // a log starts with no versions
     self->effects_at = entry->timestamp;
+    if (shard->walks != NULL && apply__waits(self, shard)) {  // the replica was reopened
+        out->status = STATUS_NOT_CACHED;
+        return;
+    }
     if (entry->kind == LOG_ENTRY_COMMAND) { apply__command(self, shard, entry, out); }
+    if (out->status == STATUS_NOT_CACHED) {
+        apply__defer(self, shard);
+        return;
+    }
+    if (shard->walks != NULL) { apply__walks_drop(shard); }
     // Only now: if evaluating wrote the batch, the store must say that this entry is still to come.
     shard->applied = entry->index;
     apply__advance(self, shard, entry->timestamp);
@@ -59,6 +68,10 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     if (self->touched.full || engine_batch_size(self->batch) > BATCH_SIZE_MAX) {
         apply__write(self);
     }
+}
+
+static bool port_waits(void *ctx, struct shard_id id) {
+    return apply__waits(ctx, apply__shard(ctx, id));
 }
 
 static void port_end(void *ctx) {
@@ -103,6 +116,8 @@ void apply__forget(struct apply *self, struct apply_shard *shard) {
     outbox_index_destroy(shard->effects);
     shard->effects = NULL;
     shard->life = 0;
+    if (!MUTANT(WALK_OUTLIVES_STATE)) { apply__walks_drop(shard); }
+    apply__middle_drop(shard);
     if (!MUTANT(RECENT_KEPT)) { shard->recording = false; }
     if (self->splitting) { return; }
     shard->expiry_bound_known = false;
@@ -149,6 +164,7 @@ struct apply *apply_create(struct engine *engine) {
     self->engine = engine;
     self->batch = engine_batch_create(engine);
     self->reader = mvcc_reader_create(engine);
+    self->budget.skips = skip_cache_create(engine, self->batch);
     apply_touched_init(&self->touched);
     buf_init(&self->scratch, LOCAL_VALUE_SIZE_MAX);
     buf_init(&self->outcomes, OUTCOMES_SIZE_MAX);
@@ -159,6 +175,7 @@ struct apply *apply_create(struct engine *engine) {
                                         .applied = port_applied,
                                         .foresee = port_foresee,
                                         .apply = port_apply,
+                                        .waits = port_waits,
                                         .end = port_end,
                                         .remove = port_remove,
                                         .unresolved = port_unresolved};
@@ -187,6 +204,8 @@ void apply_destroy(struct apply *self) {
     buf_deinit(&self->result);
     buf_deinit(&self->resolved);
     mvcc_reader_destroy(self->reader);
+    mvcc_reader_destroy(self->budget.reader);
+    skip_cache_destroy(self->budget.skips);
     engine_batch_destroy(self->batch);
     mem_free(self);
 }
@@ -205,10 +224,7 @@ void apply_set_epoch(struct apply *self, struct shard_id shard, uint64_t epoch) 
 
 struct mvcc_reader *apply_reader(struct apply *self) {
     apply__write(self);
-    if (self->reader_stale) {
-        mvcc_reader_refresh(self->reader);
-        self->reader_stale = false;
-    }
+    apply__refresh(self);
     return self->reader;
 }
 

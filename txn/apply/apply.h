@@ -44,6 +44,8 @@ struct apply_observer {
 #define APPLY_OUTCOME_KEPT_US (UINT64_C(24) * 3600 * 1000 * 1000)
 
 struct apply *apply_create(struct engine *engine);
+// Loads every stored shard, and installs sealed snapshots. Call it before the first turn.
+void apply_recover(struct apply *self);
 // What was applied since the last end() is dropped, as by a crash.
 void apply_destroy(struct apply *self);
 // The port for replicas: apply() gathers, end() writes one batch without sync for all shards of the
@@ -97,12 +99,22 @@ struct bytes *apply_middle_key(struct apply *self, struct shard_id id);
 typedef void (*apply_middle_fn)(void *ctx, struct bytes *key);
 struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_middle_fn tell,
                                void *ctx);
+// The same for a caller that polls. Returns false until *out_key is set.
+bool apply_middle_poll(struct apply *self, struct shard_id id, struct bytes **out_key);
 // Reader of the same store, refreshed to include everything applied (also what the turn in progress
 // has gathered: that is written out first). Shared by the loop's reads.
 struct mvcc_reader *apply_reader(struct apply *self);
 // Where the store is read off the loop. NULL, as at first: everything is read on the loop.
 void apply_set_jobs(struct apply *self, const struct jobs *jobs);
 const struct jobs *apply_jobs(const struct apply *self);
+// Gives the walks of entries a new budget of cursor steps, and apply_loop_store as many tombstones.
+// Nothing is limited before the first call, or without jobs.
+void apply_begin_turn(struct apply *self, uint32_t steps);
+// Returns the store for scans on the loop, which resume after STATUS_NOT_CACHED (skip_cache.h).
+struct engine *apply_loop_store(struct apply *self);
+// As mvcc_read_stored on apply_reader. STATUS_NOT_CACHED: retry later.
+NODISCARD enum status apply_try_read(struct apply *self, struct slice key, struct hlc_ts ts,
+                                     struct mvcc_version *out);
 // Returns the store, for readers of other threads; what the turn has gathered is written first.
 struct engine *apply_store(struct apply *self);
 // Returns a number that stays the same until the shard is emptied or gets another range.

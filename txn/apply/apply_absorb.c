@@ -112,11 +112,30 @@ static bool add_resolution(void *ctx, const struct lock_holder *holder) {
     return true;
 }
 
-// Otherwise the union would answer a probe for the right shard's part with the left one's record.
-static void resolve_crossing(struct pair *self) {
+static void find_crossing(struct pair *self) {
     self->resolutions =
         mem_alloc_array(lock_table_count(self->left->locks) + 1, sizeof(*self->resolutions));
     lock_table_each(self->left->locks, add_resolution, self);
+}
+
+static bool port_absorb_waits(void *ctx, struct shard_id id, struct shard_id right) {
+    struct apply *self = ctx;
+    struct apply_shard *left = apply__shard(self, id);
+    if (apply__waits(self, left)) { return true; }
+    apply__write(self);
+    struct pair pair = {self, left, apply__shard(self, right), .now = apply_latest(self, right)};
+    self->applying = id;
+    find_crossing(&pair);
+    const bool ready = apply__resolve_read(self, left, pair.resolutions, pair.count);
+    mem_free(pair.resolutions);
+    apply_merged_clear(&self->merged);
+    if (!ready) { apply__defer(self, left); }
+    return !ready;
+}
+
+// Otherwise the union would answer a probe for the right shard's part with the left one's record.
+static void resolve_crossing(struct pair *self) {
+    find_crossing(self);
     apply__resolve_unasked(self->apply, self->left, self->resolutions, self->count, self->now);
     mem_free(self->resolutions);
 }
@@ -249,5 +268,6 @@ static void port_absorb(void *ctx, struct shard_id id, const struct log_entry *e
 
 void apply__absorb_port(struct state_machine *port) {
     port->ceded = port_ceded;
+    port->absorb_waits = port_absorb_waits;
     port->absorb = port_absorb;
 }

@@ -79,8 +79,13 @@ static uint64_t space_of(struct slice key) {
     return __builtin_bswap64(codec_load_u64(key.data + 1));
 }
 
+static void resume_at(struct apply *self, struct slice key) {
+    ASSERT(key.size <= sizeof(self->collect_key));
+    self->collect_after = slice_make(memcpy(self->collect_key, key.data, key.size), key.size);
+}
+
 // Moves the cursor to the next record of a closed space. Returns false behind the last.
-static bool reach_closed(const struct apply *self, struct engine_cursor *cursor) {
+static bool reach_closed(struct apply *self, struct engine_cursor *cursor) {
     while (engine_cursor_valid(cursor)) {
         const struct slice key = engine_cursor_key(cursor);
         if (key.data[0] > APPLY_LOCAL_TXN) { return false; }
@@ -98,7 +103,8 @@ static bool reach_closed(const struct apply *self, struct engine_cursor *cursor)
         }
         if (next == space_of(key)) { return true; }
         uint8_t start[APPLY_SHARD_KEY_SIZE];
-        engine_cursor_seek(cursor, apply__shard_key(key.data[0], (struct shard_id){next}, start));
+        resume_at(self, apply__shard_key(key.data[0], (struct shard_id){next}, start));
+        engine_cursor_seek(cursor, self->collect_after);
     }
     return false;
 }
@@ -149,34 +155,39 @@ uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     apply__write(self);
     apply__flatten(self, count_max);
     mvcc_reader_renew(self->reader);
+    if (self->budget.reader != NULL) { mvcc_reader_renew(self->budget.reader); }
+    skip_cache_tick(self->budget.skips);
+    self->ticks++;
+    static const uint8_t end[] = {APPLY_LOCAL_TXN + 1};
     static const uint8_t first[] = {APPLY_LOCAL_OUTCOME};
     const bool resumed = self->collect_after.size > 0;
     if (!resumed && hlc_before(self->largest, self->collect_due)) {
         MARK("apply.nothing_to_collect");
         return 0;
     }
-    if (!resumed) { begin_pass(self); }
-    struct engine_cursor *cursor = engine_cursor_create(self->engine, ENGINE_LOCAL);
-    engine_cursor_seek(cursor, resumed ? self->collect_after : slice_make(first, sizeof(first)));
+    if (!resumed) {
+        begin_pass(self);
+        resume_at(self, slice_make(first, sizeof(first)));
+    }
+    struct engine_cursor *cursor = engine_cursor_create_below(apply_loop_store(self), ENGINE_LOCAL,
+                                                              slice_make(end, sizeof(end)));
+    engine_cursor_seek(cursor, self->collect_after);
     uint32_t seen = 0;
     uint32_t removed = 0;
-    self->collect_after = SLICE_EMPTY;
     for (; reach_closed(self, cursor); engine_cursor_next(cursor)) {
         const struct slice key = engine_cursor_key(cursor);
-        if (seen++ == count_max) {
-            memcpy(self->collect_key, key.data, key.size);
-            self->collect_after = slice_make(self->collect_key, key.size);
-            break;
-        }
+        resume_at(self, key);
+        if (seen++ == count_max) { break; }
         if (!is_needed_at(self, cursor)) {
             engine_remove(self->batch, ENGINE_LOCAL, key);
             removed++;
         }
     }
-    const bool readable = engine_cursor_valid(cursor) || engine_cursor_status(cursor) == STATUS_OK;
+    const enum status st = engine_cursor_status(cursor);
     engine_cursor_destroy(cursor);
-    if (self->collect_after.size == 0) {
-        if (readable) { shorten_lists(self); }
+    if (seen <= count_max && st != STATUS_NOT_CACHED) {
+        self->collect_after = SLICE_EMPTY;
+        if (st == STATUS_OK) { shorten_lists(self); }
         collect_later(self);
     }
     if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }

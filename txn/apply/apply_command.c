@@ -32,36 +32,24 @@ static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
     }
 }
 
-// The keys of one range delete: counted first, deleted in a second pass over the same view. No
-// version of them lies above the timestamp, and what has expired by then needs no delete.
-struct range_pass {
-    struct apply *apply;
-    struct hlc_ts timestamp;
-    struct hlc_ts prepared;
-    uint32_t count;
-    bool deletes;
-};
-
-static bool range_visit(void *ctx, struct slice key, const struct mvcc_version *version) {
-    struct range_pass *pass = ctx;
-    ASSERT(version->kind != MVCC_DELETE);
-    pass->count++;
-    if (pass->deletes) {
-        mvcc_delete(pass->apply->batch, key, pass->timestamp, pass->prepared);
-        note_written(pass->apply, key, pass->timestamp, HLC_ZERO);
-    }
-    return pass->count <= COMMAND_OPS_MAX;
+// The keys of one range delete. No version of them lies above the timestamp, and what has expired
+// by then needs no delete.
+static const struct apply_walk *keys_of(struct apply *self, const struct command_mutation *range,
+                                        struct hlc_ts ts) {
+    ASSERT(range->kind == COMMAND_DELETE_RANGE);
+    return apply__walk(self, (struct apply_query){APPLY_WALK_KEYS, range->key, range->value, ts});
 }
 
-static void range_run(struct range_pass *pass, const struct command_mutation *range) {
-    ASSERT(range->kind == COMMAND_DELETE_RANGE);
-    const struct mvcc_scan scan = {.start = range->key,
-                                   .end = range->value,
-                                   .ts = pass->timestamp,
-                                   .visit = range_visit,
-                                   .ctx = pass};
-    const enum status st = mvcc_scan(pass->apply->reader, &scan);
-    if (st != STATUS_OK) { FATAL("cannot scan the data store: %s", status_text(st)); }
+static void delete_keys(struct apply *self, const struct apply_walk *keys, struct hlc_ts ts,
+                        struct hlc_ts prepared) {
+    ASSERT(keys->count <= COMMAND_OPS_MAX);
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&keys->rows));
+    for (uint32_t i = 0; i < keys->count; i++) {
+        const struct slice key = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
+        mvcc_delete(self->batch, key, ts, prepared);
+        note_written(self, key, ts, HLC_ZERO);
+    }
 }
 
 // The reader shows the key with all that was gathered; or, to merges, `merged` shows the rest.
@@ -71,10 +59,7 @@ static void show_key(struct apply *self, struct slice key, bool merges) {
         MARK("apply.look_at_gathered_key");
         apply__write(self);
     }
-    if (self->reader_stale) {
-        mvcc_reader_refresh(self->reader);
-        self->reader_stale = false;
-    }
+    apply__refresh(self);
 }
 
 // One commit, or one part of a transaction, that is being judged at the timestamp of its entry.
@@ -88,12 +73,9 @@ struct evaluation {
 // Returns the key's newest version as it is now, a delete for none. The verdict holds only until
 // that expires.
 static struct mvcc_version rely_on(struct evaluation *self, struct slice key) {
-    struct mvcc_version newest;
     show_key(self->apply, key, false);
-    const enum status st = mvcc_read_newest(self->apply->reader, key, self->now, &newest);
-    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("cannot read the data store: %s", status_text(st));
-    }
+    struct mvcc_version newest = apply__read(self->apply, key, HLC_MAX);
+    mvcc_expire(&newest, self->now);
     self->verdict->until = mvcc_sooner(self->verdict->until, newest.expires);
     return newest;
 }
@@ -129,35 +111,21 @@ static bool condition_holds(struct evaluation *self, const struct command_condit
     return false;
 }
 
-// The first version found above the snapshot suffices.
-static bool newer_visit(void *ctx, const struct mvcc_version *version) {
-    *(struct hlc_ts *)ctx = version->ts;
-    return false;
-}
-
 // Whether a span has a version above the snapshot, and the newest of the first such key. An expiry
 // between the snapshot and now is such a version.
 static bool has_newer(struct evaluation *self, const struct command_span *read,
                       struct hlc_ts snapshot, struct hlc_ts *out) {
-    struct hlc_ts newer = HLC_ZERO;
-    struct hlc_ts soonest = HLC_ZERO;
     uint8_t first[SHARD_KEYSPACE_PREFIX_SIZE + 1] = {0};
     struct slice start = read->start;
     if (shard_key_is_progress(start)) {  // every join changes it, and no scan shows it
         shard_keyspace_prefix(shard_keyspace_of(start), first);
         start = slice_make(first, sizeof(first));
     }
-    const struct mvcc_above above = {.start = start,
-                                     .end = read->end,
-                                     .ts = snapshot,
-                                     .visit = newer_visit,
-                                     .ctx = &newer,
-                                     .soonest = &soonest};
-    // A span may hold any gathered key.
-    const enum status st = mvcc_above(apply_reader(self->apply), &above);
-    if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
-    self->verdict->until = mvcc_sooner(self->verdict->until, soonest);
-    *out = newer.v == 0 && !hlc_before(self->now, soonest) ? soonest : newer;
+    (void)apply_reader(self->apply);  // a span may hold any gathered key
+    const struct apply_walk *walk = apply__walk(
+        self->apply, (struct apply_query){APPLY_WALK_CHANGE, start, read->end, snapshot});
+    self->verdict->until = mvcc_sooner(self->verdict->until, walk->soonest);
+    *out = walk->ts.v == 0 && !hlc_before(self->now, walk->soonest) ? walk->soonest : walk->ts;
     return out->v != 0;
 }
 
@@ -208,7 +176,7 @@ static void check_conditions(struct evaluation *self, struct command_commit_read
 // Counts what the range deletes would delete. The reader's copy is walked: the mutations are taken
 // again afterwards.
 static void check_ranges(struct evaluation *self, struct command_commit_reader reader) {
-    struct range_pass pass = {.apply = self->apply, .timestamp = self->now};
+    uint32_t count = 0;
     bool ready = false;
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
@@ -218,8 +186,8 @@ static void check_ranges(struct evaluation *self, struct command_commit_reader r
         // A range may hold any gathered key: write them all, once, and look at the result.
         if (!ready) { (void)apply_reader(self->apply); }
         ready = true;
-        range_run(&pass, &mutation);
-        if (pass.count > COMMAND_OPS_MAX) {
+        count += keys_of(self->apply, &mutation, self->now)->count;
+        if (count > COMMAND_OPS_MAX) {
             self->verdict->status = STATUS_RESOURCE_EXHAUSTED;
             return;
         }
@@ -293,13 +261,9 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
         if (MUTANT(UNKNOWN_ENTRY_IGNORED) && mutant_old_release) { return; }
         mvcc_put_version(self->batch, mutation->key, &version);
         break;
-    case COMMAND_DELETE_RANGE: {
-        struct range_pass pass = {
-            .apply = self, .timestamp = ts, .prepared = prepared, .deletes = true};
-        range_run(&pass, mutation);
-        ASSERT(pass.count <= COMMAND_OPS_MAX);
+    case COMMAND_DELETE_RANGE:
+        delete_keys(self, keys_of(self, mutation, ts), ts, prepared);
         return;
-    }
     case COMMAND_MERGE:
         apply__merge(self, mutation, ts, prepared);
         break;
@@ -320,8 +284,9 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
     }
 }
 
-void apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit) {
+bool apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit) {
     struct command_commit_reader reader = command_commit_mutations(commit);
+    bool reads = false;
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
@@ -330,6 +295,22 @@ void apply__make_ready(struct apply *self, const struct apply_shard *shard, stru
         if (reads_its_key(&mutation)) { show_key(self, mutation.key, true); }
         if (mutation.kind == COMMAND_CONSUME && apply__has_journal(shard)) {
             (void)apply__has_effect(self, &mutation);
+            reads = true;
+        }
+        reads = reads || mutation.kind == COMMAND_DELETE_RANGE || reads_its_key(&mutation);
+    }
+    return reads;
+}
+
+void apply__read_ahead(struct apply *self, const struct apply_shard *shard, struct slice commit,
+                       struct hlc_ts ts) {
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind == COMMAND_DELETE_RANGE) { (void)keys_of(self, &mutation, ts); }
+        if (reads_its_key(&mutation)) { (void)apply__read(self, mutation.key, ts); }
+        if (mutation.kind == COMMAND_MERGE) { apply__load_above(self, mutation.key, ts); }
+        if (mutation.kind == COMMAND_CONSUME) {
+            apply__journal_read_ahead(self, shard, &mutation, ts);
         }
     }
 }
@@ -341,10 +322,12 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     ASSERT(st == STATUS_OK);
     *out = (struct apply__verdict){.status = STATUS_OK};
     struct evaluation evaluation = {self, shard, now, out};
+    apply__reads_begin(self);
     check_reads(&evaluation, &reader);
     check_conditions(&evaluation, &reader);
     if (out->status == STATUS_OK) { check_ranges(&evaluation, reader); }
     if (out->status == STATUS_OK) { check_mutations(&evaluation, reader); }
+    if (!apply__reads_end(self)) { out->status = STATUS_NOT_CACHED; }
     if (out->status != STATUS_OK) { out->counters.count = 0; }
 }
 
@@ -474,6 +457,10 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
     }
     struct apply__verdict verdict;
     apply__evaluate(self, shard, request.commit, entry->timestamp, &verdict);
+    if (verdict.status == STATUS_NOT_CACHED) {
+        out->status = verdict.status;
+        return;
+    }
     if (verdict.status == STATUS_ABORTED_RETRY) {
         MARK("apply.commit_stale");
         const struct command_txn_answer answer = {.state = COMMAND_TXN_NONE,

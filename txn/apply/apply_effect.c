@@ -100,7 +100,7 @@ struct outbox_index *apply_effects(struct apply *self, struct shard_id id) {
         apply__spans(shard, &spans);
         if (spans.count < APPLY_SPAN_COUNT) { return NULL; }
         const struct snapshot_span *span = &spans.items[APPLY_SPAN_EFFECTS];
-        shard->effects = outbox_index_create(self->engine, span->start, span->end);
+        shard->effects = outbox_index_create(apply_loop_store(self), span->start, span->end);
     }
     return shard->effects;
 }

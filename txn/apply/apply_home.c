@@ -76,10 +76,11 @@ enum status apply__home_check(struct apply *self, const struct apply_shard *shar
     if (mutation->kind == COMMAND_DELETE_RANGE) { return STATUS_FAILED_PRECONDITION; }
     if (shard_key_is_progress(mutation->key)) { return STATUS_OK; }
     const struct crdt_write write = write_of(mutation, HLC_MAX);
+    // A join needs the version only later, when it is too late to defer the entry.
+    const struct mvcc_version newest = version_before(self, mutation->key, &write);
     if (write.merge.home_op == COMMAND_HOME_JOIN) {
         return is_valid_join(&write) ? STATUS_OK : STATUS_FAILED_PRECONDITION;
     }
-    const struct mvcc_version newest = version_before(self, mutation->key, &write);
     struct crdt state = state_of(&newest, write.home);
     struct crdt_pending pending = {0};
     lock_table_each_merge(shard->locks, mutation->key, add_pending, &pending);

@@ -13,6 +13,7 @@
 #include "storage/snapshot/snapshot.h"
 #include "txn/apply/apply.h"
 #include "txn/apply/apply_decided.h"
+#include "txn/apply/apply_defer.h"
 #include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_lineage.h"
 #include "txn/apply/apply_merged.h"
@@ -50,6 +51,8 @@ struct apply {
     struct mvcc_reader *reader;
     bool reader_stale;  // something was written since its last refresh
     struct state_machine port;
+    struct apply_budget budget;
+    uint64_t ticks;           // calls of apply_collect
     const struct jobs *jobs;  // may be NULL
     struct apply_warm *warm;  // with jobs
     struct job *size_job;     // under way; may be NULL
@@ -136,6 +139,9 @@ struct apply_shard {
     struct state_digest *digest;   // the walk under way, owned by who opened it
     struct lock_table *locks;      // of the PREPARED records
     struct outbox_index *effects;  // NULL until a page of them is asked for
+    struct apply_walks *walks;     // results for the next entry; may be NULL
+    struct apply_middle *middle;   // see apply_middle_poll; may be NULL
+    struct buf prepared_keys;      // of the records that the ingest has seen prepared
 };
 
 struct apply_shard *apply__shard(struct apply *self, struct shard_id id);
@@ -234,6 +240,7 @@ NODISCARD enum status apply__cede(struct apply *self, struct apply_shard *shard,
 // Returns the estimate for versions and effects between two keys of versions.
 uint64_t apply__size_between(struct engine *engine, struct slice low, struct slice high);
 void apply__size_abandon(struct apply *self);
+void apply__middle_drop(struct apply_shard *shard);
 
 // --- Spaces of outcomes and records (apply_space.c) ---
 
@@ -261,6 +268,7 @@ void apply__spaces_leave(struct apply *self, struct apply_shard *shard);
 struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
                                           uint8_t kind);
 // The same, but it also stops at ids that a lineage gives no value, and shows an empty one.
+// It reads apply_loop_store.
 struct engine_cursor *apply__space_cursor_with_gaps(struct apply *self,
                                                     const struct apply_shard *shard, uint8_t kind);
 
@@ -310,6 +318,7 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
 // stands at `now`: OK, ABORTED_RETRY (key: the read that is stale, newer: by which version),
 // CONDITION_FAILED (behind the conditions: a bound or a consume does not hold),
 // RESOURCE_EXHAUSTED, FAILED_PRECONDITION (key: a merge met a value that it cannot change).
+// NOT_CACHED: there is no verdict yet, and the entry must be deferred.
 struct apply__verdict {
     enum status status;
     uint32_t failed_condition;
@@ -325,8 +334,8 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
 // date, and whoever comes without it calls apply_reader first, before the entry has any effect.
 // Not in between: half an entry must not reach the store, where a replay would evaluate it anew.
 // Brings the store up to date for the effects of a commit that was evaluated in an earlier entry.
-// Before the entry has any effect.
-void apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit);
+// Before the entry has any effect. Returns whether those effects read the store.
+bool apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit);
 void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
                    struct hlc_ts ts, struct hlc_ts prepared);
 

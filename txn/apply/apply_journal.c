@@ -53,26 +53,34 @@ static void put(struct apply *self, const struct apply_shard *shard,
 // earlier timestamp, the effect has been gone since that one.
 static void backdate_removal(struct apply *self, const struct apply_shard *shard,
                              struct command_record record) {
-    uint8_t low[APPLY_JOURNAL_BOUND_SIZE];
-    uint8_t high[APPLY_JOURNAL_BOUND_SIZE];
-    const struct slice end = apply__journal_bound(shard->id, HLC_MAX, high);
-    struct engine_cursor *cursor = engine_cursor_create_below(self->engine, ENGINE_LOCAL, end);
-    for (engine_cursor_seek(cursor, apply__journal_bound(shard->id, record.version, low));
-         engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
-         engine_cursor_next(cursor)) {
-        struct apply__journal_entry later;
-        if (apply__journal_decode(engine_cursor_key(cursor), engine_cursor_value(cursor), &later) ==
-                STATUS_OK &&
-            slice_equal(later.record.key, record.key)) {
-            record.value = later.record.value;
-            put(self, shard, &later.record, record.version);
-            put(self, shard, &record, record.version);
-            break;
-        }
+    const struct apply_walk *walk = apply__walk(
+        self, (struct apply_query){APPLY_WALK_JOURNAL, record.key, .ts = record.version});
+    if (walk->count == 0) { return; }
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&walk->rows));
+    const struct slice key = codec_get_slice(&r, walk->rows.size);
+    struct apply__journal_entry later;
+    const enum status st = apply__journal_decode(key, codec_get_slice(&r, walk->rows.size), &later);
+    ASSERT(st == STATUS_OK);
+    record.value = later.record.value;
+    put(self, shard, &later.record, record.version);
+    put(self, shard, &record, record.version);
+}
+
+void apply__journal_read_ahead(struct apply *self, const struct apply_shard *shard,
+                               const struct command_mutation *mutation, struct hlc_ts ts) {
+    if (!apply__has_journal(shard) || !hlc_before(ts, shard->timestamp) ||
+        apply__has_effect(self, mutation)) {
+        return;
     }
-    const enum status st = engine_cursor_status(cursor);
-    if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
-    engine_cursor_destroy(cursor);
+    struct command_consume consume;
+    const enum status st = command_consume_decode(mutation->value, &consume);
+    ASSERT(st == STATUS_OK);
+    uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
+    const struct command_fact fact = {shard_user_key(mutation->key), .topic = consume.topic,
+                                      .position = consume.position};
+    (void)apply__walk(
+        self, (struct apply_query){APPLY_WALK_JOURNAL, command_fact_key(&fact, key), .ts = ts});
 }
 
 void apply__journal_effect(struct apply *self, const struct apply_shard *shard,
@@ -213,6 +221,7 @@ void apply__journal_absorb(struct apply *self, struct apply_shard *left,
     uint8_t high[APPLY_JOURNAL_BOUND_SIZE];
     engine_remove_range(self->batch, ENGINE_LOCAL, apply__journal_bound(left->id, HLC_ZERO, low),
                         apply__journal_bound(left->id, journal->after, high));
-    const bool copied = MUTANT(RIGHT_JOURNAL_LOST) || copy(self, right, left);
+    const bool copied =
+        MUTANT(RIGHT_JOURNAL_LOST) || !apply__has_journal(right) || copy(self, right, left);
     ASSERT(copied);  // the CEDE has checked the size
 }

@@ -32,10 +32,7 @@ enum mvcc_kind apply_merge_kind(enum command_merge_type type) {
 bool apply__value_at(struct apply *self, struct slice key, struct hlc_ts ts, struct hlc_ts now,
                      struct mvcc_version *out) {
     struct mvcc_version gathered;
-    const enum status st = mvcc_read_stored(self->reader, key, ts, out);
-    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("cannot read the data store: %s", status_text(st));
-    }
+    *out = apply__read(self, key, ts);
     // What is gathered is above what the store shows, or stands in its place.
     if (apply_merged_at(&self->merged, key, ts, &gathered) && !hlc_before(gathered.ts, out->ts)) {
         *out = gathered;
@@ -98,6 +95,8 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     struct mvcc_version newest = {0};
     enum status st = command_merge_decode(mutation->value, &merge);
     ASSERT(st == STATUS_OK);  // the payload was verified
+    // apply__merge reads the key in any case, when it is too late to defer the entry.
+    if (merge.assigns || merge.resets) { (void)apply__read(self, mutation->key, HLC_MAX); }
     if (merge.assigns) { return APPLY_MERGE_STANDS; }
     const bool found = !merge.resets && apply__value_at(self, mutation->key, HLC_MAX, now, &newest);
     if (found && newest.kind != apply_merge_kind(merge.type)) {
@@ -133,30 +132,34 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
 
 // --- Effects ---
 
-struct load_pass {
-    struct apply *apply;
-    struct slice key;
-};
-
 // What is gathered stands in the place of what the store shows.
-static bool load_visit(void *ctx, const struct mvcc_version *version) {
-    const struct load_pass *pass = ctx;
-    struct apply_merged *merged = &pass->apply->merged;
+static void load_version(struct apply_merged *merged, struct slice key,
+                         const struct mvcc_version *version) {
     struct mvcc_version gathered;
-    const bool found = apply_merged_at(merged, pass->key, version->ts, &gathered);
+    const bool found = apply_merged_at(merged, key, version->ts, &gathered);
     if (!found || !hlc_equal(gathered.ts, version->ts)) {
-        apply_merged_put(merged, pass->key, version, false);
+        apply_merged_put(merged, key, version, false);
     }
-    return true;
 }
 
 void apply__load_above(struct apply *self, struct slice key, struct hlc_ts ts) {
-    if (apply_merged_is_loaded(&self->merged, key, ts)) { return; }
-    struct load_pass pass = {self, key};
-    const struct mvcc_above above = {
-        .start = key, .alone = true, .ts = ts, .visit = load_visit, .ctx = &pass};
-    const enum status st = mvcc_above(self->reader, &above);
-    if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
+    if (hlc_before(apply_latest(self, self->applying), ts) ||
+        apply_merged_is_loaded(&self->merged, key, ts)) {
+        return;
+    }
+    const struct apply_walk *newer =
+        apply__walk(self, (struct apply_query){APPLY_WALK_NEWER, key, .ts = ts});
+    struct mvcc_version *versions = mem_alloc_array(newer->count + 1, sizeof(*versions));
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&newer->rows));
+    for (uint32_t i = 0; i < newer->count; i++) {
+        versions[i] = apply_walk_next_version(&r);
+    }
+    // Oldest first, or each insertion would move all the others.
+    for (uint32_t i = newer->count; i > 0; i--) {
+        load_version(&self->merged, key, &versions[i - 1]);
+    }
+    mem_free(versions);
     apply_merged_set_loaded(&self->merged, key, ts);
 }
 

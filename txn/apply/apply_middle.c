@@ -183,3 +183,47 @@ struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_mid
     mem_free(job);
     return NULL;
 }
+
+// --- The same by polling ---
+
+enum { UNPOLLED_TICKS_MAX = 20 };  // an older result is for a request that has given up
+
+struct apply_middle {
+    struct job *job;  // NULL once it is done
+    struct bytes *key;
+    uint64_t polled_tick;
+};
+
+static void keep_middle(void *ctx, struct bytes *key) {
+    struct apply_middle *self = ctx;
+    self->job = NULL;
+    self->key = key;
+}
+
+void apply__middle_drop(struct apply_shard *shard) {
+    if (shard->middle == NULL) { return; }
+    if (shard->middle->job != NULL) { job_abandon(shard->middle->job); }
+    bytes_unref(shard->middle->key);
+    mem_free(shard->middle);
+    shard->middle = NULL;
+}
+
+bool apply_middle_poll(struct apply *self, struct shard_id id, struct bytes **out_key) {
+    if (self->jobs == NULL) {
+        *out_key = apply_middle_key(self, id);
+        return true;
+    }
+    struct apply_shard *shard = apply__shard(self, id);
+    if (shard->middle != NULL && self->ticks - shard->middle->polled_tick > UNPOLLED_TICKS_MAX) {
+        apply__middle_drop(shard);
+    }
+    const bool found = shard->middle != NULL && shard->middle->job == NULL;
+    if (shard->middle == NULL) {
+        shard->middle = mem_alloc(sizeof(*shard->middle));
+        shard->middle->job = apply_middle_start(self, id, keep_middle, shard->middle);
+    }
+    shard->middle->polled_tick = self->ticks;
+    if (found) { *out_key = bytes_ref(shard->middle->key); }
+    if (shard->middle->job == NULL) { apply__middle_drop(shard); }
+    return found;
+}

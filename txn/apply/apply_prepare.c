@@ -92,10 +92,11 @@ static bool is_bound(const struct command_prepare_view *prepare,
            verdict->failed_condition >= reader.condition_count;
 }
 
-// Whether the operations may stand at `now`: *out is PREPARED, or the refusal. True for a refusal.
-static bool refused(struct apply *self, struct apply_shard *shard,
-                    const struct command_prepare_view *prepare, struct hlc_ts now,
-                    struct command_txn_answer *out) {
+// Whether the operations may stand at `now`: *out is PREPARED, or the refusal.
+// Returns the status of the verdict.
+static enum status evaluate(struct apply *self, struct apply_shard *shard,
+                            const struct command_prepare_view *prepare, struct hlc_ts now,
+                            struct command_txn_answer *out) {
     struct lock_conflict conflict;
     *out = (struct command_txn_answer){.state = COMMAND_TXN_ABORTED};
     if (lock_table_conflicts(shard->locks, prepare->txn, prepare->part, &conflict)) {
@@ -103,16 +104,17 @@ static bool refused(struct apply *self, struct apply_shard *shard,
         out->reason = COMMAND_REASON_LOCKED;
         out->holder = conflict.holder->txn;
         out->key = conflict.key;
-        return true;
+        return STATUS_ABORTED_RETRY;
     }
     struct apply__verdict verdict;
     apply__evaluate(self, shard, prepare->part, now, &verdict);
+    if (verdict.status == STATUS_NOT_CACHED) { return verdict.status; }
     if (verdict.status == STATUS_OK) {
         *out = (struct command_txn_answer){.state = COMMAND_TXN_PREPARED,
                                            .timestamp = now,
                                            .until = verdict.until,
                                            .counters = verdict.counters};
-        return false;
+        return STATUS_OK;
     }
     if (verdict.status == STATUS_ABORTED_RETRY) {
         MARK("apply.prepare_stale");
@@ -131,7 +133,7 @@ static bool refused(struct apply *self, struct apply_shard *shard,
         ASSERT(verdict.status == STATUS_RESOURCE_EXHAUSTED);
         out->reason = COMMAND_REASON_TOO_MANY;
     }
-    return true;
+    return verdict.status;
 }
 
 // The bug: effects are there before their transaction is decided.
@@ -146,15 +148,18 @@ static void emit_early(struct apply *self, const struct apply_shard *shard, stru
     }
 }
 
-static void prepare_anew(struct apply *self, struct apply_shard *shard,
-                         const struct command_prepare_view *prepare, const struct log_entry *entry,
-                         struct command_txn_answer *out) {
+// STATUS_NOT_CACHED: the entry must be deferred.
+static enum status prepare_anew(struct apply *self, struct apply_shard *shard,
+                                const struct command_prepare_view *prepare,
+                                const struct log_entry *entry, struct command_txn_answer *out) {
     struct apply_record record = {.attempt = prepare->attempt, .begin = prepare->begin};
-    if (refused(self, shard, prepare, entry->timestamp, out)) {
+    const enum status verdict = evaluate(self, shard, prepare, entry->timestamp, out);
+    if (verdict == STATUS_NOT_CACHED) { return verdict; }
+    if (verdict != STATUS_OK) {
         record.state = COMMAND_TXN_ABORTED;
         record.ended = entry->timestamp;
         apply__record_put(self, shard, prepare->txn, &record);
-        return;
+        return STATUS_OK;
     }
     if (MUTANT(SEND_PREPARED)) { emit_early(self, shard, prepare->part, entry->timestamp); }
     record.state = COMMAND_TXN_PREPARED;
@@ -171,6 +176,7 @@ static void prepare_anew(struct apply *self, struct apply_shard *shard,
                                        .counters = out->counters,
                                        .prepare = entry->payload};
     lock_table_add(shard->locks, &holder);
+    return STATUS_OK;
 }
 
 void apply__prepare(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
@@ -190,7 +196,8 @@ void apply__prepare(struct apply *self, struct apply_shard *shard, const struct 
         } else {
             out->status = apply__fence_admit(shard, command_commit_restore(prepare.part));
             if (out->status != STATUS_OK) { return; }
-            prepare_anew(self, shard, &prepare, entry, &answer);
+            out->status = prepare_anew(self, shard, &prepare, entry, &answer);
+            if (out->status != STATUS_OK) { return; }
         }
     }
     trace_note(self->trace, &prepare.txn,

@@ -266,14 +266,39 @@ static void load_lock(struct apply_shard *shard, struct slice key, struct slice 
     lock_table_add(shard->locks, &holder);
 }
 
-// LIMIT: walks the finished records as well, of which there is one for each transaction of the last
-// 24 h; a shard is loaded once a start.
+// The list may repeat keys, and name records that the snapshot has replaced.
+static void load_listed_locks(struct apply *self, struct apply_shard *shard) {
+    struct buf value;
+    buf_init(&value, APPLY_RECORD_SIZE_MAX);
+    for (size_t at = 0; at < shard->prepared_keys.size; at += APPLY_OUTCOME_KEY_SIZE) {
+        const struct slice key = slice_make(shard->prepared_keys.data + at, APPLY_OUTCOME_KEY_SIZE);
+        struct txn_id txn;
+        memcpy(txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(txn.v));
+        if (lock_table_find(shard->locks, txn) != NULL) { continue; }
+        const enum status st = engine_get(self->engine, ENGINE_LOCAL, key, &value);
+        if (st == STATUS_NOT_FOUND) { continue; }
+        if (st != STATUS_OK) { FATAL("cannot read the data store: %s", status_text(st)); }
+        load_lock(shard, key, buf_slice(&value));
+    }
+    buf_deinit(&value);
+}
+
+// LIMIT: at startup this walks the finished records as well, of which there is one for each
+// transaction of the last 24 h.
 void apply__locks_load(struct apply *self, struct apply_shard *shard) {
     ASSERT(lock_table_count(shard->locks) == 0);
+    if (shard->applied == 0) { return; }
+    if (shard->ingest != NULL) {
+        load_listed_locks(self, shard);
+        return;
+    }
+    uint8_t high[APPLY_SHARD_KEY_SIZE];
+    const struct slice end =
+        apply__shard_key(APPLY_LOCAL_TXN, (struct shard_id){shard->space + 1}, high);
     uint8_t low[APPLY_SHARD_KEY_SIZE];
     const struct slice from =
         apply__shard_key(APPLY_LOCAL_TXN, (struct shard_id){shard->space}, low);
-    struct engine_cursor *cursor = engine_cursor_create(self->engine, ENGINE_LOCAL);
+    struct engine_cursor *cursor = engine_cursor_create_below(self->engine, ENGINE_LOCAL, end);
     for (engine_cursor_seek(cursor, from); engine_cursor_valid(cursor);
          engine_cursor_next(cursor)) {
         const struct slice key = engine_cursor_key(cursor);

@@ -120,6 +120,13 @@ static void leave_shard(struct paging *self) {
     if (next.pass != COMMAND_PASS_COUNT) { command_export_place_encode(&self->next, &next); }
 }
 
+static void continue_at(struct paging *self, struct slice key) {
+    const struct command_export_place next = {
+        self->pass, apply__user_bound(self->shard->range_start), key, self->shard->held.merged,
+        self->request->place.restarted};
+    command_export_place_encode(&self->next, &next);
+}
+
 static enum status fill(struct paging *self) {
     uint8_t space[APPLY_OUTCOME_KEY_SIZE];
     const struct snapshot_span span = rest_of(self, space);
@@ -128,12 +135,21 @@ static enum status fill(struct paging *self) {
             ? apply__space_cursor_with_gaps(self->apply, self->shard, APPLY_LOCAL_OUTCOME)
             : NULL;
     if (cursor == NULL) {
-        cursor = engine_cursor_create_below(self->apply->engine, span.family, span.end);
+        cursor = engine_cursor_create_below(apply_loop_store(self->apply), span.family, span.end);
     }
     engine_cursor_reach(cursor, ENGINE_REACH_BULK);
     engine_cursor_seek(cursor, span.start);
     enum status st = STATUS_OK;
+    struct bytes *last_key = NULL;
+    size_t last_offset = 0;
     for (size_t count = 0, size = 0; st == STATUS_OK; count++, engine_cursor_next(cursor)) {
+        // The key behind the tombstones is unknown, so the last record starts the next page.
+        if (count > 1 && !engine_cursor_valid(cursor) &&
+            engine_cursor_status(cursor) == STATUS_NOT_CACHED) {
+            self->records.buf->size = last_offset;
+            continue_at(self, bytes_slice(last_key));
+            break;
+        }
         if (!engine_cursor_valid(cursor) ||
             slice_compare(engine_cursor_key(cursor), span.end) >= 0) {
             st = engine_cursor_status(cursor);
@@ -143,15 +159,16 @@ static enum status fill(struct paging *self) {
         const struct slice key = engine_cursor_key(cursor);
         if (count == COMMAND_RECORDS_MAX || size >= COMMAND_RECORDS_SIZE ||
             self->records.buf->size >= COMMAND_RECORDS_SIZE) {
-            const struct command_export_place next = {
-                self->pass, apply__user_bound(self->shard->range_start), key,
-                self->shard->held.merged, self->request->place.restarted};
-            command_export_place_encode(&self->next, &next);
+            continue_at(self, key);
             break;
         }
         size += key.size + engine_cursor_value(cursor).size;
+        bytes_unref(last_key);
+        last_key = bytes_copy(key);
+        last_offset = self->records.buf->size;
         st = take(self, key, engine_cursor_value(cursor));
     }
+    bytes_unref(last_key);
     engine_cursor_destroy(cursor);
     if (st == STATUS_OK) { st = self->records.status; }
     return st == STATUS_OK ? self->next.status : st;

@@ -306,32 +306,50 @@ static struct command_resolution *decode(struct slice payload, uint32_t *out_cou
 }
 
 // What committing it will look at: what its range deletes meet, and what its merges change.
-static void make_ready(struct apply *self, const struct apply_shard *shard,
+static bool make_ready(struct apply *self, const struct apply_shard *shard,
                        const struct command_resolution *item) {
-    if (item->decision != COMMAND_DECIDE_COMMIT) { return; }
+    if (item->decision != COMMAND_DECIDE_COMMIT) { return false; }
     const struct lock_holder *holder = lock_table_find(shard->locks, item->txn);
-    if (holder == NULL) { return; }
-    apply__make_ready(self, shard, command_prepare_of(holder->prepare).part);
+    return holder != NULL &&
+           apply__make_ready(self, shard, command_prepare_of(holder->prepare).part);
 }
 
 // Whatever the entry will read is made readable before its first effect: then it is never in the
 // store by half. What its own items do shows in `decided` and `merged`, and a range delete needs to
 // see nothing of them: two transactions that are prepared together share no keys but merged ones.
-static void settle(struct apply *self, const struct apply_shard *shard,
+// Returns whether a commit among them reads the store.
+static bool settle(struct apply *self, const struct apply_shard *shard,
                    const struct command_resolution *items, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
         apply__settle_id(self, shard->id, items[i].txn);
     }
     // Only now: settling an id may write the batch, and what merges see has to be looked up after.
+    bool reads = false;
     for (uint32_t i = 0; i < count; i++) {
-        make_ready(self, shard, &items[i]);
+        reads = make_ready(self, shard, &items[i]) || reads;
     }
+    return reads;
+}
+
+bool apply__resolve_read(struct apply *self, const struct apply_shard *shard,
+                         const struct command_resolution *items, uint32_t count) {
+    if (!settle(self, shard, items, count)) { return true; }
+    apply__reads_begin(self);
+    for (uint32_t i = 0; i < count; i++) {
+        if (items[i].decision != COMMAND_DECIDE_COMMIT) { continue; }
+        const struct lock_holder *holder = lock_table_find(shard->locks, items[i].txn);
+        if (holder == NULL || txn_attempt_compare(holder->attempt, items[i].attempt) != 0) {
+            continue;
+        }
+        apply__read_ahead(self, shard, command_prepare_of(holder->prepare).part, items[i].commit);
+    }
+    return apply__reads_end(self);
 }
 
 void apply__resolve_unasked(struct apply *self, struct apply_shard *shard,
                             const struct command_resolution *items, uint32_t count,
                             struct hlc_ts now) {
-    settle(self, shard, items, count);
+    (void)settle(self, shard, items, count);
     apply_decided_open(&self->decided);
     for (uint32_t i = 0; i < count; i++) {
         resolve_one(
@@ -348,7 +366,11 @@ void apply__resolve(struct apply *self, struct apply_shard *shard, const struct 
         out->status = STATUS_INVALID_ARGUMENT;
         return;
     }
-    settle(self, shard, items, count);
+    if (!apply__resolve_read(self, shard, items, count)) {
+        out->status = STATUS_NOT_CACHED;
+        mem_free(items);
+        return;
+    }
     buf_reset(&self->result);
     apply_decided_open(&self->decided);
     for (uint32_t i = 0; i < count; i++) {

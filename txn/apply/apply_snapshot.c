@@ -333,10 +333,24 @@ void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
     apply__forget(self, shard);
 }
 
+// Saves a scan of all records for the locks when the snapshot is complete.
+static void note_prepared(void *ctx, uint32_t span, struct slice key, struct slice value) {
+    struct apply_shard *shard = ctx;
+    struct apply_record record;
+    if (span == APPLY_SPAN_TXNS && key.size == APPLY_OUTCOME_KEY_SIZE &&
+        apply__record_decode(value, &record) == STATUS_OK && record.state == COMMAND_TXN_PREPARED &&
+        buf_append(&shard->prepared_keys, key) != STATUS_OK) {
+        FATAL("out of memory for the locks of a snapshot");
+    }
+}
+
 // Ends the ingest under way; begins another one unless range is NULL.
 static void set_ingest(struct apply_shard *shard, const struct snapshot_range *range) {
     snapshot_ingest_destroy(shard->ingest);
     shard->ingest = range == NULL ? NULL : snapshot_ingest_create(range, check_record, shard);
+    buf_deinit(&shard->prepared_keys);
+    buf_init(&shard->prepared_keys, SIZE_MAX / 2);
+    if (range != NULL) { snapshot_ingest_observe(shard->ingest, note_prepared); }
 }
 
 static void port_ingest_begin(void *ctx, struct shard_id id) {
@@ -419,6 +433,16 @@ static bool is_complete(struct apply_shard *shard, struct hlc_ts *out_timestamp,
     return false;
 }
 
+// A snapshot is written in batches of its own, which the skip cache does not see.
+static void forget_gaps(struct apply *self, const struct apply_shard *shard) {
+    struct apply__spans spans;
+    apply__spans(shard, &spans);
+    for (uint32_t i = 0; i < spans.count && !MUTANT(GAP_HIDES_SNAPSHOT); i++) {
+        const struct snapshot_span *span = &spans.items[i];
+        skip_cache_forget(self->budget.skips, span->family, span->start, span->end);
+    }
+}
+
 // Writes the batch, with the index and without the mark.
 static void become_whole(struct apply *self, struct apply_shard *shard, uint64_t index,
                          struct hlc_ts timestamp) {
@@ -436,6 +460,7 @@ static void become_whole(struct apply *self, struct apply_shard *shard, uint64_t
     shard->hollow = false;
     apply__note_writes(shard, (struct hlc_ts){1}, timestamp);
     apply__locks_load(self, shard);
+    forget_gaps(self, shard);
     set_ingest(shard, NULL);
 }
 

@@ -81,15 +81,26 @@ enum status apply__space_get(struct apply *self, const struct apply_shard *shard
 
 // --- Lists ---
 
-// Raises *io_largest to the largest id of that kind. Returns whether the space has one.
+// Raises *io_largest to the largest id of that kind. Returns whether the space has one. Behind
+// many tombstones it assumes the largest possible id, which only costs lookups.
 static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
                          struct txn_id *io_largest) {
     uint8_t high[APPLY_OUTCOME_KEY_SIZE];
     memset(high, 0xFF, sizeof(high));
     const struct slice prefix = start_of(kind, name, high);
-    struct engine_cursor *cursor = engine_cursor_create(self->engine, ENGINE_LOCAL);
+    uint8_t end[APPLY_SHARD_KEY_SIZE];
+    uint64_t steps = (uint64_t)4 * ENGINE_SKIPS_MAX;
+    struct engine_cursor *cursor = engine_cursor_create_limited(
+        self->engine, ENGINE_LOCAL, start_of(kind, name + 1, end), &steps);
     engine_cursor_seek_for_prev(cursor, slice_make(high, sizeof(high)));
     const bool valid = engine_cursor_valid(cursor);
+    if (!valid && engine_cursor_status(cursor) == STATUS_NOT_CACHED) {
+        engine_cursor_seek(cursor, prefix);  // the tombstones may belong to the space before
+        const bool any = engine_cursor_valid(cursor) || engine_cursor_status(cursor) != STATUS_OK;
+        if (any) { memset(io_largest->v, 0xFF, sizeof(io_largest->v)); }
+        engine_cursor_destroy(cursor);
+        return any;
+    }
     if (!valid && engine_cursor_status(cursor) != STATUS_OK) {
         FATAL("cannot read the data store: %s", status_text(engine_cursor_status(cursor)));
     }
@@ -294,8 +305,8 @@ static void merged_destroy(struct engine_cursor *cursor) {
     mem_free(self);
 }
 
-struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
-                                          uint8_t kind) {
+static struct engine_cursor *merged_create(const struct apply *self, struct engine *store,
+                                           const struct apply_shard *shard, uint8_t kind) {
     static const struct engine_cursor_ops ops = {.refresh = merged_refresh,
                                                  .reach = merged_reach,
                                                  .seek = merged_seek,
@@ -319,14 +330,20 @@ struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply
         (void)start_of(kind, name, merged->sources[i].prefix);
         merged->sources[i].name = name;
         merged->sources[i].cursor =
-            engine_cursor_create_below(self->engine, ENGINE_LOCAL, start_of(kind, name + 1, high));
+            engine_cursor_create_below(store, ENGINE_LOCAL, start_of(kind, name + 1, high));
     }
     return &merged->cursor;
 }
 
+struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
+                                          uint8_t kind) {
+    return merged_create(self, self->engine, shard, kind);
+}
+
 struct engine_cursor *apply__space_cursor_with_gaps(struct apply *self,
                                                     const struct apply_shard *shard, uint8_t kind) {
-    struct engine_cursor *cursor = apply__space_cursor(self, shard, kind);
+    struct engine_cursor *cursor =
+        merged_create(self, skip_cache_engine(self->budget.skips), shard, kind);
     if (cursor != NULL) { ((struct merged *)cursor)->shows_gaps = true; }
     return cursor;
 }

@@ -139,6 +139,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     bytes_unref(node->shard.lineage);
     command_held_deinit(&node->shard.held);
     snapshot_ingest_destroy(node->shard.ingest);
+    buf_deinit(&node->shard.prepared_keys);
     lock_table_destroy(node->shard.locks);
     apply__forget(self, &node->shard);
     mem_free(node);
@@ -355,6 +356,7 @@ void apply__remove_shard(struct apply *self, struct shard_id id) {
     apply__range_remove(self, shard);
     apply__write_batch(self);
     snapshot_ingest_destroy(shard->ingest);
+    buf_deinit(&shard->prepared_keys);
     apply__locks_clear(self, shard);
     apply__forget(self, shard);
     // What this node was told of the shard is no part of the replica: another one, that was told of

@@ -25,7 +25,6 @@ struct changes_config {
     struct heap *timers;    // fired between the turns of the table
     struct replica_table *table;
     struct apply *apply;
-    struct engine *engine;
     struct changes_limits limits;
 };
 

@@ -88,7 +88,8 @@ static uint32_t take_turn(struct changes *self) {
     struct changes_entry *entry = self->scans;
     uint32_t cost = 0;
     if (!must_wait(entry)) {
-        cost = changes_index_scan(&entry->index, config->engine, config->limits.slice);
+        cost = changes_index_scan(&entry->index, apply_loop_store(config->apply),
+                                  config->limits.slice);
         if (is_loading(entry)) { cost = config->limits.slice; }  // large values end a turn early
         enforce_budget(entry);
     }

@@ -9,6 +9,8 @@
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc.h"
 
+#include <string.h>
+
 enum { STEPS_BEFORE_SEEK = 8, STEP_SIZE_MAX = 4 << 20, SLACK_US = 10000000 };
 
 // --- The window ---
@@ -180,15 +182,18 @@ uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, u
     if (self->kind == CHANGES_EXPIRIES) { engine_cursor_reach(scan.cursor, ENGINE_REACH_BULK); }
     engine_cursor_seek(scan.cursor, self->resume != NULL ? bytes_slice(self->resume)
                                                          : encode_bound(self->start, bounds[0]));
-    bytes_unref(self->resume);
-    self->resume = NULL;
+    uint8_t last[MVCC_KEY_SIZE_MAX];
+    size_t last_size = 0;
     enum status st = STATUS_OK;
     uint32_t visited = 0;
     size_t size = 0;
     while (st == STATUS_OK && engine_cursor_valid(scan.cursor) &&
            slice_compare(engine_cursor_key(scan.cursor), end) < 0) {
+        const struct slice key = engine_cursor_key(scan.cursor);
+        last_size = key.size < sizeof(last) ? key.size : sizeof(last);
+        memcpy(last, key.data, last_size);
         if (visited == count || size > STEP_SIZE_MAX) {
-            self->resume = bytes_copy(engine_cursor_key(scan.cursor));
+            st = STATUS_NOT_CACHED;
             break;
         }
         visited++;
@@ -197,7 +202,12 @@ uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, u
     }
     if (st == STATUS_OK) { st = engine_cursor_status(scan.cursor); }
     engine_cursor_destroy(scan.cursor);
-    self->state = self->resume != NULL ? CHANGES_SCANNING : CHANGES_LOADED;
-    if (st != STATUS_OK) { self->state = CHANGES_FAILED; }
+    // After a run of tombstones the last version is visited again, which adds nothing new.
+    if (last_size > 0) {
+        bytes_unref(self->resume);
+        self->resume = bytes_copy(slice_make(last, last_size));
+    }
+    self->state = st == STATUS_OK ? CHANGES_LOADED : CHANGES_FAILED;
+    if (st == STATUS_NOT_CACHED) { self->state = CHANGES_SCANNING; }
     return visited;
 }

@@ -123,8 +123,7 @@ static bool sends_types(const struct changes_shard *shard, struct slice key) {
 static enum status read_row(const struct changes_reader *reader, struct slice key, struct hlc_ts ts,
                             struct command_row *out, bool *out_expired) {
     struct mvcc_version version = {0};
-    const enum status st =
-        mvcc_read_stored(apply_reader(reader->shard->changes->config.apply), key, ts, &version);
+    const enum status st = apply_try_read(reader->shard->changes->config.apply, key, ts, &version);
     mvcc_expire(&version, ts);
     *out_expired = st == STATUS_OK && version.kind == MVCC_DELETE;
     mvcc_forget_delete(&version, gc_of(reader));
@@ -187,6 +186,10 @@ static enum status fill(const struct changes_reader *reader, const struct source
         }
         if (room-- == 0 || self->rows.size > page_size) { return STATUS_OK; }
         const enum status st = add_change(reader, place, &w);
+        if (st == STATUS_NOT_CACHED) {  // the page ends before this change
+            page->rows.data = self->rows.data;
+            return STATUS_OK;
+        }
         if (st != STATUS_OK) { return st; }
         page->next = place;
         page->rows = buf_slice(&self->rows);

@@ -106,9 +106,14 @@ void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice a
 
 // --- Reclaiming ---
 
+struct dispatch_keepalive {
+    struct command_position position;
+    struct command_delivery delivery;
+};
+
 // Reads the retry state of a message, provided that it is the first of its key.
-static bool read_head(struct dispatch_queue *queue, const struct command_effect *effect,
-                      struct dispatch_failure *out) {
+static enum status read_head(struct dispatch_queue *queue, const struct command_effect *effect,
+                             struct dispatch_failure *out) {
     const struct dispatch_line *line = dispatch__line(queue, effect->key);
     struct command_effect behind = {.key = effect->key, .topic = effect->topic};
     struct command_outbox_row row;
@@ -118,12 +123,25 @@ static bool read_head(struct dispatch_queue *queue, const struct command_effect 
     outbox_walk_open(&walk, apply_effects(queue->dispatch->config.apply, queue->lead->shard),
                      behind);
     outbox_walk_confine(&walk);
-    const bool first = outbox_walk_next(&walk) == STATUS_OK &&
-                       command_position_compare(walk.at.position, effect->position) == 0 &&
-                       outbox_walk_read(&walk, &record, &row) == STATUS_OK;
-    if (first) { *out = dispatch__failure(queue->lead, effect, &row.retry); }
+    const bool known = line != NULL && line->head.commit.v != 0;
+    enum status st = known ? outbox_walk_to(&walk, line->head) : outbox_walk_next(&walk);
+    if (st == STATUS_OK) {
+        const bool first = command_position_compare(walk.at.position, effect->position) == 0;
+        st = first ? outbox_walk_read(&walk, &record, &row) : STATUS_NOT_FOUND;
+    }
+    if (st == STATUS_OK) { *out = dispatch__failure(queue->lead, effect, &row.retry); }
     outbox_walk_close(&walk);
-    return first;
+    return st;
+}
+
+// Keeps the keepalive until the key's first message is known, so that no other consumer gets it.
+static void postpone(struct dispatch_queue *queue, const struct command_act *act) {
+    struct dispatch_line *line = dispatch__line(queue, act->effect.key);
+    if (line == NULL) { line = dispatch__line_create(queue, act->effect.key); }
+    if (MUTANT(KEEPALIVE_LOST_IN_SKIP)) { return; }
+    if (line->keepalive == NULL) { line->keepalive = mem_alloc(sizeof(*line->keepalive)); }
+    *line->keepalive = (struct dispatch_keepalive){act->effect.position, act->delivery};
+    dispatch__sleep(line, dispatch__now(queue->dispatch) + DISPATCH_SKIP_NS);
 }
 
 // Assigns a message to the subscription that is working on it, unless that delivery is over.
@@ -134,12 +152,17 @@ static void reclaim(struct dispatch *self, struct shard_id shard, const struct c
         dispatch__taker(topic, (struct node_id){act->delivery.gateway}, act->delivery.subscription);
     struct dispatch_queue *queue = dispatch__queue_open(topic, shard);
     struct dispatch_failure failure;
-    if (queue == NULL || !read_head(queue, &act->effect, &failure)) { return; }
+    if (queue == NULL) { return; }
+    const enum status st = read_head(queue, &act->effect, &failure);
+    if (st == STATUS_NOT_CACHED) { postpone(queue, act); }
+    if (st != STATUS_OK) { return; }
     struct dispatch_line *line = dispatch__line(queue, act->effect.key);
     const uint32_t delivery = dispatch__delivery_of(self, line, act, &failure);
     if (delivery < failure.tries || !command_retry_is_open(&failure.counts, delivery)) { return; }
     if (line == NULL) { line = dispatch__line_create(queue, act->effect.key); }
     dispatch__move(line, DISPATCH_IDLE);  // off the list of its former taker
+    mem_free(line->keepalive);
+    line->keepalive = NULL;
     line->head = act->effect.position;
     line->more = true;
     line->unanswered = true;
@@ -147,6 +170,16 @@ static void reclaim(struct dispatch *self, struct shard_id shard, const struct c
     line->taker = taker;
     dispatch__move(line, DISPATCH_OUT);
     dispatch__await(line);
+}
+
+bool dispatch__retry_keepalive(struct dispatch_line *line) {
+    struct command_act act = {COMMAND_WORKING, dispatch__effect(line),
+                              .delivery = line->keepalive->delivery};
+    act.effect.position = line->keepalive->position;
+    mem_free(line->keepalive);
+    line->keepalive = NULL;
+    reclaim(line->queue->dispatch, line->queue->lead->shard, &act);
+    return line->state != DISPATCH_READY;
 }
 
 static void note_working(struct dispatch *self, struct shard_id shard,

@@ -36,6 +36,7 @@ struct dispatch_line {
     struct timer timer;
     struct command_position after;  // effects up to here are removed, or their removal is proposed
     struct command_position head;   // the one behind them; zero = not known
+    struct dispatch_keepalive *keepalive;  // not verified yet; may be NULL
     enum dispatch_state state;
     uint32_t tries;   // the number of the head's latest delivery
     bool removing;    // the removal of `after` is not applied yet
@@ -217,8 +218,13 @@ bool dispatch__fail(struct dispatch_lead *lead, const struct dispatch_line *line
 // Gives a line that is out the visibility time for its answer.
 void dispatch__await(struct dispatch_line *line);
 void dispatch__timed_out(struct dispatch_line *line);
+// Handles the line's keepalive. Returns false if the line is still ready afterward.
+bool dispatch__retry_keepalive(struct dispatch_line *line);
 
 // --- dispatch_walk.c ---
+
+// The pause after STATUS_NOT_CACHED, while a job skips consumed messages.
+enum { DISPATCH_SKIP_NS = 5 * DISPATCH_MS };
 
 void dispatch__walk(void *queue);
 // Has a walk look at the key at that time, or soon after. An empty key stands for all.

@@ -89,6 +89,7 @@ struct dispatch_line *dispatch__line_create(struct dispatch_queue *queue, struct
 void dispatch__line_destroy(struct dispatch_line *line) {
     leave(line);
     HASH_DEL(line->queue->lines, line);
+    mem_free(line->keepalive);
     mem_free(line);
 }
 

@@ -25,6 +25,7 @@ static enum status count_slice(struct dispatch_lead *lead) {
         if (st == STATUS_OK) { st = outbox_reader_value(&walk.reader, &record); }
         if (st == STATUS_OK) { lead->counting += walk.at.key.size + record.size; }
     }
+    if (st == STATUS_NOT_CACHED) { st = STATUS_OK; }
     lead->count_key = st == STATUS_OK ? bytes_copy(walk.at.key) : NULL;
     lead->count_at = walk.at;
     outbox_walk_close(&walk);

@@ -23,7 +23,8 @@ static bool add_head(struct dispatch_line *line, struct outbox_walk *walk, struc
     }
     if (st == STATUS_OK) { st = outbox_walk_read(walk, &record, &row); }
     if (st != STATUS_OK) {
-        dispatch__sleep(line, dispatch__now(lead->dispatch) + BROKEN_NS);
+        dispatch__sleep(line, dispatch__now(lead->dispatch) +
+                                  (st == STATUS_NOT_CACHED ? DISPATCH_SKIP_NS : BROKEN_NS));
         return false;
     }
     line->head = walk->at.position;
@@ -41,6 +42,7 @@ static bool add_head(struct dispatch_line *line, struct outbox_walk *walk, struc
 
 static bool send_line(struct dispatch_line *line, struct dispatch_taker *taker,
                       struct codec_writer *w) {
+    if (line->keepalive != NULL && dispatch__retry_keepalive(line)) { return false; }
     const struct dispatch_lead *lead = line->queue->lead;
     struct command_effect behind = dispatch__effect(line);
     struct outbox_walk walk;

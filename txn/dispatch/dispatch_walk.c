@@ -69,10 +69,11 @@ static enum status walk_slice(struct dispatch_queue *queue) {
          i < config->limits.slice && st == STATUS_OK && dispatch__has_room(queue, FULL_EIGHTHS);
          i++) {
         st = outbox_walk_next(&walk);
+        if (st == STATUS_NOT_CACHED) { break; }
         if (st == STATUS_OK && walk.at.topic == queue->topic->id) { st = visit(queue, &walk); }
         outbox_walk_skip(&walk, queue->topic->id);
     }
-    queue->walk_key = st == STATUS_OK ? bytes_copy(walk.at.key) : NULL;
+    queue->walk_key = st == STATUS_OK || st == STATUS_NOT_CACHED ? bytes_copy(walk.at.key) : NULL;
     queue->walk_topic = walk.at.topic;
     outbox_walk_close(&walk);
     bytes_unref(from);
@@ -92,10 +93,13 @@ void dispatch__walk(void *ctx) {
     }
     const enum status st = walk_slice(queue);
     if (st == STATUS_NOT_FOUND) { queue->walked_era = queue->walk_era; }
-    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND && st != STATUS_NOT_CACHED) {
         dispatch__walk_by(queue, SLICE_EMPTY, began_ns + BROKEN_NS);
     }
     queue->rested_ns += DISPATCH_REST * (dispatch__now(self) - began_ns);
     timer_stop(self->config.timers, &queue->timer);
+    if (st == STATUS_NOT_CACHED) {
+        timer_by(self->config.timers, &queue->timer, began_ns + DISPATCH_SKIP_NS);
+    }
     dispatch__walk_plan(queue);
 }

@@ -39,7 +39,8 @@ void outbox_walk_open(struct outbox_walk *self, struct outbox_index *index,
 // Ends a walk that was just opened with the effects of its key and topic.
 void outbox_walk_confine(struct outbox_walk *self);
 void outbox_walk_close(struct outbox_walk *self);
-// STATUS_NOT_FOUND at the end; STATUS_CORRUPT, STATUS_IO.
+// STATUS_NOT_FOUND at the end; STATUS_CORRUPT, STATUS_IO. STATUS_NOT_CACHED: many consumed messages
+// follow; open another walk from `at` later.
 NODISCARD enum status outbox_walk_next(struct outbox_walk *self);
 // Goes, without a search, to an effect of the same key and topic that is known to be there. The
 // walk was just opened, and ends with it.
@@ -51,6 +52,6 @@ NODISCARD enum status outbox_walk_read(struct outbox_walk *self, struct slice *o
                                        struct command_outbox_row *out);
 
 // Writes a page, which ends at the shard's `border` (empty = none) at the latest. Effects are due
-// by the clock `now`. STATUS_CORRUPT, STATUS_IO; the writer's status.
+// by the clock `now`. STATUS_CORRUPT, STATUS_IO; the writer's status. STATUS_NOT_CACHED: retry.
 NODISCARD enum status outbox_page(struct outbox_index *index, const struct command_outbox *request,
                                   struct slice border, struct hlc_ts now, struct codec_writer *w);

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A sorted array. When it is too large its last key goes and becomes the horizon; when it is half
 // empty, a reader fills it from the horizon on.
-//
-// LIMIT: beyond the horizon a reader steps over consumed effects, in one turn of the loop.
 #include "txn/outbox/outbox_index.h"
 
 #include "dataplane/base/array.h"
@@ -96,6 +94,13 @@ static bool stands_before(const struct engine_cursor *cursor, struct slice key) 
     return engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), key) < 0;
 }
 
+static struct bytes *successor(const struct bytes *key) {
+    struct bytes *next = bytes_create(key->size + 1);
+    memcpy(next->data, key->data, key->size);
+    next->data[key->size] = 0;
+    return next;
+}
+
 static enum status fill(struct outbox_index *self) {
     struct bytes *before = self->horizon;
     const uint32_t count = self->count;
@@ -107,12 +112,12 @@ static enum status fill(struct outbox_index *self) {
     }
     const enum status st = engine_cursor_status(cursor);
     engine_cursor_destroy(cursor);
-    if (st != STATUS_OK) {
-        set_horizon(self,
-                    self->count > count ? take_out(self, self->count - 1) : bytes_ref(before));
+    if (st != STATUS_OK && self->horizon == NULL) {
+        set_horizon(self, self->count > count ? successor(self->keys[self->count - 1])
+                                              : bytes_ref(before));
     }
     bytes_unref(before);
-    return st;
+    return st == STATUS_NOT_CACHED ? STATUS_OK : st;  // the next reader continues
 }
 
 enum status outbox_reader_open(struct outbox_reader *self, struct outbox_index *index) {

@@ -39,6 +39,11 @@ static enum status walk(struct page *self, struct slice end) {
     for (;;) {
         enum status st = outbox_walk_next(&self->walk);
         if (st == STATUS_NOT_FOUND) { return STATUS_OK; }
+        if (st == STATUS_NOT_CACHED &&
+            (self->effects > 0 || !slice_equal(at->key, request->from.key))) {
+            self->next = (struct command_outbox_place){at->key, at->position};
+            return STATUS_OK;
+        }
         if (st != STATUS_OK || slice_compare(at->key, end) >= 0) { return st; }
         st = take(self);
         if (st != STATUS_OK) { return st; }

@@ -39,6 +39,7 @@ static void run(struct job *job) {
     view.stop = &job->abandoned;
     if (!is_long && command_traits(self->walk.kind).subject != COMMAND_OF_KEYS) {
         participant__allow_little(&view);
+        view.counts_skips = true;
     }
     self->walk.reader = mvcc_reader_create(&view.base);
     participant__walk(&self->walk);

@@ -81,8 +81,7 @@ static enum lock_escrow_verdict decide(const struct participant *self, struct sl
         lock_escrow_add(escrow, &write->share, false);
     }
     struct mvcc_version newest;
-    const enum status st =
-        mvcc_read_stored(apply_reader(self->config.apply), key, HLC_MAX, &newest);
+    const enum status st = apply_try_read(self->config.apply, key, HLC_MAX, &newest);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return LOCK_ESCROW_DEPENDS; }
     if (may_exceed_home(key, merge, &newest, escrow)) { return LOCK_ESCROW_DEPENDS; }
     const enum lock_escrow_verdict if_absent =

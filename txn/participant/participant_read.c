@@ -20,6 +20,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_age.h"
 #include "txn/participant/participant_internal.h"
+#include "txn/participant/participant_pause.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -282,6 +283,11 @@ static bool read_execute(struct participant_exec *self, struct replica *replica,
         return read_versions(self, replica, out);
     }
     if (st == STATUS_OK) { return read_ended(self, replica, out); }
+    if (st == STATUS_NOT_CACHED) {
+        participant_recycle(self->participant, &self->rows);
+        return participant__wait_a_moment(
+            self, "the node is skipping deleted records; retry shortly", out);
+    }
     participant__refuse(out, st, detail);
     return true;
 }

@@ -61,7 +61,7 @@ static void on_proposed(struct replica_proposal *proposal,
 
 // --- The request ---
 
-// UNAVAILABLE: it may begin in a moment.
+// UNAVAILABLE: it may begin in a moment. NOT_CACHED: a job is looking for the midpoint.
 static enum status begin_pause(struct participant_exec *self, const struct replica *replica,
                                const struct command_split *request, struct err *err) {
     struct participant *participant = self->participant;
@@ -73,8 +73,10 @@ static enum status begin_pause(struct participant_exec *self, const struct repli
                          : config->may_split(config->ctx, shard, request->right, &pause_ns, err);
     if (st == STATUS_OK) { st = replica_may_split(replica, err); }
     if (st != STATUS_OK) { return st; }
-    struct bytes *key = request->key.size > 0 ? bytes_copy(request->key)
-                                              : apply_middle_key(config->apply, self->shard);
+    struct bytes *key = request->key.size > 0 ? bytes_copy(request->key) : NULL;
+    if (key == NULL && !apply_middle_poll(config->apply, self->shard, &key)) {
+        return STATUS_NOT_CACHED;
+    }
     if (key == NULL) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "the shard has fewer than two keys");
     }
@@ -141,6 +143,10 @@ bool participant__exec_split(struct participant_exec *self, struct replica *repl
     }
     if (pause == NULL) {
         const enum status st = begin_pause(self, replica, &request, &err);
+        if (st == STATUS_NOT_CACHED) {
+            return participant__wait_a_moment(self, "the search for the midpoint is still running",
+                                              out);
+        }
         if (st == STATUS_UNAVAILABLE) {
             return participant__wait_a_moment(
                 self, "the previous split has not reached the catalog yet", out);

@@ -26,6 +26,7 @@ lightcone_cc_library(
         "//storage/engine",
         "//storage/mvcc",
         "//storage/snapshot",
+        "//tests/lib:fake_jobs",
         "//tests/sim/disk",
         "//tests/unit/dataplane/base:death",
         "//txn/apply",
@@ -74,5 +75,18 @@ lightcone_cc_test(
         ":apply_fixture",
         "//storage/engine:rocksdb_engine",
         "//tests/unit/storage/engine:scratch_dir",
+    ],
+)
+
+lightcone_cc_test(
+    name = "apply_defer_test",
+    srcs = ["apply_defer_test.c"],
+    deps = [
+        ":apply_fixture",
+        "//storage/engine:rocksdb_engine",
+        "//storage/engine:write_buffer",
+        "//tests/lib:fake_jobs",
+        "//tests/unit/storage/engine:scratch_dir",
+        "//txn/outbox",
     ],
 )

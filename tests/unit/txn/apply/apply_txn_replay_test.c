@@ -5,6 +5,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "tests/lib/fake_jobs.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 
 #include <setjmp.h>
@@ -341,9 +342,15 @@ static void history_free(struct history *history) {
 
 // --- Running it again ---
 
+static struct fake_jobs jobs;
+
 static void run_step(struct fixture *f, const struct step *step) {
     struct apply_result result;
     f->machine->apply(f->machine->ctx, shard, &step->entry, &result);
+    while (result.status == STATUS_NOT_CACHED) {
+        fake_jobs_finish(&jobs);
+        f->machine->apply(f->machine->ctx, shard, &step->entry, &result);
+    }
     assert_int_equal(result.status, step->status);
     assert_int_equal(hash64(result.payload, 0), step->result);
     lock_table_check(apply_locks(f->apply, shard));
@@ -386,6 +393,30 @@ static void test_apply_txn_any_grouping_gives_the_same(void **state) {
     assert_true(mark_count("apply.settled") > 10);
 }
 
+static void test_apply_txn_any_budget_gives_the_same(void **state) {
+    (void)state;
+    mark_reset_all();
+    fake_jobs_init(&jobs);
+    for (uint32_t seed = 1; seed <= SEEDS; seed++) {
+        uint64_t expected = 0;
+        struct history *history = history_make(seed, &expected);
+        struct fixture f;
+        open_fixture(&f, sim_engine_create(&(struct sim_engine_options){0}));
+        sim_engine_set_tombstones(f.engine, seed % 5);
+        apply_set_jobs(f.apply, &jobs.port);
+        for (uint32_t i = 0; i < ENTRIES; i++) {
+            apply_begin_turn(f.apply, (seed + i) % 8);
+            run_step(&f, &history->steps[i]);
+        }
+        apply_set_jobs(f.apply, NULL);
+        assert_int_equal(state_digest(&f), expected);
+        fixture_close(&f);
+        engine_close(f.engine);
+        history_free(history);
+    }
+    assert_true(mark_count("apply.deferred") > 100);
+}
+
 // Restart after the crash of a random suffix of batches: the log goes on from the applied index.
 static void crash(struct fixture *f, struct prng *prng, uint32_t *lost) {
     struct engine *engine = f->engine;
@@ -421,6 +452,7 @@ static void test_apply_txn_replay_after_a_crash_gives_the_same(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_apply_txn_any_budget_gives_the_same),
         cmocka_unit_test(test_apply_txn_any_grouping_gives_the_same),
         cmocka_unit_test(test_apply_txn_replay_after_a_crash_gives_the_same),
     };

@@ -7,6 +7,7 @@ lightcone_cc_test(
     name = "dispatch_test",
     srcs = ["dispatch_test.c"],
     deps = [
+        "//tests/lib:fake_jobs",
         "//tests/lib:receiver",
         "//tests/unit/txn/router:router_world",
         "//txn/dispatch",

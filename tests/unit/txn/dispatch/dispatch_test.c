@@ -3,7 +3,9 @@
 // one letter as its payload.
 #include "dataplane/base/checksum.h"
 #include "dataplane/replica/replica_room.h"
+#include "tests/lib/fake_jobs.h"
 #include "tests/lib/receiver.h"
+#include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/txn/router/router_world.h"
 #include "txn/dispatch/dispatch_parked.h"
 
@@ -698,6 +700,26 @@ static void test_a_message_is_reclaimed_from_a_new_leader_and_on_a_new_stream(vo
     assert_int_equal(sum(COMMAND_SUM_SENT), 1);
 }
 
+static void test_a_keepalive_counts_while_a_new_leader_skips_consumed_messages(void **state) {
+    (void)state;
+    static struct fake_jobs jobs = {.port = {&jobs, fake_jobs_submit}};
+    subscribe_confirmed(&one, 2);
+    emit(KEY("a"), "a");
+    for (uint32_t id = 2; id <= 3; id++) {
+        apply_set_jobs(world_node(world, id)->apply, &jobs.port);
+        apply_begin_turn(world_node(world, id)->apply, 1);
+        sim_engine_set_tombstones(world_node(world, id)->engine, 1);
+    }
+    world->cut = 1;
+    world_run(world, 4000);
+    emit(KEY("b"), "b");
+    for (int i = 0; i < 200; i++) {
+        world_run(world, 5);
+        fake_jobs_finish(&jobs);
+    }
+    assert_string_equal(one.got, "ab");
+}
+
 static void test_unread_deliveries_stay_alive(void **state) {
     (void)state;
     world->topic.visibility_ms = 500;
@@ -769,6 +791,7 @@ int main(void) {
         CASE(test_a_late_answer_cancels_a_deferred_delivery),
         CASE(test_a_resent_done_is_confirmed_only_when_committed),
         CASE(test_a_message_is_reclaimed_from_a_new_leader_and_on_a_new_stream),
+        CASE(test_a_keepalive_counts_while_a_new_leader_skips_consumed_messages),
         CASE(test_unread_deliveries_stay_alive),
         CASE(test_a_message_returns_if_its_removal_and_its_gateway_are_lost),
         CASE(test_a_deleted_topic_rejects_emits_but_not_their_retries),

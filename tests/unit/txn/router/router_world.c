@@ -244,7 +244,7 @@ static void create_router(struct world_node *node) {
         (struct subscriptions){&node->env, &node->timers,  node->router, node->map,
                                node->id,   topic_settings, node->world,  NULL};
     node->changes = changes_create(&(struct changes_config){
-        &node->env, &node->timers, node->table, node->apply, node->engine, {8000, 4, 1000}});
+        &node->env, &node->timers, node->table, node->apply, {8000, 4, 1000}});
     node->watches = (struct watches){node->id,
                                      &node->env,
                                      &node->timers,

@@ -1,0 +1,437 @@
+// SPDX-License-Identifier: Apache-2.0
+// Entries and scans behind more garbage than a turn may walk, on RocksDB with a write buffer.
+#include "dataplane/base/mark.h"
+#include "storage/engine/rocksdb_engine.h"
+#include "storage/engine/write_buffer.h"
+#include "tests/lib/fake_jobs.h"
+#include "tests/unit/storage/engine/scratch_dir.h"
+#include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/command/command_act.h"
+#include "txn/outbox/outbox.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define ONE       ((struct shard_id){1})
+#define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
+
+enum { STEPS = 100, MANY = 3 * ENGINE_SKIPS_MAX };
+
+static struct scratch_dir dir;
+static struct engine *store;
+static struct fixture f;
+static struct fixture leader;  // sends snapshots
+static struct fake_jobs jobs;
+static struct buf message;
+
+static void open_fixture(struct fixture *self, struct engine *engine) {
+    fixture_open(self, engine);
+    apply_set_range(self->apply, ONE, KEY(""), KEY("z"));
+}
+
+static int setup(void **state) {
+    (void)state;
+    char path[600];
+    struct err err;
+    scratch_dir_init(&dir);
+    scratch_dir_join(&dir, "data", path, sizeof(path));
+    const struct rocksdb_engine_options options = {ROCKSDB_ENGINE_DATA, path,
+                                                   .create_if_missing = true};
+    assert_int_equal(rocksdb_engine_open(&options, &store, &err), STATUS_OK);
+    rocksdb_engine_stop_compacting(store);
+    open_fixture(&f, write_buffer_create(store, 8 << 20));
+    open_fixture(&leader, sim_engine_create(&(struct sim_engine_options){0}));
+    fake_jobs_init(&jobs);
+    apply_set_jobs(f.apply, &jobs.port);
+    apply_begin_turn(f.apply, STEPS);
+    buf_init(&message, 1 << 20);
+    mark_reset_all();
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fixture_close(&f);
+    fixture_close(&leader);
+    while (jobs.count > 0) {
+        fake_jobs_done(&jobs);
+    }
+    write_buffer_discard(f.engine);
+    engine_close(store);
+    engine_close(leader.engine);
+    scratch_dir_deinit(&dir);
+    buf_deinit(&message);
+    return 0;
+}
+
+// --- Garbage ---
+
+enum garbage {
+    DELETED_KEYS,
+    TOMBSTONES,
+    BUFFERED_TOMBSTONES,
+    SHORT_RUNS,
+    REMOVED_RANGE,
+    GARBAGE_COUNT
+};
+
+static void write_batch(struct engine *engine, struct engine_batch *batch) {
+    assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
+    engine_batch_destroy(batch);
+}
+
+// Fills the keys that start with "g".
+static void add_garbage(enum engine_family family, enum garbage kind) {
+    struct engine *engine = kind == BUFFERED_TOMBSTONES ? f.engine : store;
+    struct engine_batch *batch = engine_batch_create(engine);
+    uint8_t encoded[2][MVCC_KEY_SIZE_MAX];
+    const struct hlc_ts ts = {1};
+    for (int i = 0; i < MANY; i++) {
+        const uint8_t bytes[] = {0, 0, 0, 1, 'g', (uint8_t)(i >> 8), (uint8_t)i};
+        const struct slice key = slice_make(bytes, sizeof(bytes));
+        if (kind == DELETED_KEYS || kind == REMOVED_RANGE || (kind == SHORT_RUNS && i % 90 == 0)) {
+            mvcc_delete(batch, key, ts, ts);
+        } else {
+            engine_remove(batch, family,
+                          slice_make(encoded[0], mvcc_key_encode(key, ts, encoded[0])));
+        }
+    }
+    if (kind == REMOVED_RANGE) {
+        engine_remove_range(batch, family,
+                            slice_make(encoded[0], mvcc_key_encode(KEY("g"), ts, encoded[0])),
+                            slice_make(encoded[1], mvcc_key_encode(KEY("h"), ts, encoded[1])));
+    }
+    write_batch(engine, batch);
+}
+
+// --- Entries ---
+
+static void next_turn(void) {
+    f.machine->end(f.apply);
+    fake_jobs_finish(&jobs);
+    apply_begin_turn(f.apply, STEPS);
+}
+
+static struct slice commit(const struct op *ops) {
+    return fixture_commit(&f, fixture_id(++f.next_id), ops);
+}
+
+static void expect_deferred(struct slice payload) {
+    assert_int_equal(fixture_apply(&f, 1, payload).status, STATUS_NOT_CACHED);
+    assert_true(f.machine->waits(f.apply, ONE));
+    f.index[0]--;
+    f.clock.v--;
+}
+
+static enum status apply_by_job(struct slice payload) {
+    expect_deferred(payload);
+    fake_jobs_finish(&jobs);
+    next_turn();
+    assert_false(f.machine->waits(f.apply, ONE));
+    return fixture_apply(&f, 1, payload).status;
+}
+
+static struct slice prepare(const struct op *ops) {
+    const struct slice anchors[] = {KEY("a"), KEY("z")};
+    struct codec_writer w = codec_rewrite(&message);
+    command_prepare_encode(
+        &w, &(struct command_prepare){.txn = fixture_id(9999),
+                                      .attempt = {1, 7},
+                                      .begin = {1000},
+                                      .participant_count = 2,
+                                      .participants = anchors,
+                                      .part = fixture_commit(&f, fixture_id(9999), ops)});
+    return buf_slice(&message);
+}
+
+static struct slice resolve(struct hlc_ts at) {
+    struct codec_writer w = codec_rewrite(&message);
+    command_resolve_begin(&w, 1);
+    command_resolution_encode(&w, &(struct command_resolution){.txn = fixture_id(9999),
+                                                               .attempt = {1, 7},
+                                                               .begin = {1000},
+                                                               .decision = COMMAND_DECIDE_COMMIT,
+                                                               .commit = at});
+    return buf_slice(&message);
+}
+
+static void test_range_delete_behind_garbage_waits_for_a_job(void **state) {
+    for (enum garbage kind = 0; kind < GARBAGE_COUNT; kind++) {
+        (void)teardown(state);
+        (void)setup(state);
+        add_garbage(ENGINE_VERSION, kind);
+        (void)fixture_run(&f, 1, OPS(PUT("a", "1"), PUT("i", "1"), PUT("y", "1")));
+        assert_int_equal(apply_by_job(commit(OPS(DELETE_RANGE("a", "y")))), STATUS_OK);
+        assert_int_equal(mark_count("apply.deferred"), 1);
+        assert_string_equal(fixture_get(&f, "a"), "-");
+        assert_string_equal(fixture_get(&f, "i"), "-");
+        assert_string_equal(fixture_get(&f, "y"), "1");
+    }
+}
+
+static void test_other_shards_apply_while_a_rejected_job_is_retried(void **state) {
+    (void)state;
+    add_garbage(ENGINE_VERSION, DELETED_KEYS);
+    (void)fixture_run(&f, 1, OPS(PUT("i", "1")));
+    jobs.refuses = true;
+    expect_deferred(commit(OPS(PUT("a", "1"), DELETE_RANGE("b", "y"))));
+    assert_int_equal(fixture_run(&f, 2, OPS(ABSENT("z"), PUT("z", "1"))).status, STATUS_OK);
+    assert_string_equal(fixture_get(&f, "a"), "-");
+    assert_int_equal(f.machine->applied(f.apply, ONE), 1);
+    jobs.refuses = false;
+    assert_true(f.machine->waits(f.apply, ONE));
+    assert_int_equal(jobs.accepted[JOB_URGENT], 1);
+}
+
+static void test_read_validation_finds_a_write_behind_garbage(void **state) {
+    (void)state;
+    add_garbage(ENGINE_VERSION, DELETED_KEYS);
+    const struct command_span span = {KEY("a"), KEY("y")};
+    struct codec_writer w = codec_rewrite(&message);
+    command_commit_encode(
+        &w, &(struct command_commit){
+                .txn = fixture_id(9999), .snapshot = f.clock, .read_count = 1, .reads = &span});
+    (void)fixture_run(&f, 1, OPS(PUT("i", "1")));
+    assert_int_equal(apply_by_job(buf_slice(&message)), STATUS_ABORTED_RETRY);
+}
+
+static void test_point_read_over_collected_versions_waits_for_a_job(void **state) {
+    (void)state;
+    struct engine_batch *batch = engine_batch_create(store);
+    uint8_t key[MVCC_KEY_SIZE_MAX];
+    for (struct hlc_ts ts = {1}; ts.v < 1000; ts.v++) {
+        engine_remove(batch, ENGINE_VERSION, slice_make(key, mvcc_key_encode(KEY("g"), ts, key)));
+    }
+    write_batch(store, batch);
+    (void)fixture_run(&f, 1, OPS(PUT("a", "1")));
+    struct mvcc_version version;
+    assert_int_equal(apply_try_read(f.apply, KEY("g"), HLC_MAX, &version), STATUS_NOT_CACHED);
+    next_turn();
+    assert_int_equal(apply_try_read(f.apply, KEY("g"), HLC_MAX, &version), STATUS_NOT_FOUND);
+    assert_int_equal(apply_by_job(commit(OPS(ABSENT("g"), PUT("g", "1")))), STATUS_OK);
+}
+
+static void test_prepare_and_commit_each_wait_for_their_walk(void **state) {
+    (void)state;
+    add_garbage(ENGINE_VERSION, DELETED_KEYS);
+    (void)fixture_run(&f, 1, OPS(PUT("i", "1")));
+    assert_int_equal(apply_by_job(prepare(OPS(DELETE_RANGE("a", "y")))), STATUS_OK);
+    assert_int_equal(apply_by_job(resolve(f.clock)), STATUS_OK);
+    assert_string_equal(fixture_get(&f, "i"), "-");
+}
+
+static void test_late_merge_reaches_all_newer_versions(void **state) {
+    (void)state;
+    (void)fixture_apply(&f, 1, prepare(OPS(COUNT_UP("n"))));
+    const struct hlc_ts prepared = f.clock;
+    for (int i = 0; i < 2 * STEPS; i++) {
+        next_turn();
+        (void)fixture_run(&f, 1, OPS(COUNT_UP("n")));
+    }
+    assert_int_equal(apply_by_job(resolve(prepared)), STATUS_OK);
+    struct mvcc_version version;
+    int64_t number = 0;
+    assert_int_equal(mvcc_read(apply_reader(f.apply), KEY("n"), f.clock, &version), STATUS_OK);
+    assert_int_equal(command_merge_number(version.value, true, &number), STATUS_OK);
+    assert_int_equal(number, 2 * STEPS + 1);
+}
+
+static void apply_to_both(struct slice payload) {
+    assert_int_equal(fixture_apply(&f, 1, payload).status, STATUS_OK);
+    assert_int_equal(fixture_apply(&leader, 1, payload).status, STATUS_OK);
+}
+
+static void expect_equal_replicas(void) {
+    uint64_t digests[2] = {0};
+    next_turn();
+    leader.machine->end(leader.apply);
+    apply_set_jobs(f.apply, NULL);
+    assert_int_equal(fixture_digest_shard(&f, ONE, &digests[0]), STATUS_OK);
+    assert_int_equal(fixture_digest_shard(&leader, ONE, &digests[1]), STATUS_OK);
+    assert_int_equal(digests[0], digests[1]);
+}
+
+static void test_late_consume_searches_the_journal_in_a_job(void **state) {
+    (void)state;
+    apply_to_both(commit(OPS(EMIT("a", "1", 0))));
+    const struct hlc_ts emitted = f.clock;
+    struct codec_writer w = codec_rewrite(&message);
+    command_retain_encode(
+        &w, &(struct command_retain){
+                .action = COMMAND_RETAIN_PIN, .id = 7, .ttl_us = 1000000, .effects = true});
+    apply_to_both(buf_slice(&message));
+    apply_to_both(prepare(OPS(CONSUME("a", emitted.v))));
+    const struct hlc_ts prepared = f.clock;
+    for (int i = 0; i < 2 * STEPS; i++) {
+        apply_to_both(commit(OPS(PUT("b", "1"))));
+    }
+    w = codec_rewrite(&message);
+    command_act_encode(&w,
+                       &(struct command_act){COMMAND_DONE, .effect = {KEY("a"), 1, {emitted, 0}}});
+    apply_to_both(buf_slice(&message));
+    assert_int_equal(apply_by_job(resolve(prepared)), STATUS_OK);
+    (void)fixture_apply(&leader, 1, resolve(prepared));
+    expect_equal_replicas();
+}
+
+// --- Scans ---
+
+// Returns the negated status if the scan fails.
+static int count_messages(struct fixture *on) {
+    struct engine_cursor *cursor =
+        engine_cursor_create_below(apply_loop_store(on->apply), ENGINE_EFFECT, SLICE_LITERAL("\1"));
+    int count = 0;
+    for (engine_cursor_seek(cursor, SLICE_LITERAL("\0")); engine_cursor_valid(cursor);
+         engine_cursor_next(cursor)) {
+        count++;
+    }
+    const enum status st = engine_cursor_status(cursor);
+    engine_cursor_destroy(cursor);
+    return st == STATUS_OK ? count : -(int)st;
+}
+
+static void test_scan_sees_what_is_written_into_a_gap(void **state) {
+    (void)state;
+    add_garbage(ENGINE_EFFECT, TOMBSTONES);
+    (void)fixture_run(&f, 1, OPS(EMIT("a", "1", 0)));
+    assert_int_equal(count_messages(&f), -STATUS_NOT_CACHED);
+    assert_int_equal(count_messages(&f), -STATUS_NOT_CACHED);
+    fake_jobs_run(&jobs);
+    for (int i = 0; i < 50; i++) {
+        (void)fixture_run(&f, 1, OPS(EMIT("a", "1", 0), EMIT("i", "1", 0)));
+    }
+    fake_jobs_done(&jobs);
+    (void)fixture_run(&f, 1, OPS(EMIT("g\5", "1", 0)));
+    assert_int_equal(count_messages(&f), 102);
+    assert_int_equal(jobs.accepted[JOB_URGENT], 1);
+}
+
+static void test_scan_reports_an_error_behind_tombstones(void **state) {
+    (void)state;
+    const struct command_effect effect = {
+        KEY("a"), 1, {fixture_run(&leader, 1, OPS(EMIT("a", "1", 0))).timestamp, 0}};
+    uint8_t key[OUTBOX_KEY_SIZE_MAX];
+    assert_int_equal(sim_engine_corrupt(apply_store(leader.apply), ENGINE_EFFECT,
+                                        outbox_key_encode(&effect, key)),
+                     STATUS_OK);
+    sim_engine_set_tombstones(leader.engine, 1);
+    apply_set_jobs(leader.apply, &jobs.port);
+    apply_begin_turn(leader.apply, STEPS);
+    assert_int_equal(count_messages(&leader), -STATUS_NOT_CACHED);
+    fake_jobs_finish(&jobs);
+    assert_int_equal(count_messages(&leader), -STATUS_CORRUPT);
+}
+
+static void test_midpoint_is_found_by_a_job(void **state) {
+    (void)state;
+    struct bytes *key = NULL;
+    (void)fixture_run(&f, 1, OPS(PUT("a", "1"), PUT("b", "1")));
+    assert_false(apply_middle_poll(f.apply, ONE, &key));
+    assert_false(apply_middle_poll(f.apply, ONE, &key));
+    next_turn();
+    assert_true(apply_middle_poll(f.apply, ONE, &key));
+    assert_true(slice_equal(bytes_slice(key), KEY("b")));
+    bytes_unref(key);
+}
+
+// --- Snapshots ---
+
+static void send_chunks(void) {
+    struct state_export *view = leader.machine->export_open(leader.apply, ONE);
+    for (bool last = false; !last;) {
+        enum state_brief verdict = STATE_DIFFERS;
+        buf_reset(&message);
+        buf_reset(&leader.payload);
+        assert_int_equal(leader.machine->export_next(leader.apply, view, 1, &message, &last),
+                         STATUS_OK);
+        assert_int_equal(leader.machine->export_brief(leader.apply, view, &leader.payload),
+                         STATUS_OK);
+        assert_int_equal(
+            f.machine->ingest_brief(f.apply, ONE, buf_slice(&leader.payload), &verdict), STATUS_OK);
+        if (verdict == STATE_SAME) { continue; }
+        assert_int_equal(f.machine->ingest(f.apply, ONE, buf_slice(&message)), STATUS_OK);
+    }
+    leader.machine->export_close(leader.apply, view);
+    f.index[0] = leader.index[0];
+    f.clock = leader.clock;
+}
+
+static void install_snapshot(void) {
+    f.machine->ingest_begin(f.apply, ONE);
+    send_chunks();
+    f.machine->ingest_end(f.apply, ONE, f.index[0], SLICE_EMPTY);
+}
+
+static void test_snapshot_drops_the_results_of_jobs(void **state) {
+    (void)state;
+    add_garbage(ENGINE_VERSION, TOMBSTONES);
+    add_garbage(ENGINE_EFFECT, TOMBSTONES);
+    (void)fixture_run(&f, 1, OPS(PUT("a", "1")));
+    expect_deferred(commit(OPS(DELETE_RANGE("a", "y"))));
+    assert_int_equal(count_messages(&f), -STATUS_NOT_CACHED);
+    next_turn();
+    (void)fixture_run(&leader, 1, OPS(PUT("i", "1"), EMIT("i", "1", 0)));
+    install_snapshot();
+    (void)count_messages(&f);
+    next_turn();
+    assert_int_equal(count_messages(&f), 1);
+    assert_int_equal(apply_by_job(commit(OPS(DELETE_RANGE("a", "y")))), STATUS_OK);
+    assert_string_equal(fixture_get(&f, "i"), "-");
+}
+
+static void diverge(void) {
+    add_garbage(ENGINE_VERSION, TOMBSTONES);
+    apply_to_both(commit(OPS(PUT("a", "1"), PUT("b", "1"), PUT("k", "1"), EMIT("a", "1", 0))));
+    apply_to_both(prepare(OPS(PUT("p", "1"))));
+    // Its outcome sorts first, so the chunk with the prepared record still matches.
+    (void)fixture_apply(&f, 1, fixture_commit(&f, fixture_id(0), OPS(PUT("i", "1"))));
+    next_turn();
+    write_buffer_write_oldest(f.engine);
+}
+
+static void test_snapshot_replaces_what_lies_behind_tombstones(void **state) {
+    (void)state;
+    diverge();
+    install_snapshot();
+    assert_int_equal(lock_table_count(apply_locks(f.apply, ONE)), 1);
+    expect_equal_replicas();
+}
+
+static void test_staged_snapshot_is_installed_before_the_first_turn(void **state) {
+    (void)state;
+    diverge();
+    assert_true(f.machine->stage_begin(f.apply, ONE));
+    send_chunks();
+    assert_string_equal(fixture_get(&f, "i"), "1");
+    assert_true(f.machine->stage_seal(f.apply, ONE, f.index[0], SLICE_EMPTY));
+    fixture_close(&f);
+    open_fixture(&f, f.engine);
+    apply_recover(f.apply);
+    assert_int_equal(lock_table_count(apply_locks(f.apply, ONE)), 1);
+    expect_equal_replicas();
+}
+
+#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        CASE(test_range_delete_behind_garbage_waits_for_a_job),
+        CASE(test_other_shards_apply_while_a_rejected_job_is_retried),
+        CASE(test_read_validation_finds_a_write_behind_garbage),
+        CASE(test_point_read_over_collected_versions_waits_for_a_job),
+        CASE(test_prepare_and_commit_each_wait_for_their_walk),
+        CASE(test_late_merge_reaches_all_newer_versions),
+        CASE(test_late_consume_searches_the_journal_in_a_job),
+        CASE(test_scan_sees_what_is_written_into_a_gap),
+        CASE(test_scan_reports_an_error_behind_tombstones),
+        CASE(test_midpoint_is_found_by_a_job),
+        CASE(test_snapshot_drops_the_results_of_jobs),
+        CASE(test_snapshot_replaces_what_lies_behind_tombstones),
+        CASE(test_staged_snapshot_is_installed_before_the_first_turn),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+// A result holds only what its entry needs, so its size does not depend on the garbage passed.
+#include "txn/apply/apply_walk.h"
+
+#include "dataplane/base/assert.h"
+#include "txn/apply/apply_journal.h"
+
+struct visitor {
+    struct apply_walk *walk;
+    struct codec_writer rows;
+};
+
+static enum status find_version(struct apply_walk *self, struct mvcc_reader *reader) {
+    struct mvcc_version version;
+    const enum status st = mvcc_read_stored(reader, self->query.start, self->query.ts, &version);
+    self->ts = version.ts;
+    self->count = st == STATUS_OK || version.ts.v != 0;
+    return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+}
+
+static bool visit_change(void *ctx, const struct mvcc_version *version) {
+    const struct visitor *self = ctx;
+    self->walk->ts = version->ts;
+    self->walk->count = 1;
+    return false;
+}
+
+static bool visit_key(void *ctx, struct slice key, const struct mvcc_version *version) {
+    struct visitor *self = ctx;
+    ASSERT(version->kind != MVCC_DELETE);
+    codec_put_slice(&self->rows, key);
+    return ++self->walk->count <= COMMAND_OPS_MAX;
+}
+
+static bool visit_newer(void *ctx, const struct mvcc_version *version) {
+    struct visitor *self = ctx;
+    codec_put_u64(&self->rows, version->ts.v);
+    codec_put_u64(&self->rows, version->prepared.v);
+    codec_put_u64(&self->rows, version->expires.v);
+    codec_put_u8(&self->rows, (uint8_t)version->kind);
+    codec_put_u8(&self->rows, version->retained);
+    codec_put_slice(&self->rows, version->value);
+    codec_put_slice(&self->rows, version->meta);
+    self->walk->count++;
+    return true;
+}
+
+struct mvcc_version apply_walk_next_version(struct codec_reader *rows) {
+    struct mvcc_version version = {0};
+    version.ts.v = codec_get_u64(rows);
+    version.prepared.v = codec_get_u64(rows);
+    version.expires.v = codec_get_u64(rows);
+    version.kind = codec_get_u8(rows);
+    version.retained = codec_get_u8(rows) != 0;
+    version.value = codec_get_slice(rows, codec_remaining(rows));
+    version.meta = codec_get_slice(rows, codec_remaining(rows));
+    ASSERT(rows->status == STATUS_OK);
+    return version;
+}
+
+static enum status find_in_journal(struct visitor *self, struct engine *store) {
+    struct apply_walk *walk = self->walk;
+    uint8_t low[APPLY_JOURNAL_BOUND_SIZE];
+    uint8_t high[APPLY_JOURNAL_BOUND_SIZE];
+    const struct slice end = apply__journal_bound(walk->shard, HLC_MAX, high);
+    struct engine_cursor *cursor = engine_cursor_create_below(store, ENGINE_LOCAL, end);
+    for (engine_cursor_seek(cursor, apply__journal_bound(walk->shard, walk->query.ts, low));
+         engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
+         engine_cursor_next(cursor)) {
+        const struct slice key = engine_cursor_key(cursor);
+        const struct slice value = engine_cursor_value(cursor);
+        struct apply__journal_entry entry;
+        if (apply__journal_decode(key, value, &entry) == STATUS_OK &&
+            slice_equal(entry.record.key, walk->query.start)) {
+            codec_put_slice(&self->rows, key);
+            codec_put_slice(&self->rows, value);
+            walk->count = 1;
+            break;
+        }
+    }
+    const enum status st = engine_cursor_status(cursor);
+    engine_cursor_destroy(cursor);
+    return st;
+}
+
+static enum status visit(struct visitor *self, struct engine *store, struct mvcc_reader *reader) {
+    const struct apply_query *query = &self->walk->query;
+    const struct mvcc_scan scan = {query->start, query->end, query->ts, .visit = visit_key,
+                                   .ctx = self};
+    struct mvcc_above above = {query->start, query->end, .ts = query->ts, .ctx = self};
+    switch (query->kind) {
+    case APPLY_WALK_VERSION:
+        return find_version(self->walk, reader);
+    case APPLY_WALK_KEYS:
+        return mvcc_scan(reader, &scan);
+    case APPLY_WALK_JOURNAL:
+        return find_in_journal(self, store);
+    case APPLY_WALK_CHANGE:
+        above.visit = visit_change;
+        above.soonest = &self->walk->soonest;
+        break;
+    case APPLY_WALK_NEWER:
+        above.visit = visit_newer;
+        above.alone = true;
+        break;
+    }
+    return mvcc_above(reader, &above);
+}
+
+enum status apply_walk_run(struct apply_walk *self, struct engine *store,
+                           struct mvcc_reader *reader) {
+    buf_deinit(&self->rows);
+    *self = (struct apply_walk){.shard = self->shard, .query = self->query};
+    buf_init(&self->rows, SIZE_MAX / 2);
+    struct visitor visitor = {self, codec_rewrite(&self->rows)};
+    const enum status st = visit(&visitor, store, reader);
+    return st == STATUS_OK ? visitor.rows.status : st;
+}
