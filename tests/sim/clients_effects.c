@@ -7,6 +7,7 @@
 #include "tests/sim/world.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_trace.h"
+#include "txn/outbox/outbox.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -177,6 +178,15 @@ static struct sim_effect *see(struct sim_world *world, const struct command_outb
     return effect;
 }
 
+// A page may end at a run of tombstones, and then names the place where the next one starts.
+static bool ends_before(const struct sim_world *world, struct codec_reader *rest,
+                        const struct sim_effect *effect) {
+    uint8_t key[SIM_KEY_SIZE];
+    struct command_outbox_place next;
+    return world->plan.turn_steps != 0 && command_outbox_end_decode(rest, &next) == STATUS_OK &&
+           next.key.size > 0 && slice_compare(next.key, key_of(world, effect->line, key)) <= 0;
+}
+
 static void take_page(struct sim_effects_actor *self, struct slice page,
                       const struct sim_effect *wanted) {
     struct codec_reader r;
@@ -187,7 +197,7 @@ static void take_page(struct sim_effects_actor *self, struct slice page,
         if (effect == wanted) { wanted = NULL; }
         if (!self->produces && prng_chance(&self->actor.prng, 1, count)) { self->effect = effect; }
     }
-    if (wanted != NULL && !wanted->claimed) {
+    if (wanted != NULL && !wanted->claimed && !ends_before(self->actor.call.world, &r, wanted)) {
         sim_fail(self->actor.call.world, "effects: a page lacks one that was acknowledged");
     }
 }
@@ -289,7 +299,12 @@ static void judge_page(struct sim_world *world, struct command_outbox request) {
     buf_init(&page, COMMAND_PAYLOAD_SIZE_MAX);
     codec_writer_init(&w, &page);
     struct apply *state = sim_state_of(world, request.from.key, &id);
-    const enum status st = apply_outbox_page(state, id, &request, HLC_MAX, &w);
+    // Short turns limit the shard's own index, and the audit cannot wait for a job.
+    struct outbox_index *unlimited =
+        outbox_index_create(apply_store(state), SLICE_LITERAL("\0"), SLICE_LITERAL("\xFF"));
+    struct outbox_index *index = world->plan.turn_steps != 0 ? unlimited : apply_effects(state, id);
+    const enum status st = outbox_page(index, &request, apply_range(state, id).end, HLC_MAX, &w);
+    outbox_index_destroy(unlimited);
     ASSERT(st == STATUS_OK);
     codec_reader_init(&r, buf_slice(&page));
     for (struct command_outbox_row row; command_outbox_next(&r, &row);) {

@@ -234,7 +234,7 @@ void sim_node_turn(struct sim_node *self) {
     world->acting = self;
     set_release(self);
     sim_full_disk_turn(self);
-    node_core_turn(self->core);
+    sim_workers_check_steps(self, node_core_turn);
     struct node_disk_status disk;
     node_core_disk(self->core, &disk);
     if (disk.state == NODE_DISK_FAILED && !heap_has(&self->stop.heap)) {
@@ -266,7 +266,7 @@ static void on_turn(struct sim_world *world, struct sim_event *event) {
 static void on_timer(struct sim_world *world, struct sim_event *event) {
     struct sim_node *self = event->node;
     SIM_NOTE(world, self, SIM_TRACE_TIMER, "", 0, 0, 0);
-    node_core_on_time(self->core);
+    sim_workers_check_steps(self, node_core_on_time);
     record_support(self);
     if (node_core_clock_wanted(self->core, &self->clock_mark)) {
         node_core_clock_kept(self->core, self->clock_mark);
@@ -486,6 +486,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->log = self->log;
     config->log_engine = sim_log_disk_engine(self);
     config->jobs = sim_workers_start(self);
+    if (plan->turn_steps != 0) { config->turn_steps = plan->turn_steps; }
     config->read_offload_min = plan->offload_min;
     config->support_duration_ns = plan->support_ns;
     config->support_interval_ns = plan->support_ns / 10;

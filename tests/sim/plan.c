@@ -569,6 +569,7 @@ static void print_features(const struct sim_plan *self) {
     if (self->effects) { (void)printf(" effects%s", self->traces ? " traces" : ""); }
     if (self->streams) { (void)printf(" streams"); }
     if (self->pause_one_of != 0) { (void)printf(" workers"); }
+    if (self->turn_steps != 0) { (void)printf(" steps=%" PRIu32, self->turn_steps); }
     if (self->offload_min != 0) { (void)printf(" offload"); }
     if (self->debt_every_ns != 0) { (void)printf(" debts"); }
     if (self->sleeper) { (void)printf(" sleeper"); }

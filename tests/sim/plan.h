@@ -178,6 +178,8 @@ struct sim_plan {
     uint32_t buffer_table_size;  // 0 = no write buffer
     uint32_t log_segment_size;   // 0 = the log is a simulated store
     uint32_t miss_one_of;        // moves of a cursor, for one that is not cached
+    uint32_t tombstones_one_of;  // moves of a limited cursor, for one that gives up
+    uint32_t turn_steps;         // 0 = the default
     uint32_t pause_one_of;   // steps of a worker, for one long pause; 0 = all is read on the loop
     uint32_t offload_min;    // point reads of a turn that become one job; 0 = never
     uint64_t debt_every_ns;  // on average; 0 = no store is ever in debt

@@ -112,6 +112,10 @@ static void draw_services(struct sim_plan *self) {
     if (feature(self, "workers", 50)) {
         self->miss_one_of = UINT32_C(1) << between(self, "cache misses", 0, 4);
         self->pause_one_of = UINT32_C(8) << between(self, "worker pauses", 0, 4);
+        if (self->id >= SIM_PLAN_V12 && feature(self, "short turns", 70)) {
+            self->turn_steps = UINT32_C(1) << between(self, "steps per turn", 0, 6);
+            self->tombstones_one_of = UINT32_C(16) << between(self, "tombstone runs", 0, 4);
+        }
         if (self->id >= SIM_PLAN_V11_OFFLOAD && feature(self, "read offload", 60)) {
             self->offload_min = (uint32_t)between(self, "smallest batch", 1, 2);
         }

@@ -8,6 +8,8 @@
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/world.h"
 
+#include <inttypes.h>
+
 #define MS UINT64_C(1000000)
 
 enum { JOBS_MAX = 24, PAUSE_MS_MAX = 4000, PATIENT_MS_MAX = 8000 };
@@ -27,7 +29,7 @@ static void pause_job(struct sim_work *self) {
         most_ns = PAUSE_MS_MAX * MS >> 2 * prng_below(prng, 3);
     }
     if (!world->net.calm && !self->ran && self->job->rank != JOB_LONG &&
-        sim_expiry_is_patient(self->event.node)) {
+        self->job->rank != JOB_URGENT && sim_expiry_is_patient(self->event.node)) {
         most_ns = PATIENT_MS_MAX * MS;
     }
     sim_world_put(world, &self->event, world->now_ns + prng_between(prng, 1, most_ns));
@@ -85,8 +87,23 @@ const struct jobs *sim_workers_start(struct sim_node *node) {
     if (plan->pause_one_of == 0) { return NULL; }
     prng_init(&self->prng, hash64(SLICE_LITERAL("workers"), node->incarnation + node->boot));
     sim_engine_set_misses(node->data_engine, plan->miss_one_of);
+    sim_engine_set_tombstones(node->data_engine, plan->tombstones_one_of);
     self->port = (struct jobs){node, submit};
     return &self->port;
+}
+
+void sim_workers_check_steps(struct sim_node *node, void (*work)(struct node_core *core)) {
+    (void)sim_engine_take_steps(node->data_engine);
+    work(node->core);
+    const struct sim_engine_steps steps = sim_engine_take_steps(node->data_engine);
+    const uint32_t budget = node->world->plan.turn_steps;
+    if (budget == 0 || node->world->plan.pause_one_of == 0) { return; }
+    if (steps.unlimited > 0 || steps.applying > budget) {
+        sim_fail(node->world,
+                 "a turn took %" PRIu64 " steps of its %" PRIu32 ", and %" PRIu64
+                 " without a limit",
+                 steps.applying, budget, steps.unlimited);
+    }
 }
 
 void sim_workers_stop(struct sim_node *node, bool fell) {

@@ -9,6 +9,7 @@
 #include "dataplane/base/prng.h"
 #include "dataplane/port/job.h"
 
+struct node_core;
 struct sim_node;
 struct sim_work;
 
@@ -23,6 +24,8 @@ struct sim_workers {
 // Returns the port for a boot of the node, and makes its data store miss the cache. NULL in a world
 // without workers.
 const struct jobs *sim_workers_start(struct sim_node *node);
+// Runs a part of a turn, and fails the run if it walks further than the plan allows.
+void sim_workers_check_steps(struct sim_node *node, void (*work)(struct node_core *core));
 // Ends the jobs of a core that has been destroyed. Those of one that fell are only forgotten.
 void sim_workers_stop(struct sim_node *node, bool fell);
 // Ends the pauses: the node has just emptied or removed a replica.
