@@ -5,6 +5,7 @@
 #include "api/node/node_metrics.h"
 #include "api/node/node_verdict.h"
 #include "controlplane/catalog/catalog_homes.h"
+#include "controlplane/node/node_corruption.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
@@ -242,6 +243,7 @@ static void fill_health(struct admin_call *call, Lightcone__V1__Node *out) {
         node_core_health_of(admin__core(call), (struct node_id){out->id});
     if (health.boot == 0) { return; }
     const char *state = operations_is_impaired(&health) ? "slow" : "ok";
+    if (health.sickness == OPERATIONS_SICK_CORRUPT) { state = "corrupt"; }
     out->disk_state = admin__text(call, operations_is_full(&health) ? "full" : state);
     out->disk_free_percent = health.free_percent;
     const char *fault = node_core_clock_fault(admin__core(call), (struct node_id){out->id});
@@ -336,8 +338,9 @@ void admin__node_show(struct admin_call *call) {
     response.disk_healthy = disk.state == NODE_DISK_OK;
     const bool full = replica_table_room(node_core_table(core)) != REPLICA_ROOM_ENOUGH;
     const struct node_space space = node_metrics_space(call->admin->node);
-    response.disk_state = admin__text(
-        call, full && disk.state == NODE_DISK_OK ? "full" : node_disk_state_text(disk.state));
+    const char *state =
+        node_corruption_is_present(core) ? "corrupt" : node_disk_state_text(disk.state);
+    response.disk_state = admin__text(call, full && disk.state == NODE_DISK_OK ? "full" : state);
     response.disk_free_bytes = space.free_size;
     response.disk_reserve_bytes = space.reserve_size;
     response.store_bytes = space.stores_size;

@@ -37,6 +37,7 @@ struct arguments {
     char *http;
     int version;
     int pollers;
+    int rebuilds_log;
     bool dev;
 };
 
@@ -47,7 +48,10 @@ static const char USAGE[] =
     "Runs one node of a Lightcone cluster.\n\n"
     "  --config FILE     configuration file; optional if --set is used\n"
     "  --set KEY=VALUE   set a configuration key, overriding the file\n"
-    "  --pollers N       number of threads that serve clients\n\n"
+    "  --pollers N       number of threads that serve clients\n"
+    "  --unsafe-rebuild-log\n"
+    "                    start a single-node cluster whose Raft log is lost, from its data store;\n"
+    "                    loses the commits since the last flush\n\n"
     "`lightconed dev` runs a single-node cluster on loopback and needs no configuration.\n\n"
     "  --data DIR        data directory (default: a temporary one, removed on exit)\n"
     "  --rpc HOST:PORT   listen address for clients\n"
@@ -74,6 +78,7 @@ static int parse(int argc, const char **argv, struct arguments *out) {
         {"peer", 0, POPT_ARG_STRING, &out->peer, 0, "peer address (dev)", "HOST:PORT"},
         {"http", 0, POPT_ARG_STRING, &out->http, 0, "metrics and probes (dev)", "HOST:PORT"},
         {"pollers", 0, POPT_ARG_INT, &out->pollers, 0, "threads that serve clients", "N"},
+        {"unsafe-rebuild-log", 0, POPT_ARG_NONE, &out->rebuilds_log, 0, "replace a lost log", NULL},
         {"version", 0, POPT_ARG_NONE, &out->version, 0, "print the version", NULL},
         {"help", 'h', POPT_ARG_NONE, &help, 0, "print this help", NULL},
         POPT_TABLEEND,
@@ -248,6 +253,7 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     options.node.log_write_buffer_size = settings.memory.log_write_buffer_size;
     options.node.memory_mb = settings.memory.limit_mb;
     options.node.read_offload_min = settings_read_offload_min(&settings);
+    options.node.rebuilds_log = arguments->rebuilds_log != 0;
     options.node.alone = arguments->dev;
     options.poller_count =
         arguments->pollers > 0 ? (uint32_t)arguments->pollers : settings_pollers(&settings);

@@ -372,7 +372,8 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
         .path = path,
         // A member of a cluster had both stores once: a new empty one would forget votes and
         // acknowledged writes.
-        .create_if_missing = !is_founded(self),
+        .create_if_missing =
+            !is_founded(self) || (use == ROCKSDB_ENGINE_LOG && self->options.rebuilds_log),
         .cache_size = use == ROCKSDB_ENGINE_LOG ? 8 << 20 : cache,
         .write_buffer_size = memtable_size(self, use),
         .ballast = use == ROCKSDB_ENGINE_LOG ? self->space.log : self->space.data,
@@ -382,9 +383,9 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
 }
 
 static enum status open_stores(struct node *self, struct err *err) {
-    enum status st = open_engine(self, ROCKSDB_ENGINE_LOG, err);
-    if (st != STATUS_OK) { return st; }
-    st = open_engine(self, ROCKSDB_ENGINE_DATA, err);
+    enum status st = open_engine(self, ROCKSDB_ENGINE_DATA, err);
+    if (st == STATUS_OK && self->options.rebuilds_log) { st = node__log_rebuild(self, err); }
+    if (st == STATUS_OK) { st = open_engine(self, ROCKSDB_ENGINE_LOG, err); }
     if (st != STATUS_OK) { return st; }
     st = node__buffer_open(self, memtable_size(self, ROCKSDB_ENGINE_DATA), err);
     if (st != STATUS_OK) { return st; }
@@ -394,7 +395,8 @@ static enum status open_stores(struct node *self, struct err *err) {
         .durable = log_durable,
         .durable_ctx = self,
     };
-    return raftlog_open(&config, &self->log, err);
+    st = raftlog_open(&config, &self->log, err);
+    return st == STATUS_OK && self->options.rebuilds_log ? node__log_rebuild(self, err) : st;
 }
 
 static enum status open_threads(struct node *self, struct err *err) {
@@ -468,7 +470,12 @@ enum status node_create(const struct node_options *options, struct node **out_no
     log_stamp_above(self->mark.mark.v);
     if (self->mark.damaged) { LOG_WARN("node.clock.mark_damaged"); }
     if (st == STATUS_OK) { st = open_threads(self, err); }
-    if (st == STATUS_OK) { st = open_stores(self, err); }
+    if (st == STATUS_OK) {
+        st = open_stores(self, err);
+        if (st == STATUS_CORRUPT) {
+            LOG_ERROR("node.store.refused", LOG_STR("what_to_do", "see docs/how-to/corruption.md"));
+        }
+    }
     if (st == STATUS_OK) { st = open_transport(self, err); }
     if (st != STATUS_OK) {
         self->options.turn = NULL;  // its owner has no node
@@ -527,6 +534,7 @@ void node_destroy(struct node *self) {
     node__sweep_end(self);
     if (self->core != NULL) {
         (void)node_stored_catalog_save(self->core);  // closing the store flushes it
+        node__log_finish(self);
         node_core_destroy(self->core);
     }
     pool_destroy(self->reads.pool);

@@ -42,6 +42,7 @@ struct node_options {
     uint32_t calls_max;
     uint32_t read_threads;
     uint32_t read_waiting_max;
+    bool rebuilds_log;                      // see node_log_rebuild.h
     uint32_t read_offload_min;              // see participant_config
     struct node_watchdog_config disk;       // 0 = the defaults
     struct replica_brake_limits admission;  // stop 0 = the defaults

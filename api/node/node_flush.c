@@ -38,6 +38,7 @@ static void flush_done(struct worker_job *job) {
     flush->running = false;
     if (!flush->flushed) { LOG_WARN("node.flush.failed"); }
     node_core_flush_done(self->core, flush->flushed);
+    seglog_request_summary(self->segments.log);
 }
 
 static bool memtable_is_nearly_full(struct node *self, uint64_t now_ns) {

@@ -300,6 +300,10 @@ void node__support_on_time(struct node *self, uint64_t now_ns);
 // `legacy` is how to open the directory if it has not been converted to segments.
 NODISCARD enum status node__log_open(struct node *self, const struct rocksdb_engine_options *legacy,
                                      struct err *err);
+// Makes the log of a stopped node tolerate a bad sector. Best effort.
+void node__log_finish(struct node *self);
+// Fills the new log for --unsafe-rebuild-log. Before the log is open, only checks that it may.
+NODISCARD enum status node__log_rebuild(struct node *self, struct err *err);
 void node__log_close(struct node *self);
 void node__log_turn(struct node *self);
 

@@ -4,10 +4,15 @@
 // A new node starts with RocksDB too, because it may join a cluster at an older version. It
 // converts the empty store as soon as its identity records a version that allows segments.
 #include "api/node/node_internal.h"
+#include "controlplane/node/node_log_rebuild.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_repair.h"
 #include "storage/seglog/seglog_posix.h"
+
+#include <stdio.h>
+#include <unistd.h>
 
 #define CONVERT_RETRY_NS UINT64_C(60000000000)
 
@@ -38,6 +43,43 @@ enum status node__log_open(struct node *self, const struct rocksdb_engine_option
     }
     self->log_engine = seglog_engine(segments->log);
     return STATUS_OK;
+}
+
+enum status node__log_rebuild(struct node *self, struct err *err) {
+    char path[NODE_PATH_SIZE_MAX + 16];
+    (void)snprintf(path, sizeof(path), "%s/log/CURRENT", self->data_dir);
+    struct join_cluster cluster = {0};
+    (void)identity_cluster(self->identity, &cluster);
+    const struct node_log_rebuild rebuild = {
+        cluster.self, self->data_store, hlc_larger(self->mark.mark, hlc_from_wall(loop_wall_us()))};
+    enum status st = node_log_rebuild(&rebuild, self->log, err);
+    if (st == STATUS_OK && self->log == NULL && access(path, F_OK) == 0) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "%s/log still holds a log; move it away, or start without this option",
+                     self->data_dir);
+    }
+    if (st != STATUS_OK) {
+        err_wrap(err, "--unsafe-rebuild-log");
+    } else if (self->log != NULL) {
+        st = raftlog_write_now(self->log);
+        if (st != STATUS_OK) {
+            return err_set(err, st, "cannot write the new log: %s", status_text(st));
+        }
+        LOG_WARN("node.log.rebuilt");
+    }
+    return st;
+}
+
+// Closing the data store flushes what these checkpoints cover. If that fails and an entry is
+// corrupt too, the replica finds its state older than its log, and waits for a snapshot.
+void node__log_finish(struct node *self) {
+    if (self->cluster.version < CLUSTER_VERSION_LOG_REPAIR || !self->segments.converted ||
+        self->disk != NODE_DISK_OK || self->room != REPLICA_ROOM_ENOUGH) {
+        return;
+    }
+    (void)replica_table_flush_begin(node_core_table(self->core));
+    replica_table_checkpoint(node_core_table(self->core));
+    if (raftlog_write_now(self->log) == STATUS_OK) { (void)!seglog_seal(self->segments.log); }
 }
 
 void node__log_close(struct node *self) {
@@ -94,6 +136,9 @@ void node__log_turn(struct node *self) {
         loop_monotonic_ns() >= segments->convert_due_ns) {
         segments->convert_due_ns = UINT64_MAX;
         seglog_convert(segments->log);
+    }
+    if (self->cluster.version >= CLUSTER_VERSION_LOG_REPAIR) {
+        seglog_enable_copies(segments->log);
     }
     if (seglog_wants_maintain(segments->log)) {
         submit(self, self->log_writer, &segments->maintain,

@@ -132,7 +132,10 @@ static void check_node(struct node_verdict *self, struct node_core *core, struct
     } else if (health.sickness == OPERATIONS_SICK_LOOP) {
         report(self, NODE_CHECK_NODES, NODE_WARNING, "node %" PRIu32 " is overloaded", id.v);
     }
-    if (operations_is_impaired(&health)) {
+    if (health.sickness == OPERATIONS_SICK_CORRUPT) {
+        report(self, NODE_CHECK_DISK, NODE_WARNING,
+               "node %" PRIu32 " has corrupt or unreadable data", id.v);
+    } else if (operations_is_impaired(&health)) {
         report(self, NODE_CHECK_DISK, NODE_WARNING, "the disk of node %" PRIu32 " is %s", id.v,
                operations_is_full(&health) ? "full" : "slow or failing");
     }

@@ -16,6 +16,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_repair.h"
 #include "dataplane/replica/replica_room.h"
 
 #include <assert.h>
@@ -232,6 +233,7 @@ static void upkeep(void *ctx) {
     node_core__schedule(self, NODE_TASK_UPKEEP,
                         env_now(self->config.env) + self->config.gossip_interval_ns);
     node_core__skew_turn(self, true);
+    node_corruption_poll(self);
     (void)apply_collect(self->apply, NODE_COLLECT_MAX);
     node_core__splits_begin(self);
     node_core__read_age_check(self);
@@ -507,11 +509,17 @@ uint64_t node_core_support_wanted(struct node_core *self) {
 bool node_core_flush_begin(struct node_core *self) {
     apply_flush_begin(self->apply);
     const bool saved = node_stored_catalog_save(self);
-    return replica_table_flush_begin(self->table) || saved;
+    const bool repairs = self->corruption.wants_flush;
+    self->corruption.wants_flush = false;
+    return replica_table_flush_begin(self->table) || saved || repairs;
 }
 
 void node_core_flush_done(struct node_core *self, bool flushed) {
     apply_flush_done(self->apply, flushed);
+    if (flushed) {
+        replica_table_checkpoint(self->table);
+        replica_table_repair(self->table);
+    }
     replica_table_flush_done(self->table, flushed);
     // The log indexes every entry in memory, so many shards cannot each keep the full lag.
     struct engine *log = self->config.log_engine;
@@ -523,7 +531,7 @@ void node_core_flush_done(struct node_core *self, bool flushed) {
 }
 
 bool node_core_flush_wanted(const struct node_core *self) {
-    return replica_table_flush_wanted(self->table);
+    return replica_table_flush_wanted(self->table) || self->corruption.wants_flush;
 }
 
 struct router *node_core_router(struct node_core *self) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "controlplane/node/node_core.h"
+#include "controlplane/node/node_corruption.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/replica/replica_members.h"
@@ -124,6 +125,7 @@ struct node_core {
     struct watches range_watches;
 
     struct node_watchdog watchdog;
+    struct node_corruption corruption;
     enum node_disk_state disk;  // what was acted upon
     uint64_t slow_syncs;        // likewise
     bool disk_kept_leaders;     // since their voters were burdened

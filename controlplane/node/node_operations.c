@@ -106,6 +106,11 @@ static enum operations_sickness sickness_of(const struct node_operations *self, 
     if (core->skew_state == HLC_SKEW_QUARANTINED || core->hlc.in_doubt) {
         return OPERATIONS_SICK_CLOCK;
     }
+    if (node_corruption_is_present(core)) {
+        return env_has_version(core->config.env, CLUSTER_VERSION_LOG_REPAIR)
+                   ? OPERATIONS_SICK_CORRUPT
+                   : OPERATIONS_SICK_DISK;
+    }
     uint64_t stalled = 0;
     for (uint32_t i = 0; i < SLOW_SECONDS; i++) {
         stalled += self->stalls[i].second + SLOW_SECONDS > now_ns / SECOND ? self->stalls[i].ns : 0;

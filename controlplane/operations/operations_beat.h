@@ -13,6 +13,7 @@ enum operations_sickness {
     OPERATIONS_SICK_DISK,
     OPERATIONS_SICK_LOOP,
     OPERATIONS_SICK_CLOCK,
+    OPERATIONS_SICK_CORRUPT,  // needs CLUSTER_VERSION_LOG_REPAIR
     OPERATIONS_SICKNESS_COUNT
 };
 
@@ -33,7 +34,8 @@ static inline bool operations_is_full(const struct operations_health *health) {
 
 // Returns whether the node cannot be relied on to store entries.
 static inline bool operations_is_impaired(const struct operations_health *health) {
-    return health->sickness == OPERATIONS_SICK_DISK || operations_is_full(health);
+    return health->sickness == OPERATIONS_SICK_DISK ||
+           health->sickness == OPERATIONS_SICK_CORRUPT || operations_is_full(health);
 }
 
 enum { OPERATIONS_SIZES_MAX = 64, OPERATIONS_STEPS_MAX = 8, OPERATIONS_STEP_SIZE = 160 };

@@ -31,6 +31,7 @@ X(GAUGE, shards_short_of_voters, "Under-replicated shards that this node leads."
 X(COUNTER, raft_leader_changes_total, "Leaderships that this node lost.", "reason")                \
 X(COUNTER, raft_elections_total, "Elections that this node started.", "result")                    \
 X(COUNTER, digest_mismatches_total, "Consistency checks that found diverged replicas.", NULL)      \
+X(COUNTER, store_read_errors_total, "Disk reads that found corruption or an I/O error.", NULL)     \
 X(COUNTER, range_splits_total, "Finished shard split attempts.", "result")                         \
 X(COUNTER, range_merges_total, "Finished shard merge attempts.", "result")                         \
 X(HISTOGRAM, range_pause_seconds, "Time for which splits and merges delayed requests.", NULL)      \

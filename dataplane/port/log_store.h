@@ -62,6 +62,8 @@ struct log_bounds {
     // What cannot be trusted: some record in [damaged_from, last_index] fails its checksum or is
     // missing though a later one exists. 0 = the log is whole. Nothing of it was cut away.
     uint64_t damaged_from;
+    // The highest entry that could not be read since recovery; 0 = none, or it has been removed.
+    uint64_t unreadable_index;
 };
 
 // A membership that an entry of the log put in force.
@@ -71,6 +73,15 @@ struct log_membership {
     struct bytes *owner;   // the caller unrefs it
 };
 enum { LOG_MEMBERSHIPS_MAX = 16 };
+
+// A committed index that the state machine has flushed. The log can begin there if earlier entries
+// become unreadable.
+struct log_checkpoint {
+    uint64_t index;
+    struct hlc_ts ceiling;    // at least that of every entry up to the index
+    struct hlc_ts timestamp;  // likewise
+    bool persists;            // needs CLUSTER_VERSION_LOG_REPAIR
+};
 
 struct log_store {
     void *ctx;
@@ -100,4 +111,8 @@ struct log_store {
     // Forgets a shard altogether, but for a tombstone: bounds() then names the incarnation as
     // removed (durable when the next group is).
     void (*remove)(void *ctx, struct shard_id shard, uint64_t incarnation);
+    // Returns an entry's term without reading the disk; 0 = unknown. May be NULL.
+    uint64_t (*term)(void *ctx, struct shard_id shard, uint64_t index);
+    // Durable when the next group is. A trim at exactly that index may remove the last entry.
+    void (*checkpoint)(void *ctx, struct shard_id shard, const struct log_checkpoint *checkpoint);
 };

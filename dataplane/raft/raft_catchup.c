@@ -6,8 +6,8 @@
 // next one is served by its own reply. Reads are bounded by RAFT_CATCHUP_MAX entries and one
 // append message of bytes.
 //
-// A store that cannot read what it acknowledged is a log that cannot be trusted: the process stops
-// (style: fatal environment) rather than send or vote on what it does not know.
+// An applied entry that cannot be read counts as trimmed, so a peer that needs it gets a snapshot.
+// Any other stops the process: recovery then decides whether the replica may still vote.
 #include "dataplane/base/mem.h"
 #include "dataplane/raft/raft_internal.h"
 
@@ -27,7 +27,14 @@ static enum status raft_store_read(const struct raft_core *core, struct raft_ran
     enum status st = store->read(store->ctx, core->config.shard, range.low, range.high, count_max,
                                  range.size_max, out, out_count);
     if (st == STATUS_NOT_FOUND) { return st; }
-    if (st != STATUS_OK) { FATAL("cannot read the log of a shard: %s", status_name(st)); }
+    if (st != STATUS_OK) {
+        if (store->term != NULL && range.low <= core->applied && !MUTANT(CATCHUP_ERROR_FATAL)) {
+            return st;
+        }
+        FATAL("shard %llu: cannot read entry %llu of its Raft log: %s",
+              (unsigned long long)core->config.shard.v, (unsigned long long)range.low,
+              status_text(st));
+    }
     ASSERT(*out_count > 0);
     ASSERT(*out_count <= count_max);
     return STATUS_OK;
@@ -41,6 +48,10 @@ uint64_t raft__term_at(const struct raft_core *core, uint64_t index) {
     if (index + 1 == log->first) { return log->before_term; }
     if (index == log->trim_index) { return log->trim_term; }
     if (index < log->trim_index) { return 0; }
+    const struct log_store *store = core->config.log;
+    const uint64_t known =
+        store->term != NULL ? store->term(store->ctx, core->config.shard, index) : 0;
+    if (known != 0) { return known; }
     struct log_entry entry = {0};
     uint32_t count = 0;
     if (raft_store_read(core, (struct raft_range){index, index + 1, 1}, &entry, &count) !=
@@ -90,6 +101,9 @@ bool raft__catchup_fill(struct raft_core *core, uint64_t index) {
     };
     uint32_t count = 0;
     enum status st = raft_store_read(core, range, catchup->entries, &count);
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
+        raft_trimmed(core, index, raft__term_at(core, index));
+    }
     if (st != STATUS_OK) { return false; }
     MARK("raft.catchup.read_from_store");
     catchup->first = index;

@@ -47,9 +47,10 @@ uint32_t replica__collect(struct replica *self, uint64_t first, uint32_t count) 
     if (got > 0 || count == 0) { return got; }
     enum status st = table->config.log->read(table->config.log->ctx, self->descriptor.id, first,
                                              first + count, count, 4 << 20, table->collect, &got);
-    if (st == STATUS_CORRUPT) {
-        FATAL("shard %llu: the log is corrupt near index %llu",
-              (unsigned long long)self->descriptor.id.v, (unsigned long long)first);
+    if (st == STATUS_CORRUPT || st == STATUS_IO) {
+        FATAL("shard %llu: cannot read entry %llu of its Raft log: %s",
+              (unsigned long long)self->descriptor.id.v, (unsigned long long)first,
+              status_text(st));
     }
     return st == STATUS_OK ? got : 0;
 }

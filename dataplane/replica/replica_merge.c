@@ -42,7 +42,7 @@ bool replica_has_merge_ahead(const struct replica *self) {
         uint32_t count = 0;
         if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
                       &count) != STATUS_OK) {
-            break;
+            return index > self->trim;  // an unreadable entry may be one
         }
         found = is_merge(&entry);
         log_entry_unref(&entry);

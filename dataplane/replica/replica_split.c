@@ -218,7 +218,7 @@ static bool has_split_ahead(const struct replica *self) {
         uint32_t count = 0;
         if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
                       &count) != STATUS_OK) {
-            break;
+            return index > self->trim || found;  // an unreadable entry may be one
         }
         found = found || (entry.kind == LOG_ENTRY_COMMAND && shard_is_split(entry.payload));
         log_entry_unref(&entry);

@@ -18,6 +18,8 @@ uint64_t replica__stored_term(const struct replica *self, uint64_t index) {
     struct log_entry entry = {0};
     uint32_t count = 0;
     const struct log_store *log = self->table->config.log;
+    const uint64_t known = log->term != NULL ? log->term(log->ctx, self->descriptor.id, index) : 0;
+    if (known != 0) { return known; }
     enum status st =
         log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry, &count);
     if (st != STATUS_OK || count != 1) { return 0; }

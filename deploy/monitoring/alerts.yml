@@ -110,6 +110,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has detected diverged replicas"
           runbook: docs/OPERATIONS.md#replicasdiffer
+      - alert: DiskReadErrors
+        expr: lightcone_store_read_errors_total > 0 unless lightcone_store_read_errors_total == lightcone_store_read_errors_total offset 1h
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has found corrupt or unreadable data on its disk"
+          runbook: docs/OPERATIONS.md#diskreaderrors
       - alert: TwoVersions
         expr: count(count by (version) (lightcone_build_info)) > 1
         for: 1d

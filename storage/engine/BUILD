@@ -6,14 +6,19 @@ lightcone_cc_library(
     name = "engine",
     srcs = [
         "engine.c",
+        "engine_fault.c",
         "engine_view.c",
     ],
     hdrs = [
         "engine.h",
+        "engine_fault.h",
         "engine_view.h",
     ],
     visibility = ["//visibility:public"],
-    deps = ["//dataplane/base"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/obs",
+    ],
 )
 
 lightcone_cc_library(

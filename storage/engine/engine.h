@@ -47,6 +47,7 @@ enum { ENGINE_SKIPS_MAX = 1024 };
 struct engine;
 struct engine_batch;
 struct engine_cursor;
+struct engine_fault;
 
 // How close the store is to refusing or stalling writes; read before admitting a proposal.
 struct engine_pressure {
@@ -93,6 +94,7 @@ struct engine_ops {
     uint32_t (*debt)(struct engine *self);              // may be NULL: it never has any
     uint32_t (*memtable_percent)(struct engine *self);  // may be NULL: it never flushes by itself
     bool (*buffer_is_full)(struct engine *self);        // may be NULL: it has no write buffer
+    bool (*take_fault)(struct engine *self, struct engine_fault *out);  // may be NULL
     void (*set_filters)(struct engine *self, struct engine_filters *filters);
     void (*compact)(struct engine *self, enum engine_family family, struct slice first,
                     struct slice last);

@@ -28,10 +28,6 @@
 #include <string.h>
 
 enum {
-    // Rows removed by range that `plain` walks over in one step of a cursor of `data`, which the
-    // shard loop waits for.
-    // LIMIT: behind more of them in a row an unreadable block may hide rows of that gap.
-    GAP_MAX = 10000,
     TIER_ALL = 0,  // ReadTier
     TIER_CACHE = 1,
 };
@@ -223,13 +219,6 @@ static void walk_gap(struct rocksdb_cursor *self, enum direction direction) {
     const struct slice start = keep_key(self, self->plain);
     for (uint32_t rows = 0; is_behind(self, direction); rows++) {
         if (!may_skip_row(self, rows)) { return; }
-        if (rows == GAP_MAX && self->engine->use == ROCKSDB_ENGINE_DATA) {
-            if (!rocksdb_iter_valid(self->merged)) { return; }
-            const struct slice end = keep_key(self, self->merged);
-            seek(self->plain, end, direction);
-            seek(self->merged, end, direction);
-            return;
-        }
         step(self->plain, direction);
     }
     seek(self->merged, start, direction);
@@ -332,7 +321,7 @@ static enum status ops_status(const struct engine_cursor *base) {
         rocksdb_free(error);
         return STATUS_NOT_CACHED;
     }
-    return rocksdb_engine__status(error, NULL, "cursor");
+    return rocksdb_engine__read_status(self->engine, error);
 }
 
 static void ops_destroy(struct engine_cursor *base) {

@@ -11,6 +11,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "storage/engine/engine_fault.h"
 #include "storage/engine/rocksdb_internal.h"
 
 #include <stdio.h>
@@ -82,6 +83,21 @@ static struct rocksdb_engine *self_of(struct engine *base) {
     return (struct rocksdb_engine *)(void *)base;
 }
 
+enum status rocksdb_engine__read_status(struct rocksdb_engine *self, char *errptr) {
+    if (errptr == NULL) { return STATUS_OK; }
+    const enum status st = classify(errptr);
+    engine_fault_report(self->use == ROCKSDB_ENGINE_LOG ? "log" : "data", st, errptr);
+    atomic_store(st == STATUS_CORRUPT ? &self->saw_corruption : &self->saw_io_error, true);
+    rocksdb_free(errptr);
+    return st;
+}
+
+static bool ops_take_fault(struct engine *base, struct engine_fault *out) {
+    struct rocksdb_engine *self = self_of(base);
+    out->status = atomic_exchange(&self->saw_corruption, false) ? STATUS_CORRUPT : STATUS_IO;
+    return out->status == STATUS_CORRUPT || atomic_exchange(&self->saw_io_error, false);
+}
+
 static enum status ops_get(struct engine *base, enum engine_family family, struct slice key,
                            struct buf *out_value) {
     struct rocksdb_engine *self = self_of(base);
@@ -98,7 +114,7 @@ static enum status ops_get(struct engine *base, enum engine_family family, struc
     rocksdb_pinnableslice_t *pinned =
         rocksdb_get_pinned(self->db, self->get_options, (const char *)full.data, full.size, &error);
     rocksdb_scratch__deinit(&large);
-    enum status st = rocksdb_engine__status(error, NULL, "get");
+    enum status st = rocksdb_engine__read_status(self, error);
     if (st != STATUS_OK) { return st; }
     if (pinned == NULL) { return STATUS_NOT_FOUND; }
     size_t size = 0;
@@ -174,6 +190,8 @@ static enum status ops_write(struct engine *base, struct engine_batch *batch, bo
     if (has_range) { rocksdb_ranges__write_ended(self); }
     struct err err = {0};
     const enum status st = rocksdb_engine__status(error, &err, "write");
+    // A compaction has read a corrupt block, after which RocksDB rejects all writes.
+    if (st == STATUS_CORRUPT && !sync_wal) { engine_fault_report("data", st, err.message); }
     // A full disk too: part of the record may be in the WAL already, and RocksDB takes no more
     // writes until it is reopened. The threshold that keeps a reserve is the admission's.
     if (st != STATUS_OK && sync_wal) {
@@ -321,6 +339,7 @@ void rocksdb_engine__install(struct rocksdb_engine *self) {
         .flush = ops_flush,
         .approximate_size = ops_approximate_size,
         .pressure = ops_pressure,
+        .take_fault = ops_take_fault,
         .debt = ops_debt,
         .memtable_percent = ops_memtable_percent,
         .set_filters = rocksdb_filter__set,

@@ -43,6 +43,8 @@ struct rocksdb_engine {
     // Finished flushes. A cursor older than the last one keeps a flushed memtable in memory, so it
     // is renewed. Relaxed: a late look only renews it one turn later.
     atomic_uint_fast64_t flushes;
+    atomic_bool saw_corruption;  // since the last engine_take_fault
+    atomic_bool saw_io_error;
     struct rocksdb_ranges ranges;
     struct rocksdb_io io;
     struct rocksdb_space *space;     // may be NULL
@@ -78,6 +80,8 @@ struct slice rocksdb_scratch__key(struct rocksdb_scratch *self, enum engine_fami
 // Translates RocksDB's error text and frees it; NULL is STATUS_OK. detail may be NULL; otherwise it
 // gets "what: text".
 enum status rocksdb_engine__status(char *errptr, struct err *detail, const char *what);
+// The same for a read, whose failure it also reports.
+enum status rocksdb_engine__read_status(struct rocksdb_engine *self, char *errptr);
 // RocksDB's C API has no error codes, so these two also go by the text. The first tells whether a
 // read gave up because it needed the disk; the second, whether a compression library is missing.
 bool rocksdb_engine__is_miss(const char *error);

@@ -66,7 +66,7 @@ void rocksdb_ranges__write_ended(struct rocksdb_engine *self) {
 // --- Compacting them away ---
 
 // A compaction that meets damage ends all writing, and one that is not made harms nobody.
-static bool is_readable(const struct rocksdb_engine *self, struct slice low, struct slice high) {
+static bool is_readable(struct rocksdb_engine *self, struct slice low, struct slice high) {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_ignore_range_deletions(options, 1);
     rocksdb_readoptions_set_total_order_seek(options, 1);
@@ -81,8 +81,7 @@ static bool is_readable(const struct rocksdb_engine *self, struct slice low, str
     }
     char *error = NULL;
     rocksdb_iter_get_error(it, &error);
-    const bool readable = error == NULL;
-    rocksdb_free(error);
+    const bool readable = rocksdb_engine__read_status(self, error) == STATUS_OK;
     rocksdb_iter_destroy(it);
     rocksdb_readoptions_destroy(options);
     return readable;

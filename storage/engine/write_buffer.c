@@ -11,6 +11,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "storage/engine/engine_fault.h"
 #include "storage/engine/write_buffer_internal.h"
 
 enum {
@@ -231,6 +232,10 @@ static void ops_pressure(struct engine *base, struct engine_pressure *out) {
     engine_pressure(write_buffer__of(base)->store, out);
 }
 
+static bool ops_take_fault(struct engine *base, struct engine_fault *out) {
+    return engine_take_fault(write_buffer__of(base)->store, out);
+}
+
 static uint32_t ops_debt(struct engine *base) {
     return engine_debt(write_buffer__of(base)->store);
 }
@@ -298,6 +303,7 @@ struct engine *write_buffer_create(struct engine *store, size_t table_size) {
         .flush = ops_flush,
         .approximate_size = ops_approximate_size,
         .pressure = ops_pressure,
+        .take_fault = ops_take_fault,
         .debt = ops_debt,
         .memtable_percent = ops_memtable_percent,
         .buffer_is_full = ops_buffer_is_full,

@@ -19,6 +19,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "storage/raftlog/raftlog_internal.h"
 
@@ -53,6 +54,7 @@ static void shard_free(struct raftlog *self, struct raftlog_shard *shard) {
     mem_free(shard->sizes.starts);
     raftlog__pending_deinit(shard);
     raftlog__marks_deinit(shard);
+    mem_free(shard->terms);
     mem_free(shard);
 }
 
@@ -63,6 +65,8 @@ void raftlog__settle(struct raftlog_shard *shard) {
     const struct hlc_ts zero = {0};
     bounds->base_ceiling = at_base ? shard->base.ceiling : zero;
     bounds->base_timestamp = at_base ? shard->base.timestamp : zero;
+    bounds->unreadable_index = min_u64(bounds->unreadable_index, bounds->last_index);
+    if (bounds->unreadable_index <= bounds->trim_index) { bounds->unreadable_index = 0; }
     // What was cut away since the damage was found may have been acknowledged: the larger of
     // damaged_from and last_index never falls below the end found then.
     const struct raftlog_damage *damage = &shard->damage;
@@ -131,6 +135,7 @@ static void append(struct raftlog *self, struct raftlog_shard *shard,
     if (entry->kind == LOG_ENTRY_CONFIG) {
         raftlog__mark_push(shard, entry->index, entry->payload);
     }
+    raftlog__term_push(shard, entry->index, entry->term);
     shard->bounds.last_index = entry->index;
     raftlog__sizes_push(self, &shard->sizes, entry->record.size);
     self->stats.entries++;
@@ -145,20 +150,22 @@ static void put_hard_state(struct raftlog *self, struct raftlog_shard *shard,
     raftlog__put_scratch(self, shard, RAFTLOG_HARD_STATE);
 }
 
-// The record of where the entries begin, with the membership in force there.
-static void put_start(struct raftlog *self, const struct raftlog_shard *shard) {
-    const struct log_bounds *bounds = &shard->bounds;
-    struct raftlog_start start = {.index = bounds->trim_index, .term = bounds->trim_term};
-    if (shard->base.index == start.index) {
-        start.ceiling = shard->base.ceiling;
-        start.timestamp = shard->base.timestamp;
+void raftlog__put_start(struct raftlog *self, const struct raftlog_shard *shard,
+                        enum raftlog_key_kind kind) {
+    const bool is_start = kind == RAFTLOG_START;
+    const struct raftlog_base *base = is_start ? &shard->base : &shard->checkpoint;
+    struct raftlog_start start = {.index = is_start ? shard->bounds.trim_index : base->index};
+    start.term = raftlog__term(self, (struct shard_id){shard->id}, start.index);
+    if (base->index == start.index) {
+        start.ceiling = base->ceiling;
+        start.timestamp = base->timestamp;
     }
-    if (shard->mark_count > 0 && shard->marks[0].index <= start.index) {
-        start.membership_index = shard->marks[0].index;
-        start.membership = bytes_slice(shard->marks[0].encoded);
+    for (uint32_t i = 0; i < shard->mark_count && shard->marks[i].index <= start.index; i++) {
+        start.membership_index = shard->marks[i].index;
+        start.membership = bytes_slice(shard->marks[i].encoded);
     }
     raftlog__start_encode(&self->scratch, &start);
-    raftlog__put_scratch(self, shard, RAFTLOG_START);
+    raftlog__put_scratch(self, shard, kind);
 }
 
 // Everything that the store holds of the shard's entries goes by range: also those of a damaged
@@ -183,7 +190,8 @@ static void begin_anew(struct raftlog *self, struct raftlog_shard *shard,
     bounds->trim_term = base->term;
     bounds->last_index = base->index;
     if (base->membership.size > 0) { raftlog__mark_push(shard, base->index, base->membership); }
-    put_start(self, shard);
+    raftlog__checkpoint_drop(self, shard);
+    raftlog__put_start(self, shard, RAFTLOG_START);
 }
 
 static void submit_one(struct raftlog *self, const struct log_write *write) {
@@ -244,7 +252,12 @@ static void store_trim(void *ctx, struct shard_id id, uint64_t index, uint64_t t
     bounds->trim_term = term;
     if (bounds->last_index < index) { bounds->last_index = index; }
     raftlog__marks_trim(shard, index);
-    put_start(self, shard);
+    if (index == bounds->last_index && index == shard->checkpoint.index &&
+        !MUTANT(REPAIR_DROPS_CEILING)) {
+        shard->base = shard->checkpoint;
+    }
+    if (index > shard->checkpoint.index) { raftlog__checkpoint_drop(self, shard); }
+    raftlog__put_start(self, shard, RAFTLOG_START);
     raftlog__settle(shard);
 }
 
@@ -271,6 +284,7 @@ static void store_remove(void *ctx, struct shard_id id, uint64_t incarnation) {
     engine_remove_range(self->gathering->batch, ENGINE_LOG,
                         raftlog__shard_key(id, RAFTLOG_HARD_STATE, low),
                         raftlog__shard_key(id, RAFTLOG_KEY_END, high));
+    raftlog__checkpoint_drop(self, shard);
     forget_completions(self->gathering, id);
     // While they are delivered, the list is the callback's.
     if (self->writing != NULL && !self->delivering) { forget_completions(self->writing, id); }
@@ -386,6 +400,8 @@ enum status raftlog_open(const struct raftlog_config *config, struct raftlog **o
         .trim = store_trim,
         .memberships = raftlog__memberships,
         .remove = store_remove,
+        .term = raftlog__term,
+        .checkpoint = raftlog__checkpoint,
     };
     buf_init(&self->scratch, RAFTLOG_RECORD_SIZE_MAX + CODEC_ENVELOPE_SIZE);
     self->cursor = engine_cursor_create(config->engine, ENGINE_LOG);
@@ -459,6 +475,7 @@ void raftlog_check(const struct raftlog *self) {
         ASSERT(s->pending_count <= entry_count(s));
         ASSERT(s->sizes.count <= entry_count(s));
         check_marks(s);
+        ASSERT_IF(s->checkpoint.index != 0, s->checkpoint.index >= s->bounds.trim_index);
         for (uint32_t i = 0; i < s->pending_count; i++) {
             const struct raftlog_pending *p = raftlog__pending_at(s, i);
             ASSERT(p->entry.index == raftlog__pending_first(s) + i);

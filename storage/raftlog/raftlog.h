@@ -62,6 +62,12 @@ void raftlog_each(struct raftlog *self,
                   void *ctx);
 // What recovery found wrong with a shard's log, for people; NULL while it is whole.
 const char *raftlog_damage_text(const struct raftlog *self, struct shard_id shard);
+// Rewrites unreadable metadata from memory. Returns whether the `unreadable_index` of any shard has
+// been set since the last call.
+bool raftlog_repair(struct raftlog *self);
+// Writes all that was submitted and a fresh copy of all metadata on the calling thread, without
+// completions. The writer must not be running.
+NODISCARD enum status raftlog_write_now(struct raftlog *self);
 // True while a group is being written or waits for it.
 bool raftlog_is_busy(const struct raftlog *self);
 // Groups written, entries written; time is measured by the caller.

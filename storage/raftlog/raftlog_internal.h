@@ -28,6 +28,7 @@ enum {
 
 // In the order in which recovery wants to meet them.
 enum raftlog_key_kind {
+    RAFTLOG_CHECKPOINT = 0,  // encoded like a start, and never below the real one
     RAFTLOG_HARD_STATE = 1,
     RAFTLOG_START = 2,  // where the entries begin, by a trim or a base
     RAFTLOG_ENTRY = 3,
@@ -79,6 +80,12 @@ struct raftlog_base {
     struct hlc_ts timestamp;
 };
 
+// The first entry of a term.
+struct raftlog_term {
+    uint64_t index;
+    uint64_t term;
+};
+
 struct raftlog_shard {
     uint64_t id;
     struct log_bounds bounds;
@@ -86,8 +93,13 @@ struct raftlog_shard {
     bool alive;  // written and not removed since; else only the tombstone is left
     // Of the latest log_base, reported while no entry follows it; index 0 = none, or trimmed past.
     struct raftlog_base base;
-    struct raftlog_damage damage;  // from 0 = none
-    const char *damage_text;       // of what recovery found; NULL = none
+    struct raftlog_damage damage;    // from 0 = none
+    const char *damage_text;         // of what recovery found; NULL = none
+    struct raftlog_base checkpoint;  // index 0 = none
+    bool checkpoint_persists;
+    struct raftlog_term *terms;  // ascending
+    uint32_t term_count;
+    uint32_t term_capacity;
     struct raftlog_mark *marks;
     uint32_t mark_count;
     uint32_t mark_capacity;
@@ -118,6 +130,7 @@ struct raftlog {
     struct raftlog_group *writing;  // NULL when the writer is idle
     struct buf scratch;             // a sealed record under construction
     struct raftlog_stats stats;
+    bool found_unreadable;
     bool starting;    // inside the loop of raftlog_turn
     bool delivering;  // inside the durable callback
 };
@@ -163,6 +176,22 @@ void raftlog__put_scratch(struct raftlog *self, const struct raftlog_shard *shar
 // Sets what bounds say about base and damage, from what the shard keeps. After each change of its
 // ends.
 void raftlog__settle(struct raftlog_shard *shard);
+
+// Puts a START or CHECKPOINT record, with the membership in force at its index.
+void raftlog__put_start(struct raftlog *self, const struct raftlog_shard *shard,
+                        enum raftlog_key_kind kind);
+
+// --- Repair (raftlog_repair.c) ---
+
+void raftlog__checkpoint(void *ctx, struct shard_id id, const struct log_checkpoint *checkpoint);
+void raftlog__checkpoint_drop(struct raftlog *self, struct raftlog_shard *shard);
+void raftlog__note_unreadable(struct raftlog *self, struct shard_id id, uint64_t index);
+
+// --- Terms (raftlog_terms.c) ---
+
+// Notes the term of the new last entry.
+void raftlog__term_push(struct raftlog_shard *shard, uint64_t index, uint64_t term);
+uint64_t raftlog__term(void *ctx, struct shard_id id, uint64_t index);
 
 // --- Sizes (raftlog_sizes.c) ---
 

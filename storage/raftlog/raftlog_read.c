@@ -83,6 +83,7 @@ enum status raftlog__read(void *ctx, struct shard_id id, uint64_t low, uint64_t 
     if (low < pending) {
         const struct span span = {id, low, min_u64(high, pending)};
         const enum status st = read_store(self, &span, &budget, out);
+        if (st != STATUS_OK) { raftlog__note_unreadable(self, id, low + budget.count); }
         // What precedes a damaged record is as good as ever; the next read begins at the damage.
         if (st != STATUS_OK && budget.count == 0) { return st; }
     }

@@ -44,8 +44,8 @@ enum status raftlog__key_decode(struct slice key, struct shard_id *out_shard,
     if (key.size < RAFTLOG_SHARD_KEY_SIZE) { return STATUS_CORRUPT; }
     const uint8_t kind = key.data[8];
     const bool is_entry = kind == RAFTLOG_ENTRY && key.size == RAFTLOG_KEY_SIZE;
-    const bool is_shard = kind >= RAFTLOG_HARD_STATE && kind <= RAFTLOG_DAMAGE &&
-                          kind != RAFTLOG_ENTRY && key.size == RAFTLOG_SHARD_KEY_SIZE;
+    const bool is_shard =
+        kind <= RAFTLOG_DAMAGE && kind != RAFTLOG_ENTRY && key.size == RAFTLOG_SHARD_KEY_SIZE;
     const struct shard_id shard = {load_big(key.data)};
     if ((!is_entry && !is_shard) || shard.v == 0) { return STATUS_CORRUPT; }
     *out_shard = shard;

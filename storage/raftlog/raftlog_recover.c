@@ -12,9 +12,13 @@
 // A block of the store that cannot be read hides its keys. When the keys before and after it belong
 // to the entries of one shard, so does all that is hidden, and that shard alone is damaged. Else a
 // whole shard might be hidden, with votes that it gave: then nothing is opened.
+//
+// Entries up to a shard's checkpoint are in the data store, so losing one is no damage: the log is
+// trimmed to the checkpoint. Above it, an I/O error fails the open, because it may be temporary.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
 #include "storage/raftlog/raftlog_internal.h"
 
 #include <inttypes.h>
@@ -26,6 +30,8 @@ struct recovery {
     uint64_t index;               // of the last key when it was an entry; else of the start
     uint64_t last_term;           // of the last entry, or of the start
     bool has_hard_state;
+    struct raftlog_start checkpoint;  // index 0 = none
+    struct bytes *checkpoint_record;
     bool known;  // the shard's damage is on record already
     struct err *err;
 };
@@ -64,6 +70,7 @@ static void recover_entry(struct recovery *self, uint64_t index, struct slice re
         damaged(shard, index, "an entry has a lower term than the previous one");
     }
     self->last_term = entry.term;
+    raftlog__term_push(shard, index, entry.term);
     if (entry.kind == LOG_ENTRY_CONFIG) { raftlog__mark_push(shard, index, entry.payload); }
     log_entry_unref(&entry);
 }
@@ -79,6 +86,42 @@ static void recover_start(struct recovery *self, const struct raftlog_start *sta
     }
     self->index = start->index;
     self->last_term = start->term;
+}
+
+// Without its checkpoint a log is still complete, so a corrupt one is no damage.
+static enum status recover_checkpoint(struct recovery *self, struct slice record) {
+    const struct raftlog_start *at = &self->checkpoint;
+    self->checkpoint_record = bytes_copy(record);
+    const enum status st =
+        raftlog__start_decode(bytes_slice(self->checkpoint_record), &self->checkpoint);
+    self->shard->checkpoint = (struct raftlog_base){at->index, at->ceiling, at->timestamp};
+    self->shard->checkpoint_persists = true;
+    return st;
+}
+
+// Trims the log to its checkpoint, if that covers the lost index, and moves the cursor there.
+static bool skip_to_checkpoint(struct recovery *self, uint64_t lost) {
+    struct raftlog_shard *shard = self->shard;
+    if (shard == NULL || lost == 0 || lost > self->checkpoint.index ||
+        shard->bounds.trim_index >= self->checkpoint.index || MUTANT(CHECKPOINT_IGNORED)) {
+        return false;
+    }
+    // A checkpoint does not replace a vote.
+    if (shard->bounds.hard_state.term == 0 && !MUTANT(CHECKPOINT_HIDES_VOTE)) { return false; }
+    uint8_t low[RAFTLOG_KEY_SIZE];
+    uint8_t high[RAFTLOG_KEY_SIZE];
+    const struct shard_id id = {shard->id};
+    const struct slice next = raftlog__entry_key(id, self->checkpoint.index + 1, high);
+    shard->damage = (struct raftlog_damage){0};
+    shard->damage_text = NULL;
+    raftlog__marks_truncate(shard, 0);
+    recover_start(self, &self->checkpoint);
+    engine_remove_range(self->log->gathering->batch, ENGINE_LOG, raftlog__entry_key(id, 0, low),
+                        next);
+    raftlog__put_start(self->log, shard, RAFTLOG_START);
+    LOG_INFO("store.repaired", LOG_U64("shard", id.v), LOG_STR("from", "data"));
+    engine_cursor_seek(self->log->cursor, next);
+    return true;
 }
 
 // A tombstone that cannot be read: every incarnation but the one that lives here may be removed.
@@ -97,6 +140,9 @@ static enum status recover_record(struct recovery *self, enum raftlog_key_kind k
     struct raftlog_damage known;
     enum status st = STATUS_CORRUPT;
     switch (kind) {
+    case RAFTLOG_CHECKPOINT:
+        st = recover_checkpoint(self, value);
+        break;
     case RAFTLOG_HARD_STATE:
         st = raftlog__hard_state_decode(value, &shard->bounds.hard_state);
         self->has_hard_state = true;
@@ -154,6 +200,10 @@ static void finish_shard(struct recovery *self) {
             raftlog__put_scratch(self->log, shard, RAFTLOG_DAMAGE);
         }
     }
+    if (shard->damage.from != 0 || shard->checkpoint.index == 0 ||
+        shard->checkpoint.index > bounds->last_index) {
+        raftlog__checkpoint_drop(self->log, shard);
+    }
     raftlog__settle(shard);
 }
 
@@ -166,6 +216,7 @@ static enum status recover_key(struct recovery *self, struct slice key, struct s
     }
     if (self->shard == NULL || self->shard->id != id.v) {
         finish_shard(self);
+        bytes_unref(self->checkpoint_record);
         *self = (struct recovery){.log = self->log, .err = self->err};
         self->shard = raftlog__ensure(self->log, id);
     }
@@ -228,26 +279,33 @@ static enum status skip_unreadable(struct recovery *self) {
     return STATUS_OK;
 }
 
+// Handles the record or the error at the cursor, and moves on.
+static enum status recover_next(struct recovery *self) {
+    struct engine_cursor *cursor = self->log->cursor;
+    if (engine_cursor_valid(cursor)) {
+        const enum status st =
+            recover_key(self, engine_cursor_key(cursor), engine_cursor_value(cursor));
+        if (st == STATUS_OK && !skip_to_checkpoint(self, self->shard->damage.from)) {
+            engine_cursor_next(cursor);
+        }
+        return st;
+    }
+    const enum status st = engine_cursor_status(cursor);
+    if (skip_to_checkpoint(self, self->index + 1)) { return STATUS_OK; }
+    if (st == STATUS_CORRUPT || MUTANT(UNREADABLE_IS_DAMAGE)) { return skip_unreadable(self); }
+    return refused(self, st, "the following records cannot be read (I/O error)");
+}
+
 enum status raftlog__recover(struct raftlog *self, struct err *err) {
     struct recovery recovery = {.log = self, .err = err};
     struct engine_cursor *cursor = self->cursor;
+    enum status st = STATUS_OK;
     engine_cursor_seek(cursor, SLICE_EMPTY);
-    for (;;) {
-        while (engine_cursor_valid(cursor)) {
-            const enum status st =
-                recover_key(&recovery, engine_cursor_key(cursor), engine_cursor_value(cursor));
-            if (st != STATUS_OK) { return st; }
-            engine_cursor_next(cursor);
-        }
-        enum status st = engine_cursor_status(cursor);
-        if (st == STATUS_OK) { break; }
-        if (st == STATUS_CORRUPT) { st = skip_unreadable(&recovery); }
-        if (st != STATUS_OK) {
-            return st == STATUS_CORRUPT
-                       ? st
-                       : refused(&recovery, st, "the following records cannot be read");
-        }
+    while (st == STATUS_OK &&
+           (engine_cursor_valid(cursor) || engine_cursor_status(cursor) != STATUS_OK)) {
+        st = recover_next(&recovery);
     }
-    finish_shard(&recovery);
-    return STATUS_OK;
+    if (st == STATUS_OK) { finish_shard(&recovery); }
+    bytes_unref(recovery.checkpoint_record);
+    return st;
 }

@@ -15,6 +15,7 @@ lightcone_cc_library(
         "seglog_manifest.c",
         "seglog_reclaim.c",
         "seglog_recover.c",
+        "seglog_repair.c",
         "seglog_sector.c",
         "seglog_spare.c",
         "seglog_write.c",

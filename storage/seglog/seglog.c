@@ -21,7 +21,7 @@ void seglog__unlock(struct seglog *self) {
 void seglog__unlock_changed(struct seglog *self) {
     self->wants_maintain = self->legacy != NULL
                                ? self->converting
-                               : self->victim_count > 0 || seglog__choose_victims(self) > 0;
+                               : seglog__wants_protection(self) || seglog__wants_reclaim(self);
     self->wants_prepare = seglog__has_file_work(self);
     seglog__unlock(self);
 }
@@ -105,6 +105,7 @@ static void ops_close(struct engine *engine) {
     if (self->spare.id != 0) { self->dir->close(self->dir, self->spare.file); }
     if (self->copy != NULL) { engine_batch_destroy(&self->copy->base); }
     seglog_index_clear(&self->index);
+    seglog_index_clear(&self->faults);
     buf_deinit(&self->summary);
     buf_deinit(&self->sectors);
     mem_free(self->segments);
@@ -120,6 +121,7 @@ static const struct engine_ops OPS = {
     .cursor_create = seglog__cursor_create,
     .write = ops_write,
     .pressure = ops_pressure,
+    .take_fault = seglog__take_fault,
     .debt = ops_debt,
     .memtable_percent = ops_memtable_percent,
 };
@@ -137,6 +139,7 @@ enum status seglog_open(const struct seglog_options *options, struct seglog **ou
     self->legacy = options->legacy;
     self->free_size = UINT64_MAX;
     self->index = (struct seglog_index){.dropped = seglog__slot_dropped, .ctx = self};
+    seglog__faults_init(self);
     buf_init(&self->summary, SEGLOG_BUF_SIZE_MAX);
     buf_init(&self->sectors, SEGLOG_BUF_SIZE_MAX);
     (void)pthread_mutex_init(&self->mu, NULL);

@@ -36,6 +36,7 @@ NODISCARD enum status seglog_open(const struct seglog_options *options, struct s
 // statistics. Keys are in ENGINE_LOG and have 9 bytes (metadata) or 17 (entries). Cursors show the
 // latest state instead of a snapshot. A corrupt entry has an empty value, so its key stays known.
 // After STATUS_NO_SPACE, the batch may be visible but is not durable. Retry it before any other.
+// engine_take_fault returns the key of each record that could not be read.
 struct engine *seglog_engine(struct seglog *self);
 // Returns the first broken invariant, or NULL. It walks the whole index.
 const char *seglog_violation(struct seglog *self);
@@ -43,6 +44,15 @@ const char *seglog_violation(struct seglog *self);
 // Lets seglog_maintain convert the legacy store. Older binaries cannot read the result.
 void seglog_convert(struct seglog *self);
 bool seglog_is_converted(struct seglog *self);
+
+// Makes each segment that is sealed from now on end with a second copy of its metadata.
+void seglog_enable_copies(struct seglog *self);
+// Has seglog_maintain repeat the keys and metadata that the active segment has gained, so that a
+// bad sector among them cannot fail the next open. Needs seglog_enable_copies.
+void seglog_request_summary(struct seglog *self);
+// Seals the active segment early, so that a bad sector in it cannot fail the next open. Does
+// nothing on a nearly full disk, or before the conversion. Only the writer may call it.
+NODISCARD enum status seglog_seal(struct seglog *self);
 
 // Reports the disk's free space. Near the reserve, the log keeps only small files for reuse.
 void seglog_set_space(struct seglog *self, uint64_t free_size, uint64_t reserve_size);

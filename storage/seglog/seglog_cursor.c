@@ -33,8 +33,10 @@ static void load_legacy(struct seglog_cursor *self) {
 static void load(struct seglog_cursor *self, struct seglog_key key) {
     uint8_t bytes[SEGLOG_KEY_SIZE_MAX];
     const struct seglog_slot *slot = seglog_index_seek(&self->log->index, &key, UINT32_MAX);
-    self->status =
-        slot != NULL ? seglog__read_value(self->log, key, slot, &self->value) : STATUS_OK;
+    self->status = slot != NULL ? seglog__read_value(self->log, slot, &self->value) : STATUS_OK;
+    if (self->status != STATUS_OK) {
+        self->status = seglog__report_record(self->log, key, slot, self->status);
+    }
     self->valid = slot != NULL && self->status == STATUS_OK;
     if (self->valid) { copy(&self->key, seglog_key_format(key, bytes)); }
 }

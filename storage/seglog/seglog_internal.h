@@ -73,6 +73,7 @@ struct seglog {
     struct seglog_dir *dir;
     atomic_bool wants_maintain;  // hints: the steps check again under mu
     atomic_bool wants_prepare;
+    atomic_bool writes_copies;
 
     // The writer's own.
     enum status failure;
@@ -80,6 +81,7 @@ struct seglog {
     bool is_sealing;                        // that batch is indexed, and only the seal remains
     struct seglog_batch *copy;              // of live records, until it is appended
     struct buf summary;                     // of the last segment
+    size_t summarized_size;                 // of the part of it that interim summaries cover
     struct buf sectors;                     // scratch
     struct seglog_key copy_key;             // where conversion or reclaiming continues
     uint64_t recent_size;                   // bytes of batches since the last maintenance step
@@ -92,17 +94,21 @@ struct seglog {
     uint32_t segment_count;
     uint32_t segment_capacity;
     uint32_t first_sequence;
-    uint32_t victim_count;  // oldest segments that are being reclaimed
-    uint64_t written;       // sectors, since the log was opened
+    uint32_t victim_count;    // oldest segments that are being reclaimed
+    uint32_t retry_sequence;  // victims with unreadable records wait for this segment to start
+    uint64_t written;         // sectors, since the log was opened
 
     // Guarded by mu.
     struct seglog_cursor *cursors;
+    struct seglog_index faults;      // a set of keys, for engine_take_fault
+    uint32_t seal_sequence;          // segments below it should be sealed, because of a bad sector
     struct seglog_segment *retired;  // no longer in the manifest
     uint32_t retired_count;
     uint32_t retired_capacity;
     uint64_t free_size;
     bool is_space_low;
     bool converting;
+    bool wants_summary;
     bool has_legacy_files;
     bool spare_done;         // it is ready, or has failed
     uint32_t spare_sectors;  // for statistics
@@ -138,12 +144,33 @@ uint8_t *seglog__scratch(struct buf *buf, size_t size);
 bool seglog__stamp_decode(const uint8_t *sector, uint32_t position, struct seglog_stamp *out);
 void seglog__stamp_encode(uint8_t *sector, uint32_t position, struct seglog_stamp stamp);
 void seglog__fill(uint8_t *sectors, uint32_t position, uint32_t count);
+// Reads from a file, and retries after an I/O error.
+NODISCARD enum status seglog__read_file(struct seglog_dir *dir, int file, uint64_t offset,
+                                        size_t size, uint8_t *out);
 // Replaces the contents of `out` with verified payload bytes of the segment.
 NODISCARD enum status seglog__read(struct seglog *self, const struct seglog_segment *segment,
                                    uint32_t offset, uint32_t size, struct buf *out);
-// The same for a record. A corrupt entry is empty; corrupt metadata is STATUS_CORRUPT.
-NODISCARD enum status seglog__read_value(struct seglog *self, struct seglog_key key,
-                                         const struct seglog_slot *slot, struct buf *out);
+// The same for a record. `out` is empty after an error.
+NODISCARD enum status seglog__read_value(struct seglog *self, const struct seglog_slot *slot,
+                                         struct buf *out);
+
+// seglog_repair.c
+void seglog__faults_init(struct seglog *self);
+bool seglog__take_fault(struct engine *engine, struct engine_fault *out);
+// Reports a bad sector at or after `position`. Under mu, like the next two.
+void seglog__report(struct seglog *self, uint32_t sequence, uint32_t position, enum status status);
+// Reports a record. Returns STATUS_OK if it is to read as empty, and otherwise `status`.
+enum status seglog__report_record(struct seglog *self, struct seglog_key key,
+                                  const struct seglog_slot *slot, enum status status);
+bool seglog__wants_protection(const struct seglog *self);
+// Seals the active segment, or appends an interim summary to it.
+NODISCARD enum status seglog__protect(struct seglog *self);
+bool seglog__is_interim_summary(const struct seglog_group *group);
+// Initializes `out` with a copy of the live metadata in the last segment, from sector `first` on.
+void seglog__copies_encode(struct seglog *self, uint32_t first, struct buf *out);
+// Points unreadable metadata of the last segment to its copy. `start` is the offset of `copies`.
+NODISCARD enum status seglog__copies_recover(struct seglog *self, struct slice copies,
+                                             uint32_t start);
 
 // seglog_batch.c
 struct seglog_batch *seglog__batch_create(void);
@@ -187,6 +214,7 @@ bool seglog__has_file_work(const struct seglog *self);
 uint32_t seglog__choose_victims(const struct seglog *self);
 // Appends `copy`, if there is one. It is kept after STATUS_NO_SPACE.
 NODISCARD enum status seglog__append_copy(struct seglog *self);
+bool seglog__wants_reclaim(const struct seglog *self);
 NODISCARD enum status seglog__reclaim_step(struct seglog *self, uint64_t budget);
 
 // seglog_convert.c

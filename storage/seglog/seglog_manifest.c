@@ -76,7 +76,7 @@ static enum status load(struct seglog_dir *dir, struct buf *out) {
     enum status st = dir->open(dir, SEGLOG_MANIFEST, &file, &size);
     if (st != STATUS_OK) { return st; }
     st = size > FILE_SIZE_MAX ? STATUS_CORRUPT
-                              : dir->read(dir, file, 0, size, seglog__scratch(out, size));
+                              : seglog__read_file(dir, file, 0, size, seglog__scratch(out, size));
     dir->close(dir, file);
     if (st != STATUS_OK) { return st; }
     buf_filled(out, size);

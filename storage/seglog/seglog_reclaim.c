@@ -3,7 +3,6 @@
 //
 // Only the oldest segments are reclaimed. Removals therefore need no copying: whatever they removed
 // is in the same segment or an older one.
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "storage/seglog/seglog_internal.h"
 
@@ -44,23 +43,51 @@ static bool victims_are_empty(const struct seglog *self) {
     return true;
 }
 
+bool seglog__wants_reclaim(const struct seglog *self) {
+    if (self->victim_count == 0) { return seglog__choose_victims(self) > 0; }
+    return victims_are_empty(self) || seglog__active_sequence(self) >= self->retry_sequence;
+}
+
+// A record that cannot be read stays where it is, until it is replaced, removed or readable again.
+static void copy_record(struct seglog *self, const struct seglog_slot *slot,
+                        struct seglog_batch *batch) {
+    uint8_t bytes[SEGLOG_KEY_SIZE_MAX];
+    enum status st = seglog__read_value(self, slot, &self->sectors);
+    if (st != STATUS_OK) {
+        seglog__lock(self);
+        st = seglog__report_record(self, self->copy_key, slot, st);
+        seglog__unlock(self);
+    }
+    if (st != STATUS_OK && !MUTANT(UNREADABLE_COPIED)) { return; }
+    engine_put(&batch->base, ENGINE_LOG, seglog_key_format(self->copy_key, bytes),
+               buf_slice(&self->sectors));
+}
+
+// The victims still hold unreadable records. Another pass begins with the next segment.
+static void postpone(struct seglog *self) {
+    self->copy_key = (struct seglog_key){0};
+    seglog__lock(self);
+    self->retry_sequence = seglog__active_sequence(self) + 1;
+    seglog__unlock_changed(self);
+}
+
 static enum status copy_forward(struct seglog *self, uint64_t budget) {
     struct seglog_batch *batch = seglog__batch_create();
     struct seglog_key *key = &self->copy_key;
-    enum status st = STATUS_OK;
-    while (st == STATUS_OK && engine_batch_size(&batch->base) < budget) {
-        uint8_t bytes[SEGLOG_KEY_SIZE_MAX];
+    while (engine_batch_size(&batch->base) < budget) {
         const struct seglog_slot *slot =
             seglog_index_seek(&self->index, key, self->first_sequence + self->victim_count);
         if (slot == NULL) { break; }
-        st = seglog__read_value(self, *key, slot, &self->sectors);
-        engine_put(&batch->base, ENGINE_LOG, seglog_key_format(*key, bytes),
-                   buf_slice(&self->sectors));
+        copy_record(self, slot, batch);
         *key = seglog_key_next(*key);
     }
-    ASSERT(batch->count > 0);
+    if (batch->count == 0) {
+        engine_batch_destroy(&batch->base);
+        postpone(self);
+        return STATUS_OK;
+    }
     self->copy = batch;
-    return st == STATUS_OK ? seglog__append_copy(self) : st;
+    return seglog__append_copy(self);
 }
 
 enum status seglog__append_copy(struct seglog *self) {
@@ -88,10 +115,15 @@ static enum status retire_victims(struct seglog *self) {
 static enum status reclaim(struct seglog *self, uint64_t budget) {
     if (self->copy != NULL) { return seglog__append_copy(self); }
     if (self->unfinished != NULL) { return STATUS_NO_SPACE; }
+    seglog__lock(self);
+    const bool protects = seglog__wants_protection(self);
+    seglog__unlock(self);
+    if (protects) { return seglog__protect(self); }
     if (self->victim_count == 0) {
         self->copy_key = (struct seglog_key){0};
         seglog__lock(self);
         self->victim_count = seglog__choose_victims(self);
+        self->retry_sequence = 0;
         seglog__unlock_changed(self);
     }
     if (self->victim_count == 0) { return STATUS_OK; }

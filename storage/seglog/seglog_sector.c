@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-enum { CHECKSUM_OFFSET = SEGLOG_SECTOR_SIZE - 4 };
+enum { CHECKSUM_OFFSET = SEGLOG_SECTOR_SIZE - 4, READ_ATTEMPTS = 3 };
 
 static uint32_t checksum(const uint8_t *sector) {
     const size_t size = MUTANT(STAMP_UNCHECKED) ? SEGLOG_PAYLOAD_SIZE : (size_t)CHECKSUM_OFFSET;
@@ -42,14 +42,23 @@ void seglog__fill(uint8_t *sectors, uint32_t position, uint32_t count) {
     }
 }
 
+enum status seglog__read_file(struct seglog_dir *dir, int file, uint64_t offset, size_t size,
+                              uint8_t *out) {
+    enum status st = STATUS_IO;
+    for (uint32_t i = 0; st == STATUS_IO && i < READ_ATTEMPTS; i++) {
+        st = dir->read(dir, file, offset, size, out);
+    }
+    return st;
+}
+
 enum status seglog__read(struct seglog *self, const struct seglog_segment *segment, uint32_t offset,
                          uint32_t size, struct buf *out) {
     const uint32_t first = offset / SEGLOG_PAYLOAD_SIZE;
     size_t skip = offset % SEGLOG_PAYLOAD_SIZE;
     const uint32_t count = size == 0 ? 0 : (uint32_t)((skip + size - 1) / SEGLOG_PAYLOAD_SIZE + 1);
     uint8_t *data = seglog__scratch(out, seglog__bytes(count));
-    const enum status st =
-        self->dir->read(self->dir, segment->file, seglog__bytes(first), seglog__bytes(count), data);
+    const enum status st = seglog__read_file(self->dir, segment->file, seglog__bytes(first),
+                                             seglog__bytes(count), data);
     if (st != STATUS_OK) { return st; }
     size_t done = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -67,10 +76,11 @@ enum status seglog__read(struct seglog *self, const struct seglog_segment *segme
     return STATUS_OK;
 }
 
-enum status seglog__read_value(struct seglog *self, struct seglog_key key,
-                               const struct seglog_slot *slot, struct buf *out) {
+enum status seglog__read_value(struct seglog *self, const struct seglog_slot *slot,
+                               struct buf *out) {
     const struct seglog_segment *segment = &self->segments[slot->segment - self->first_sequence];
     const enum status st = seglog__read(self, segment, slot->offset, slot->size, out);
-    const bool repairable = seglog_key_is_entry(key) || MUTANT(LOST_VOTE_TOLERATED);
-    return st == STATUS_CORRUPT && repairable ? STATUS_OK : st;
+    if (st != STATUS_CORRUPT) { return st; }
+    self->dir->evict(self->dir, segment->file);  // perhaps only the cached page is corrupt
+    return seglog__read(self, segment, slot->offset, slot->size, out);
 }

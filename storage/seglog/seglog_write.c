@@ -102,12 +102,16 @@ void seglog__push_segment(struct seglog *self, const struct seglog_segment *segm
     ARRAY_RESERVE(self->segments, self->segment_count, self->segment_capacity, 16);
     self->segments[self->segment_count++] = *segment;
     (void)seglog__scratch(&self->summary, 0);
+    self->summarized_size = 0;
 }
 
 static enum status write_summary(struct seglog *self) {
     struct seglog_segment *segment = seglog__active(self);
     uint32_t end = segment->end;
-    enum status st = write_group(self, SLICE_EMPTY, buf_slice(&self->summary), &end);
+    struct buf copies;
+    seglog__copies_encode(self, 0, &copies);
+    enum status st = write_group(self, buf_slice(&copies), buf_slice(&self->summary), &end);
+    buf_deinit(&copies);
     if (st != STATUS_OK) { return st; }
     if (!MUTANT(SEAL_NOT_SYNCED)) { self->dir->sync(self->dir, segment->file); }
     seglog__lock(self);

@@ -136,6 +136,14 @@ tests:
     promql_expr_test:
       - {expr: &ReplicasDiffer 'count by (instance) (ALERTS{alertname="ReplicasDiffer",alertstate="firing"})', eval_time: 4m, exp_samples: []}
       - {expr: *ReplicasDiffer, eval_time: 5m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+  - name: DiskReadErrors
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_store_read_errors_total{instance="a"}', values: '0x9 1x30'}
+      - {series: 'lightcone_store_read_errors_total{instance="b"}', values: '0x40'}
+    promql_expr_test:
+      - {expr: &DiskReadErrors 'count by (instance) (ALERTS{alertname="DiskReadErrors",alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - {expr: *DiskReadErrors, eval_time: 5m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
   - name: TwoVersions
     interval: 4m
     input_series:

@@ -34,6 +34,7 @@ lightcone_cc_binary(
 DATA = {
     "backup_s3_test": ["backup_store_test.py"],
     "boot_clock_test": ["//tests/upgrade:clock_shim.so"],
+    "corruption_test": ["//:docs/how-to/corruption.md"],
     "counter_test": ["//:docs/how-to/counters.md"],
     "distance_test": ["//tests/bench:load"],
     "drill_test": ["//:docs/how-to/disaster-drill.md"],
@@ -80,6 +81,7 @@ TAGS = {
     "hostile_test": ["full"],
     "lock_faults_test": ["full"],
     "machines_test": ["full"],
+    "corruption_test": ["full"],
     "log_segments_test": ["full"],
     "merge_faults_test": ["full"],
     "merge_operations_test": ["full"],

@@ -57,7 +57,7 @@ class LogSegmentsTest(unittest.TestCase):
         third.start()
         second.start()
         self.assert_rows(first, rows)
-        wait(lambda: "replica.snapshot.installed" in second.log_text(), 60, "the repair")
+        wait(lambda: any(event in second.log_text() for event in ("replica.snapshot.installed", "store.repaired")), 60, "the repair")
         first.stop()
         rows |= fill(second, 1, 10)  # the quorum needs the repaired replica
         self.assert_rows(second, rows)

@@ -261,7 +261,11 @@ class StoreTest(unittest.TestCase):
             at = int(good.rindex(b"-key") * part)
             with self.subTest(part=part):
                 wal[-1].write_bytes(good[:at] + bytes([good[at] ^ 1]) + good[at + 1:])
-                self.refused("log")
+                if wal[-1].suffix == ".seg":
+                    self.whole()  # after a clean stop, every record has a second copy
+                else:
+                    self.refused("log")
+                self.setUp()
 
     def test_a_missing_table_is_refused(self):
         for store in ("log", "data"):

@@ -195,6 +195,7 @@ lightcone_cc_library(
         "restores.c",
         "runner.c",
         "scenarios.c",
+        "sectors.c",
         "shard_merges.c",
         "splits.c",
         "steward.c",
@@ -248,6 +249,7 @@ lightcone_cc_library(
         "restores.h",
         "runner.h",
         "scenarios.h",
+        "sectors.h",
         "shard_merges.h",
         "splits.h",
         "steward.h",
@@ -417,6 +419,18 @@ lightcone_cc_test(
         "//tests/sim/disk",
         "//tests/sim/disk:sim_log",
         "//txn/homes",
+    ],
+)
+
+lightcone_cc_test(
+    name = "corruption_test",
+    srcs = ["corruption_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
+        "//tests/sim/disk",
     ],
 )
 

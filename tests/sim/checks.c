@@ -11,6 +11,7 @@
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/invariants.h"
+#include "tests/sim/sectors.h"
 #include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
 
@@ -202,6 +203,12 @@ static void walk(struct sim_checks *self, struct sim_shard_record *record,
         uint32_t count = 0;
         enum status st = log->read(log->ctx, record->id, *walked + 1, f->applied + 1, WALK_MAX,
                                    UINT64_MAX, entries, &count);
+        const bool rotted =
+            (st == STATUS_CORRUPT || st == STATUS_IO) && sim_sectors_were_broken(self->node);
+        if (rotted && *walked < record->count) {
+            *walked += 1;
+            continue;
+        }
         if (st != STATUS_OK || count == 0) {
             sim_fail(self->world,
                      "shard %" PRIu64 ": node %u applied entry %" PRIu64 " and cannot read it: %s",
@@ -382,7 +389,7 @@ static void check_whole(struct sim_checks *self, struct sim_shard_record *record
     uint32_t position = self->node->position;
     // A right half whose log never reached the disk has promised nothing.
     const bool unborn = record->split_off && f->last == 0;
-    if (record->back[position] && record->whole[position] && f->health == RAFT_HOLLOW && !unborn &&
+    if (record->back[position] && record->whole[position] && f->health != RAFT_WHOLE && !unborn &&
         !self->node->damaged) {
         sim_fail(self->world,
                  "shard %" PRIu64 ": node %u was whole before its crash, and has lost its state",

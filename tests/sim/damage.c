@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/log_disk.h"
+#include "tests/sim/sectors.h"
 #include "tests/sim/world.h"
 
 #include <string.h>
@@ -180,8 +181,7 @@ static void rot(struct sim_node *node, struct prng *prng) {
     bool unreadable = prng_chance(prng, 1, 3) && is_inside(cursor, position);
     struct slice key = key_at(cursor, position);
     enum status st = STATUS_OK;
-    // LIMIT: a replica whose hard state or start of the log rots does not open, and stops its node
-    // for good: what it voted is gone. Only entries rot here.
+    // For frozen plans and the RocksDB log, which holds its metadata only once; see sectors.c.
     if (key.size != ENTRY_KEY_SIZE ||
         (node->segments != NULL && engine_cursor_value(cursor).size == 0)) {
         engine_cursor_destroy(cursor);
@@ -204,6 +204,7 @@ void sim_damage_rot(struct sim_world *world, struct sim_node *node, struct prng 
     sim_damage_note(world, node);
     uint64_t count = prng_between(prng, 1, ROT_MAX);
     SIM_NOTE(world, node, SIM_TRACE_FAULT, "log_rot", count, 0, 0);
+    if (sim_sectors_break_any(node, prng)) { return; }
     for (; count > 0; count--) {
         rot(node, prng);
     }

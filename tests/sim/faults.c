@@ -8,6 +8,7 @@
 #include "dataplane/base/checksum.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/sectors.h"
 #include "tests/sim/world.h"
 
 #include <string.h>
@@ -354,6 +355,7 @@ static void lose(struct sim_faults *self, enum sim_fault kind) {
     struct sim_node *node = &world->nodes[draw_node(self)];
     uint64_t down = draw_duration(self);
     bool wipes = kind == SIM_FAULT_WIPE;
+    if (!wipes) { sim_sectors_break_all(world, &self->prng); }
     if (wipes && node->position < world->plan.member_count && !sim_plan_heals(&world->plan)) {
         return;
     }

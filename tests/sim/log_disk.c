@@ -31,6 +31,10 @@ void sim_log_disk_write(struct sim_node *node, struct raftlog_group *group) {
         sim_dir_set_full(node->segments->dir, full);
         struct seglog *log = node->segments->log;
         if (node->versions.known >= CLUSTER_VERSION_LOG_SEGMENTS) { seglog_convert(log); }
+        if (node->versions.known >= CLUSTER_VERSION_LOG_REPAIR) {
+            seglog_enable_copies(log);
+            if (prng_chance(&node->prng, 1, 8)) { seglog_request_summary(log); }
+        }
         if (prng_chance(&node->prng, 1, 2)) { seglog_prepare(log); }
         const enum status st = prng_chance(&node->prng, 1, 2) ? seglog_maintain(log) : STATUS_OK;
         if (st != STATUS_OK && (st != STATUS_NO_SPACE || seglog_is_converted(log))) {

@@ -16,6 +16,7 @@
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/log_disk.h"
+#include "tests/sim/sectors.h"
 #include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
 
@@ -535,7 +536,8 @@ void sim_node_start(struct sim_node *self) {
                                  .durable = on_durable,
                                  .durable_ctx = self};
     struct err err = {0};
-    if (raftlog_open(&log, &self->log, &err) != STATUS_OK) {
+    while (raftlog_open(&log, &self->log, &err) != STATUS_OK) {
+        if (sim_sectors_heal(self)) { continue; }
         sim_fail(world, "node %u cannot open its log: %s", self->id.v, err.message);
         return;
     }

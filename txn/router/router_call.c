@@ -290,6 +290,10 @@ static bool is_leaders(const struct command_certificate *certificate) {
 
 static struct router_verdict judge(struct router_slot *slot, struct node_id from,
                                    const struct command_response *response) {
+    // A replica cannot read its disk. The next attempt goes to the leader, and its answer is final.
+    if (slot->anywhere && (response->status == STATUS_CORRUPT || response->status == STATUS_IO)) {
+        return (struct router_verdict){.step = ROUTER_RETRY_NOW, .status = response->status};
+    }
     struct router_judgement judgement = {
         .kind = slot->call->kind,
         .status = response->status,

@@ -34,6 +34,7 @@ static const struct rule LOG_TEXTS[] = {
     {"node.* replica.* cluster.* transport.*", "status"},
     {"node.joined node.address", "reason peer rpc"},
     {"node.disk.changed node.skew.changed operations.node", "from to"},
+    {"store.corrupt store.unreadable store.repaired", "store from"},
     {"node.disk.full node.disk.room node.suspended", "what"},
     {"node.skew.changed node.old_copy node.replica.refused node.address.doubtful replica.log_lost "
      "replica.snapshot.send_failed apply.contradiction log.retain_failed",

@@ -15,6 +15,7 @@ const Lightcone__V1__Node *fitness_find(const Lightcone__V1__NodeListResponse *l
 const char *fitness_problem(const Lightcone__V1__Node *node) {
     if (node == NULL) { return NULL; }
     if (strcmp(node->disk_state, "full") == 0) { return "has a full disk"; }
+    if (strcmp(node->disk_state, "corrupt") == 0) { return "has corrupt or unreadable data"; }
     if (strcmp(node->disk_state, "slow") == 0) { return "has a slow or failing disk"; }
     if (node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED) { return "is drained"; }
     if (node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LEAVING) { return "is leaving"; }

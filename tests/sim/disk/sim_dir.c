@@ -43,6 +43,8 @@ struct sim_dir {
     uint32_t capacity;
     uint32_t settled;  // steps at the front that are past but unsynced
     int last_id;
+    struct sim_sectors bad;
+    struct sim_sectors last_read;
     bool full;
 };
 
@@ -139,12 +141,33 @@ static void dir_ignore(struct seglog_dir *dir, int file) {
     (void)file;
 }
 
+static struct sim_sectors sectors_of(int file, uint64_t offset, size_t size) {
+    return (struct sim_sectors){file, offset / SEGLOG_SECTOR_SIZE, size / SEGLOG_SECTOR_SIZE,
+                                false};
+}
+
+bool sim_sectors_overlap(struct sim_sectors a, struct sim_sectors b) {
+    return a.file == b.file &&
+           max_u64(a.first, b.first) < min_u64(a.first + a.count, b.first + b.count);
+}
+
 static enum status dir_read(struct seglog_dir *dir, int id, uint64_t offset, size_t size,
                             uint8_t *out) {
     const struct file *file = file_of(cache_of(dir), id);
+    struct sim_dir *self = (struct sim_dir *)dir;
+    self->last_read = sectors_of(id, offset, size);
     if (size == 0) { return STATUS_OK; }
     if (file->data == NULL || offset + size > file->size) { return STATUS_CORRUPT; }
     memcpy(out, file->data + offset, size);
+    if (!sim_sectors_overlap(self->bad, self->last_read)) { return STATUS_OK; }
+    if (self->bad.unreadable) {
+        memset(out, 0, size);
+        return STATUS_IO;
+    }
+    for (uint64_t i = self->bad.first; i < self->bad.first + self->bad.count; i++) {
+        const uint64_t at = i * SEGLOG_SECTOR_SIZE + i * 101 % SEGLOG_SECTOR_SIZE;
+        if (at >= offset && at < offset + size) { out[at - offset] ^= 1; }
+    }
     return STATUS_OK;
 }
 
@@ -152,6 +175,8 @@ static enum status dir_write(struct seglog_dir *dir, int id, uint64_t offset, st
     const bool extends = offset + data.size > file_of(cache_of(dir), id)->size;
     if (extends && ((struct sim_dir *)dir)->full) { return STATUS_NO_SPACE; }
     ASSERT(offset % SEGLOG_SECTOR_SIZE == 0);
+    struct sim_sectors *bad = &((struct sim_dir *)dir)->bad;
+    if (sim_sectors_overlap(*bad, sectors_of(id, offset, data.size))) { bad->count = 0; }
     record(dir, (struct step){STEP_WRITE, id, "", offset, bytes_copy(data)}, "");
     return STATUS_OK;
 }
@@ -311,6 +336,16 @@ void sim_dir_crash(struct seglog_dir *dir, uint32_t steps, struct prng *prng) {
 
 void sim_dir_set_full(struct seglog_dir *dir, bool full) {
     ((struct sim_dir *)dir)->full = full;
+}
+
+struct sim_sectors sim_dir_set_bad(struct seglog_dir *dir, struct sim_sectors bad) {
+    const struct sim_sectors previous = ((struct sim_dir *)dir)->bad;
+    ((struct sim_dir *)dir)->bad = bad;
+    return previous;
+}
+
+struct sim_sectors sim_dir_last_read(const struct seglog_dir *dir) {
+    return ((const struct sim_dir *)dir)->last_read;
 }
 
 struct slice sim_dir_get(struct seglog_dir *dir, const char *name) {

@@ -23,6 +23,18 @@ void sim_dir_kill(struct seglog_dir *dir, uint32_t steps);
 // Cuts the power after that many steps. Each unsynced sector and name change may be lost.
 void sim_dir_crash(struct seglog_dir *dir, uint32_t steps, struct prng *prng);
 
+// Consecutive sectors of a file. Bad ones read with a flipped bit or fail, until they are written.
+struct sim_sectors {
+    int file;
+    uint64_t first;
+    uint64_t count;
+    bool unreadable;
+};
+// Replaces the bad sectors, and returns the previous ones. Clones have none.
+struct sim_sectors sim_dir_set_bad(struct seglog_dir *dir, struct sim_sectors bad);
+struct sim_sectors sim_dir_last_read(const struct seglog_dir *dir);
+bool sim_sectors_overlap(struct sim_sectors a, struct sim_sectors b);
+
 // While full, creating or extending a file returns STATUS_NO_SPACE.
 void sim_dir_set_full(struct seglog_dir *dir, bool full);
 // Returns a file's contents until its next change; empty if it does not exist.

@@ -5,6 +5,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "storage/engine/engine_fault.h"
 #include "tests/sim/disk/sim_engine.h"
 
 struct pair {
@@ -73,6 +74,10 @@ static struct engine_cursor *ops_cursor_create(struct engine *engine, enum engin
     return engine_cursor_create(seglog_engine(((struct sim_log *)engine)->log), family);
 }
 
+static bool ops_take_fault(struct engine *engine, struct engine_fault *out) {
+    return engine_take_fault(seglog_engine(((struct sim_log *)engine)->log), out);
+}
+
 static uint32_t ops_debt(struct engine *engine) {
     return engine_debt(((struct sim_log *)engine)->model);
 }
@@ -102,6 +107,7 @@ void sim_log_init(struct sim_log *self, struct engine *model, uint32_t segment_s
         .batch_create = ops_batch_create,
         .write = ops_write,
         .cursor_create = ops_cursor_create,
+        .take_fault = ops_take_fault,
         .debt = ops_debt,
         .memtable_percent = ops_memtable_percent,
     };
@@ -142,6 +148,33 @@ uint64_t sim_log_digest(struct engine *engine) {
     return digest;
 }
 
+bool sim_log_heal(struct sim_log *self) {
+    return sim_dir_set_bad(self->dir, (struct sim_sectors){0}).count > 0;
+}
+
+static bool matches_model(struct sim_log *self) {
+    const struct sim_sectors bad = sim_dir_set_bad(self->dir, (struct sim_sectors){0});
+    struct engine_cursor *real = engine_cursor_create(&self->engine, ENGINE_LOG);
+    struct engine_cursor *model = engine_cursor_create(self->model, ENGINE_LOG);
+    engine_cursor_seek(real, SLICE_EMPTY);
+    engine_cursor_seek(model, SLICE_EMPTY);
+    while (engine_cursor_valid(real) && engine_cursor_valid(model) &&
+           slice_equal(engine_cursor_key(real), engine_cursor_key(model))) {
+        const struct slice value = engine_cursor_value(real);
+        const bool rotted = self->has_rotted && value.size == 0 &&
+                            engine_cursor_key(real).size == SIM_LOG_ENTRY_KEY_SIZE;
+        if (!rotted && !slice_equal(value, engine_cursor_value(model))) { break; }
+        engine_cursor_next(real);
+        engine_cursor_next(model);
+    }
+    const bool matches = !engine_cursor_valid(real) && !engine_cursor_valid(model) &&
+                         engine_cursor_status(real) == engine_cursor_status(model);
+    engine_cursor_destroy(real);
+    engine_cursor_destroy(model);
+    (void)sim_dir_set_bad(self->dir, bad);
+    return matches;
+}
+
 bool sim_log_crash(struct sim_log *self, struct prng *prng) {
     (void)sim_engine_crash(self->legacy, prng);
     // Sometimes recovery crashes too.
@@ -154,13 +187,13 @@ bool sim_log_crash(struct sim_log *self, struct prng *prng) {
         } else {
             sim_dir_crash(self->dir, steps, prng);
         }
-        if (sim_log_open(self, self->dir, &self->log) != STATUS_OK) { return false; }
+        // A bad sector may fail the open, but then nothing may be lost once it is readable again.
+        while (sim_log_open(self, self->dir, &self->log) != STATUS_OK) {
+            if (!sim_log_heal(self)) { return false; }
+        }
     } while (prng_chance(prng, 1, 3));
-    const uint64_t digest = sim_log_digest(&self->engine);
-    if (digest != sim_log_digest(self->model)) {
-        sim_engine_crash_at(self->model, sim_engine_durable(self->model));
-    }
+    if (!matches_model(self)) { sim_engine_crash_at(self->model, sim_engine_durable(self->model)); }
     sim_log_settle(self);
     (void)err_set(&self->err, STATUS_CORRUPT, "the recovered log differs from the model");
-    return digest == sim_log_digest(self->model);
+    return matches_model(self);
 }

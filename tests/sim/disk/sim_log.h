@@ -12,6 +12,8 @@
 // Stands for the files of the RocksDB store.
 #define SIM_LOG_LEGACY_FILE "000004.log"
 
+enum { SIM_LOG_ENTRY_KEY_SIZE = 17 };
+
 struct sim_log {
     struct engine engine;  // for the Raft log and the node core
     struct engine *model;
@@ -20,6 +22,7 @@ struct sim_log {
     struct seglog *log;
     uint32_t segment_size;  // also the index's budget
     uint64_t opens;
+    bool has_rotted;  // entries may have become empty
     struct err err;
 };
 
@@ -34,5 +37,7 @@ void sim_log_settle(struct sim_log *self);
 // Crashes at a random step, recovers, and rolls the model back if its last batch was lost. Returns
 // false, with `err` set, if recovery fails or disagrees with the model. Cursors must be gone.
 bool sim_log_crash(struct sim_log *self, struct prng *prng);
+// Makes the bad sectors readable again. Returns false if there were none.
+bool sim_log_heal(struct sim_log *self);
 // Returns a hash of an engine's ENGINE_LOG family, and of any error in reading it.
 uint64_t sim_log_digest(struct engine *engine);

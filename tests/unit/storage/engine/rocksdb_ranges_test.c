@@ -2,6 +2,7 @@
 // Rows removed by range, and blocks that cannot be read at the border of two files: no cursor may
 // take either for the end, or for the other.
 #include "dataplane/base/mem.h"
+#include "storage/engine/engine_fault.h"
 #include "storage/engine/engine_view.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
@@ -126,10 +127,10 @@ static void remember_files(struct fixture *f, rocksdb_t *db) {
 }
 
 // A store with all rows in one level of several files.
-static void make_store(struct fixture *f, enum rocksdb_engine_use use) {
+static void make_store_of(struct fixture *f, enum rocksdb_engine_use use, int rows) {
     struct engine *engine = open_at(f->path, use);
     for (int turn = 0; turn < 2; turn++) {  // one file alone would be moved as it is
-        put_rows(engine, family_of(use), 0, ROWS);
+        put_rows(engine, family_of(use), 0, rows);
         assert_int_equal(engine_flush(engine), STATUS_OK);
     }
     engine_close(engine);
@@ -137,6 +138,10 @@ static void make_store(struct fixture *f, enum rocksdb_engine_use use) {
     rocksdb_compact_range(db, NULL, 0, NULL, 0);
     remember_files(f, db);
     rocksdb_close(db);
+}
+
+static void make_store(struct fixture *f, enum rocksdb_engine_use use) {
+    make_store_of(f, use, ROWS);
 }
 
 // --- Scans ---
@@ -207,6 +212,24 @@ static void test_rocksdb_log_cursor_damaged_first_block_of_a_file_is_told(void *
     struct fixture *f = *state;
     make_store(f, ROCKSDB_ENGINE_LOG);
     assert_damage_is_told(f, ROCKSDB_ENGINE_LOG, ROWS);
+}
+
+// Goal: the same right after a long run of range-deleted rows, wherever that ends.
+static void test_rocksdb_cursor_damage_after_a_long_gap_is_told(void **state) {
+    struct fixture *f = *state;
+    make_store_of(f, ROCKSDB_ENGINE_DATA, 3 * ROWS);
+    scratch_file_flip(f->files[f->file_count - 1], 20);
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    for (int end = 10500; end < 3 * ROWS; end += 300) {
+        enum status st = STATUS_OK;
+        struct engine_fault fault;
+        remove_rows(engine, ENGINE_LOCAL, 1, end);
+        (void)scan(engine, ENGINE_LOCAL, true, &st);
+        assert_int_equal(st, STATUS_CORRUPT);
+        assert_true(engine_take_fault(engine, &fault));
+        assert_int_equal(fault.status, STATUS_CORRUPT);
+    }
+    engine_close(engine);
 }
 
 // Goal: the same beside range deletions that nobody has compacted yet.
@@ -565,6 +588,7 @@ int main(void) {
         TEST(test_rocksdb_cursor_damaged_first_block_of_a_file_is_told),
         TEST(test_rocksdb_log_cursor_damaged_first_block_of_a_file_is_told),
         TEST(test_rocksdb_cursor_damage_beside_range_deletions_is_told),
+        TEST(test_rocksdb_cursor_damage_after_a_long_gap_is_told),
         TEST(test_rocksdb_point_cursor_damaged_block_is_told),
         TEST(test_rocksdb_clear_leaves_no_range_for_few_rows),
         TEST(test_rocksdb_clear_takes_a_range_for_large_rows),

@@ -43,3 +43,14 @@ lightcone_cc_test(
         "//tests/unit/storage/engine:scratch_dir",
     ],
 )
+
+lightcone_cc_test(
+    name = "raftlog_repair_test",
+    srcs = ["raftlog_repair_test.c"],
+    deps = [
+        ":raftlog_fixture",
+        "//dataplane/obs",
+        "//tests/sim/disk",
+        "//tests/sim/disk:sim_log",
+    ],
+)

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// A corrupt data store cannot be repaired in place, because all shards share its files. The node
+// moves its leaderships away, and keeps voting until an operator replaces it.
+#include "controlplane/node/node_corruption.h"
+
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/replica/replica_repair.h"
+#include "dataplane/replica/replica_resign.h"
+#include "storage/engine/engine_fault.h"
+
+#define IO_ERROR_NS          UINT64_C(60000000000)
+#define TRANSFER_INTERVAL_NS UINT64_C(5000000000)
+#define FLUSH_INTERVAL_NS    UINT64_C(1000000000)
+
+static void poll_log(struct node_core *core, uint64_t now_ns) {
+    struct node_corruption *self = &core->corruption;
+    if (!raftlog_repair(core->config.log) && !self->in_log) { return; }
+    const enum replica_repair state = replica_table_repair_state(core->table);
+    self->in_log = state != REPLICA_REPAIR_NONE;
+    if (state == REPLICA_REPAIR_NEEDS_FLUSH && now_ns >= self->flush_due_ns) {
+        self->flush_due_ns = now_ns + FLUSH_INTERVAL_NS;
+        self->wants_flush = true;
+    }
+}
+
+static void poll_data(struct node_core *core, uint64_t now_ns) {
+    struct node_corruption *self = &core->corruption;
+    struct engine_fault fault;
+    if (engine_take_fault(core->config.data, &fault)) {
+        const uint64_t until_ns =
+            fault.status == STATUS_CORRUPT ? UINT64_MAX : now_ns + IO_ERROR_NS;
+        self->data_until_ns = max_u64(self->data_until_ns, until_ns);
+    }
+    if (now_ns < self->data_until_ns && now_ns >= self->transfer_due_ns) {
+        self->transfer_due_ns = now_ns + TRANSFER_INTERVAL_NS;
+        (void)replica_table_give_away(core->table, RAFT_REASON_DISK);
+    }
+}
+
+void node_corruption_poll(struct node_core *core) {
+    const uint64_t now_ns = env_now(core->config.env);
+    poll_log(core, now_ns);
+    poll_data(core, now_ns);
+}
+
+bool node_corruption_is_present(const struct node_core *core) {
+    return core->corruption.in_log || env_now(core->config.env) < core->corruption.data_until_ns;
+}

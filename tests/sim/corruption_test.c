@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+// Whole nodes with unreadable log entries, a corrupt data store, or no log at all.
+#include "controlplane/node/node_corruption.h"
+#include "controlplane/node/node_log_rebuild.h"
+#include "controlplane/node/node_operations.h"
+#include "dataplane/obs/log.h"
+#include "storage/engine/engine_fault.h"
+#include "tests/sim/disk/sim_engine.h"
+#include "tests/sim/fleet.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define KEY SLICE_LITERAL("\0\0\0\1key")
+enum { SHARD = CATALOG_FIRST_DATA_SHARD, SETTLE_MS = 4000 };
+
+static struct fleet *fleet;
+
+static void create(uint32_t nodes) {
+    fleet = fleet_create(nodes);
+    assert_int_equal(fleet_keyspace(fleet, "t", 1), STATUS_OK);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 1), STATUS_OK);
+    fleet_run(fleet, SETTLE_MS);
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fleet_destroy(fleet);
+    return 0;
+}
+
+static struct replica_frontiers frontiers(uint32_t node) {
+    struct replica_frontiers f;
+    replica_frontiers(fleet_replica(fleet, node, SHARD), &f);
+    return f;
+}
+
+static void corrupt(uint32_t node, uint64_t index) {
+    const uint8_t key[17] = {[7] = SHARD, 3, [15] = (uint8_t)(index >> 8), (uint8_t)index};
+    assert_int_equal(sim_engine_overwrite(fleet->nodes[node].log_engine, ENGINE_LOG,
+                                          slice_make(key, sizeof(key)), SLICE_LITERAL("")),
+                     STATUS_OK);
+}
+
+static void restart(uint32_t node) {
+    fleet_stop(fleet, node);
+    fleet_start(fleet, node);
+}
+
+static void test_flushed_entries_are_repaired_on_all_nodes_at_once(void **state) {
+    (void)state;
+    create(3);
+    for (uint32_t node = 1; node <= 3; node++) {
+        corrupt(node, frontiers(node).last);
+        restart(node);
+    }
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 1);
+    assert_int_equal(fleet_put(fleet, 2, KEY, 2), STATUS_OK);
+}
+
+static void test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry(void **state) {
+    (void)state;
+    create(3);
+    fleet_stop(fleet, 3);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+    fleet_run(fleet, SETTLE_MS);
+    const uint64_t missed = frontiers(1).last;
+    restart(1);  // empties the entry cache
+    restart(2);
+    fleet_run(fleet, SETTLE_MS);
+    corrupt(1, missed);
+    corrupt(2, missed);
+    fleet_start(fleet, 3);
+    fleet_run(fleet, SETTLE_MS);
+    assert_true(frontiers(3).applied > missed);
+    assert_int_equal(fleet_get(fleet, 3, KEY), 2);
+}
+
+static void test_a_running_node_repairs_an_entry_only_after_its_flush(void **state) {
+    (void)state;
+    create(1);
+    struct fleet_node *node = &fleet->nodes[1];
+    node->flushes = false;
+    (void)node_core_flush_begin(node->core);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+    const uint64_t last = frontiers(1).last;
+    corrupt(1, last);
+    const struct log_store *log = raftlog_store(node->log);
+    struct log_entry entry;
+    uint32_t count = 0;
+    assert_int_equal(
+        log->read(log->ctx, (struct shard_id){SHARD}, last, last + 1, 1, 1, &entry, &count),
+        STATUS_CORRUPT);
+    node_core_flush_done(node->core, true);
+    node_corruption_poll(node->core);
+    assert_true(frontiers(1).trim < last);
+    assert_true(node_corruption_is_present(node->core));
+    assert_true(node_core_flush_wanted(node->core));
+
+    node->flushes = true;
+    fleet_run(fleet, SETTLE_MS);
+    assert_false(node_corruption_is_present(node->core));
+    restart(1);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 2);
+}
+
+static bool take_corruption(struct engine *engine, struct engine_fault *out) {
+    (void)engine;
+    out->status = STATUS_CORRUPT;
+    return true;
+}
+
+static void test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading(void **state) {
+    (void)state;
+    create(3);
+    uint64_t term = 0;
+    const struct node_id leader = replica_leader(fleet_replica(fleet, 1, SHARD), &term);
+    struct engine *engine = fleet->nodes[leader.v].data_engine;
+    const struct engine_ops *original = engine->ops;
+    struct engine_ops faulty = *original;
+    faulty.take_fault = take_corruption;
+    engine->ops = &faulty;
+    node_corruption_poll(fleet->nodes[leader.v].core);
+    engine->ops = original;
+    fleet_run(fleet, 5 * SETTLE_MS);
+    assert_int_not_equal(frontiers(leader.v).role, RAFT_LEADER);
+    assert_int_equal(node_core_health_of(fleet->nodes[leader.v % 3 + 1].core, leader).sickness,
+                     OPERATIONS_SICK_CORRUPT);
+    assert_int_equal(fleet_get(fleet, leader.v, KEY), 1);
+}
+
+static enum status rebuild(struct raftlog *log) {
+    const struct node_log_rebuild order = {
+        {1}, fleet->nodes[1].data_engine, hlc_from_wall(fleet_true_time_us(fleet))};
+    return node_log_rebuild(&order, log, NULL);
+}
+
+static void test_a_single_node_rebuilds_its_log(void **state) {
+    (void)state;
+    create(1);
+    struct fleet_node *node = &fleet->nodes[1];
+    const struct log_store *log = raftlog_store(node->log);
+    log->remove(log->ctx, SHARD_CATALOG, 0);
+    log->remove(log->ctx, (struct shard_id){SHARD}, 0);
+    assert_int_equal(rebuild(node->log), STATUS_OK);
+    assert_int_equal(raftlog_write_now(node->log), STATUS_OK);
+    restart(1);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 1);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+    assert_int_equal(fleet_keyspace(fleet, "u", 1), STATUS_OK);
+}
+
+static void test_a_node_with_peers_may_not_rebuild_its_log(void **state) {
+    (void)state;
+    create(3);
+    assert_int_equal(rebuild(NULL), STATUS_FAILED_PRECONDITION);
+}
+
+int main(void) {
+    log_set_level(LOG_LEVEL_ERROR);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_flushed_entries_are_repaired_on_all_nodes_at_once, teardown),
+        cmocka_unit_test_teardown(test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry,
+                                  teardown),
+        cmocka_unit_test_teardown(test_a_running_node_repairs_an_entry_only_after_its_flush,
+                                  teardown),
+        cmocka_unit_test_teardown(
+            test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading, teardown),
+        cmocka_unit_test_teardown(test_a_single_node_rebuilds_its_log, teardown),
+        cmocka_unit_test_teardown(test_a_node_with_peers_may_not_rebuild_its_log, teardown),
+    };
+    return cmocka_run_group_tests_name("corruption", tests, NULL, NULL);
+}
