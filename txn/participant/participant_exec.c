@@ -74,6 +74,9 @@ void participant__answer_route(struct participant_exec *self, enum status status
     if (status == STATUS_NOT_LEADER) { answer_not_leader(replica, out); }
     if (status == STATUS_STALE_SHARD_MAP) { answer_stale(self, replica_descriptor(replica), out); }
     const char *why = status == STATUS_NO_SPACE ? replica_space_refusal(replica) : NULL;
+    if (status == STATUS_OVERLOADED) {
+        why = "too many writes are waiting for replication; retry, or send fewer at once";
+    }
     if (why != NULL) { out->detail = slice_from_string(why); }
 }
 
