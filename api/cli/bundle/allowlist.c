@@ -75,7 +75,8 @@ static const char SETTING_TEXTS[] =
     "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone log.level";
 
 static const char METRIC_LABELS[] = "le certificate check code commit direction home level method "
-                                    "peer rank reason result role shards size source store version";
+                                    "owner peer pool rank reason result role shards size source "
+                                    "store version";
 
 static bool matches(struct slice entry, struct slice name) {
     const size_t fixed = entry.size - 1;
