@@ -257,6 +257,9 @@ class FullDiskTest(unittest.TestCase):
                 return sum("to=sick" in node.log_text() for node in nodes) >= 2
             wait(is_blocked, 120, "logs that cannot be written")
             time.sleep(11)  # longer than disk.stop_ms
+            nodes[2].stop()
+            self.assertNotRegex(nodes[2].log_text(), "FATAL|ASSERT|Assertion")
+        nodes[2].start()
         self.eventually("kv put t after 1")
         self.assertEqual(get(nodes[0], "t", b"before"), self.VALUE)
         self.assertTrue(all(node.alive for node in nodes))

@@ -255,12 +255,6 @@ static bool is_dead(const struct stretch *stretch) {
            stretch->dead_size >= stretch->size / DEAD_SHARE;
 }
 
-static uint64_t store_errors(struct engine *engine) {
-    struct engine_pressure pressure;
-    engine_pressure(engine, &pressure);
-    return pressure.background_errors;
-}
-
 struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
     ASSERT(!apply_sweep_is_over(sweep));
     const struct snapshot_span *span = &sweep->spans.items[sweep->span];
@@ -270,14 +264,19 @@ struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
     if (sweep->wanted[sweep->span]) { walk(sweep, span, &stretch); }
     bool failed = false;
     if (is_dead(&stretch)) {
-        const uint64_t errors = store_errors(sweep->engine);
+        struct engine_pressure before;
+        struct engine_pressure after;
+        engine_pressure(sweep->engine, &before);
         // Deletes go in a second pass, behind the versions that they hide.
         for (int pass = stretch.has_delete ? 2 : 1; pass > 0; pass--) {
             engine_compact(sweep->engine, span->family, buf_slice(&stretch.first),
                            buf_slice(&stretch.last));
         }
-        failed = store_errors(sweep->engine) != errors;
-        sweep->failed |= failed;
+        engine_pressure(sweep->engine, &after);
+        // The errors may be those of other compactions, which keep failing on a full disk.
+        const bool has_errors = after.background_errors != before.background_errors;
+        sweep->failed |= has_errors;
+        failed = has_errors && after.files_size >= before.files_size;
     } else if (span->family == ENGINE_VERSION) {
         sweep->census.dead += stretch.dead_size;
     }

@@ -15,7 +15,7 @@ struct apply_sweep;
 struct apply_sweep_stretch {
     uint64_t size;   // bytes that were walked
     bool is_behind;  // so much of it was dead that sweeps are not keeping up
-    bool failed;     // its compaction; the shard will be swept again
+    bool failed;     // to free any space; the shard will be swept again
 };
 
 // Returns NULL when no shard waits for one.
