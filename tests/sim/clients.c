@@ -437,6 +437,7 @@ static void call_done(struct sim_call *call, const struct router_result *result)
              result == NULL ? 0 : result->certificate.timestamp.v);
     self->turned_away = result != NULL && (result->status == STATUS_OVERLOADED ||
                                            result->status == STATUS_CLOCK_AHEAD);
+    self->found_full = result != NULL && result->status == STATUS_NO_SPACE;
     if (op->kind == SIM_OP_READ) {
         take_read(self, result);
     } else if (self->asking) {
@@ -567,6 +568,7 @@ static void random_step(struct sim_client *self) {
 // clock that strobed goes on by its monotonic one until a majority agrees, and may be ahead by then
 // (v5 seed 6675).
 static bool final_retry(struct sim_client *self) {
+    if (self->found_full && sim_full_disk_is_recent(self->world)) { return true; }
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
     bool again = self->world->plan.clock_hours || hangs || self->turned_away ||
                  sim_losses_has_outcast(self->world);

@@ -578,7 +578,9 @@ static void heal_node(struct sim_node *node) {
     node->stall_ns = 0;
     if (node->data_full) { sim_engine_set_full(node->data_engine, false); }
     node->data_full = false;
-    node->full_disk.until_ns = 0;
+    if (sim_full_disk_level(node) != SIM_FULL_NOT) {
+        node->full_disk.until_ns = node->world->now_ns;
+    }
     if (!node->up && node->id.v != 0) { sim_node_start(node); }
 }
 

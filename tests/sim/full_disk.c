@@ -3,6 +3,7 @@
 #include "tests/sim/full_disk.h"
 
 #include "api/node/node_room.h"
+#include "dataplane/base/minmax.h"
 #include "tests/sim/disk/sim_log.h"
 #include "tests/sim/world.h"
 
@@ -23,6 +24,16 @@ void sim_full_disk_begin(struct sim_node *node, uint64_t for_ns, struct prng *pr
 
 enum sim_fullness sim_full_disk_level(const struct sim_node *node) {
     return node->world->now_ns < node->full_disk.until_ns ? node->full_disk.fullness : SIM_FULL_NOT;
+}
+
+bool sim_full_disk_is_recent(const struct sim_world *world) {
+    enum { NEWS_NS = 2000000000 };
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        const struct sim_node *node = &world->nodes[i];
+        const uint64_t freed_ns = max_u64(node->full_disk.until_ns, node->paused_until_ns);
+        if (node->full_disk.until_ns != 0 && world->now_ns < freed_ns + NEWS_NS) { return true; }
+    }
+    return false;
 }
 
 void sim_full_disk_turn(struct sim_node *node) {

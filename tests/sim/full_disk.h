@@ -11,6 +11,7 @@
 #include <stdbool.h>
 
 struct sim_node;
+struct sim_world;
 
 enum sim_fullness {
     SIM_FULL_NOT,
@@ -30,5 +31,7 @@ struct sim_full_disk {
 // Fills this node's disk, and sometimes others.
 void sim_full_disk_begin(struct sim_node *node, uint64_t for_ns, struct prng *prng);
 enum sim_fullness sim_full_disk_level(const struct sim_node *node);
+// Returns whether a disk was full so recently that a leader may not have heard of its space yet.
+bool sim_full_disk_is_recent(const struct sim_world *world);
 // Reports the free space to the product.
 void sim_full_disk_turn(struct sim_node *node);
