@@ -258,6 +258,7 @@ class ClockTest(FollowCase):
         for node in self.cluster.nodes:
             node.admin.DevClock(pb.DevClockRequest(offset_ms=3600000), timeout=10)
         wait(lambda: self.client().put("a", "1") > old + (3000_000_000 << 12), 60)
+        wait(lambda: all(node.admin.NodeSkew(pb.NodeSkewRequest(), timeout=10).state == pb.SKEW_STATE_SYNCED for node in self.cluster.nodes), 60)
         self.save(put(b"b"))
         self.cli("backup", "create", self.name, "--to", self.saved)
         self.assertEqual(self.ask("backup", "prune", self.saved, "--older-than", "1us")["removed"], [])
