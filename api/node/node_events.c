@@ -3,6 +3,7 @@
 #include "api/node/node_events.h"
 
 #include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/base/minmax.h"
@@ -87,8 +88,10 @@ static bool check_peer(const struct node_events *self, struct node *node,
     struct node_core *core = node_core_get(node);
     const bool expected = node_health_is_peer(core, peer->node);
     const bool heard = node_health_heard_since(core, peer->node, 0);
-    const uint64_t silence_ns =
-        heard ? node_health_silence_ns(core, peer->node) : self->now_ns - peer->heard_ns;
+    // A detour must not hide the broken link from incident reports.
+    const uint64_t direct_ns = node_core_link_status(core, peer->node).silent_ns;
+    const uint64_t silence_ns = heard ? max_u64(node_health_silence_ns(core, peer->node), direct_ns)
+                                      : self->now_ns - peer->heard_ns;
     // After a pause of this node, the peer's messages may still be waiting in the socket.
     const uint64_t awake_ns =
         peer->silent.logged_ns != 0 ? UINT64_MAX : self->now_ns - self->awake_ns;

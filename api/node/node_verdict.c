@@ -9,6 +9,7 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_backlog.h"
+#include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_home_status.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_skew.h"
@@ -64,7 +65,9 @@ const char *node_verdict_name(const struct node_verdict *self) {
 bool node_verdict_is_alive(struct node *node, struct node_id id) {
     struct transport_peer_stats stats = {0};
     if (node_id_equal(id, node->self.id)) { return true; }
-    return transport_peer_stats(node->transport, id, &stats) == STATUS_OK && stats.is_heard &&
+    const bool connected =
+        transport_peer_stats(node->transport, id, &stats) == STATUS_OK && stats.is_heard;
+    return (connected || node_core_link_status(node->core, id).via.v != 0) &&
            node_health_hears(node->core, id);
 }
 
@@ -162,6 +165,19 @@ static bool opens_lost_region(struct node *node, uint32_t position) {
     return region[0] != '\0';
 }
 
+static void check_link(struct node_verdict *self, const struct node *node, struct node_id peer) {
+    const struct node_link_status link = node_core_link_status(node->core, peer);
+    if (link.via.v != 0) {
+        report(self, NODE_CHECK_NODES, NODE_WARNING,
+               "node %" PRIu32 " reaches node %" PRIu32 " only through node %" PRIu32,
+               node->self.id.v, peer.v, link.via.v);
+    } else if (link.partitioned_from.v > peer.v) {
+        report(self, NODE_CHECK_NODES, NODE_WARNING,
+               "the link between nodes %" PRIu32 " and %" PRIu32 " is broken", peer.v,
+               link.partitioned_from.v);
+    }
+}
+
 static void check_peers(struct node_verdict *self, struct node *node) {
     const struct catalog *catalog = node_core_catalog(node->core);
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
@@ -176,6 +192,7 @@ static void check_peers(struct node_verdict *self, struct node *node) {
                        "node %" PRIu32 " sent no heartbeat during the check", peer->id.v);
             }
             check_node(self, node->core, peer->id);
+            check_link(self, node, peer->id);
             continue;
         }
         report(self, NODE_CHECK_NODES, NODE_WARNING, "node %" PRIu32 " is unreachable", peer->id.v);

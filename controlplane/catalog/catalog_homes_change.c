@@ -70,6 +70,12 @@ static enum status select_home(const struct catalog *catalog, struct addition *s
     }
     home->policy = self->layout.policy;
     home->policy.voters = home->replicas;
+    // A shard without a quorum cannot be repaired, whereas a small one grows to its policy.
+    const uint32_t fit = catalog__fit_node_count(catalog, &self->layout);
+    if (catalog->cluster_version >= CLUSTER_VERSION_HOME_QUORUM && self->layout.replicas == 0 &&
+        fit > 0 && 2 * fit < home->replicas && !MUTANT(HOME_WITHOUT_QUORUM)) {
+        home->replicas = 2 * fit - 1;
+    }
     return STATUS_OK;
 }
 

@@ -359,3 +359,6 @@ NODISCARD enum status catalog__check_home_target(const struct catalog *self,
                                                  const struct catalog_node *node, struct err *err);
 // Ends the replication of a home and its siblings, as a part of the current version.
 void catalog__detach_homes(struct catalog *self, uint32_t keyspace);
+// Counts the live, healthy nodes in the regions that the command allows.
+uint32_t catalog__fit_node_count(const struct catalog *self,
+                                 const struct catalog_create_keyspace *command);

@@ -183,6 +183,12 @@ enum status catalog__decide_replicas(const struct catalog *self,
                    live, live == 1 ? "node is" : "nodes are");
 }
 
+uint32_t catalog__fit_node_count(const struct catalog *self,
+                                 const struct catalog_create_keyspace *command) {
+    struct placement_node nodes[CATALOG_NODES_MAX];
+    return catalog_placement_nodes(self, command, 0, nodes);
+}
+
 enum status catalog_creation_check(const struct catalog *self,
                                    const struct catalog_create_keyspace *command, struct err *err) {
     enum status st = catalog_create_keyspace_check(command, err);

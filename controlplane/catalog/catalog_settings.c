@@ -58,6 +58,7 @@ static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
     [CATALOG_KEY_MERGES] = {"merges", true, 1, 0, 1, "merge small, cold shards automatically"},
     [CATALOG_KEY_RANGES_COLD_MS] = {"ranges.cold_ms", false, 90000000, 1000, UINT64_C(52) * WEEK_MS,
                                     "how long neighbors must be small and cold to merge"},
+    [CATALOG_KEY_DETOURS] = {"detours", true, 1, 0, 1, "bypass a broken link through a third node"},
 };
 
 const struct catalog_key_info *catalog_key_info(enum catalog_key key) {
@@ -213,6 +214,7 @@ enum status catalog_set_check(const struct catalog *catalog, const struct catalo
         item_of(self, CATALOG_KEY_RANGES_COLD_MS) != NULL) {
         needed = CLUSTER_VERSION_SHARD_MERGES;
     }
+    if (item_of(self, CATALOG_KEY_DETOURS) != NULL) { needed = CLUSTER_VERSION_DETOURS; }
     const enum status st = catalog__check_version(catalog, needed, "this cluster setting", err);
     return st == STATUS_OK ? check_bounds(self, err) : st;
 }

@@ -18,6 +18,7 @@
 #include "controlplane/node/node_clock.h"
 
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_detour.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
@@ -37,15 +38,6 @@ static uint64_t core_now(void *ctx) {
 static uint64_t core_random(void *ctx) {
     const struct env *outer = ((struct node_core *)ctx)->outer;
     return env_random(outer);
-}
-
-static void core_send(void *ctx, struct node_id peer, enum peer_message_type type,
-                      struct slice body) {
-    env_send(((struct node_core *)ctx)->outer, peer, type, body);
-}
-
-static bool core_crowded(void *ctx, struct node_id peer) {
-    return env_crowded(((struct node_core *)ctx)->outer, peer);
 }
 
 static void note_step(struct node_core *self, uint64_t now_ns) {
@@ -135,8 +127,13 @@ uint64_t node_core_machine_time_us(const struct node_core *self) {
 
 void node_core__clock_init(struct node_core *self) {
     self->outer = self->config.env;
-    self->env = (struct env){
-        self, core_now, core_wall, core_random, core_send, &self->cluster_version, core_crowded};
+    self->env = (struct env){self,
+                             core_now,
+                             core_wall,
+                             core_random,
+                             node_core__send,
+                             &self->cluster_version,
+                             node_core__is_crowded};
     self->config.env = &self->env;
     const struct hlc_ts found = self->config.clock_floor;
     const uint64_t margin_us = mark_margin_us(self);

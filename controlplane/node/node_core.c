@@ -10,6 +10,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
@@ -237,6 +238,8 @@ static void upkeep(void *ctx) {
     (void)apply_collect(self->apply, NODE_COLLECT_MAX);
     node_core__splits_begin(self);
     node_core__read_age_check(self);
+    node_core__detours_check(self);
+    node_core__orphans_check(self);
 }
 
 static void start_tasks(struct node_core *self) {
@@ -268,6 +271,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     self->config = *config;
     self->started_ns = env_now(config->env);
     start_tasks(self);
+    node_core__detours_create(self);
     node_core__version_init(self);
     buf_init(&self->scratch, NODE_SCRATCH_SIZE_MAX);
     buf_init(&self->register_payload, 1 << 16);
@@ -349,6 +353,7 @@ void node_core_destroy(struct node_core *self) {
     buf_deinit(&self->report_payload);
     buf_deinit(&self->upgrade_payload);
     heap_deinit(&self->task_timers);
+    node_core__detours_destroy(self);
     mem_free(self->watches);
     mem_free(self->refused);
     mem_free(self);
@@ -386,13 +391,13 @@ static void take_catalog(struct node_core *self) {
     if (self->config.catalog_changed != NULL) { self->config.catalog_changed(self->config.ctx); }
 }
 
-enum status node_core_on_message(struct node_core *self, struct node_id from,
-                                 enum peer_message_type type, struct bytes *owner,
-                                 struct slice body) {
-    if (node_core__rebuild_ignores(self, from)) { return STATUS_OK; }
-    if (catalog_node_is_gone(self->catalog, from) && !MUTANT(RECOVER_UNFENCED)) {
-        return STATUS_OK;
-    }
+static bool ignores(const struct node_core *self, struct node_id peer) {
+    return node_core__rebuild_ignores(self, peer) ||
+           (catalog_node_is_gone(self->catalog, peer) && !MUTANT(RECOVER_UNFENCED));
+}
+
+static enum status deliver(struct node_core *self, struct node_id from, enum peer_message_type type,
+                           struct bytes *owner, struct slice body) {
     switch (type) {
     case PEER_SUPPORT_REQUEST:
     case PEER_SUPPORT_REPLY:
@@ -430,12 +435,32 @@ enum status node_core_on_message(struct node_core *self, struct node_id from,
         return homes_on_message(node_core_homes(self), from, body);
     case PEER_CHANGES:
         return watches_on_page(&self->range_watches, from, body);
+    case PEER_LINKS:
+        return node_core__on_links(self, from, body);
+    case PEER_ORPHAN:
+        return node_core__on_orphan(self, body);
+    case PEER_DETOUR:
+    case PEER_DETOUR_URGENT:
     case PEER_JOIN:
     case PEER_ADDRESSES:
     case PEER_MESSAGE_TYPE_COUNT:
         break;
     }
     return STATUS_CORRUPT;
+}
+
+enum status node_core_on_message(struct node_core *self, struct node_id from,
+                                 enum peer_message_type type, struct bytes *owner,
+                                 struct slice body) {
+    if (ignores(self, from)) { return STATUS_OK; }
+    node_core__link_heard(self, from);
+    if (type != PEER_DETOUR && type != PEER_DETOUR_URGENT) {
+        return deliver(self, from, type, owner, body);
+    }
+    struct node_forwarded inner = {0};
+    const enum status st = node_core__on_detour(self, from, body, &inner);
+    if (inner.origin.v == 0 || ignores(self, inner.origin)) { return st; }
+    return deliver(self, inner.origin, inner.type, owner, inner.body);
 }
 
 void node_core_on_durable(struct node_core *self, const struct log_completion *items,

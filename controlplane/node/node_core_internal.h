@@ -143,6 +143,8 @@ struct node_core {
     bool removal_waits;       // of a replica, for a flush
     struct node_splits *splits;
     struct node_absorb *absorb;
+    struct node_detours *detours;
+    uint64_t orphans_due_ns;
     struct shard_id *absorbed;  // see node_core__note_absorbed
     uint32_t absorbed_count;
     struct node_erase erase;
@@ -291,6 +293,10 @@ bool node_core__is_removed(const struct node_core *self, const struct shard_desc
 void node_core__describe_shard(struct node_core *self, struct shard_id shard);
 const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
                                                  uint64_t incarnation);
+
+// node_orphans.c
+void node_core__orphans_check(struct node_core *self);
+enum status node_core__on_orphan(struct node_core *self, struct slice body);
 
 // node_erase.c
 // After a change of the catalogue.

@@ -4,12 +4,16 @@
 
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/operations/operations_load.h"
 #include "controlplane/operations/operations_merge.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_resign.h"
 #include "dataplane/replica/replica_room.h"
 
 #include <stdio.h>
@@ -167,13 +171,15 @@ enum replica_fitness node_core__fitness(void *ctx, struct node_id node) {
 static void count_leader(void *ctx, struct replica *replica) {
     struct operations_health *health = ctx;
     if (!replica_is_leader(replica)) { return; }
-    const struct raft_membership *members = replica_members(replica);
-    uint32_t voters = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        voters += members->members[i].role == RAFT_VOTER;
-    }
     health->leads += !shard_id_equal(replica_shard(replica), SHARD_CATALOG);
-    health->movable += voters > 1;
+    health->movable += replica_has_other_voter(replica);
+}
+
+// A node that can send but not receive is as useless as a silent one.
+static uint64_t unreachable_ns(const struct node_core *core, struct node_id node) {
+    const struct node_link_status link = node_core_link_status(core, node);
+    const uint64_t broken_ns = link.via.v != 0 || MUTANT(SENDER_IS_ALIVE) ? 0 : link.broken_ns;
+    return max_u64(node_health_silence_ns(core, node), broken_ns);
 }
 
 static void describe(const struct node_operations *self, uint64_t now_ns,
@@ -182,7 +188,7 @@ static void describe(const struct node_operations *self, uint64_t now_ns,
     *out = (struct operations_beat){.health = own_health(self, now_ns)};
     replica_table_each(core->table, count_leader, &out->health);
     for (uint32_t i = 0; i < core->heard_count; i++) {
-        const uint64_t ago_ms = node_health_silence_ns(core, core->heard[i].node) / MS;
+        const uint64_t ago_ms = unreachable_ns(core, core->heard[i].node) / MS;
         out->heard[out->heard_count++] = (struct operations_heard){
             core->heard[i].node, ago_ms < UINT32_MAX ? (uint32_t)ago_ms : UINT32_MAX};
     }

@@ -37,6 +37,10 @@ enum peer_message_type {
     PEER_DEBT,            // the sender is burdened, and its debt; from version 10 on
     PEER_HOMES,           // replication between homes; from version 11 on, as is all below
     PEER_HOME_STATUS,     // a home's replication lag, request and reply
+    PEER_LINKS,           // the sender's broken links; from version 12 on, as is all below
+    PEER_DETOUR,          // a message that goes through a third node
+    PEER_DETOUR_URGENT,   // the same for liveness messages, which skip the queue
+    PEER_ORPHAN,          // the sender has a replica whose addition may have been rolled back
     PEER_MESSAGE_TYPE_COUNT
 };
 

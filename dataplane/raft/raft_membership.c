@@ -203,7 +203,7 @@ bool raft__membership_follows(const struct raft_membership *self,
         if (next->members[i].incarnation != expected) { return false; }
     }
     if (raft_membership_is_joint(next)) { return raft_outgoing_are_voters(self, next); }
-    return raft_voters_equal(self, next) && !raft_members_equal(self, next);
+    return raft_voters_equal(self, next);
 }
 
 // --- wire form

@@ -416,6 +416,30 @@ static void note(struct replica_members_progress *progress, uint64_t now_ns, uin
     (void)snprintf(progress->text, sizeof(progress->text), "%s", decision->text);
 }
 
+static bool has_answered_since(const struct replica *self, struct node_id node, uint64_t since_ns) {
+    const struct support_peer *peer = support_find(self->table->config.support, node);
+    return node_id_equal(node, self->table->config.self) ||
+           (peer != NULL && peer->held_sent_ns >= since_ns);
+}
+
+// A joint configuration cannot be undone, and a failed node looks alive until its liveness lease
+// expires. So both quorums must answer a heartbeat that was sent after the change was due.
+static void confirm_quorums(const struct replica *self, uint64_t since_ns,
+                            struct replica_members_decision *decision) {
+    if (!decision->propose || !raft_membership_is_joint(&decision->next)) { return; }
+    int32_t old_margin = 0;
+    int32_t new_margin = 0;
+    for (uint32_t i = 0; i < decision->next.count; i++) {
+        const struct raft_member *member = &decision->next.members[i];
+        const int32_t vote = has_answered_since(self, member->node, since_ns) ? 1 : -1;
+        old_margin += member->outgoing ? vote : 0;
+        new_margin += member->role == RAFT_VOTER ? vote : 0;
+    }
+    if ((old_margin > 0 && new_margin > 0) || MUTANT(JOINT_UNCONFIRMED)) { return; }
+    decision->propose = false;
+    decide(decision, REPLICA_MEMBERS_ENTER, "confirming that the voters are reachable");
+}
+
 void replica_members_drive(struct replica *self, const struct shard_target *targets, uint32_t count,
                            struct replica_members_progress *progress) {
     if (!may_change(self)) {
@@ -447,6 +471,9 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
     };
     struct replica_members_decision decision;
     replica_members_plan(&view, &decision);
+    confirm_quorums(self,
+                    same && progress->step == REPLICA_MEMBERS_ENTER ? progress->since_ns : now,
+                    &decision);
     carry_out(self, &decision, &progress->offered);
     note(progress, now, config_epoch, &decision);
 }

@@ -222,6 +222,10 @@ enum status replica_table_on_message(struct replica_table *self, struct node_id 
     case PEER_CHANGES:
     case PEER_HOMES:
     case PEER_HOME_STATUS:
+    case PEER_LINKS:
+    case PEER_DETOUR:
+    case PEER_DETOUR_URGENT:
+    case PEER_ORPHAN:
     case PEER_BEAT:
     case PEER_RECOVER:
     case PEER_MESSAGE_TYPE_COUNT:

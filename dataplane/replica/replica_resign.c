@@ -23,13 +23,16 @@
 // A target may be so many entries behind when there is time to wait for it.
 enum { RESIGN_LAG_MAX = 1024 };
 
-static uint32_t voters_of(const struct replica *self) {
+bool replica_has_other_voter(const struct replica *self) {
     const struct raft_membership *members = raft_members(self->raft);
     uint32_t count = 0;
+    bool other = false;
     for (uint32_t i = 0; i < members->count; i++) {
-        count += members->members[i].role == RAFT_VOTER;
+        if (members->members[i].role != RAFT_VOTER) { continue; }
+        count++;
+        other |= !node_id_equal(members->members[i].node, self->table->config.self);
     }
-    return count;
+    return MUTANT(LAST_VOTER_IS_SELF) ? count > 1 : other;
 }
 
 enum replica_fitness replica_table_fitness(const struct replica_table *table, struct node_id node) {
@@ -86,7 +89,7 @@ static void step_down(struct replica *self) {
 }
 
 static bool can_leave(const struct replica *self) {
-    return raft_is_leader(self->raft) && voters_of(self) > 1;
+    return raft_is_leader(self->raft) && replica_has_other_voter(self);
 }
 
 static bool is_campaigning(const struct replica *self) {
@@ -109,7 +112,9 @@ void replica__resign_all(struct replica_table *self, bool sick) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
         // A campaign that is under way would win later, and nothing would end that leadership.
-        if (sick && is_campaigning(replica) && voters_of(replica) > 1) { step_down(replica); }
+        if (sick && is_campaigning(replica) && replica_has_other_voter(replica)) {
+            step_down(replica);
+        }
         if (!can_leave(replica)) { continue; }
         replica->events.leave = sick ? RAFT_REASON_DISK : RAFT_REASON_STOP;
         // Whoever has everything hears of it before the release, and wins without a rival.

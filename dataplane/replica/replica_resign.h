@@ -22,3 +22,5 @@ void replica_table_offer(struct replica_table *self, enum raft_reason reason);
 void replica_table_set_sick(struct replica_table *self, bool sick);
 // Returns what the node has last reported of itself.
 enum replica_fitness replica_table_fitness(const struct replica_table *table, struct node_id node);
+// Returns whether another node could lead. During a move, this one may not be a voter itself.
+bool replica_has_other_voter(const struct replica *self);

@@ -21,7 +21,8 @@ enum {
 };
 
 static bool goes_first(enum peer_message_type type) {
-    return type == PEER_SUPPORT_REQUEST || type == PEER_SUPPORT_REPLY;
+    return type == PEER_SUPPORT_REQUEST || type == PEER_SUPPORT_REPLY || type == PEER_LINKS ||
+           type == PEER_DETOUR_URGENT;
 }
 
 bool transport_message_is_resendable(enum peer_message_type type) {
@@ -41,6 +42,10 @@ bool transport_message_is_resendable(enum peer_message_type type) {
     case PEER_CHANGES:
     case PEER_HOMES:
     case PEER_HOME_STATUS:
+    case PEER_LINKS:
+    case PEER_DETOUR:
+    case PEER_DETOUR_URGENT:
+    case PEER_ORPHAN:
     case PEER_BEAT:
     case PEER_RECOVER:
     case PEER_DEBT:

@@ -148,7 +148,7 @@ class DevelopmentClusterTest(PageCase):
 
     def a_killed_node_holds_a_move_up(self):
         """A move to a dead node is refused. So node 4 is first cut off from the shard's leader alone, and killed after the order."""
-        self.lightcone("cluster", "settings", "leaders=off")
+        self.lightcone("cluster", "settings", "leaders=off", "detours=off")
         nodes = {node["id"]: node["rpc_address"] for node in self.lightcone("node", "list")["nodes"]}
         shard = self.lightcone("shard", "list", "shop")["shards"][0]["id"]
         leader = self.lightcone("shard", "show", shard)["shard"]["leader"]

@@ -70,6 +70,8 @@ class HomesCase(unittest.TestCase):
         self.node(number).data_service.Commit(request, timeout=30)
 
     def block(self, number: int, *others: int) -> None:
+        if (number, *others) == (2, 3):  # node 1 would forward their messages
+            self.run_cli("cluster settings detours=off")
         self.node(number).admin.DevBlock(pb.DevBlockRequest(nodes=[self.node_id(it) for it in others]), timeout=10)
 
 

@@ -52,6 +52,7 @@ TABLE = [
     "//tests/sim:outage_reads_test",
     "//tests/sim:merge_recovery_test",
     "//tests/sim:rebuild_test",
+    "//tests/sim:progress_test",
     "//tests/sim:shard_merge_test",
     "//tests/sim:topic_deletion_test",
     "//tests/unit/api/cli:backup_format_test",

@@ -441,6 +441,8 @@ static void look(void *ctx, struct replica *replica) {
         sim_workers_wake(self->node);
     }
     record->hollow[self->node->position] = f.health == RAFT_HOLLOW;
+    record->members[self->node->position] = *replica_members(replica);
+    record->committed_members[self->node->position] = *replica_members_committed(replica);
     uint64_t *commit = &record->commits[self->node->position];
     if (f.commit < *commit && f.health == RAFT_WHOLE) {
         sim_fail(self->world, "shard %" PRIu64 ": the commit index of node %u falls", record->id.v,
@@ -473,14 +475,14 @@ static bool may_vote(const struct sim_checks *self, struct node_id id) {
 
 // Whether another could be elected: votes, too, have to become durable.
 static bool has_others(const struct sim_checks *self, const struct raft_membership *members) {
-    uint32_t voters = 0;
-    uint32_t able = 0;
+    int32_t old_margin = 0;
+    int32_t new_margin = 0;
     for (uint32_t i = 0; i < members->count; i++) {
-        if (members->members[i].role != RAFT_VOTER && !members->members[i].outgoing) { continue; }
-        voters++;
-        able += may_vote(self, members->members[i].node) ? 1 : 0;
+        const int32_t vote = may_vote(self, members->members[i].node) ? 1 : -1;
+        old_margin += members->members[i].outgoing ? vote : 0;
+        new_margin += members->members[i].role == RAFT_VOTER ? vote : 0;
     }
-    return 2 * able > voters;
+    return new_margin > 0 && (old_margin > 0 || !raft_membership_is_joint(members));
 }
 
 // A node whose disk hangs gives its leaderships away, or loses them with the support it no longer
@@ -637,8 +639,7 @@ static void convergence_init(struct convergence *self, struct sim_checks *checks
     find_unreported(self);
 }
 
-// LIMIT: a replica that was added by a membership which was rolled back stays, and follows nobody,
-// until the shard's members change again: its node cannot know that its catalogue is not behind.
+// Before CLUSTER_VERSION_ORPHANS, a replica stays if its addition was rolled back.
 static bool is_left_over(const struct convergence *self, const struct replica *replica,
                          const struct replica_frontiers *f) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
@@ -648,7 +649,8 @@ static bool is_left_over(const struct convergence *self, const struct replica *r
         const struct raft_member *member = raft_membership_find(members, self->checks->node->id);
         return member == NULL || member->incarnation != f->incarnation;
     }
-    return at != NULL && f->incarnation > at->config_epoch &&
+    return self->checks->world->plan.id < SIM_PLAN_V12 && at != NULL &&
+           f->incarnation > at->config_epoch &&
            !shard_descriptor_has_node(at, self->checks->node->id);
 }
 
@@ -696,7 +698,11 @@ static bool all_placed(const struct convergence *self) {
              is_erased(&self->checks->shards[i], self->catalog))) {
             continue;
         }
-        if (at == NULL || at->replica_count != self->replicas[i]) { return false; }
+        if (at == NULL || at->replica_count !=
+                              self->replicas[i] +
+                                  sim_homes_irreplaceable(self->checks->world, self->catalog, at)) {
+            return false;
+        }
         if (at->target_count > 0 || shard_descriptor_is_joint(at)) { return false; }
     }
     return sim_checks_match_catalog(self->checks, self->catalog);

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The budget counts by the newest catalogue that any node holds. While an operation on a shard's
-// members is under way, or two configurations overlap, nothing may be lost at all: who counts is
-// then more than one can read off the catalogue.
+// The budget is in quorums.c. Plans before v12 go by the catalog alone, and so allow no loss while
+// any shard moves.
 #include "tests/sim/damage.h"
 
 #include "dataplane/base/assert.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/log_disk.h"
+#include "tests/sim/quorums.h"
 #include "tests/sim/sectors.h"
 #include "tests/sim/world.h"
 
@@ -43,7 +43,7 @@ static bool is_whole(const struct sim_world *world, const struct sim_node *node,
     return true;
 }
 
-static void look_who_healed(struct sim_world *world, const struct catalog *catalog) {
+void sim_damage_update(struct sim_world *world, const struct catalog *catalog) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[i];
         if (!node->damaged || !node->up || !node_core_is_registered(node->core)) { continue; }
@@ -71,7 +71,10 @@ static bool shard_spares(const struct sim_world *world, const struct shard_descr
 bool sim_damage_allowed(struct sim_world *world, struct sim_node *node) {
     const struct catalog *catalog = sim_newest_catalog(world);
     if (catalog == NULL || node->id.v == 0 || sim_homes_are_placing(world)) { return false; }
-    look_who_healed(world, catalog);
+    sim_damage_update(world, catalog);
+    if (world->plan.id >= SIM_PLAN_V12) {
+        return sim_quorums_survive(world, catalog, 1U << node->position);
+    }
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *at = catalog_shard_at(catalog, i);
         if (at->target_count > 0 || shard_descriptor_is_joint(at)) { return false; }

@@ -25,3 +25,5 @@ void sim_disk_downgrade(struct sim_node *node);
 void sim_damage_rot(struct sim_world *world, struct sim_node *node, struct prng *prng);
 // Nothing is left of the node, not even its identity. It is down.
 void sim_damage_wipe(struct sim_world *world, struct sim_node *node);
+// Clears `damaged` on the nodes that have been repaired.
+void sim_damage_update(struct sim_world *world, const struct catalog *catalog);

@@ -196,10 +196,18 @@ static bool is_for_shard(struct fleet_letter letter, uint64_t shard) {
     return letter.type == PEER_RAFT && codec_get_varint(&r) == shard;
 }
 
+static bool is_blocked(const struct fleet_node *to, struct fleet_letter letter) {
+    struct codec_reader r;
+    codec_reader_init(&r, bytes_slice(letter.body));
+    const bool forwarded = letter.type == PEER_DETOUR || letter.type == PEER_DETOUR_URGENT;
+    return to->deaf_to == letter.from || (forwarded && to->deaf_to == codec_get_u32(&r)) ||
+           (letter.from < 32 && (to->broken_links >> letter.from & 1) != 0);
+}
+
 static void deliver(struct fleet *self, struct fleet_letter letter) {
     struct fleet_node *to = &self->nodes[letter.to];
-    if (to->core != NULL && to->side == self->nodes[letter.from].side &&
-        to->deaf_to != letter.from && !is_for_shard(letter, to->deaf_to_shard)) {
+    if (to->core != NULL && to->side == self->nodes[letter.from].side && !is_blocked(to, letter) &&
+        !is_for_shard(letter, to->deaf_to_shard)) {
         const uint64_t begun_ns = cpu_ns(self);
         const enum status st =
             node_core_on_message(to->core, (struct node_id){letter.from}, letter.type, letter.body,

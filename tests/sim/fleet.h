@@ -16,7 +16,8 @@ struct fleet_node {
     struct node_id id;
     uint32_t boot;
     uint32_t side;           // it hears the nodes of its own side
-    uint32_t deaf_to;        // except this one; 0 = none
+    uint32_t deaf_to;        // except this one, even by a detour; 0 = none
+    uint32_t broken_links;   // bit n: it loses what node n sends to it directly
     uint64_t deaf_to_shard;  // whose Raft messages it loses; 0 = none
     bool flushes;            // its data store is flushed each second
     bool touched;

@@ -58,6 +58,17 @@ bool sim_homes_are_placing(const struct sim_world *world) {
     return world->plan.region_count > 0 && (world->homes.numbers == 0 || world->homes.call.active);
 }
 
+uint32_t sim_homes_irreplaceable(const struct sim_world *world, const struct catalog *catalog,
+                                 const struct shard_descriptor *shard) {
+    const uint32_t region = sim_homes_region(catalog, sim_shard_keyspace(shard));
+    if (world->plan.id < SIM_PLAN_V12 || region == SIM_REGIONS_MAX) { return 0; }
+    uint32_t machines = 0;
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        machines += world->plan.regions[i] == region;
+    }
+    return machines == 2 && shard->replica_count == 3;
+}
+
 // --- Cuts ---
 
 // Regions are numbered from a random one on.
@@ -117,8 +128,7 @@ static void write_creation(struct sim_world *world, struct codec_writer *w) {
     catalog_create_keyspace_encode(w, &command);
 }
 
-// Lost nodes count until they are decommissioned, so a new home there would get three voters in a
-// region that can never hold them (seed 244).
+// Before CLUSTER_VERSION_HOME_QUORUM, a new home could get most of its voters on lost nodes.
 static uint32_t overcounted_regions(const struct catalog *catalog) {
     uint32_t counts[SIM_REGIONS_MAX] = {0};
     uint32_t regions = 0;
@@ -135,7 +145,8 @@ static uint32_t overcounted_regions(const struct catalog *catalog) {
 static uint32_t wanted_regions(struct sim_world *world, const struct catalog *catalog,
                                uint32_t regions) {
     struct sim_homes *self = &world->homes;
-    const uint32_t barred = ~regions & overcounted_regions(catalog);
+    const uint32_t barred =
+        world->plan.id >= SIM_PLAN_V12 ? 0 : ~regions & overcounted_regions(catalog);
     const uint32_t missing = ~regions & ~barred & ((1U << world->plan.region_count) - 1);
     const uint64_t one_of = world->plan.fault_ns / (STEP_MS * MS) / (missing != 0 ? 8 : 2) + 1;
     if (world->plan.changes_homes && !world->clients_stop && self->changes < CHANGES_MAX &&

@@ -43,3 +43,6 @@ bool sim_homes_are_placing(const struct sim_world *world);
 
 enum sim_cut { SIM_CUT_ALL, SIM_CUT_ONE, SIM_CUT_ONE_WAY, SIM_CUT_CHAIN, SIM_CUT_COUNT };
 void sim_homes_cut(struct sim_world *world, enum sim_cut kind, uint64_t for_ns);
+// Returns how many voters of a shard are lost, with no machine in its region to replace them.
+uint32_t sim_homes_irreplaceable(const struct sim_world *world, const struct catalog *catalog,
+                                 const struct shard_descriptor *shard);

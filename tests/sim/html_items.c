@@ -45,6 +45,7 @@ static const struct event {
     {"log_rot", "disk", "log corrupted", false},
     {"wipe", "disk", "disk wiped", false},
     {"broken for good", "nemesis", "lasting node failure", false},
+    {"link broken", "nemesis", "lasting link failure", false},
     {"old format", "nemesis", "Raft state rewritten in an older format", false},
     {"orphan", "nemesis", "partition with a quick restart", false},
     {"outage", "nemesis", "long cluster outage", false},

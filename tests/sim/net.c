@@ -17,6 +17,7 @@ struct message {
     struct sim_event event;  // first
     struct sim_node *from;
     struct node_id from_id;  // which it had then
+    struct node_id to_id;
     uint32_t to_boot;
     uint64_t sent_ns;
     struct hlc_ts causal;  // of the sender when it was sent
@@ -26,10 +27,11 @@ struct message {
 };
 
 static const char *const type_names[PEER_MESSAGE_TYPE_COUNT] = {
-    "support_request", "support_reply", "leads",     "raft",   "frontier", "request",
-    "response",        "catalog",       "join",      "status", "snapshot", "snapshot_reply",
-    "digest",          "version",       "addresses", "take",   "effects",  "watch",
-    "changes",         "beat",          "recover",   "debt",   "homes",    "home_status",
+    "support_request", "support_reply", "leads",         "raft",   "frontier", "request",
+    "response",        "catalog",       "join",          "status", "snapshot", "snapshot_reply",
+    "digest",          "version",       "addresses",     "take",   "effects",  "watch",
+    "changes",         "beat",          "recover",       "debt",   "homes",    "home_status",
+    "links",           "detour",        "detour_urgent", "orphan",
 };
 
 const char *sim_net_type_name(enum peer_message_type type) {
@@ -150,6 +152,8 @@ static void fire(struct sim_world *world, struct sim_event *event) {
     struct sim_node *to = event->node;
     uint32_t link = self->from->position;
     bool old = to->boot != self->to_boot && world->plan.mutant != SIM_MUTANT_OLD_BOOT;
+    // The successor of a wiped node counts its boots from 1 again.
+    old |= world->plan.id >= SIM_PLAN_V12 && !node_id_equal(to->id, self->to_id);
     bool lost = !to->up || old || self->sent_ns < world->net.expired_ns ||
                 world->net.blocked[link][to->position] > 0 ||
                 !sim_upgrade_may_talk(self->from, to, self->type);
@@ -207,6 +211,7 @@ static void put(struct sim_net *self, struct sim_node *to, const struct message 
     struct message *message = mem_alloc(sizeof(*message));
     *message = *what;
     message->sent_ns = self->world->now_ns;
+    message->to_id = to->id;
     message->event = (struct sim_event){.fire = fire, .node = to};
     (void)bytes_ref(message->body);
     const struct sim_net_seen seen = {what->from, to, what->type, what->body};

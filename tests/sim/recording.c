@@ -201,7 +201,9 @@ static enum sim_traffic classify(const struct sim_recorded_message *message) {
     }
     if (type == PEER_SNAPSHOT || type == PEER_SNAPSHOT_REPLY) { return SIM_TRAFFIC_REPLICATION; }
     if (type == PEER_REQUEST || type == PEER_RESPONSE) { return SIM_TRAFFIC_REQUEST; }
-    if (type == PEER_SUPPORT_REQUEST || type == PEER_SUPPORT_REPLY) { return SIM_TRAFFIC_LIVENESS; }
+    if (type == PEER_SUPPORT_REQUEST || type == PEER_SUPPORT_REPLY || type == PEER_DETOUR_URGENT) {
+        return SIM_TRAFFIC_LIVENESS;
+    }
     return SIM_TRAFFIC_BACKGROUND;
 }
 

@@ -11,6 +11,8 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/damage.h"
+#include "tests/sim/lasting.h"
+#include "tests/sim/quorums.h"
 #include "tests/sim/recording.h"
 
 #include <inttypes.h>
@@ -458,6 +460,8 @@ static void load(struct sim_world *self) {
         start_newer_workloads(self);
         (void)sim_world_until(self, self->plan.fault_ns, never);
     }
+    self->link_broken = !self->failed && sim_lasting_break_link(self);
+    if (self->link_broken) { (void)sim_world_until(self, SECOND + self->plan.degraded_ns, never); }
 }
 
 // Whether a set of nodes leaves a group the majority of its voters. One that is hollow counts as
@@ -483,15 +487,26 @@ static bool spares(const struct sim_world *self, const struct shard_descriptor *
     return 2 * (voters - left) < (shrinks ? self->plan.replicas : voters);
 }
 
-// After a long outage, commits need a majority of all clocks, even of wiped nodes (seed 150694).
+// After a long outage, commits need a majority of all clocks. Older plans count wiped nodes too.
 static bool spares_clocks(const struct sim_world *self, const struct catalog *catalog,
                           uint32_t broken) {
     const uint32_t left = self->plan.node_count - (uint32_t)__builtin_popcount(broken);
-    return self->wall_clocks.outage_us == 0 || 2 * left > catalog_node_count(catalog);
+    const uint32_t clocks =
+        self->plan.id >= SIM_PLAN_V12 ? self->plan.node_count : catalog_node_count(catalog);
+    return self->wall_clocks.outage_us == 0 || 2 * left > clocks;
 }
 
 static bool spares_all(const struct sim_world *self, const struct catalog *catalog,
                        uint32_t broken) {
+    if (self->plan.id >= SIM_PLAN_V12) { return sim_quorums_survive(self, catalog, broken); }
+    for (uint32_t i = 0; i < self->plan.node_count; i++) {
+        // What is being healed needs the others: it counts as missed, and nothing is broken.
+        if (self->nodes[i].damaged || self->nodes[i].id.v == 0) { return false; }
+    }
+    for (uint32_t s = 0; s < catalog_shard_count(catalog); s++) {
+        const struct shard_descriptor *at = catalog_shard_at(catalog, s);
+        if (at->target_count > 0 || shard_descriptor_is_joint(at)) { return false; }
+    }
     for (uint32_t s = 0; s < catalog_shard_count(catalog); s++) {
         if (!spares(self, catalog_shard_at(catalog, s), broken)) { return false; }
     }
@@ -501,18 +516,14 @@ static bool spares_all(const struct sim_world *self, const struct catalog *catal
 // As many nodes as can be missed, drawn from the plan: liveness must not need them.
 static uint32_t draw_broken(struct sim_world *self) {
     const struct catalog *catalog = sim_newest_catalog(self);
-    if (catalog == NULL || self->plan.heal_all) { return 0; }
+    if (catalog == NULL || self->plan.heal_all || self->link_broken) { return 0; }
+    // Recovering from a lost quorum needs all survivors.
+    if (self->plan.id >= SIM_PLAN_V12 && !sim_losses_are_recovered(self)) { return 0; }
     uint32_t broken = 0;
-    for (uint32_t i = 0; i < self->plan.node_count; i++) {
-        // What is being healed needs the others: it counts as missed, and nothing is broken.
-        if (self->nodes[i].damaged || self->nodes[i].id.v == 0) { return 0; }
-    }
-    for (uint32_t s = 0; s < catalog_shard_count(catalog); s++) {
-        const struct shard_descriptor *at = catalog_shard_at(catalog, s);
-        if (at->target_count > 0 || shard_descriptor_is_joint(at)) { return 0; }
-    }
+    if (self->plan.id >= SIM_PLAN_V12) { sim_damage_update(self, catalog); }
     uint32_t first = (uint32_t)(hash64_u64(self->plan.seed) % self->plan.node_count);
     for (uint32_t i = 0; i < self->plan.node_count; i++) {
+        if (self->nodes[(first + i) % self->plan.node_count].id.v == 0) { continue; }
         uint32_t more = broken | UINT32_C(1) << (first + i) % self->plan.node_count;
         if (spares_all(self, catalog, more) && spares_clocks(self, catalog, more)) {
             broken = more;
@@ -521,13 +532,14 @@ static uint32_t draw_broken(struct sim_world *self) {
     return broken;
 }
 
-// What was asked of the members last may still be on its way: whoever is broken is drawn when that
-// is known, lest a shard be sent to just these nodes.
+// Plans before v12 wait for the last requested move before they break any nodes.
 static void end_changes(struct sim_world *self) {
     self->operator.change = false;
     sim_faults_pause(&self->faults);
     bool members = (self->plan.faults >> SIM_FAULT_MEMBERS & 1) != 0;
-    if (members) { (void)sim_world_until(self, CHANGES_END_NS, never); }
+    if (members && self->plan.id < SIM_PLAN_V12) {
+        (void)sim_world_until(self, CHANGES_END_NS, never);
+    }
 }
 
 static bool settle_majority(struct sim_world *self) {
@@ -548,7 +560,8 @@ static bool settle_majority(struct sim_world *self) {
     sim_client_finish(&self->clients[self->plan.client_count]);
     sim_txn_finish(&self->txns);
     uint64_t longest = self->plan.clock_hours ? 100 : 40;
-    return sim_world_within(self, longest, clients_idle, "a write and a read on every shard");
+    return sim_world_within(self, longest, clients_idle, "a write and a read on every shard") &&
+           sim_lasting_await_operations(self);
 }
 
 // The steward is yet to wipe a decommissioned node, and the audits look into every node.

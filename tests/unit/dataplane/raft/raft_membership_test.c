@@ -164,8 +164,8 @@ static void test_raft_membership_only_a_neighbour_follows(void **state) {
     bad.members[3].incarnation = 8;
     assert_false(raft__membership_follows(&m, &bad));
     bad = m;
-    bad.config_epoch = 8;  // nothing changes
-    assert_false(raft__membership_follows(&m, &bad));
+    bad.config_epoch = 8;  // only the epoch changes, which removes orphans
+    assert_true(raft__membership_follows(&m, &bad));
     // From a joint one leads one way only.
     struct raft_membership final = {0};
     raft_membership_leave(&next, &final);

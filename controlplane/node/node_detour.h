@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_detour.h - routes peer messages around a broken link, through a third node.
+// Invariants: a message is forwarded at most once, and reaches only the boot that it was sent to;
+//             nothing extra is sent while all links work.
+// Ownership:  the core owns the state; bodies are borrowed for the call.
+// Thread:     the shard loop.
+// See:        docs/internals/protocols/detours.md; tests/sim/progress_test.c
+#pragma once
+
+#include "controlplane/node/node_core.h"
+
+struct node_link_status {
+    uint64_t broken_ns;  // how long the link has been broken in either direction; 0 = it works
+    uint64_t silent_ns;  // how long nothing has arrived over the broken link
+    struct node_id via;  // forwards the messages; 0 = no detour
+    struct node_id partitioned_from;  // a node that this one reaches but the peer does not, or 0
+};
+struct node_link_status node_core_link_status(const struct node_core *self, struct node_id peer);
+
+void node_core__detours_create(struct node_core *self);
+void node_core__detours_destroy(struct node_core *self);
+// Updates the routes and reports broken links. Called with each round of gossip.
+void node_core__detours_check(struct node_core *self);
+// Notes a message that has arrived directly.
+void node_core__link_heard(struct node_core *self, struct node_id peer);
+enum status node_core__on_links(struct node_core *self, struct node_id from, struct slice body);
+
+struct node_forwarded {
+    struct node_id origin;
+    enum peer_message_type type;
+    struct slice body;
+};
+// Forwards, drops or opens an envelope. Sets `out` only if there is a message for this node.
+enum status node_core__on_detour(struct node_core *self, struct node_id from, struct slice body,
+                                 struct node_forwarded *out);
+// These implement the core's env.
+void node_core__send(void *ctx, struct node_id peer, enum peer_message_type type,
+                     struct slice body);
+bool node_core__is_crowded(void *ctx, struct node_id peer);

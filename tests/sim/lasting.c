@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// A broken link needs no check of its own: all later phases must pass as if it worked.
+#include "tests/sim/lasting.h"
+
+#include "dataplane/base/checksum.h"
+#include "tests/sim/damage.h"
+#include "tests/sim/world.h"
+
+// A blocked merge is canceled after 60 s.
+enum { OPERATIONS_S = 90 };
+
+static bool has_detours(const struct sim_world *world) {
+    return world->plan.id >= SIM_PLAN_V12 &&
+           sim_upgrade_has_reached(world, CLUSTER_VERSION_DETOURS);
+}
+
+bool sim_lasting_break_link(struct sim_world *world) {
+    struct prng prng;
+    prng_init(&prng, hash64(SLICE_LITERAL("broken link"), world->plan.seed));
+    if (!has_detours(world) || !prng_chance(&prng, 1, 4)) { return false; }
+    const uint32_t count = world->plan.node_count;
+    const uint32_t from = (uint32_t)prng_below(&prng, count);
+    const uint32_t to = (from + (uint32_t)prng_between(&prng, 1, count - 1)) % count;
+    // While the regions are isolated, a detour within one of them cannot leave it.
+    const uint32_t *regions = world->plan.regions;
+    const bool local = world->plan.isolates_homes && regions[from] == regions[to];
+    bool has_third = false;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct sim_node *node = &world->nodes[i];
+        if (local && regions[i] != regions[from]) { continue; }
+        has_third |= i != from && i != to && node->id.v != 0 && !sim_losses_is_outcast(node);
+    }
+    if (!has_third) { return false; }
+    const bool both_ways = prng_chance(&prng, 1, 2);
+    sim_faults_heal(&world->faults);
+    SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "link broken", from + 1, to + 1, both_ways);
+    world->net.blocked[from][to]++;
+    world->net.blocked[to][from] += both_ways;
+    return true;
+}
+
+static bool operations_have_ended(struct sim_world *world) {
+    const struct catalog *catalog = sim_newest_catalog(world);
+    for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
+        // It takes the controller to cancel a move to a failed node.
+        if ((shard->target_count > 0 && world->plan.operates) || shard_descriptor_is_joint(shard) ||
+            shard->merge != SHARD_MERGE_NONE) {
+            return false;
+        }
+    }
+    return catalog != NULL;
+}
+
+bool sim_lasting_await_operations(struct sim_world *world) {
+    return world->broken == 0 || !has_detours(world) ||
+           sim_world_within(world, OPERATIONS_S, operations_have_ended, "operations ended");
+}

@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+// Operations finish or roll back while a link or a node stays broken. Nodes 1 to 3 hold all shards.
+// Node 1 leads LEFT, node 2 leads RIGHT, and node 3 leads the catalog.
+#include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_detour.h"
+#include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_resign.h"
+#include "tests/sim/fleet.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define LOW  SLICE_LITERAL("\0\0\0\1a")
+#define HIGH SLICE_LITERAL("\0\0\0\1\xf0")
+#define AWAIT(condition)                                               \
+    for (uint32_t waited = 0; !(condition); waited += FLEET_STEP_MS) { \
+        assert_true(waited < 30 * SECOND);                             \
+        fleet_run(fleet, FLEET_STEP_MS);                               \
+    }
+enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, SECOND = 1000 };
+
+static struct fleet *fleet;
+
+static const struct shard_descriptor *shard(uint64_t id) {
+    return catalog_shard(fleet_catalog(fleet, 3), (struct shard_id){id});
+}
+
+static struct node_link_status link_of(uint32_t node, uint32_t peer) {
+    return node_core_link_status(fleet->nodes[node].core, (struct node_id){peer});
+}
+
+static void order(void) {
+    assert_int_equal(fleet_order(fleet, 3), STATUS_OK);
+}
+
+static void set(enum catalog_key key, uint64_t value) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_encode(&w, &(struct catalog_set){1, {{key, value}}});
+    order();
+}
+
+static void lead(uint64_t id, uint32_t node) {
+    for (uint32_t other = 1; other <= 3; other++) {
+        (void)!replica_transfer(fleet_replica(fleet, other, id), (struct node_id){node});
+    }
+    AWAIT(replica_is_ready(fleet_replica(fleet, node, id)))
+}
+
+// Each digit is a voter.
+static void place(uint64_t id, const char *voters) {
+    struct catalog_place_shard command = {.shard = {id}, .config_epoch = shard(id)->config_epoch};
+    for (; *voters != '\0'; voters++) {
+        command.targets[command.target_count++].node.v = (uint32_t)(*voters - '0');
+    }
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w, &command);
+    order();
+}
+
+static void decommission(uint32_t node) {
+    const struct catalog_state_item item = {{node}, CATALOG_NODE_LIVE, CATALOG_NODE_LEAVING, 0};
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_state_encode(&w, &(struct catalog_set_state){.count = 1, .items = {item}});
+    order();
+    AWAIT(catalog_node(fleet_catalog(fleet, 3), item.node)->state == CATALOG_NODE_DECOMMISSIONED)
+}
+
+static void join(void) {
+    assert_int_not_equal(fleet_join(fleet, 3), 0);
+    fleet_run(fleet, 2 * SECOND);
+}
+
+static void break_link(uint32_t a, uint32_t b) {
+    fleet->nodes[a].broken_links |= 1U << b;
+    fleet->nodes[b].broken_links |= 1U << a;
+}
+
+static void expect_service(void) {
+    for (uint32_t node = 1; node <= 3; node++) {
+        assert_int_equal(fleet_put(fleet, node, LOW, node), STATUS_OK);
+        assert_int_equal(fleet_put(fleet, node, HIGH, node), STATUS_OK);
+        assert_int_equal(fleet_get(fleet, node, LOW), node);
+        assert_int_equal(fleet_get(fleet, node, HIGH), node);
+    }
+}
+
+static int setup(void **state) {
+    (void)state;
+    fleet = fleet_create(3);
+    set(CATALOG_KEY_LEADERS, 0);
+    set(CATALOG_KEY_BALANCE, 0);
+    assert_int_equal(fleet_keyspace(fleet, "some", 2), STATUS_OK);
+    expect_service();
+    lead(SHARD_CATALOG.v, 3);
+    lead(LEFT, 1);
+    lead(RIGHT, 2);
+    expect_service();
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fleet_destroy(fleet);
+    return 0;
+}
+
+// --- A broken link ---
+
+// Regression: the left leader's replica of RIGHT never saw the CEDE, so its keys were unavailable.
+static void test_a_merge_finishes_across_a_broken_link(void **state) {
+    (void)state;
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_plan_merge_encode(&w, (struct shard_id){RIGHT}, 1);
+    order();
+    break_link(1, 2);
+    AWAIT(replica_is_ceded(fleet_replica(fleet, 2, RIGHT)))
+    AWAIT(shard(RIGHT) == NULL)
+    expect_service();
+}
+
+static void test_decommissioning_finishes_across_a_broken_link(void **state) {
+    (void)state;
+    set(CATALOG_KEY_CATALOG_GROW_AFTER_MS, 0);
+    join();
+    break_link(1, 4);
+    decommission(2);
+}
+
+static void test_a_one_way_failure_is_bypassed_until_it_heals(void **state) {
+    (void)state;
+    assert_int_equal(fleet->sent[PEER_LINKS], 0);
+    fleet->nodes[1].broken_links = 1U << 2;
+    fleet_run(fleet, 3 * SECOND);
+    expect_service();
+    assert_int_equal(link_of(3, 1).partitioned_from.v, 2);
+    fleet->nodes[1].broken_links = 0;
+    fleet_run(fleet, 2 * SECOND);
+    fleet->sent[PEER_LINKS] = fleet->sent[PEER_DETOUR] = 0;
+    fleet_run(fleet, SECOND);
+    assert_int_equal(fleet->sent[PEER_LINKS] + fleet->sent[PEER_DETOUR], 0);
+}
+
+static void test_a_detour_survives_failures_and_restarts(void **state) {
+    (void)state;
+    join();
+    break_link(1, 2);
+    AWAIT(link_of(1, 2).via.v != 0)
+    const uint32_t first = link_of(1, 2).via.v;
+    break_link(first, 2);
+    AWAIT(link_of(1, 2).via.v == (first == 3 ? 4 : 3))
+    fleet_stop(fleet, 2);
+    fleet_start(fleet, 2);
+    fleet_run(fleet, 4 * SECOND);
+    expect_service();
+}
+
+static void test_a_failed_node_gets_no_detour(void **state) {
+    (void)state;
+    fleet_stop(fleet, 2);
+    fleet_run(fleet, 5 * SECOND);
+    assert_int_equal(fleet->sent[PEER_DETOUR], 0);
+}
+
+static void test_detours_can_be_turned_off(void **state) {
+    (void)state;
+    set(CATALOG_KEY_DETOURS, 0);
+    break_link(1, 2);
+    fleet_run(fleet, 5 * SECOND);
+    assert_int_equal(fleet->sent[PEER_DETOUR], 0);
+}
+
+// Node 1 gets it from node 3. The inner message is empty, so delivering it returns CORRUPT.
+static enum status receive_envelope(uint32_t origin, uint32_t origin_boot, uint32_t target,
+                                    uint32_t target_boot) {
+    struct codec_writer w = fleet_writer(fleet);
+    codec_put_u32(&w, origin);
+    codec_put_u32(&w, origin_boot);
+    codec_put_u32(&w, target);
+    codec_put_u32(&w, target_boot);
+    codec_put_u8(&w, PEER_ORPHAN);
+    codec_put_slice(&w, SLICE_EMPTY);
+    return node_core_on_message(fleet->nodes[1].core, (struct node_id){3}, PEER_DETOUR, NULL,
+                                buf_slice(&fleet->payload));
+}
+
+static void test_an_envelope_connects_only_the_latest_boots(void **state) {
+    (void)state;
+    fleet_stop(fleet, 1);
+    fleet_start(fleet, 1);
+    assert_int_equal(receive_envelope(2, 5, 1, 2), STATUS_CORRUPT);
+    assert_int_equal(receive_envelope(2, 5, 1, 1), STATUS_OK);
+    assert_int_equal(receive_envelope(2, 4, 1, 2), STATUS_OK);
+}
+
+static void test_an_envelope_is_forwarded_only_once(void **state) {
+    (void)state;
+    assert_int_equal(receive_envelope(4, 1, 2, 1), STATUS_CORRUPT);
+    assert_int_equal(fleet->sent[PEER_DETOUR], 0);
+    assert_int_equal(receive_envelope(3, 1, 2, 1), STATUS_OK);
+    assert_int_not_equal(fleet->sent[PEER_DETOUR], 0);
+}
+
+// --- Broken nodes ---
+
+// Regression: the failed node still had a liveness lease, so the shard lost its quorum to it.
+static void test_a_shard_does_not_shrink_onto_a_failed_node(void **state) {
+    (void)state;
+    fleet_stop(fleet, 2);
+    place(LEFT, "2");
+    fleet_run(fleet, 3 * SECOND);
+    assert_int_equal(fleet_put(fleet, 1, LOW, 1), STATUS_OK);
+}
+
+// Regression: the controller took the node for alive, because it could still send.
+static void test_a_move_to_a_node_that_cannot_receive_rolls_back(void **state) {
+    (void)state;
+    set(CATALOG_KEY_NODES_DEAD_AFTER_MS, 5000);
+    join();
+    fleet->nodes[4].broken_links = UINT32_MAX;
+    place(LEFT, "134");
+    AWAIT(shard(LEFT)->target_count == 0)
+    assert_false(shard_descriptor_has_node(shard(LEFT), (struct node_id){4}));
+}
+
+// Regression: the leader counted one new voter, and took it for itself (v11-homes seed 73410533).
+static void test_a_failing_leader_resigns_while_its_shard_shrinks(void **state) {
+    (void)state;
+    place(LEFT, "2");
+    AWAIT(raft_membership_is_joint(replica_members(fleet_replica(fleet, 1, LEFT))))
+    replica_table_resign(node_core_table(fleet->nodes[1].core), true);
+    assert_false(replica_is_leader(fleet_replica(fleet, 1, LEFT)));
+    AWAIT(shard(LEFT)->replica_count == 1)
+}
+
+// Regression: the replica stayed forever, and its node could not be decommissioned.
+static void test_a_replica_whose_addition_rolls_back_is_removed(void **state) {
+    (void)state;
+    join();
+    fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = LEFT;
+    place(LEFT, "134");
+    AWAIT(fleet_replica(fleet, 4, LEFT) != NULL)
+    fleet_stop(fleet, 1);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_cancel_shard_encode(&w, &(struct catalog_cancel_shard){{LEFT}});
+    order();
+    fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
+    decommission(4);
+    assert_null(fleet_replica(fleet, 4, LEFT));
+    assert_int_equal(fleet_put(fleet, 2, LOW, 1), STATUS_OK);
+}
+
+// Regression: two of the three voters went to lost nodes, so the home never had a quorum.
+static void test_a_new_home_starts_with_a_quorum_and_grows(void **state) {
+    (void)state;
+    fleet->far_from = 4;
+    while (fleet->count < 6) {
+        join();
+    }
+    fleet_stop(fleet, 5);
+    fleet_stop(fleet, 6);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_create_keyspace_encode(
+        &w, &(struct catalog_create_keyspace){"carts", .shard_count = 1, .homes = "far",
+                                              .unfit_count = 2, .unfit = {{5}, {6}}});
+    order();
+    fleet_run(fleet, 3 * SECOND);
+    assert_true(replica_is_ready(fleet_replica(fleet, 4, RIGHT + 1)));
+    fleet_start(fleet, 5);
+    fleet_start(fleet, 6);
+    AWAIT(shard(RIGHT + 1)->replica_count == 3 && shard(RIGHT + 1)->target_count == 0)
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void) {
+    log_set_level(LOG_LEVEL_ERROR);
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_merge_finishes_across_a_broken_link),
+        TEST(test_decommissioning_finishes_across_a_broken_link),
+        TEST(test_a_one_way_failure_is_bypassed_until_it_heals),
+        TEST(test_a_detour_survives_failures_and_restarts),
+        TEST(test_a_failed_node_gets_no_detour),
+        TEST(test_detours_can_be_turned_off),
+        TEST(test_an_envelope_connects_only_the_latest_boots),
+        TEST(test_an_envelope_is_forwarded_only_once),
+        TEST(test_a_shard_does_not_shrink_onto_a_failed_node),
+        TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back),
+        TEST(test_a_failing_leader_resigns_while_its_shard_shrinks),
+        TEST(test_a_replica_whose_addition_rolls_back_is_removed),
+        TEST(test_a_new_home_starts_with_a_quorum_and_grows),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
