@@ -22,7 +22,9 @@ void node_memory_configure(struct node_core_config *config, uint64_t limit_mb) {
     config->memory_mb = limit_mb;
     config->budgets = (struct replica_budgets){
         .cache_size = memory_share(MEMORY_LOG_CACHE, limit_mb),
-        .proposals_size = memory_share(MEMORY_PROPOSALS, limit_mb),
+        // One node may lead all shards of the largest transaction, which prepare together.
+        .proposals_size =
+            max_u64(memory_share(MEMORY_PROPOSALS, limit_mb), COMMAND_PAYLOAD_SIZE_MAX),
         .unacked_size = unsynced_size / WINDOWS_PER_SYNC,
         .unsynced_size = unsynced_size,
         .snapshot_size = memory_share(MEMORY_SNAPSHOTS, limit_mb) / SNAPSHOT_WINDOWS,

@@ -30,7 +30,8 @@ void sim_budgets_configure(struct sim_node *node, struct node_core_config *confi
     self->append_size_max = config->append_size_max;
     prng_init(&prng, prng_next(&prng) + node->position);
     self->limits.cache_size = draw(&prng, 256);
-    self->limits.proposals_size = draw(&prng, 2 * window);
+    // As in production, the largest transaction fits. Those that replicate homes are larger.
+    self->limits.proposals_size = draw(&prng, (plan->region_count > 0 ? 16 : 2) * window);
     self->limits.unacked_size = draw(&prng, window);
     self->limits.unsynced_size = draw(&prng, 2 * window);
     self->limits.snapshot_size = draw(&prng, 16 * window);
