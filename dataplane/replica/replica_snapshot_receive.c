@@ -369,6 +369,10 @@ static bool take_next(struct replica_incoming *in) {
         return false;
     }
     const enum status st = in->state == REPLICA_INCOMING_MOVING ? move_slice(in) : take_chunk(in);
+    if (st == STATUS_NOT_CACHED) {  // a job skips tombstones in the stage
+        in->take_at_ns = now + CROWDED_NS;
+        return false;
+    }
     if (st != STATUS_OK) {
         MARK("replica.snapshot.chunk_refused");
         LOG_WARN("replica.snapshot.chunk", LOG_U64("shard", self->descriptor.id.v),

@@ -63,6 +63,8 @@ void snapshot_export_close(struct state_export *self);
 struct snapshot_stage {
     struct engine *engine;
     uint8_t prefix[SNAPSHOT_STAGE_PREFIX_SIZE];
+    // What a move reads; NULL = the engine. After STATUS_NOT_CACHED from it, the move can continue.
+    struct engine *reader;
 };
 
 bool snapshot_stage_is_empty(const struct snapshot_stage *self);

@@ -83,23 +83,35 @@ enum status snapshot_stage_move(const struct snapshot_stage *self, uint32_t size
     uint8_t high[BOUND_SIZE];
     const struct slice end = bound(self, SNAPSHOT_CHANGE_END, high);
     struct engine_batch *batch = engine_batch_create(self->engine);
-    struct engine_cursor *cursor = engine_cursor_create_below(self->engine, ENGINE_LOCAL, end);
+    struct engine_cursor *cursor = engine_cursor_create_below(
+        self->reader != NULL ? self->reader : self->engine, ENGINE_LOCAL, end);
     engine_cursor_seek(cursor, *io_next == NULL ? bound(self, SNAPSHOT_REMOVAL, low)
                                                 : bytes_slice(*io_next));
     enum status st = STATUS_OK;
+    struct bytes *last = NULL;
     for (size_t size = 0; st == STATUS_OK && size < size_max && stands_before(cursor, end);
          engine_cursor_next(cursor)) {
         size += engine_cursor_key(cursor).size + engine_cursor_value(cursor).size;
+        bytes_unref(last);
+        last = bytes_copy(engine_cursor_key(cursor));
         st = move_one(engine_cursor_key(cursor), engine_cursor_value(cursor), batch);
     }
     if (st == STATUS_OK) { st = engine_cursor_status(cursor); }
+    // The next call repeats the last change, which is harmless.
+    const bool paused = st == STATUS_NOT_CACHED && last != NULL;
+    if (paused) { st = STATUS_OK; }
     if (st == STATUS_OK && engine_batch_count(batch) > 0) {
         st = engine_write(self->engine, batch, false);
     }
     if (st == STATUS_OK) {
         bytes_unref(*io_next);
         *io_next = stands_before(cursor, end) ? bytes_copy(engine_cursor_key(cursor)) : NULL;
+        if (paused) {
+            *io_next = bytes_ref(last);
+            st = STATUS_NOT_CACHED;
+        }
     }
+    bytes_unref(last);
     engine_cursor_destroy(cursor);
     engine_batch_destroy(batch);
     return st;

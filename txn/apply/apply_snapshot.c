@@ -500,6 +500,10 @@ static bool port_stage_seal(void *ctx, struct shard_id id, uint64_t index, struc
     struct command_held held;
     if (!is_complete(shard, &shard->sealed_timestamp, &held)) { return false; }
     apply__write(self);
+    uint8_t bounds[2][APPLY_SHARD_KEY_SIZE];
+    skip_cache_forget(self->budget.skips, ENGINE_LOCAL,
+                      apply__shard_key(APPLY_LOCAL_STAGE, id, bounds[0]),
+                      apply__shard_key(APPLY_LOCAL_STAGE, (struct shard_id){id.v + 1}, bounds[1]));
     shard->sealed = index;
     forget_index(self, shard);
     shard->held = held;
@@ -514,7 +518,8 @@ static enum status port_stage_move(void *ctx, struct shard_id id, uint32_t size_
     struct apply *self = ctx;
     struct apply_shard *shard = apply__shard(self, id);
     if (shard->sealed == 0) { return STATUS_NOT_FOUND; }
-    const struct snapshot_stage stage = apply__stage(self, id);
+    struct snapshot_stage stage = apply__stage(self, id);
+    stage.reader = apply_loop_store(self);  // an earlier stage may have left many tombstones
     const enum status st = snapshot_stage_move(&stage, size_max, &shard->move_next);
     if (st != STATUS_OK || shard->move_next != NULL) { return st; }
     apply__write(self);

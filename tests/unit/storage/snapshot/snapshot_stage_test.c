@@ -78,7 +78,7 @@ static void test_stage_ends_as_the_last_stream(void **state) {
     struct prng prng;
     prng_init(&prng, 1);
     for (int round = 0; round < 100; round++) {
-        const struct snapshot_stage stage = {random_store(&prng), {'s'}};
+        const struct snapshot_stage stage = {random_store(&prng), .prefix = {'s'}};
         const uint64_t old = digest(stage.engine);
         uint64_t wanted = 0;
         for (int left = round % 4; left >= 0; left--) {
@@ -104,7 +104,8 @@ static void test_stage_spares_the_next_stream_what_it_holds(void **state) {
     struct prng prng;
     prng_init(&prng, 2);
     struct engine *from = random_store(&prng);
-    const struct snapshot_stage stage = {sim_engine_create(&(struct sim_engine_options){0}), {'s'}};
+    const struct snapshot_stage stage = {sim_engine_create(&(struct sim_engine_options){0}),
+                                         .prefix = {'s'}};
     assert_int_equal(send(from, &stage, 10), 10);
     assert_int_equal(send(from, &stage, 13), 3);
     engine_close(from);

@@ -415,6 +415,35 @@ static void test_staged_snapshot_is_installed_before_the_first_turn(void **state
     expect_equal_replicas();
 }
 
+// Returns how often the move had to wait.
+static int install_staged(void) {
+    int waits = 0;
+    assert_true(f.machine->stage_begin(f.apply, ONE));
+    send_chunks();
+    assert_true(f.machine->stage_seal(f.apply, ONE, f.index[0], SLICE_EMPTY));
+    for (int i = 0; f.machine->hollow(f.apply, ONE); i++) {
+        assert_true(i < 100);
+        next_turn();
+        waits += f.machine->stage_move(f.apply, ONE, 1 << 20) == STATUS_NOT_CACHED;
+    }
+    return waits;
+}
+
+static void test_stage_is_moved_past_the_tombstones_of_an_earlier_one(void **state) {
+    (void)state;
+    apply_to_both(commit(OPS(PUT("a", "1"))));
+    leader.next_id = f.next_id;
+    for (int i = 0; i < 2 * STEPS; i++) {
+        (void)fixture_run(&leader, 1, OPS(PUT("b", "1")));
+    }
+    assert_int_equal(install_staged(), 0);
+    for (int i = 0; i < 2; i++) {
+        (void)fixture_run(&leader, 1, OPS(PUT("c", "1")));
+        assert_true(install_staged() > 0);
+    }
+    expect_equal_replicas();
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -431,6 +460,7 @@ int main(void) {
         CASE(test_midpoint_is_found_by_a_job),
         CASE(test_snapshot_drops_the_results_of_jobs),
         CASE(test_snapshot_replaces_what_lies_behind_tombstones),
+        CASE(test_stage_is_moved_past_the_tombstones_of_an_earlier_one),
         CASE(test_staged_snapshot_is_installed_before_the_first_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

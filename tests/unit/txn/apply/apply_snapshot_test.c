@@ -665,7 +665,7 @@ static void move_all(struct fixture *f) {
 }
 
 static bool has_stage(const struct fixture *f) {
-    const struct snapshot_stage stage = {f->engine, {0x16, [8] = 1}};
+    const struct snapshot_stage stage = {f->engine, .prefix = {0x16, [8] = 1}};
     return !snapshot_stage_is_empty(&stage);
 }
 
