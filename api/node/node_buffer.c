@@ -7,22 +7,18 @@
 #include "dataplane/loop/thread.h"
 #include "storage/engine/write_buffer.h"
 
-// A table that does not fill up is written at the first turn after this time.
-#define TABLE_AGE_NS UINT64_C(200000000)
-
 enum { TABLES_PER_MEMTABLE = 16, TABLE_SIZE_MAX = 4 << 20 };
 
 enum status node__buffer_open(struct node *self, uint64_t memtable_size, struct err *err) {
     const uint64_t table_size = min_u64(memtable_size / TABLES_PER_MEMTABLE, TABLE_SIZE_MAX);
     self->data_engine = write_buffer_create(self->data_store, table_size);
     self->buffer_job.node = self;
-    self->buffer_job.memtable_size = memtable_size;
+    self->schedule = (struct node_schedule){.buffer = self->data_engine,
+                                            .memtable_size = memtable_size,
+                                            .log_size = NODE_FLUSH_LOG_SIZE,
+                                            .period_ns = NODE_FLUSH_PERIOD_NS};
     const struct worker_config config = {.name = "storewriter", .jobs_max = 1};
     return worker_create(&config, &self->store_writer, err);
-}
-
-uint64_t node__buffer_percent(struct node *self) {
-    return write_buffer_size(self->data_engine) * 100 / self->buffer_job.memtable_size;
 }
 
 static void run(struct worker_job *job) {
@@ -38,11 +34,7 @@ static void done(struct worker_job *job) {
 void node__buffer_turn(struct node *self) {
     struct node_buffer_job *job = &self->buffer_job;
     if (job->running || self->stopping) { return; }
-    const enum write_buffer_state state = write_buffer_state(self->data_engine);
-    if (state == WRITE_BUFFER_EMPTY) { return; }
-    const uint64_t now_ns = loop_monotonic_ns();
-    if (state == WRITE_BUFFER_FILLING && now_ns < job->due_ns) { return; }
-    job->due_ns = now_ns + TABLE_AGE_NS;
+    if (!node_schedule_take_table(&self->schedule, loop_monotonic_ns())) { return; }
     job->job = (struct worker_job){.run = run, .done = done};
     job->running = true;
     const enum status st = worker_submit(self->store_writer, &job->job, self->loop);

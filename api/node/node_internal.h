@@ -12,6 +12,7 @@
 #include "api/node/node_mark.h"
 #include "api/node/node_origin.h"
 #include "api/node/node_room.h"
+#include "controlplane/node/node_schedule.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/pool.h"
 #include "dataplane/loop/worker.h"
@@ -91,8 +92,6 @@ struct node_segments {
 struct node_buffer_job {
     struct worker_job job;
     struct node *node;
-    uint64_t memtable_size;
-    uint64_t due_ns;
     bool running;
 };
 
@@ -219,10 +218,7 @@ struct node {
     enum replica_room room;
     bool many_files;  // beside the limit; as told to the log
     struct node_disks space;
-    uint64_t flush_due_ns;
-    uint64_t flush_look_ns;
-    uint64_t flush_logged;  // bytes that the raft log had taken when the last flush began
-    uint64_t flush_catalog_version;
+    struct node_schedule schedule;
     struct loop_sleeps sleeps;
     uint64_t entries_seen;  // of the raft log, at the end of the last turn
     uint64_t started_ns;
@@ -310,5 +306,3 @@ void node__log_turn(struct node *self);
 // node_buffer.c
 NODISCARD enum status node__buffer_open(struct node *self, uint64_t memtable_size, struct err *err);
 void node__buffer_turn(struct node *self);
-// Returns the share of a memtable that the buffered writes will take.
-uint64_t node__buffer_percent(struct node *self);

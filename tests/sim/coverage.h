@@ -57,6 +57,7 @@ enum sim_milestone {
     SIM_MILESTONE_READ_AGE,  // a follower read had its age checked
     SIM_MILESTONE_RESTORE,
     SIM_MILESTONE_BACKUP_LOG,
+    SIM_MILESTONE_SCHEDULED_FLUSH,
     SIM_MILESTONE_COUNT
 };
 

@@ -25,6 +25,10 @@ struct engine *sim_log_disk_engine(struct sim_node *node) {
     return node->segments != NULL ? &node->segments->engine : node->log_engine;
 }
 
+static bool runs_step(struct sim_node *node, bool is_wanted) {
+    return (is_wanted || !node->world->plan.real_schedule) && prng_chance(&node->prng, 1, 2);
+}
+
 void sim_log_disk_write(struct sim_node *node, struct raftlog_group *group) {
     const bool full = sim_full_disk_level(node) == SIM_FULL_LOG;
     if (node->segments != NULL) {
@@ -35,8 +39,9 @@ void sim_log_disk_write(struct sim_node *node, struct raftlog_group *group) {
             seglog_enable_copies(log);
             if (prng_chance(&node->prng, 1, 8)) { seglog_request_summary(log); }
         }
-        if (prng_chance(&node->prng, 1, 2)) { seglog_prepare(log); }
-        const enum status st = prng_chance(&node->prng, 1, 2) ? seglog_maintain(log) : STATUS_OK;
+        if (runs_step(node, seglog_wants_prepare(log))) { seglog_prepare(log); }
+        const enum status st =
+            runs_step(node, seglog_wants_maintain(log)) ? seglog_maintain(log) : STATUS_OK;
         if (st != STATUS_OK && (st != STATUS_NO_SPACE || seglog_is_converted(log))) {
             sim_fail(node->world, "node %u cannot maintain its log", node->id.v);
         }

@@ -172,6 +172,7 @@ static void on_flush(struct sim_world *world, struct sim_event *event) {
         self->flush_sequence = sim_engine_sequence(self->data_engine);
         next = sync_time(self) * 4 + stall_time(self) + world->plan.flush_slow_ns;
     }
+    if (world->plan.real_schedule && !self->flushing) { return; }
     sim_world_put(world, &self->flush, world->now_ns + next);
 }
 
@@ -241,7 +242,7 @@ void sim_node_turn(struct sim_node *self) {
     if (disk.state == NODE_DISK_FAILED && !heap_has(&self->stop.heap)) {
         sim_world_put(world, &self->stop, world->now_ns);
     }
-    if (node_core_flush_wanted(self->core) && !self->flushing) {
+    if (!world->plan.real_schedule && node_core_flush_wanted(self->core) && !self->flushing) {
         uint64_t soon = world->now_ns + FLUSH_SOON_NS;
         if (self->flush.heap.key > soon) { sim_world_put(world, &self->flush, soon); }
     }

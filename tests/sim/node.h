@@ -8,6 +8,7 @@
 #pragma once
 
 #include "controlplane/node/node_core.h"
+#include "controlplane/node/node_schedule.h"
 #include "dataplane/base/heap.h"
 #include "dataplane/base/prng.h"
 #include "tests/sim/budgets.h"
@@ -64,6 +65,7 @@ struct sim_node {
     uint64_t durable_lag;    // of a disk that lies
     uint64_t flush_sequence;
     bool flushing;
+    struct node_schedule schedule;
     uint64_t slow_disk_until_ns;
     struct sim_full_disk full_disk;
     enum sim_disk_trouble trouble;

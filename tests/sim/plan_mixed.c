@@ -234,6 +234,7 @@ static void draw_resharding(struct sim_plan *self) {
 
 static void draw_scenarios(struct sim_plan *self) {
     if (self->id < SIM_PLAN_V12) { return; }
+    self->real_schedule = self->buffer_table_size != 0 && chance(self, "real schedule", 60);
     self->partial_reads = feature(self, "partial reads", 30);
     self->backup_log = feature(self, "backup log", 30);
     if (feature(self, "read age", 30)) {

@@ -11,6 +11,10 @@
 #define FILLING_NS_MAX UINT64_C(800000000)
 #define READY_NS_MAX   UINT64_C(50000000)
 
+// The schedule is scaled down to the length of a run and the size of its tables.
+#define FLUSH_PERIOD_NS UINT64_C(4000000000)
+enum { TABLES_PER_MEMTABLE = 2, FLUSH_START_NS = 1000000 };
+
 static bool has_buffer(const struct sim_node *node) {
     return node->data != node->data_engine;
 }
@@ -28,6 +32,11 @@ void sim_store_writer_start(struct sim_node *node) {
     if (table_size == 0) { return; }
     ASSERT(!has_buffer(node));
     node->data = write_buffer_create(node->data_engine, table_size);
+    const uint64_t memtable_size = (uint64_t)TABLES_PER_MEMTABLE * table_size;
+    node->schedule = (struct node_schedule){.buffer = node->data,
+                                            .memtable_size = memtable_size,
+                                            .log_size = memtable_size,
+                                            .period_ns = FLUSH_PERIOD_NS};
     node->store_write = (struct sim_event){.fire = on_write, .node = node};
 }
 
@@ -38,8 +47,27 @@ void sim_store_writer_stop(struct sim_node *node) {
     node->data = node->data_engine;
 }
 
+static void follow_schedule(struct sim_node *node) {
+    struct sim_world *world = node->world;
+    const uint64_t now_ns = sim_node_mono_ns(node);
+    if (!heap_has(&node->store_write.heap) && node_schedule_take_table(&node->schedule, now_ns)) {
+        sim_world_put(world, &node->store_write,
+                      world->now_ns + prng_below(&node->prng, READY_NS_MAX));
+    }
+    if (!heap_has(&node->flush.heap) &&
+        node_schedule_wants_flush(&node->schedule, node->core, now_ns)) {
+        node_schedule_note_flush(&node->schedule, node->core, now_ns);
+        world->seen.milestones[SIM_MILESTONE_SCHEDULED_FLUSH] = true;
+        sim_world_put(world, &node->flush, world->now_ns + FLUSH_START_NS);
+    }
+}
+
 void sim_store_writer_turn(struct sim_node *node) {
     if (!has_buffer(node)) { return; }
+    if (node->world->plan.real_schedule) {
+        follow_schedule(node);
+        return;
+    }
     const enum write_buffer_state state = write_buffer_state(node->data);
     if (state == WRITE_BUFFER_EMPTY) { return; }
     const uint64_t now_ns = node->world->now_ns;

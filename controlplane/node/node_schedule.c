@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// The data store has no WAL, so only a flush lets the Raft log be truncated, and keeps a restart
+// short. One is due when the log has grown, when a received snapshot waits for it, when the catalog
+// has changed (few bytes, needed at once after a restart), and periodically.
+//
+// Each flush adds a file to level 0, however small. So the node flushes a memtable just before
+// RocksDB would, whose own flush truncates nothing. While writes are throttled, only that, a
+// snapshot, a full disk or a much longer log asks for one.
+#include "controlplane/node/node_schedule.h"
+
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/replica/replica_debt.h"
+#include "dataplane/replica/replica_room.h"
+#include "storage/engine/write_buffer.h"
+
+enum {
+    FLUSH_INTERVAL_NS_MIN = 1000000000,
+    THROTTLED_LOG_FACTOR = 8,
+    URGENT_PERIOD_DIVISOR = 12,
+    MEMTABLE_PERCENT = 90,
+    MEMTABLE_CHECK_NS = 20000000,
+    TABLE_AGE_NS = 200000000,  // a table that does not fill up is written at the next turn after it
+};
+
+static bool memtable_is_nearly_full(struct node_schedule *self, uint64_t now_ns) {
+    if (now_ns < self->memtable_check_ns) { return false; }
+    self->memtable_check_ns = now_ns + MEMTABLE_CHECK_NS;
+    const uint64_t buffered_percent = write_buffer_size(self->buffer) * 100 / self->memtable_size;
+    return engine_memtable_percent(self->buffer) + buffered_percent >= MEMTABLE_PERCENT;
+}
+
+// After a crash, only a leader can tell which of the unflushed entries were committed.
+static bool catalog_is_leaderless(const struct node_core *core) {
+    const struct replica *replica = replica_table_find(core->table, SHARD_CATALOG);
+    uint64_t term = 0;
+    return replica != NULL && replica_leader(replica, &term).v == 0;
+}
+
+bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *core,
+                               uint64_t now_ns) {
+    if (node_core_flush_wanted(core)) { return true; }
+    if (now_ns < self->flushed_ns + FLUSH_INTERVAL_NS_MIN) { return false; }
+    const uint64_t growth = raftlog_stats(core->config.log).bytes - self->logged_size;
+    if (growth > replica_table_log_budget(core->table) ||
+        (growth > self->log_size / 2 && memtable_is_nearly_full(self, now_ns))) {
+        return true;
+    }
+    const bool is_full = replica_table_room(core->table) != REPLICA_ROOM_ENOUGH;
+    if (!is_full && replica_table_debt(core->table).slows) {
+        return growth > THROTTLED_LOG_FACTOR * self->log_size;
+    }
+    const bool is_urgent = is_full || catalog_is_leaderless(core);
+    return growth > self->log_size || catalog_version(core->catalog) != self->catalog_version ||
+           now_ns >= self->flushed_ns + self->period_ns / (is_urgent ? URGENT_PERIOD_DIVISOR : 1);
+}
+
+void node_schedule_note_flush(struct node_schedule *self, const struct node_core *core,
+                              uint64_t now_ns) {
+    self->flushed_ns = now_ns;
+    self->logged_size = raftlog_stats(core->config.log).bytes;
+    self->catalog_version = catalog_version(core->catalog);
+}
+
+bool node_schedule_take_table(struct node_schedule *self, uint64_t now_ns) {
+    const enum write_buffer_state state = write_buffer_state(self->buffer);
+    if (state == WRITE_BUFFER_EMPTY ||
+        (state == WRITE_BUFFER_FILLING && now_ns < self->table_due_ns)) {
+        return false;
+    }
+    self->table_due_ns = now_ns + TABLE_AGE_NS;
+    return true;
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_schedule.h - decides when to flush the data store, and when to empty its write buffer.
+// Invariants: the caller runs one flush and one table write at a time, and asks only in between.
+// Ownership:  the caller owns the struct.
+// Thread:     the shard loop.
+// See:        tests/sim/store_writer.h
+#pragma once
+
+#include "storage/engine/engine.h"
+
+struct node_core;
+
+enum { NODE_FLUSH_LOG_SIZE = 64 << 20 };
+#define NODE_FLUSH_PERIOD_NS UINT64_C(60000000000)
+
+struct node_schedule {
+    struct engine *buffer;  // the write buffer of the data store
+    uint64_t memtable_size;
+    uint64_t log_size;   // growth of the Raft log that is worth a flush
+    uint64_t period_ns;  // between flushes under a light load
+    // Private; zero at first.
+    uint64_t flushed_ns;   // when the last flush began
+    uint64_t logged_size;  // bytes written to the log by then
+    uint64_t catalog_version;
+    uint64_t memtable_check_ns;
+    uint64_t table_due_ns;
+};
+
+bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *core, uint64_t now_ns);
+// Call it before node_core_flush_begin.
+void node_schedule_note_flush(struct node_schedule *self, const struct node_core *core,
+                              uint64_t now_ns);
+// Returns whether to start write_buffer_write_oldest now, which the caller must then do.
+bool node_schedule_take_table(struct node_schedule *self, uint64_t now_ns);
