@@ -187,7 +187,8 @@ static void settle(struct cursor *self) {
     uint32_t skips = 0;
     self->over_limit = false;
     for (pick(self); self->shown != NULL && self->shown->record.removed; pick(self)) {
-        if (self->steps != NULL && (skips++ == self->skips_max || *self->steps == 0)) {
+        // The last step is for the move itself.
+        if (self->steps != NULL && (skips++ == self->skips_max || *self->steps <= 1)) {
             self->over_limit = true;
             self->valid = false;
             return;
