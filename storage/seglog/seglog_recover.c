@@ -25,7 +25,7 @@ struct recovery {
     uint32_t limit;
     uint32_t position;        // of the next group
     uint32_t last_group;      // position of the last complete group
-    enum status last_status;  // not STATUS_OK if that group has a bad sector
+    enum status last_status;  // not STATUS_OK if that group is unsealed and has a bad sector
     uint32_t torn_end;        // what remains of a torn group ends here
 };
 
@@ -192,8 +192,8 @@ static void read_image(struct recovery *self, uint32_t limit) {
     }
 }
 
-// Replays the groups before `limit`. Those before `synced` are known to have been complete. Any
-// group but the last may have bad sectors among its values.
+// Replays the groups before `limit`. Those before `synced` are known to have been complete. A
+// group may have bad sectors among its values, unless it ends the log: repair_tail rewrites that.
 static enum status scan(struct recovery *self, uint32_t synced, uint32_t limit) {
     struct seglog_stamp header;
     read_image(self, limit);
@@ -215,7 +215,7 @@ static enum status scan(struct recovery *self, uint32_t synced, uint32_t limit) 
             }
         }
         if (count == 0) { break; }
-        self->last_status = st;
+        if (seglog__active(self->log)->summary == 0) { self->last_status = st; }
         st = replay_group(self, count);
     }
     if (st != STATUS_OK) { return st; }

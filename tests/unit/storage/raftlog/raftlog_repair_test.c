@@ -115,6 +115,22 @@ static void test_any_bad_sector_is_survived_after_a_clean_stop(void **state) {
     }
 }
 
+// Disks and the page cache fail in units of 4 KiB, and a summary shares one with the last group.
+static void test_any_bad_page_is_survived_after_a_clean_stop(void **state) {
+    enum { PAGE = 4096 / SEGLOG_SECTOR_SIZE };
+    for (uint64_t page = 0, count = 1; page * PAGE < count; page++) {
+        checkpoint(LAST);
+        assert_int_equal(raftlog_write_now(f.log), STATUS_OK);
+        assert_int_equal(seglog_seal(disk.log), STATUS_OK);
+        count = sim_dir_get(disk.dir, FIRST).size / SEGLOG_SECTOR_SIZE;
+        spoil((struct sim_sectors){sectors_of(ENTRY, 1).file, page * PAGE, .count = PAGE}, true);
+        assert_int_equal(restart(), STATUS_OK);
+        assert_nothing_forgotten();
+        (void)destroy(state);
+        (void)create(state);
+    }
+}
+
 static void summarize(void) {
     seglog_request_summary(disk.log);
     maintain();
@@ -256,6 +272,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_group_that_is_lost_with_its_summary_fails_the_open,
                                         create, destroy),
         cmocka_unit_test_setup_teardown(test_any_bad_sector_is_survived_after_a_clean_stop, create,
+                                        destroy),
+        cmocka_unit_test_setup_teardown(test_any_bad_page_is_survived_after_a_clean_stop, create,
                                         destroy),
         cmocka_unit_test_setup_teardown(test_a_temporary_error_at_startup_loses_nothing, create,
                                         destroy),
