@@ -70,15 +70,15 @@ enum status node__log_rebuild(struct node *self, struct err *err) {
     return st;
 }
 
-// Closing the data store flushes what these checkpoints cover. If that fails and an entry is
-// corrupt too, the replica finds its state older than its log, and waits for a snapshot.
+// The flush comes first: after a read error, recovery discards the entries up to a checkpoint.
 void node__log_finish(struct node *self) {
     if (self->cluster.version < CLUSTER_VERSION_LOG_REPAIR || !self->segments.converted ||
         self->disk != NODE_DISK_OK || self->room != REPLICA_ROOM_ENOUGH) {
         return;
     }
-    (void)replica_table_flush_begin(node_core_table(self->core));
-    replica_table_checkpoint(node_core_table(self->core));
+    struct replica_table *table = node_core_table(self->core);
+    (void)replica_table_flush_begin(table);
+    if (engine_flush(self->data_engine) == STATUS_OK) { replica_table_checkpoint(table); }
     if (raftlog_write_now(self->log) == STATUS_OK) { (void)!seglog_seal(self->segments.log); }
 }
 

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows docs/how-to/corruption.md on real nodes, with the runbook's own commands."""
 import base64
+import contextlib
 import os
 import pathlib
 import re
 import subprocess
+import time
 import unittest
 
+from bad_page import BadPages
 from cluster import Cluster, cli, get, put, run_daemon, transfer, wait
+from slow_sync import slow_sync_library
 
 RUNBOOK = (pathlib.Path(__file__).parents[2] / "docs/how-to/corruption.md").read_text()
 
@@ -25,17 +29,23 @@ def fill(node):
     return rows
 
 
-def flip(paths, value):
-    """Flips a bit in each file's copy of the value. A sector's stamp can split only one of the two samples."""
-    flipped = 0
+def copies(paths, value):
+    """Returns the file and offset of each copy of the value. A sector's stamp can split only one of the two samples."""
+    found = []
     for path in paths:
-        data = bytearray(path.read_bytes())
+        data = path.read_bytes()
         at = max(data.find(value[2000:2016]), data.find(value[2016:2032]))
         if at >= 0:
-            data[at] ^= 1
-            path.write_bytes(data)
-            flipped += 1
-    assert flipped
+            found.append((path, at))
+    assert found
+    return found
+
+
+def flip(paths, value):
+    for path, at in copies(paths, value):
+        data = bytearray(path.read_bytes())
+        data[at] ^= 1
+        path.write_bytes(data)
 
 
 class CorruptionTest(unittest.TestCase):
@@ -104,6 +114,31 @@ class CorruptionTest(unittest.TestCase):
         cluster.wait_until_whole()
         self.assert_rows(node, rows)
         self.assert_rows(node, fill(node))
+
+    # Regression: the log's checkpoint was ahead of the data store, so the node discarded the whole shard.
+    def test_an_io_error_after_an_interrupted_stop_loses_nothing(self):
+        cluster = Cluster(1)
+        node = cluster.nodes[0]
+        node.environment = {"LD_PRELOAD": slow_sync_library(cluster.directory.name, "data")}
+        self.enterContext(cluster).found().create("t", shards=1, replicas=1)
+        node.stop()
+        node.start()
+        cluster.wait_until_whole()
+        time.sleep(3)  # a flush that is still pending would block the stop earlier
+        pathlib.Path(f"{node.data}.sync_ms").write_text("600000", encoding="ascii")
+        rows = fill(node)
+        node.process.terminate()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            node.process.wait(5)
+        node.kill()
+
+        with BadPages(node).at(*copies(node.data.glob("log/*.seg"), rows[b"k15"])[0]):
+            node.start()
+            wait(lambda: not node.alive or node.log_text().count("node.core.started") == 3, 60, "a start or a refusal")
+            node.stop()
+        node.start()
+        cluster.wait_until_whole()
+        self.assert_rows(node, rows)
 
 
 if __name__ == "__main__":
