@@ -68,9 +68,11 @@ static struct link *use(struct node_detours *self, struct node_id peer) {
     return link;
 }
 
-// Returns false for a boot that has been superseded.
-static bool note_boot(struct link *link, uint32_t boot) {
+// Returns false for a superseded boot. While the link works, only heartbeats reveal a restart.
+static bool note_boot(const struct node_core *core, struct link *link, uint32_t boot) {
     if (link == NULL || boot < link->boot) { return false; }
+    const struct support_peer *peer = support_find(&core->support, link->peer);
+    if (peer != NULL && boot < peer->boot && !MUTANT(DETOUR_FROM_OLD_BOOT)) { return false; }
     link->boot = boot;
     return true;
 }
@@ -196,7 +198,7 @@ enum status node_core__on_links(struct node_core *self, struct node_id from, str
     if (codec_finish(&r) != STATUS_OK) { return STATUS_CORRUPT; }
     self->detours->peer_has_version = true;
     struct link *link = use(self->detours, from);
-    if (!note_boot(link, boot)) { return STATUS_OK; }
+    if (!note_boot(self, link, boot)) { return STATUS_OK; }
     if (link->report == NULL) { link->report = mem_alloc(sizeof(report)); }
     *link->report = report;
     return STATUS_OK;
@@ -275,7 +277,8 @@ enum status node_core__on_detour(struct node_core *self, struct node_id from, st
         env_send(self->outer, target, envelope_for(type), body);
         return STATUS_OK;
     }
-    if (!note_boot(use(self->detours, origin), origin_boot) || type >= PEER_MESSAGE_TYPE_COUNT ||
+    if (!note_boot(self, use(self->detours, origin), origin_boot) ||
+        type >= PEER_MESSAGE_TYPE_COUNT ||
         (target_boot != self->config.boot && !MUTANT(DETOUR_TO_ANY_BOOT))) {
         return STATUS_OK;
     }

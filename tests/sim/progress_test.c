@@ -199,6 +199,16 @@ static void test_an_envelope_connects_only_the_latest_boots(void **state) {
     assert_int_equal(receive_envelope(2, 4, 1, 2), STATUS_OK);
 }
 
+// Regression: only reports and envelopes revealed a restart, and a working link carries neither.
+static void test_an_envelope_cannot_revive_a_superseded_boot(void **state) {
+    (void)state;
+    fleet_stop(fleet, 2);
+    fleet_start(fleet, 2);
+    fleet_run(fleet, SECOND);
+    assert_int_equal(receive_envelope(2, 1, 1, 1), STATUS_OK);
+    assert_int_equal(receive_envelope(2, 2, 1, 1), STATUS_CORRUPT);
+}
+
 static void test_an_envelope_is_forwarded_only_once(void **state) {
     (void)state;
     assert_int_equal(receive_envelope(4, 1, 2, 1), STATUS_CORRUPT);
@@ -289,6 +299,7 @@ int main(void) {
         TEST(test_a_failed_node_gets_no_detour),
         TEST(test_detours_can_be_turned_off),
         TEST(test_an_envelope_connects_only_the_latest_boots),
+        TEST(test_an_envelope_cannot_revive_a_superseded_boot),
         TEST(test_an_envelope_is_forwarded_only_once),
         TEST(test_a_shard_does_not_shrink_onto_a_failed_node),
         TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back),
