@@ -160,6 +160,7 @@ class DistanceTest(ShopCase):
 
     def test_distant_homes_reshard_meet_through_a_third_and_outlast_a_wrong_clock(self) -> None:
         self.open(distance=True, retention="1h")
+        self.cli(EU, "cluster", "settings", "detours=off")  # so that the third home forwards the changes
         with self.selling():
             self.reshard()
             self.wait_for_replication()
