@@ -5,6 +5,7 @@
 #include "api/node/node_internal.h"
 #include "api/node/node_verdict.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_home_status.h"
 #include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_skew.h"
@@ -41,7 +42,8 @@ static void set_peer(const struct node *node, struct node_id id) {
     struct transport_peer_stats stats;
     if (transport_peer_stats(node->transport, id, &stats) != STATUS_OK) { return; }
     (void)snprintf(label, sizeof(label), "%u", id.v);
-    set(METRIC_peer_up, label, stats.is_heard && node_health_hears(node->core, id));
+    const bool direct = stats.is_heard && node_core_link_status(node->core, id).via.v == 0;
+    set(METRIC_peer_up, label, direct && node_health_hears(node->core, id));
     set(METRIC_peer_queue_bytes, label, stats.queue_bytes);
     const struct support_peer *peer = support_find(node_core_support(node->core), id);
     if (peer != NULL) { set(METRIC_peer_round_trip_seconds, label, peer->round_trip_ns); }

@@ -180,6 +180,7 @@ SLOW = {
     "tls_client_test": ["ChangeTest"],
     "tls_test": ["ChangeTest.test_the_ca_is_exchanged_under_load"],
     "verdict_test": [
+        "VerdictTest.test_a_broken_link_is_bypassed_and_stays_visible",
         "VerdictTest.test_a_certificate_expires",
         "VerdictTest.test_a_lock_is_stuck",
         "VerdictTest.test_wait_healthy_does_not_wait_for_more_nodes",

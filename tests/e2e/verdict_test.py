@@ -29,9 +29,9 @@ def delay_syncs(node, delay_ms):
     pathlib.Path(f"{node.data}.sync_ms").write_text(str(delay_ms))
 
 
-def try_put(node, key):
+def try_put(node, key, value=b"v"):
     with contextlib.suppress(grpc.RpcError):
-        return put(node, "t", key, b"v")
+        return put(node, "t", key, value)
     return None
 
 
@@ -277,6 +277,24 @@ class VerdictTest(unittest.TestCase):
         self.expect("degraded", lag="node 1 reports a replica more than 10000 entries behind")
         delay_syncs(three, 0)
         self.expect("healthy")
+
+    def test_a_broken_link_is_bypassed_and_stays_visible(self):
+        self.begin()
+        nodes = self.cluster.node_ids()
+        nodes[1].admin.DevBlock(pb.DevBlockRequest(nodes=[2]), timeout=30)
+        for value in b"a" * 500_000, b"b" * 500_000:
+            self.expect("degraded", nodes="only through node 3|between nodes 1 and 2")
+            for node in nodes.values():
+                wait(lambda: series(node).get('health_problems{check="nodes"}'), 60, "a finding on every node")
+                for key in b"a", b"h", b"p":
+                    wait(lambda: try_put(node, key, value), 60, "a write")
+                    self.assertEqual(get(node, "t", key), value)
+            wait(lambda: series(nodes[1])['peer_up{peer="2"}'] == 0, 30, "the link's metric")
+            nodes[2].kill()
+            nodes[2].start()
+        nodes[1].admin.DevBlock(pb.DevBlockRequest(), timeout=30)
+        self.expect("healthy")
+        wait(lambda: series(nodes[1])['peer_up{peer="2"}'] == 1, 30, "the repaired link's metric")
 
     def test_a_lock_is_stuck(self):
         one, _, three = self.begin()
