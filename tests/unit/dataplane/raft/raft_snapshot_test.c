@@ -582,8 +582,8 @@ static void test_raft_propose_of_members_is_checked(void **state) {
     struct world *w = led_world(3, 2);
     struct world_node *leader = world_at(w, 1);
     struct raft_membership next = *raft_members(leader->core);
-    next.config_epoch++;
     assert_int_equal(world_propose_members(leader, &next), STATUS_INVALID_ARGUMENT);
+    next.config_epoch++;
     next.count--;  // a voter less in one step
     assert_int_equal(world_propose_members(leader, &next), STATUS_INVALID_ARGUMENT);
     assert_int_equal(world_propose_members(world_at(w, 2), &next), STATUS_NOT_LEADER);
