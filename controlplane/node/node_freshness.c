@@ -9,6 +9,12 @@
 
 #define SILENCE_NS UINT64_C(750000000)
 
+// A node that can only receive hears of new versions, but its requests for them are lost.
+static bool can_follow(const struct node_core *self, const struct node_heard *peer) {
+    return peer->version <= catalog_version(self->catalog) ||
+           support_is_answering(&self->support, peer->node, env_now(self->config.env));
+}
+
 static bool heard_quorum_since(const struct node_core *self, uint64_t since_ns) {
     struct node_id voters[SHARD_REPLICAS_MAX];
     const uint32_t count = node_core__group(self, voters);
@@ -17,7 +23,7 @@ static bool heard_quorum_since(const struct node_core *self, uint64_t since_ns) 
         bool found = node_id_equal(voters[i], self->config.self.id);
         for (uint32_t k = 0; k < self->heard_count && !found; k++) {
             found = node_id_equal(self->heard[k].node, voters[i]) &&
-                    self->heard[k].heard_ns >= since_ns;
+                    self->heard[k].heard_ns >= since_ns && can_follow(self, &self->heard[k]);
         }
         heard += found;
     }

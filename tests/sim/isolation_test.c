@@ -408,6 +408,19 @@ static void test_a_stale_catalog_denies_no_keyspace(void **state) {
     AWAIT(missing_keyspace() == STATUS_NOT_FOUND)
 }
 
+static void test_a_node_that_can_only_receive_denies_no_keyspace(void **state) {
+    (void)state;
+    assert_int_equal(missing_keyspace(), STATUS_NOT_FOUND);
+    for (uint32_t node = 1; node <= fleet->count; node++) {
+        fleet->nodes[node].deaf_to = GATEWAY;
+    }
+    fleet_run(fleet, 2000);
+    assert_int_equal(fleet_keyspace(fleet, "new", 1), STATUS_OK);
+    fleet_run(fleet, 200);
+    assert_null(catalog_keyspace_by_name(fleet_catalog(fleet, GATEWAY), SLICE_LITERAL("new")));
+    assert_int_equal(missing_keyspace(), STATUS_UNAVAILABLE);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -424,6 +437,7 @@ int main(void) {
         TEST(test_a_home_stays_in_a_region_that_counts_as_dead),
         TEST(test_a_damaged_copy_is_replaced),
         TEST(test_a_stale_catalog_denies_no_keyspace),
+        TEST(test_a_node_that_can_only_receive_denies_no_keyspace),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
