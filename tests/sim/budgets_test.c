@@ -276,6 +276,25 @@ static void test_proposals_wait_for_the_sync(void **state) {
     finish();
 }
 
+static void test_waiting_proposals_hold_back_the_closed_timestamp(void **state) {
+    (void)state;
+    start((struct replica_budgets){.unsynced_size = BUDGET});
+    write_to(1, 1);
+    fleet_run(fleet, 50);
+    fleet->nodes[1].holds_sync = true;
+    write_to(0, 10);
+    const uint64_t last = frontiers(1, 1).last;
+    write_to(1, 1);
+    fleet_run(fleet, 200);
+    assert_int_equal(frontiers(1, 1).last, last);
+    const struct hlc_ts closed = frontiers(2, 1).closed;
+    fleet->nodes[1].holds_sync = false;
+    fleet_run(fleet, 100);
+    assert_true(
+        hlc_before(closed, raft_entry(replica_raft(replica_of(2, 1)), last + 1)->timestamp));
+    finish();
+}
+
 // --- The log ---
 
 static void test_the_largest_log_is_truncated_first(void **state) {
@@ -333,9 +352,8 @@ static bool is_snapshot(enum peer_message_type type, struct slice body) {
     return type == PEER_SNAPSHOT;
 }
 
-static void test_a_log_that_awaits_a_snapshot_stops_growing(void **state) {
-    (void)state;
-    start((struct replica_budgets){.log_size = BUDGET});
+static void fill_a_log_that_awaits_a_snapshot(void) {
+    start((struct replica_budgets){.unacked_size = BUDGET, .log_size = BUDGET});
     write_to(0, 5);
     fleet_run(fleet, 2000);
     fleet->drops = is_snapshot;
@@ -352,7 +370,36 @@ static void test_a_log_that_awaits_a_snapshot_stops_growing(void **state) {
         write_to(0, 5);
         fleet_run(fleet, 1000);
     }
+}
+
+static void test_a_log_that_awaits_a_snapshot_stops_growing(void **state) {
+    (void)state;
+    fill_a_log_that_awaits_a_snapshot();
     assert_in_range(log_size(3, 0), BUDGET, 2 * BUDGET);
+    finish();
+}
+
+static void test_a_new_leader_recovers_its_quorum_with_a_full_log(void **state) {
+    (void)state;
+    fill_a_log_that_awaits_a_snapshot();
+    fleet_stop(fleet, 1);
+    fleet_stop(fleet, 2);
+    fleet_start(fleet, 2);
+    fleet->drops = NULL;
+    fleet_run(fleet, 10000);
+    assert_int_equal(propose(2, 0, VALUE), STATUS_OK);
+    fleet_run(fleet, 100);
+    assert_int_equal(frontiers(2, 0).pending, 0);
+    finish();
+}
+
+static void test_a_full_log_leaves_the_link_to_other_shards(void **state) {
+    (void)state;
+    fill_a_log_that_awaits_a_snapshot();
+    write_to(0, 30);
+    write_to(1, 100);
+    fleet_run(fleet, 50);
+    assert_int_equal(frontiers(3, 1).last, frontiers(1, 1).last);
     finish();
 }
 
@@ -367,11 +414,14 @@ int main(void) {
         cmocka_unit_test(test_the_catalog_passes_full_budgets),
         cmocka_unit_test(test_leaders_share_the_unsynced_bytes_of_a_follower),
         cmocka_unit_test(test_proposals_wait_for_the_sync),
+        cmocka_unit_test(test_waiting_proposals_hold_back_the_closed_timestamp),
         cmocka_unit_test(test_the_largest_log_is_truncated_first),
         cmocka_unit_test(test_an_idle_log_shrinks_with_the_free_space),
         cmocka_unit_test(test_a_large_last_entry_is_truncated),
         cmocka_unit_test(test_a_live_peer_is_spared_up_to_a_limit),
         cmocka_unit_test(test_a_log_that_awaits_a_snapshot_stops_growing),
+        cmocka_unit_test(test_a_new_leader_recovers_its_quorum_with_a_full_log),
+        cmocka_unit_test(test_a_full_log_leaves_the_link_to_other_shards),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
