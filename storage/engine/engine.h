@@ -115,6 +115,7 @@ struct engine_batch_ops {
 struct engine_cursor_ops {
     void (*refresh)(struct engine_cursor *self);
     void (*bound)(struct engine_cursor *self, struct slice end);                     // may be NULL
+    void (*lower_bound)(struct engine_cursor *self, struct slice start);             // may be NULL
     void (*reach)(struct engine_cursor *self, enum engine_reach reach);              // may be NULL
     void (*limit)(struct engine_cursor *self, uint32_t skips_max, uint64_t *steps);  // may be NULL
     void (*seek)(struct engine_cursor *self, struct slice key);
@@ -269,6 +270,10 @@ static inline struct engine_cursor *engine_cursor_create_below(struct engine *e,
 static inline struct engine_cursor *engine_point_cursor_create(struct engine *e,
                                                                enum engine_family f) {
     return e->ops->point_cursor_create(e, f);
+}
+// Lets a new cursor ignore everything before `start`. It may still show some of those keys.
+static inline void engine_cursor_lower_bound(struct engine_cursor *c, struct slice start) {
+    if (c->ops->lower_bound != NULL) { c->ops->lower_bound(c, start); }
 }
 // Sets the reach of a cursor that has just been made. It shows the store as of this call.
 static inline void engine_cursor_reach(struct engine_cursor *c, enum engine_reach reach) {

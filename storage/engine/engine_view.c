@@ -50,6 +50,10 @@ static void ops_bound(struct engine_cursor *base, struct slice end) {
     if (inner->ops->bound != NULL) { inner->ops->bound(inner, end); }
 }
 
+static void ops_lower_bound(struct engine_cursor *base, struct slice start) {
+    engine_cursor_lower_bound(self_of(base)->inner, start);
+}
+
 static void ops_seek(struct engine_cursor *base, struct slice key) {
     struct view_cursor *self = self_of(base);
     if (!may_move(self)) { return; }
@@ -106,6 +110,7 @@ static struct engine_cursor *wrap(struct engine_view *view, struct engine_cursor
     static const struct engine_cursor_ops ops = {
         .refresh = ops_refresh,
         .bound = ops_bound,
+        .lower_bound = ops_lower_bound,
         .seek = ops_seek,
         .seek_for_prev = ops_seek_for_prev,
         .next = ops_next,

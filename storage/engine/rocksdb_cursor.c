@@ -39,7 +39,8 @@ struct rocksdb_cursor {
     rocksdb_readoptions_t *merged_options;  // below
     char bound_low;
     char bound_high;
-    struct bytes *end;  // in the place of bound_high; may be NULL
+    struct bytes *start;  // in the place of bound_low; may be NULL
+    struct bytes *end;    // in the place of bound_high; may be NULL
     rocksdb_iterator_t *plain;
     rocksdb_iterator_t *merged;  // NULL while the store has no range deletions
     uint64_t sequence;           // of the store, read just before the iterators were made
@@ -51,9 +52,8 @@ struct rocksdb_cursor {
     bool valid;
     bool over_limit;  // the last move
     uint32_t skips_max;
-    uint64_t *steps;  // NULL = no limit
-    rocksdb_perfcontext_t
-        *perf;  // counts the skips of a limited cursor, unless it is a point cursor
+    uint64_t *steps;              // NULL = no limit
+    rocksdb_perfcontext_t *perf;  // counts skips; NULL without a limit, and for a point cursor
     struct rocksdb_scratch scratch;
 };
 
@@ -109,6 +109,16 @@ static void ops_bound(struct engine_cursor *base, struct slice end) {
     const char *key = (const char *)self->end->data;
     rocksdb_readoptions_set_iterate_upper_bound(self->options, key, self->end->size);
     rocksdb_readoptions_set_iterate_upper_bound(self->merged_options, key, self->end->size);
+    renew(self);
+}
+
+static void ops_lower_bound(struct engine_cursor *base, struct slice start) {
+    struct rocksdb_cursor *self = self_of(base);
+    ASSERT(self->start == NULL);
+    self->start = bytes_copy(rocksdb_scratch__key(&self->scratch, self->family, start));
+    const char *key = (const char *)self->start->data;
+    rocksdb_readoptions_set_iterate_lower_bound(self->options, key, self->start->size);
+    rocksdb_readoptions_set_iterate_lower_bound(self->merged_options, key, self->start->size);
     renew(self);
 }
 
@@ -330,6 +340,7 @@ static void ops_destroy(struct engine_cursor *base) {
     rocksdb_readoptions_destroy(self->options);
     rocksdb_readoptions_destroy(self->merged_options);
     if (self->perf != NULL) { rocksdb_perfcontext_destroy(self->perf); }
+    bytes_unref(self->start);
     bytes_unref(self->end);
     rocksdb_scratch__deinit(&self->scratch);
     mem_free(self);
@@ -365,6 +376,7 @@ static struct engine_cursor *create(struct engine *base, enum engine_family fami
     static const struct engine_cursor_ops ops = {
         .refresh = ops_refresh,
         .bound = ops_bound,
+        .lower_bound = ops_lower_bound,
         .reach = ops_reach,
         .limit = ops_limit,
         .seek = ops_seek,

@@ -87,6 +87,11 @@ static void ops_bound(struct engine_cursor *base, struct slice end) {
     ops_refresh(base);
 }
 
+static void ops_lower_bound(struct engine_cursor *base, struct slice start) {
+    engine_cursor_lower_bound(self_of(base)->store, start);
+    ops_refresh(base);
+}
+
 static void ops_reach(struct engine_cursor *base, enum engine_reach reach) {
     engine_cursor_reach(self_of(base)->store, reach);
     ops_refresh(base);
@@ -278,6 +283,7 @@ static struct engine_cursor *create(struct engine *base, enum engine_family fami
     static const struct engine_cursor_ops ops = {
         .refresh = ops_refresh,
         .bound = ops_bound,
+        .lower_bound = ops_lower_bound,
         .reach = ops_reach,
         .limit = ops_limit,
         .seek = ops_seek,

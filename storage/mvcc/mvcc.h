@@ -81,6 +81,9 @@ NODISCARD enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
 struct mvcc_reader;
 
 struct mvcc_reader *mvcc_reader_create(struct engine *engine);
+// Returns a reader that opens a cursor for each scan, bounded by its range. That costs a few
+// microseconds, but a shared cursor skips all removed rows up to the next key beyond the range.
+struct mvcc_reader *mvcc_reader_create_bounded(struct engine *engine);
 void mvcc_reader_destroy(struct mvcc_reader *self);
 // Call once after writes and before the reads that must see them; cheap when called again.
 void mvcc_reader_refresh(struct mvcc_reader *self);

@@ -86,20 +86,24 @@ static enum status climb_step(struct climb *self, bool *out_ended) {
     return STATUS_OK;
 }
 
+static struct engine_cursor *open_cursor(const struct climb *self) {
+    if (!self->above->alone || self->bound.data == NULL) {
+        return mvcc__scan_cursor(self->reader, self->bound, false);
+    }
+    // Timestamp zero sorts last, and is above no other.
+    const size_t size = mvcc_key_encode(self->above->start, HLC_ZERO, self->reader->seek);
+    return mvcc__scan_cursor(self->reader, slice_make(self->reader->seek, size), false);
+}
+
 enum status mvcc_above(struct mvcc_reader *self, const struct mvcc_above *above) {
     ASSERT(above->visit != NULL);
     ASSERT(above->start.size <= SHARD_KEY_SIZE_MAX && above->end.size <= SHARD_KEY_SIZE_MAX);
-    if (self->scan == NULL) {
-        self->scan = engine_cursor_create(self->engine, ENGINE_VERSION);
-    } else if (self->scan_stale) {
-        engine_cursor_refresh(self->scan);
-    }
-    self->scan_stale = false;
-    struct climb climb = {.reader = self, .cursor = self->scan, .above = above};
+    struct climb climb = {.reader = self, .above = above};
     const struct slice end = above->alone ? above->start : above->end;
     if (end.size > 0) {
         climb.bound = slice_make(self->bound, mvcc__prefix_encode(end, self->bound));
     }
+    climb.cursor = open_cursor(&climb);
     const size_t size = mvcc_key_encode(above->start, HLC_MAX, self->seek);
     engine_cursor_seek(climb.cursor, slice_make(self->seek, size));
     bool ended = false;

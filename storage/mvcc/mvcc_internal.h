@@ -13,6 +13,7 @@ struct mvcc_reader {
     struct engine *engine;
     struct engine_cursor *point;  // for mvcc_read
     struct engine_cursor *scan;   // for mvcc_scan; NULL until the first one
+    bool bounded;                 // each scan replaces that cursor
     bool point_stale;
     bool scan_stale;
     struct buf value;                     // reverse scans: the candidate left behind
@@ -21,6 +22,9 @@ struct mvcc_reader {
     uint8_t current[MVCC_KEY_SIZE_MAX];   // prefix of the key a scan is at
     uint8_t decoded[SHARD_KEY_SIZE_MAX];  // that key as the user gave it
 };
+
+// Returns the cursor for a scan that stops at the encoded key `bound`, unless that is empty.
+struct engine_cursor *mvcc__scan_cursor(struct mvcc_reader *self, struct slice bound, bool reverse);
 
 // escape(key) | terminator; what all versions of the key start with. Returns the size.
 size_t mvcc__prefix_encode(struct slice key, uint8_t *out);

@@ -18,6 +18,12 @@ struct mvcc_reader *mvcc_reader_create(struct engine *engine) {
     return self;
 }
 
+struct mvcc_reader *mvcc_reader_create_bounded(struct engine *engine) {
+    struct mvcc_reader *self = mvcc_reader_create(engine);
+    self->bounded = true;
+    return self;
+}
+
 void mvcc_reader_destroy(struct mvcc_reader *self) {
     if (self == NULL) { return; }
     engine_cursor_destroy(self->point);
@@ -34,6 +40,23 @@ void mvcc_reader_refresh(struct mvcc_reader *self) {
 void mvcc_reader_renew(struct mvcc_reader *self) {
     engine_cursor_refresh(self->point);
     if (self->scan != NULL) { engine_cursor_refresh(self->scan); }
+}
+
+struct engine_cursor *mvcc__scan_cursor(struct mvcc_reader *self, struct slice bound,
+                                        bool reverse) {
+    if (self->bounded) {
+        if (self->scan != NULL) { engine_cursor_destroy(self->scan); }
+        self->scan = reverse || bound.size == 0
+                         ? engine_cursor_create(self->engine, ENGINE_VERSION)
+                         : engine_cursor_create_below(self->engine, ENGINE_VERSION, bound);
+        if (reverse) { engine_cursor_lower_bound(self->scan, bound); }
+    } else if (self->scan == NULL) {
+        self->scan = engine_cursor_create(self->engine, ENGINE_VERSION);
+    } else if (self->scan_stale) {
+        engine_cursor_refresh(self->scan);
+    }
+    self->scan_stale = false;
+    return self->scan;
 }
 
 enum status mvcc_read_stored(struct mvcc_reader *self, struct slice key, struct hlc_ts ts,

@@ -195,18 +195,16 @@ enum status mvcc_scan(struct mvcc_reader *self, const struct mvcc_scan *scan) {
     ASSERT(scan->visit != NULL);
     ASSERT(scan->start.size <= SHARD_KEY_SIZE_MAX);
     ASSERT(scan->end.size <= SHARD_KEY_SIZE_MAX);
-    if (self->scan == NULL) {
-        self->scan = engine_cursor_create(self->engine, ENGINE_VERSION);
-    } else if (self->scan_stale) {
-        engine_cursor_refresh(self->scan);
-    }
-    self->scan_stale = false;
-    struct walk walk = {.reader = self, .cursor = self->scan, .scan = scan};
+    struct walk walk = {.reader = self, .scan = scan};
     if (scan->end.size > 0) {
         walk.bound = slice_make(self->bound, mvcc__prefix_encode(scan->end, self->bound));
     }
-    if (!scan->reverse) { return walk_forwards(&walk); }
+    if (!scan->reverse) {
+        walk.cursor = mvcc__scan_cursor(self, walk.bound, false);
+        return walk_forwards(&walk);
+    }
     uint8_t start[MVCC_KEY_SIZE_MAX];
     const struct slice prefix = slice_make(start, mvcc__prefix_encode(scan->start, start));
+    walk.cursor = mvcc__scan_cursor(self, prefix, true);
     return walk_backwards(&walk, prefix);
 }

@@ -51,7 +51,7 @@ static void run(struct job *job) {
     struct engine_view view;
     engine_view_init(&view, self->store, ENGINE_REACH_BULK);
     view.stop = &job->abandoned;
-    struct mvcc_reader *reader = mvcc_reader_create(&view.base);
+    struct mvcc_reader *reader = mvcc_reader_create_bounded(&view.base);
     uint32_t keys = 0;
     for (struct cached_read *it = self->reads; it != NULL; it = it->hh.next) {
         if (it->state == READ_BY_JOB) { continue; }

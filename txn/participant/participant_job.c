@@ -41,7 +41,7 @@ static void run(struct job *job) {
         participant__allow_little(&view);
         view.counts_skips = true;
     }
-    self->walk.reader = mvcc_reader_create(&view.base);
+    self->walk.reader = mvcc_reader_create_bounded(&view.base);
     participant__walk(&self->walk);
     mvcc_reader_destroy(self->walk.reader);
     job->result_size = self->walk.rows.size;

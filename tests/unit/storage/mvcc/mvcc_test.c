@@ -57,6 +57,14 @@ static int setup_rocksdb(void **state) {
     return 0;
 }
 
+static int setup_bounded(void **state) {
+    (void)setup_rocksdb(state);
+    struct fixture *f = *state;
+    mvcc_reader_destroy(f->reader);
+    f->reader = mvcc_reader_create_bounded(f->engine);
+    return 0;
+}
+
 static int teardown(void **state) {
     struct fixture *f = *state;
     mvcc_reader_destroy(f->reader);
@@ -658,6 +666,11 @@ int main(void) {
         BOTH(test_mvcc_scan_over_many_versions),
         BOTH(test_mvcc_random_versions_match_model),
         BOTH(test_mvcc_damaged_keys_and_values_are_corrupt),
+        cmocka_unit_test_setup_teardown(test_mvcc_scan_shows_each_visible_key_once, setup_bounded,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_mvcc_scan_over_many_versions, setup_bounded, teardown),
+        cmocka_unit_test_setup_teardown(test_mvcc_random_versions_match_model, setup_bounded,
+                                        teardown),
     };
     return cmocka_run_group_tests_name("mvcc", tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Entries and scans behind more garbage than a turn may walk, on RocksDB with a write buffer.
 #include "dataplane/base/mark.h"
+#include "storage/engine/engine_view.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/write_buffer.h"
 #include "tests/lib/fake_jobs.h"
@@ -326,6 +327,44 @@ static void test_scan_reports_an_error_behind_tombstones(void **state) {
     assert_int_equal(count_messages(&leader), -STATUS_CORRUPT);
 }
 
+static bool count_version(void *count, const struct mvcc_version *version) {
+    (void)version;
+    ++*(int *)count;
+    return true;
+}
+
+static bool count_row(void *count, struct slice key, const struct mvcc_version *version) {
+    (void)key;
+    return count_version(count, version);
+}
+
+static void expect_scans_beside_garbage(struct mvcc_reader *reader, enum status expected) {
+    int count = 0;
+    const struct mvcc_scan forward = {KEY("a"), KEY("b"), f.clock, .visit = count_row,
+                                      .ctx = &count};
+    const struct mvcc_scan reverse = {KEY("i"),        KEY("j"),           f.clock,
+                                      .reverse = true, .visit = count_row, .ctx = &count};
+    struct mvcc_above above = {KEY("a"), KEY("b"), .visit = count_version, .ctx = &count};
+    assert_int_equal(mvcc_scan(reader, &forward), expected);
+    assert_int_equal(mvcc_scan(reader, &reverse), expected);
+    assert_int_equal(mvcc_above(reader, &above), expected);
+    above.alone = true;
+    assert_int_equal(mvcc_above(reader, &above), expected);
+    if (expected == STATUS_OK) { assert_int_equal(count, 4); }
+    mvcc_reader_destroy(reader);
+}
+
+static void test_bounded_reader_stays_out_of_a_removed_neighbor(void **state) {
+    (void)state;
+    add_garbage(ENGINE_VERSION, REMOVED_RANGE);
+    (void)fixture_run(&f, 1, OPS(PUT("a", "1"), PUT("i", "1")));
+    struct engine_view view;
+    engine_view_init(&view, apply_store(f.apply), ENGINE_REACH_DISK);
+    view.counts_skips = true;
+    expect_scans_beside_garbage(mvcc_reader_create(&view.base), STATUS_NOT_CACHED);
+    expect_scans_beside_garbage(mvcc_reader_create_bounded(&view.base), STATUS_OK);
+}
+
 static void test_midpoint_is_found_by_a_job(void **state) {
     (void)state;
     struct bytes *key = NULL;
@@ -457,6 +496,7 @@ int main(void) {
         CASE(test_late_consume_searches_the_journal_in_a_job),
         CASE(test_scan_sees_what_is_written_into_a_gap),
         CASE(test_scan_reports_an_error_behind_tombstones),
+        CASE(test_bounded_reader_stays_out_of_a_removed_neighbor),
         CASE(test_midpoint_is_found_by_a_job),
         CASE(test_snapshot_drops_the_results_of_jobs),
         CASE(test_snapshot_replaces_what_lies_behind_tombstones),
