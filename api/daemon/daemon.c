@@ -22,6 +22,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/base/system_time.h"
+#include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_address.h"
 
@@ -32,6 +33,8 @@
 #include <sys/socket.h>
 
 enum { DAEMON_DRAIN_MS = 1000, DAEMON_HEALTH_NS = 100000000, DAEMON_DISTANCES_NS = 1000000000 };
+// Other nodes wait a second for a silent one before they acknowledge a creation.
+enum { DAEMON_FRESH_NS = 850000000, DAEMON_RENEW_NS = 50000000 };
 // With TLS a connection takes no new calls after an hour, and its long streams have to leave it.
 enum { DAEMON_STREAM_AGE_MS = 3600000 };
 static const char DAEMON_READS[] = "lightcone.v1.Data.Read";
@@ -42,6 +45,8 @@ struct daemon {
     enum daemon_directory directory;  // loop: as published
     enum node_health health;          // loop: as published
     uint64_t health_due_ns;
+    struct directory *published;  // owned by `data`, until the next one replaces it
+    uint64_t renew_due_ns;
     bool has_homes;
     uint64_t distances;  // by which the published homes are ordered
     uint64_t distances_due_ns;
@@ -85,6 +90,20 @@ static void add_homes(struct daemon *self, struct directory *directory, uint32_t
     self->has_homes = true;
 }
 
+// Freshness expires by itself, because after a pause the pollers may run before the loop does.
+static void renew_directory(struct daemon *self) {
+    const uint64_t now = loop_monotonic_ns();
+    if (now < self->renew_due_ns) { return; }
+    struct node_core *core = node_core_get(self->node);
+    if (self->directory != DIRECTORY_CONFIRMED || !node_core_is_fresh(core)) {
+        directory_set_stale_at(self->published, 0);
+        return;
+    }
+    const bool alone = catalog_node_count(node_core_catalog(core)) == 1;
+    directory_set_stale_at(self->published, alone ? UINT64_MAX : now + DAEMON_FRESH_NS);
+    self->renew_due_ns = now + DAEMON_RENEW_NS;
+}
+
 static void publish_directory(struct daemon *self) {
     const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
     const bool confirmed = self->directory == DIRECTORY_CONFIRMED;
@@ -108,7 +127,9 @@ static void publish_directory(struct daemon *self) {
         add_homes(self, directory, keyspace->id);
         directory_set_ttl(directory, keyspace->id, keyspace->ttl_ms);
     }
-    if (!confirmed) { directory_set_stale(directory); }
+    self->published = directory;
+    self->renew_due_ns = 0;
+    renew_directory(self);
     data_set_directory(self->data, directory);
     mem_free(entries);
 }
@@ -179,7 +200,10 @@ static void reorder_homes(struct daemon *self) {
 static void on_turn(void *ctx) {
     struct daemon *self = ctx;
     if (self->data != NULL) { open_when_current(self); }
-    if (self->directory != DIRECTORY_NONE) { publish_health(self); }
+    if (self->directory != DIRECTORY_NONE) {
+        renew_directory(self);
+        publish_health(self);
+    }
     if (self->has_homes) { reorder_homes(self); }
     if (self->data != NULL) { data_turn(self->data); }
     if (self->admin != NULL) { admin_turn(self->admin); }

@@ -6,6 +6,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/loop/clock.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -23,7 +24,7 @@ struct directory {
     uint32_t list_count;
     uint32_t list_capacity;
     uint32_t placeholder;
-    bool stale;
+    _Atomic uint64_t stale_at_ns;
 };
 
 static int directory_compare_names(const void *a, const void *b) {
@@ -45,6 +46,7 @@ struct directory *directory_create(const struct directory_entry *entries, uint32
     }
     struct directory *self = mem_alloc(sizeof(*self));
     atomic_store_explicit(&self->refs, 1, memory_order_relaxed);
+    atomic_init(&self->stale_at_ns, UINT64_MAX);
     self->count = count;
     self->by_name = mem_alloc_array(count + 1, sizeof(*self->by_name));
     self->ids = mem_alloc_array(count + 1, sizeof(*self->ids));
@@ -119,12 +121,12 @@ void directory_set_topics(struct directory *self, uint32_t keyspace, struct dire
     self->topics[id - self->ids] = topics;
 }
 
-void directory_set_stale(struct directory *self) {
-    self->stale = true;
+void directory_set_stale_at(struct directory *self, uint64_t at_ns) {
+    atomic_store(&self->stale_at_ns, at_ns);
 }
 
 bool directory_is_stale(const struct directory *self) {
-    return self->stale;
+    return loop_monotonic_ns() >= atomic_load(&self->stale_at_ns);
 }
 
 void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_ms) {

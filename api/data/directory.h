@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // directory.h - an immutable snapshot of the keyspaces: names and defaults, for the pollers.
-// Invariants: a directory never changes once it is shared; names are unique, ids too.
+// Invariants: only its freshness changes once it is shared; names are unique, ids too.
 // Ownership:  counted; a holder swaps whole directories, readers hold the one they got.
 // Thread:     a directory: any. directory_holder_*: any, under a mutex held for a few instructions.
 // See:        api/data/README.md; tests/unit/api/data/directory_test.c
@@ -32,8 +32,8 @@ bool directory_has(const struct directory *self, uint32_t id);
 struct slice directory_name(const struct directory *self, uint32_t id);
 // Gives a keyspace its topics, before the directory is shared. Takes the caller's reference.
 void directory_set_topics(struct directory *self, uint32_t keyspace, struct directory *topics);
-// Marks it as possibly lacking keyspaces, before it is shared.
-void directory_set_stale(struct directory *self);
+// Sets the loop_monotonic_ns from which it may lack keyspaces or topics. At first that is never.
+void directory_set_stale_at(struct directory *self, uint64_t at_ns);
 bool directory_is_stale(const struct directory *self);
 // Gives a keyspace its default ttl, before the directory is shared.
 void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_ms);

@@ -187,6 +187,8 @@ bool node_core_is_current(struct node_core *self);
 bool node_core_is_confirmed_current(struct node_core *self);
 // Returns whether that was so at any time since the start.
 bool node_core_was_confirmed(struct node_core *self);
+// Returns whether the catalog can be trusted to hold every acknowledged creation.
+bool node_core_is_fresh(struct node_core *self);
 // The error for something that the catalogue lacks, such as a "topic". NOT_FOUND is final, so it is
 // UNAVAILABLE from a start or a loss of contact until a quorum has confirmed the catalog.
 enum status node_core_not_found(struct node_core *self, const char *what, struct slice name,

@@ -42,11 +42,15 @@ void node_core__freshness_update(struct node_core *self) {
     }
 }
 
-enum status node_core_not_found(struct node_core *self, const char *what, struct slice name,
-                                struct err *err) {
+bool node_core_is_fresh(struct node_core *self) {
     const bool was_confirmed = node_core_was_confirmed(self);
     node_core__freshness_update(self);
-    if (was_confirmed && self->isolated_ns == 0) { return err_not_found(err, what, name); }
+    return was_confirmed && self->isolated_ns == 0;
+}
+
+enum status node_core_not_found(struct node_core *self, const char *what, struct slice name,
+                                struct err *err) {
+    if (node_core_is_fresh(self)) { return err_not_found(err, what, name); }
     return err_set(err, STATUS_UNAVAILABLE,
                    "this node does not know the %s, but its catalog may be out of date", what);
 }

@@ -66,6 +66,7 @@ DATA = {
 TAGS = {
     "backup_s3_test": ["full"],
     "cold_test": ["full"],
+    "stale_catalog_test": ["full"],
     "debt_test": ["full"],
     "dev_distance_test": ["full"],
     "homes_backup_test": ["full"],
