@@ -244,6 +244,19 @@ void rocksdb_ranges__start(struct rocksdb_engine *self) {
     if (!ranges->running) { FATAL("cannot start a thread for the store in %s", self->path); }
 }
 
+// RocksDB delays a flush that would overfill level 0 until a compaction succeeds, which a full disk
+// may never allow. Without automatic compactions, level 0 has no limit.
+static void release_flushes(struct rocksdb_engine *self) {
+    struct engine_pressure pressure;
+    engine_pressure(&self->base, &pressure);
+    if (pressure.level0_files < ROCKSDB_DATA_FILES_STALL) { return; }
+    const char *name = "disable_auto_compactions";
+    const char *value = "true";
+    char *error = NULL;
+    rocksdb_set_options(self->db, 1, &name, &value, &error);
+    rocksdb_free(error);  // the option takes effect even if it cannot be saved
+}
+
 void rocksdb_ranges__stop(struct rocksdb_engine *self) {
     struct rocksdb_ranges *ranges = &self->ranges;
     self->io.waits = false;
@@ -253,6 +266,7 @@ void rocksdb_ranges__stop(struct rocksdb_engine *self) {
     check(pthread_cond_signal(&ranges->wake));
     check(pthread_mutex_unlock(&ranges->mu));
     rocksdb_disable_manual_compaction(self->db);  // ends the one that runs
+    release_flushes(self);
     check(pthread_join(ranges->thread, NULL));
     check(pthread_cond_destroy(&ranges->wake));
     check(pthread_mutex_destroy(&ranges->mu));

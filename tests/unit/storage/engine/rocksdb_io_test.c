@@ -65,12 +65,12 @@ int statvfs(const char *path, struct statvfs *out) {
 }
 #endif
 
-static void open_store(void) {
+static void open_store(bool manual_compaction) {
     ballast = ballast_create(dir.path);
     const struct rocksdb_engine_options options = {.use = ROCKSDB_ENGINE_DATA,
                                                    .path = dir.path,
                                                    .create_if_missing = true,
-                                                   .manual_compaction = true,
+                                                   .manual_compaction = manual_compaction,
                                                    .ballast = ballast};
     struct err err = {0};
     if (rocksdb_engine_open(&options, &engine, &err) != STATUS_OK) { fail_msg("%s", err.message); }
@@ -84,7 +84,7 @@ static void close_store(void) {
 static int setup(void **state) {
     (void)state;
     scratch_dir_init(&dir);
-    open_store();
+    open_store(true);
     ballast_fill(ballast, BALLAST_SIZE);
     return 0;
 }
@@ -131,7 +131,7 @@ static void test_the_ballast_covers_a_flush_and_a_restart(void **state) {
     assert_false(ballast_release(ballast, 1));
     close_store();
     quota = used_size();
-    open_store();
+    open_store(true);
     ballast_fill(ballast, BALLAST_SIZE);
     assert_false(ballast_status(ballast).is_short);
 }
@@ -192,6 +192,45 @@ static void test_garbage_is_dropped_after_a_compaction_has_failed(void **state) 
     assert_in_range(pressure().files_size, 1, VALUE_SIZE);
 }
 
+// Returns the status of a flush that is waiting for level 0 to shrink when the store stops.
+static enum status flush_with_full_level0(uint64_t ballast_size) {
+    enum { LEVEL0_FILES_MAX = 59 };  // one more file would slow down writes
+    static enum status status;
+    pthread_t thread;
+    close_store();
+    open_store(false);
+    ballast_fill(ballast, (uint64_t)8 * BALLAST_SIZE);
+    while (pressure().level0_files < LEVEL0_FILES_MAX) {
+        quota = used_size();
+        put(2, 4096);
+        assert_int_equal(engine_flush(engine), STATUS_OK);
+    }
+    ballast_fill(ballast, ballast_size);
+    quota = used_size();
+    put(2, 8);
+    assert_int_equal(pthread_create(&thread, NULL, flush, &status), 0);
+    (void)usleep(100000);  // the test passes in either order
+    stop_waiting();
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    close_store();
+    quota = 0;
+    open_store(true);
+    return status;
+}
+
+// Regression: RocksDB delayed the flush until a compaction succeeded, so the node never stopped.
+static void test_a_stop_does_not_wait_for_compactions(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    assert_int_equal(flush_with_full_level0(BALLAST_SIZE), STATUS_OK);
+}
+
+static void test_a_stop_without_ballast_does_not_wait_for_compactions(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    assert_int_equal(flush_with_full_level0(0), STATUS_NO_SPACE);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -199,6 +238,8 @@ int main(void) {
         TEST(test_the_ballast_covers_a_flush_and_a_restart),
         TEST(test_a_flush_waits_for_space_while_writes_continue),
         TEST(test_garbage_is_dropped_after_a_compaction_has_failed),
+        TEST(test_a_stop_does_not_wait_for_compactions),
+        TEST(test_a_stop_without_ballast_does_not_wait_for_compactions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
