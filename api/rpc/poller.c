@@ -77,7 +77,8 @@ static void rpc_poller_reply(struct rpc_poller *self) {
 
 // --- Events ---
 
-static void rpc_on_event(struct rpc_server *server, const struct rpc_tag *tag, bool ok) {
+// Returns whether the event may have started a handler. It can free the call.
+static bool rpc_on_event(struct rpc_server *server, const struct rpc_tag *tag, bool ok) {
     struct rpc_call *call = tag->call;
     if (call == NULL && tag == &server->shutdown_tag) {
         (void)pthread_mutex_lock(&server->mu);
@@ -85,13 +86,15 @@ static void rpc_on_event(struct rpc_server *server, const struct rpc_tag *tag, b
         (void)pthread_cond_broadcast(&server->changed);
         (void)pthread_mutex_unlock(&server->mu);
     }
-    if (call == NULL) { return; }                                   // a bell
+    if (call == NULL) { return false; }                             // a bell
     (void)atomic_load_explicit(&call->refs, memory_order_acquire);  // see rpc__start
+    const bool is_bidi = call->slot->method.kind == RPC_BIDI_STREAM;
+    const bool starts = tag->op == (is_bidi ? RPC_OP_ACCEPT : RPC_OP_REQUEST);
     switch (tag->op) {
     case RPC_OP_ACCEPT:
         thread_worked(1);
         rpc__on_accept(call, ok);
-        return;  // holds no reference
+        return starts;  // holds no reference
     case RPC_OP_CLOSE:
         rpc__on_close(call);
         break;
@@ -112,6 +115,7 @@ static void rpc_on_event(struct rpc_server *server, const struct rpc_tag *tag, b
         break;
     }
     rpc_call_unref(call);
+    return starts;
 }
 
 // --- The thread ---
@@ -159,11 +163,8 @@ void *rpc__poll(void *arg) {
         grpc_event event = rpc_poller_next(self, until);
         if (event.type == GRPC_QUEUE_SHUTDOWN) { return NULL; }
         if (event.type == GRPC_OP_COMPLETE) {
-            const struct rpc_tag *tag = event.tag;
-            // The event may free the tag.
-            const bool opens = (tag->op == RPC_OP_ACCEPT || tag->op == RPC_OP_REQUEST) &&
+            const bool opens = rpc_on_event(self->server, event.tag, event.success != 0) &&
                                self->server->burst_end != NULL;
-            rpc_on_event(self->server, tag, event.success != 0);
             if (opens || self->burst > 0) { self->burst++; }
         }
         events++;
