@@ -20,7 +20,7 @@
 
 #define CHORES_NS UINT64_C(100000000)
 
-enum { SHORT_STEPS = 512, SHORT_BYTES = 128 << 10 };
+enum { SHORT_STEPS = 512, SHORT_BYTES = 128 << 10, QUEUED_ROWS_SIZE_MAX = 4096 };
 
 void participant__allow_little(struct engine_view *view) {
     view->steps = SHORT_STEPS;
@@ -70,6 +70,11 @@ static void refuse_overloaded(struct command_response *out) {
 
 static bool submit(struct participant_job *self) {
     struct participant_exec *exec = self->exec;
+    // The last stage may have left large rows, and thousands of jobs can wait.
+    if (self->walk.rows.capacity > QUEUED_ROWS_SIZE_MAX) {
+        participant_recycle(exec->participant, &self->walk.rows);
+        buf_init(&self->walk.rows, COMMAND_PAYLOAD_SIZE_MAX);
+    }
     if (jobs_submit(apply_jobs(exec->participant->config.apply), &self->job) != STATUS_OK) {
         return false;
     }

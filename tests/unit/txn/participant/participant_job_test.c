@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads that go off the loop: which ones do, and what may happen to a replica meanwhile. Tests that
 // name a mutant fail with it (--config=mutants, LIGHTCONE_MUTANT).
+#include "txn/participant/participant_job.h"
+
 #include "dataplane/base/mark.h"
 #include "tests/lib/fake_jobs.h"
 #include "tests/unit/txn/router/router_world.h"
@@ -534,6 +536,17 @@ static void test_batch_leaves_cache_misses_to_short_jobs(void **state) {
     assert_int_equal(jobs.accepted[JOB_SHORT], BATCH_MIN);
 }
 
+static void test_queued_job_holds_no_large_rows(void **state) {
+    (void)state;
+    cold = false;
+    load(2000, false);
+    scan(2000, false);
+    assert_int_equal(jobs.count, 1);
+    assert_int_equal(((struct participant_job *)(void *)jobs.items[0])->walk.rows.capacity, 0);
+    fake_jobs_finish(&jobs);
+    ends_with(STATUS_OK);
+}
+
 static void test_batch_holds_few_large_values(void **state) {
     (void)state;
     static char large[100000];
@@ -624,6 +637,7 @@ int main(void) {
         BATCH_TEST(test_small_batches_are_offloaded_only_after_a_large_one),
         BATCH_TEST(test_rejected_batch_is_answered_in_its_turn),
         BATCH_TEST(test_batch_leaves_cache_misses_to_short_jobs),
+        TEST(test_queued_job_holds_no_large_rows),
         BATCH_TEST(test_batch_holds_few_large_values),
         BATCH_TEST(test_canceled_gets_leave_the_rest_of_their_batch),
         BATCH_TEST(test_batch_below_the_gc_threshold_is_read_again),
