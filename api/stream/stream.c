@@ -32,9 +32,8 @@ static uint64_t queued_size(const struct stream *self) {
     return size;
 }
 
-bool stream__charge(struct stream *self) {
-    return rpc_pool_try_resize(rpc_call_of(self), RPC_POOL_REPLIES, &self->charged,
-                               queued_size(self));
+void stream__charge(struct stream *self) {
+    rpc_pool_resize(rpc_call_of(self), RPC_POOL_REPLIES, &self->charged, queued_size(self));
 }
 
 bool stream__may_fill(struct stream *self, size_t size) {
@@ -51,7 +50,7 @@ static void drop_message(struct stream *self) {
     self->message_count--;
     buf_deinit(&message->bytes);
     mem_free(message);
-    rpc_pool_resize(rpc_call_of(self), RPC_POOL_REPLIES, &self->charged, queued_size(self));
+    stream__charge(self);
 }
 
 struct buf *stream__out(struct stream *self) {

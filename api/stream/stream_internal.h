@@ -56,8 +56,8 @@ void stream__start(struct streams *streams, struct rpc_call *call, const struct 
 // Returns the buffer that takes the next item of a repeated field; NULL when the client lags too
 // far.
 struct buf *stream__out(struct stream *self);
-// Charges the queued messages. Returns false if the pool is full.
-NODISCARD bool stream__charge(struct stream *self);
+// Charges the queued messages, even if the pool is full.
+void stream__charge(struct stream *self);
 // Returns whether `fill` may add so many bytes. If not, it is called again soon.
 bool stream__may_fill(struct stream *self, size_t size);
 // Has `fill` called once the client can take a message. The argument is the stream.

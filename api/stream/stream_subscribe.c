@@ -25,11 +25,16 @@ static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tr
         proto_writer_init(&w, out);
         effect_wire_put(&w, self->topic, row, tries);
     }
-    if (out != NULL && w.status == STATUS_OK && stream__charge(&self->stream)) {
+    if (out != NULL && w.status == STATUS_OK) {
+        stream__charge(&self->stream);
         stream__wake(self);
     } else {
         stream__end(&self->stream, STATUS_OVERLOADED, "too many unread deliveries");
     }
+}
+
+static bool has_memory(void *ctx, size_t size) {
+    return rpc_pool_admits(rpc_call_of(ctx), RPC_POOL_REPLIES, size);
 }
 
 static enum status subscribe(struct subscriber *self, struct slice request, struct err *err) {
@@ -67,7 +72,8 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
                                            config->room_size != 0 ? config->room_size : ROOM_SIZE,
                                            deliver,
                                            self,
-                                           config->progress};
+                                           config->progress,
+                                           has_memory};
     if (config->topic == 0) { return node_core_not_found(self->stream.core, "topic", topic, err); }
     memcpy(self->topic, keyspace->topics[command_topic_slot(config->topic)], sizeof(self->topic));
     self->subscription = subscription_open(node_core_subscriptions(self->stream.core), config);

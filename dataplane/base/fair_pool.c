@@ -53,6 +53,12 @@ uint64_t fair_pool_held_max(const struct fair_pool *self) {
     return most;
 }
 
+// Charges that cannot be refused can take an owner past the capacity.
+static uint64_t overdraft(const struct fair_pool *self) {
+    if (MUTANT(OVERDRAFT_TAKES_HEADROOM)) { return 0; }
+    return max_u64(fair_pool_held_max(self), self->capacity) - self->capacity;
+}
+
 bool fair_pool_admits(const struct fair_pool *self, uint64_t owner, uint64_t amount) {
     if (self->used + amount <= self->capacity || self->used == 0) { return true; }
     const uint64_t held = fair_pool_held(self, owner);
@@ -60,7 +66,7 @@ bool fair_pool_admits(const struct fair_pool *self, uint64_t owner, uint64_t amo
         return held < reserve_of(self->capacity);
     }
     const bool is_light = held * LIGHT_DIVISOR < self->capacity || MUTANT(POOL_HEADROOM_FOR_ALL);
-    return is_light && self->used + amount <= with_headroom(self->capacity);
+    return is_light && self->used - overdraft(self) + amount <= with_headroom(self->capacity);
 }
 
 bool fair_pool_take(struct fair_pool *self, uint64_t owner, uint64_t amount) {

@@ -2,7 +2,7 @@
 // fair_pool.h - admission to a node-wide resource that no owner may exhaust for the others.
 // Invariants: one owner can use the whole capacity. A full pool still admits owners that hold less
 //             than 1/64 of it, up to 9/8 of the capacity. Each privileged owner also has a reserve.
-//             An empty pool admits any amount.
+//             An empty pool admits any amount. No owner counts for more than the capacity.
 // Ownership:  the caller owns the struct, zeroed except for its capacity.
 // Thread:     confined to its owner.
 // See:        docs/reference/limits.md "Shared pools"; tests/unit/dataplane/base/fair_pool_test.c

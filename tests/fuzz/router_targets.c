@@ -235,7 +235,7 @@ static void run_stream(struct slice in) {
     world->lose = record;
     struct subscription *subscription = subscription_open(
         &node->subscriptions,
-        &(struct subscription_config){1, 1, 8, 100, answer_later, &subscription, NULL});
+        &(struct subscription_config){1, 1, 8, 100, answer_later, .ctx = &subscription});
     struct watch *watch = watch_open(&node->watches, &(struct watch_config){KEY(""),
                                                                             KEY("z"),
                                                                             {in.size % 4 != 3},

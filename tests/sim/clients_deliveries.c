@@ -252,11 +252,11 @@ static void subscribe(struct sim_stream *stream) {
     struct sim_consumer *self = (struct sim_consumer *)stream;
     const uint32_t room = 1U << prng_below(&stream->prng, 5);
     self->silences = room / 4;
-    self->subscription =
-        subscription_open(node_core_subscriptions(stream->node->core),
-                          &(struct subscription_config){
-                              stream->world->keyspace, TOPIC, room, 16 * room, deliver, self,
-                              self == stream->world->deliveries.consumers ? NULL : on_progress});
+    self->subscription = subscription_open(
+        node_core_subscriptions(stream->node->core),
+        &(struct subscription_config){
+            stream->world->keyspace, TOPIC, room, 16 * room, deliver, self,
+            self == stream->world->deliveries.consumers ? NULL : on_progress, NULL});
 }
 
 static void unsubscribe(struct sim_stream *stream) {

@@ -5,10 +5,15 @@
 // lives.
 #include "txn/subscription/subscription.h"
 
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/subscription/subscription_internal.h"
 
-enum { OVERDUE_NS = COMMAND_TAKE_HOLD_NS + 600000000, TAKE_SIZE_MAX = 64 };
+enum {
+    OVERDUE_NS = COMMAND_TAKE_HOLD_NS + 600000000,
+    MEMORY_RETRY_NS = 20000000,
+    TAKE_SIZE_MAX = 64
+};
 
 // A node that is asked for effects.
 struct source {
@@ -84,9 +89,15 @@ bool subscription_is_stalled(const struct subscription *self) {
 
 // --- Takes ---
 
+// A page has at least one message, whatever this returns.
+static uint32_t page_size(const struct subscription *self) {
+    const uint64_t size =
+        min_u64(self->config.room_size / self->source_count, COMMAND_OUTBOX_PAGE_SIZE);
+    return subscription__has_memory(self, size) ? (uint32_t)size : 0;
+}
+
 static void send_take(struct subscription *self, const struct source *source,
                       enum command_take_kind kind) {
-    const uint32_t size = self->config.room_size / self->source_count;
     const bool reclaims =
         self->config.progress != NULL && env_has_version(self->table->env, CLUSTER_VERSION_RETRIES);
     struct codec_writer w = codec_rewrite(&self->message);
@@ -98,9 +109,7 @@ static void send_take(struct subscription *self, const struct source *source,
                                                    .again = source->silent,
                                                    .reclaims = reclaims,
                                                    .room = source->room,
-                                                   .room_size = size < COMMAND_OUTBOX_PAGE_SIZE
-                                                                    ? size
-                                                                    : COMMAND_OUTBOX_PAGE_SIZE});
+                                                   .room_size = page_size(self)});
     if (w.status == STATUS_OK) {
         env_send(self->table->env, source->node, PEER_TAKE, buf_slice(&self->message));
     }
@@ -110,6 +119,7 @@ static void send_take(struct subscription *self, const struct source *source,
 static uint32_t share_of(const struct subscription *self, const struct source *source,
                          uint32_t backlogs) {
     if (source->silent || self->held_size >= self->config.room_size) { return 0; }
+    if (self->refused_size > 0 && !MUTANT(TAKES_WITHOUT_MEMORY)) { return 0; }
     if (self->exclusive != NULL || (backlogs > 0 && !source->backlog)) { return 0; }
     if (self->expects_exclusive) { return source->backlog && self->free > 0; }
     const uint32_t share = backlogs > 0 ? (self->config.room + backlogs - 1) / backlogs
@@ -134,7 +144,11 @@ static void take(struct subscription *self) {
         }
         backlogs += it->backlog;
     }
-    timer_by(self->table->timers, &self->timer, now_ns + OVERDUE_NS);
+    if (self->refused_size > 0 && subscription__has_memory(self, self->refused_size)) {
+        self->refused_size = 0;
+    }
+    timer_by(self->table->timers, &self->timer,
+             now_ns + (self->refused_size > 0 ? MEMORY_RETRY_NS : OVERDUE_NS));
     for (struct source *it = self->sources; it != NULL; it = it->next) {
         const uint32_t room = it->room == 0 ? share_of(self, it, backlogs) : 0;
         if (room > 0 || it->overdue_ns == 0) {

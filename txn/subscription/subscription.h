@@ -43,6 +43,8 @@ struct subscription_config {
     // Called when subscription_confirmed may have changed. If it is set, the subscription also
     // reclaims its messages from new leaders.
     void (*progress)(void *ctx);
+    // Returns whether `deliver` can buffer so many bytes now (may be NULL: always).
+    bool (*has_memory)(void *ctx, size_t size);
 };
 struct subscription *subscription_open(struct subscriptions *table,
                                        const struct subscription_config *config);

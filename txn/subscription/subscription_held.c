@@ -2,6 +2,7 @@
 // Only the gateway sees all that a consumer holds, across leaders. It therefore reports timeouts
 // and disconnects, and separates messages that may crash the consumer from the others.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/subscription/subscription_internal.h"
 
@@ -181,8 +182,13 @@ void subscription__accept(struct subscription *self, const struct command_outbox
             SUSPECT_DELAY_MS_MIN + (uint32_t)(env_random(self->table->env) %
                                               (COMMAND_UNLOGGED_MS_MAX - SUSPECT_DELAY_MS_MIN));
     }
+    const bool fits = subscription__has_memory(self, encoded.size);
+    if (!fits) {
+        MARK("subscription.no_memory");
+        self->refused_size = encoded.size;
+    }
     // There is no room if the page was overdue.
-    if (self->free == 0 || self->exclusive != NULL || back.later_ms != 0) {
+    if (!fits || self->free == 0 || self->exclusive != NULL || back.later_ms != 0) {
         report(self, back);
         return;
     }

@@ -16,7 +16,8 @@ struct subscription {
     struct source *sources;
     uint32_t source_count;
     uint64_t map_version;
-    uint32_t free;  // room that is neither held nor granted
+    uint32_t free;        // room that is neither held nor granted
+    size_t refused_size;  // of a row that was handed back for lack of memory; 0 = none
     struct subscription_answers answers;
     struct buf message;
     struct timer timer;
@@ -38,6 +39,12 @@ struct subscription {
     uint64_t excused;        // deliveries up to this one may have waited for one that timed out
     uint64_t renewed_ns;     // when unread deliveries were last kept alive
 };
+
+static inline bool subscription__has_memory(const struct subscription *self, size_t size) {
+    // The consumer of a closing subscription may be gone.
+    return self->closing || self->config.has_memory == NULL ||
+           self->config.has_memory(self->config.ctx, size);
+}
 
 // Delivers, defers or hands back a row of a page. `encoded` is the row and its tries.
 void subscription__accept(struct subscription *self, const struct command_outbox_row *row,

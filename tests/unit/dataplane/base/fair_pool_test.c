@@ -54,6 +54,15 @@ static void test_an_empty_pool_or_reserve_admits_any_amount(void **state) {
     fair_pool_deinit(&pool);
 }
 
+static void test_an_overdraft_leaves_the_headroom_to_others(void **state) {
+    (void)state;
+    struct fair_pool pool = {.capacity = CAPACITY};
+    fair_pool_charge(&pool, 1, UINT64_C(2) * CAPACITY);
+    assert_true(fair_pool_take(&pool, 2, CAPACITY / 8));
+    assert_false(fair_pool_admits(&pool, 3, 1));
+    fair_pool_deinit(&pool);
+}
+
 static void test_holdings_match_a_model(void **state) {
     (void)state;
     struct fair_pool pool = {.capacity = OWNERS};
@@ -80,6 +89,7 @@ int main(void) {
         cmocka_unit_test(test_a_full_pool_admits_light_owners),
         cmocka_unit_test(test_reserves_outlast_the_headroom),
         cmocka_unit_test(test_an_empty_pool_or_reserve_admits_any_amount),
+        cmocka_unit_test(test_an_overdraft_leaves_the_headroom_to_others),
         cmocka_unit_test(test_holdings_match_a_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,3 +14,12 @@ lightcone_cc_test(
         "//txn/subscription",
     ],
 )
+
+lightcone_cc_test(
+    name = "dispatch_memory_test",
+    srcs = ["dispatch_memory_test.c"],
+    deps = [
+        "//tests/unit/txn/router:router_world",
+        "//txn/subscription",
+    ],
+)

@@ -74,7 +74,7 @@ static void subscribe(struct consumer *self, uint32_t node, uint32_t room,
     *self = (struct consumer){.answers = answers};
     self->subscription =
         subscription_open(&world_node(world, node)->subscriptions,
-                          &(struct subscription_config){1, 1, room, 1 << 20, deliver, self, NULL});
+                          &(struct subscription_config){1, 1, room, 1 << 20, deliver, .ctx = self});
     world_run(world, 20);
 }
 
@@ -522,7 +522,7 @@ static void subscribe_confirmed(struct consumer *self, uint32_t node) {
     *self = (struct consumer){0};
     self->subscription = subscription_open(
         &world_node(world, node)->subscriptions,
-        &(struct subscription_config){1, 1, 64, 1 << 20, deliver, self, ignore_progress});
+        &(struct subscription_config){1, 1, 64, 1 << 20, deliver, self, ignore_progress, NULL});
     world_run(world, 20);
 }
 
