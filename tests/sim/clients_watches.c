@@ -49,10 +49,25 @@ static void begin_anew(struct sim_watcher *self) {
     self->stream.open(&self->stream);
 }
 
+// Tiny pools drop pages, and then allow one change per round trip. Over a distance, that is less
+// than the clients write.
+static void resize_pools(const struct sim_stream *stream) {
+    const struct sim_plan *plan = &stream->world->plan;
+    if (plan->id < SIM_PLAN_V12 || plan->seed % 4 != 1 || plan->far_ns_max > 0 ||
+        plan->region_count > 0) {
+        return;
+    }
+    struct watches *table = node_core_watches(stream->node->core);
+    table->prefetched.capacity =
+        stream->world->clients_stop ? UINT32_MAX : UINT64_C(1) << (hash64_u64(plan->seed) % 10);
+    table->urgent.capacity = 1;
+}
+
 static void on_take(struct sim_world *world, struct sim_event *event) {
     struct sim_watcher *self =
         (struct sim_watcher *)(void *)((char *)event - offsetof(struct sim_watcher, take));
     if (!sim_stream_is_open(&self->stream)) { return; }
+    resize_pools(&self->stream);
     if (watch_is_too_old(self->watch)) { begin_anew(self); }
     if (self->origin.v == 0) { self->origin = watch_origin(self->watch); }
     resolve(self);
