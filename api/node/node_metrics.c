@@ -82,6 +82,8 @@ static void set_core(const struct node *node) {
         watches->prefetched.used + watches->urgent.used);
     set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_LOCKS),
         participant_stats(node_core_participant(node->core)).locks_size);
+    set(METRIC_memory_used_bytes, memory_owner_name(MEMORY_WAITING),
+        participant_waiting_pool(node_core_participant(node->core))->used);
     set(METRIC_lock_waiters, NULL, locks.waiting + gateway.queued);
     set(METRIC_lock_oldest_seconds, NULL, locks.oldest_age_us * 1000);
     set(METRIC_clock_refused_total, NULL, router.clock_ahead + gateway.turned_away);

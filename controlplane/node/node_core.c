@@ -198,7 +198,6 @@ static void create_gateway(struct node_core *self) {
         .router = self->router,
         .map = catalog_shard_map(self->catalog),
         .txns_max = self->config.txns_max,
-        .memory_mb = self->config.memory_mb,
         .recoveries_max = self->config.recoveries_max,
         .queue_max = self->config.queue_max,
         .may_coordinate = may_coordinate,

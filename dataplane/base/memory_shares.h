@@ -24,14 +24,20 @@
     X(OUTBOX, "outbox", 24)             \
     X(CHANGES, "changes", 16)           \
     X(HOMES, "homes", 8)                \
-    X(REQUESTS, "requests", 32)         \
-    X(REPLIES, "replies", 32)           \
+    X(REQUESTS, "requests", 24)         \
+    X(REPLIES, "replies", 24)           \
+    X(WAITING, "waiting", 19)           \
     X(TRANSACTIONS, "transactions", 32) \
     X(LOCKS, "locks", 20)               \
     X(WATCHES, "watches", 12)
 
 // Shares stop growing at the maximum, because a high limit may be shared with other processes.
-enum { MEMORY_TABLE_MB = 512, MEMORY_SCALE_MB_MIN = 128, MEMORY_SCALE_MB_MAX = 2048 };
+enum {
+    MEMORY_TABLE_MB = 512,
+    MEMORY_SCALE_MB_MIN = 128,
+    MEMORY_SCALE_MB_MAX = 2048,
+    MEMORY_POOL_MB_MAX = 256
+};
 
 #define MEMORY_ENUM(owner, name, mb) MEMORY_##owner,
 #define MEMORY_NAME(owner, name, mb) name,
@@ -52,8 +58,9 @@ static inline uint64_t memory_share(enum memory_owner owner, uint64_t limit_mb) 
     static const uint64_t shares_mb[] = {MEMORY_SHARES(MEMORY_MB)};
     // The pools of clients fit the largest transaction at any limit, and keep growing for longer.
     if (owner >= MEMORY_REQUESTS && owner <= MEMORY_WATCHES) {
-        const uint64_t max_mb = UINT64_C(2) * MEMORY_SCALE_MB_MAX;
-        if (limit_mb == 0 || limit_mb > max_mb) { limit_mb = max_mb; }
+        if (limit_mb == 0 || shares_mb[owner] * limit_mb / MEMORY_TABLE_MB >= MEMORY_POOL_MB_MAX) {
+            return (uint64_t)MEMORY_POOL_MB_MAX << 20;
+        }
         if (limit_mb < MEMORY_TABLE_MB) { limit_mb = MEMORY_TABLE_MB; }
         return (shares_mb[owner] << 20) * limit_mb / MEMORY_TABLE_MB;
     }

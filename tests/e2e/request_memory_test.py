@@ -22,12 +22,14 @@ def puts(count):
     return [pb.Mutation(put=pb.Put(key=key, value=VALUE)) for key in KEYS[:count]]
 
 
-class RequestMemoryTest(unittest.TestCase):
+class FloodCase(unittest.TestCase):
+    NODES = 1
+
     def setUp(self):
-        cluster = self.enterContext(Cluster(1, f"  memory_mb: {LIMIT_MB}", http=True))
-        cluster.found().create("busy", shards=2, replicas=1, splits=[KEYS[8]])
-        cluster.create("quiet", shards=1, replicas=1)
-        self.node = cluster.nodes[0]
+        cluster = self.enterContext(Cluster(self.NODES, f"  memory_mb: {LIMIT_MB}", http=True))
+        cluster.found().create("busy", shards=2, replicas=self.NODES, splits=[KEYS[8]])
+        cluster.create("quiet", shards=1, replicas=self.NODES)
+        self.nodes, self.node = cluster.nodes, cluster.nodes[0]
         self.commit_the_largest_transaction()
         # Without probing, the windows stay small, so unread responses remain on the server.
         options = [("grpc.http2.bdp_probe", 0), ("grpc.max_receive_message_length", -1)]
@@ -62,15 +64,19 @@ class RequestMemoryTest(unittest.TestCase):
         self.node.admin.NodeShow(pb.NodeShowRequest(), timeout=TIMEOUT)
         put(self.node, "quiet", b"a", b"1", TIMEOUT)
         self.assertEqual(get(self.node, "quiet", b"a", TIMEOUT), b"1")
-        process = pathlib.Path(f"/proc/{self.node.process.pid}")
+        self.channel.close()
+        for node in self.nodes:
+            self.check_memory(node)
+        self.commit_the_largest_transaction()
+
+    def check_memory(self, node):
+        process = pathlib.Path(f"/proc/{node.process.pid}")
         peak_mb = int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1]) >> 10
         print(f"{self.id()}: peak {peak_mb} MiB")
         if "libjemalloc" in (process / "maps").read_text():  # sanitizers replace it, and multiply the memory
             self.assertLess(peak_mb, LIMIT_MB)
-        self.channel.close()
-        names = [f'memory_used_bytes{{owner="{owner}"}}' for owner in ("requests", "replies", "transactions", "locks", "watches")]
-        wait(lambda: not any(map(series(self.node).get, names)), TIMEOUT, "empty pools")
-        self.commit_the_largest_transaction()
+        names = [f'memory_used_bytes{{owner="{owner}"}}' for owner in ("requests", "replies", "waiting", "transactions", "locks", "watches")]
+        wait(lambda: not any(map(series(node).get, names)), TIMEOUT, "empty pools")
 
     def large_puts(self):
         for count, size_mb in (400, 1), (80, 8):
@@ -109,6 +115,8 @@ class RequestMemoryTest(unittest.TestCase):
             next(response for response in watch if response.resolved)
         self.calls += watches
 
+
+class RequestMemoryTest(FloodCase):
     def test_large_puts(self):
         self.large_puts()
         self.check()
@@ -138,6 +146,38 @@ class RequestMemoryTest(unittest.TestCase):
         other.cancel()
         self.check()
 
+    def test_small_transactions_leave_the_headroom_to_others(self):
+        def write(data, size):
+            mutation = pb.Mutation(put=pb.Put(key=b"k", value=VALUE[:size]))
+            call = self.stream(data.Transact, pb.TransactRequest(begin=pb.TransactBegin(keyspace="busy")),
+                               pb.TransactRequest(write=pb.TransactWrite(mutations=[mutation])))
+            next(call)
+            return next(call).error.status
+        while not write(self.data, len(VALUE)):
+            pass
+        for _ in range(1300):
+            self.assertEqual(write(self.data, 3700), "")
+        self.assertEqual(write(self.node.data_service, len(VALUE)), "")
+
+    def test_a_consumer_drains_its_backlog_beside_unread_responses(self):
+        self.node.admin.TopicCreate(pb.TopicCreateRequest(keyspace="quiet", name="mail"), timeout=TIMEOUT)
+        emits = [pb.Mutation(emit=pb.Effect(topic="mail", key=b"%d" % i, payload=VALUE[:30000])) for i in range(100)]
+        self.node.data_service.Commit(pb.CommitRequest(keyspace="quiet", mutations=emits), timeout=TIMEOUT)
+        read = self.channel.unary_stream("/lightcone.v1.Data/Read", pb.ReadRequest.SerializeToString)
+        self.calls += [read(pb.ReadRequest(keyspace="busy", keys=KEYS[:1]), timeout=TIMEOUT) for _ in range(100)]
+        wait(lambda: self.answered_reads() == 100, TIMEOUT, "answers to all reads")
+        consumer = self.stream(rpc.OutboxStub(self.node.channel).Subscribe, pb.SubscribeRequest(keyspace="quiet", topic="mail"))
+        keys = []
+        while len(keys) < len(emits):
+            keys += [delivery.effect.key for delivery in next(consumer).effects]
+        self.assertCountEqual(keys, [it.emit.key for it in emits])
+
+    def test_the_largest_read_fits(self):
+        for consistency in pb.CONSISTENCY_STRONG_READ_INDEX, pb.CONSISTENCY_STRICT:
+            request = pb.ReadRequest(keyspace="busy", keys=KEYS, consistency=consistency)
+            wait(lambda request=request: self.succeeds(self.data.Read.future(request, timeout=TIMEOUT)), TIMEOUT, "a read of 16 MiB")
+        self.check()
+
     def test_a_mix(self):
         self.watches(100)
         self.open_transactions(100, 1)
@@ -145,6 +185,12 @@ class RequestMemoryTest(unittest.TestCase):
         self.unread_scans()
         self.large_puts()
         self.check()
+
+
+class ReplicatedTest(FloodCase):
+    NODES = 3
+    test_a_mix = RequestMemoryTest.test_a_mix
+    test_the_largest_read_fits = RequestMemoryTest.test_the_largest_read_fits
 
 
 if __name__ == "__main__":

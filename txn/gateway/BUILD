@@ -35,7 +35,6 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
-        "//dataplane/base:memory_shares",
         "//dataplane/codec",
         "//dataplane/hlc",
         "//dataplane/obs",

@@ -18,7 +18,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/timers.h"
 #include "txn/gateway/gateway_internal.h"
@@ -42,7 +41,7 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     heap_init(&self->claim_timers);
     gateway__queue_init(self);
     self->txn_pool.capacity = self->read_pool.capacity = config->txns_max;
-    self->row_pool.capacity = memory_share(MEMORY_REPLIES, config->memory_mb);
+    self->row_pool = router_waiting_pool(config->router);
     const size_t slots = fair_pool_slots(config->txns_max);
     self->txns = mem_alloc_array(slots + config->recoveries_max, sizeof(struct gateway_txn *));
     self->reads = mem_alloc_array(slots, sizeof(struct gateway_read *));
@@ -83,7 +82,6 @@ void gateway_destroy(struct gateway *self) {
     buf_deinit(&self->told);
     fair_pool_deinit(&self->txn_pool);
     fair_pool_deinit(&self->read_pool);
-    fair_pool_deinit(&self->row_pool);
     mem_free(self->txns);
     mem_free(self->reads);
     mem_free(self);

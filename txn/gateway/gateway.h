@@ -59,7 +59,6 @@ struct gateway_config {
     struct shard_homes (*homes_of)(void *ctx, uint32_t keyspace);
     // Sends the request, and returns the round trip to the lender; 0 = it is unreachable.
     uint64_t (*borrow)(void *ctx, const struct gateway_loan *loan);
-    uint64_t memory_mb;  // the node's limit; 0 = none
 };
 
 struct gateway *gateway_create(const struct gateway_config *config);

@@ -349,7 +349,7 @@ struct gateway {
     struct gateway_read **reads;  // txns_max
     uint32_t read_count;
     struct fair_pool read_pool;
-    struct fair_pool row_pool;  // bytes that reads have gathered
+    struct fair_pool *row_pool;  // for the bytes that reads have gathered
     struct gateway_read *reads_free;
     struct heap batch_timers;
     struct heap claim_timers;

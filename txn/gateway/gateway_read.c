@@ -32,6 +32,15 @@ enum {
 
 // --- Pool ---
 
+static void empty_parts(struct gateway_read *read) {
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        gateway__buf_trim(&read->parts[i].request);
+        gateway__buf_trim(&read->parts[i].rows);
+    }
+    fair_pool_release(read->gateway->row_pool, read->owner, read->charged);
+    read->charged = 0;
+}
+
 static struct gateway_read *take_read(struct gateway *self, uint64_t owner) {
     if (!fair_pool_take(&self->read_pool, owner, 1)) { return NULL; }
     struct gateway_read *read = self->reads_free;
@@ -76,13 +85,8 @@ static void end(struct gateway_read *read, const struct router_result *result) {
     read->generation++;
     cancel_parts(read);
     heap_remove(&self->read_timers, &read->timer);
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        gateway__buf_trim(&read->parts[i].request);
-        gateway__buf_trim(&read->parts[i].rows);
-    }
+    empty_parts(read);
     fair_pool_release(&self->read_pool, read->owner, 1);
-    fair_pool_release(&self->row_pool, read->owner, read->charged);
-    read->charged = 0;
     read->next = self->reads_free;
     self->reads_free = read;
     call->id = 0;
@@ -582,6 +586,7 @@ static void begin(struct gateway_read *read) {
 
 static void split_and_begin(struct gateway_read *read) {
     struct gateway *self = read->gateway;
+    empty_parts(read);
     read->part_count = 0;
     read->stale = false;
     const enum status st = read->shape->split(read);

@@ -107,12 +107,11 @@ static bool same_versions(struct gateway_read_part *part, struct slice now) {
     return true;
 }
 
-static size_t rows_size(const struct gateway_read *read) {
-    size_t size = 0;
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        size += read->parts[i].rows.size;
-    }
-    return size;
+static void drop_rows(struct gateway_read_part *part) {
+    struct gateway_read *read = part->read;
+    fair_pool_release(read->gateway->row_pool, read->owner, part->rows.size);
+    read->charged -= part->rows.size;
+    gateway__buf_trim(&part->rows);
 }
 
 static enum status take(struct gateway_read_part *part, struct slice payload) {
@@ -121,23 +120,24 @@ static enum status take(struct gateway_read_part *part, struct slice payload) {
         read->changed = read->changed || !same_versions(part, payload);
         return STATUS_OK;
     }
-    if (payload.size > part->rows.size) {
-        const size_t growth = payload.size - part->rows.size;
-        if (!fair_pool_take(&read->gateway->row_pool, read->owner, growth)) {
-            // A retry cannot help a read that is too large by itself.
-            return rows_size(read) + growth > COMMAND_READ_SIZE_MAX ? STATUS_RESOURCE_EXHAUSTED
+    struct fair_pool *pool = read->gateway->row_pool;
+    // A retry cannot help a read that is too large by itself.
+    if (!participant_may_wait(pool, read->owner, payload.size)) {
+        return read->charged + payload.size > COMMAND_READ_SIZE_MAX ? STATUS_RESOURCE_EXHAUSTED
                                                                     : STATUS_OVERLOADED;
-        }
-        read->charged += growth;
     }
-    buf_reset(&part->rows);
-    return buf_append(&part->rows, payload);
+    const enum status st = buf_append(&part->rows, payload);
+    fair_pool_charge(pool, read->owner, part->rows.size);
+    read->charged += part->rows.size;
+    return st;
 }
 
 static void encode(struct gateway_read_part *part, const struct command_snapshot *snapshot,
                    struct codec_writer *w) {
     const struct command_read request = {*snapshot, part->key_count,
                                          &part->read->keys[part->key_at]};
+    // The new rows may be charged to the same pool before they arrive.
+    if (part->read->round != GATEWAY_READ_VALIDATE) { drop_rows(part); }
     command_read_encode(w, &request);
     part->call.kind = COMMAND_READ;
     part->call.key = request.keys[0];

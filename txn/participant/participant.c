@@ -21,8 +21,7 @@ struct participant *participant_create(const struct participant_config *config) 
     participant_windows_init(&self->windows);
     self->served = mem_alloc_array(fair_pool_slots(config->served_max), sizeof(self->served[0]));
     self->serving.capacity = config->served_max;
-    self->kept.capacity = memory_share(MEMORY_REQUESTS, config->memory_mb);
-    self->unconfirmed.capacity = memory_share(MEMORY_REPLIES, config->memory_mb);
+    self->waiting.capacity = memory_share(MEMORY_WAITING, config->memory_mb);
     participant_claims_init(&self->claims);
     self->latches.pool = apply_lock_pool(config->apply);
     self->latches.pool->capacity = memory_share(MEMORY_LOCKS, config->memory_mb);
@@ -43,8 +42,7 @@ static void free_if_closed(struct participant *self) {
     buf_deinit(&self->message);
     buf_deinit(&self->descriptors);
     fair_pool_deinit(&self->serving);
-    fair_pool_deinit(&self->kept);
-    fair_pool_deinit(&self->unconfirmed);
+    fair_pool_deinit(&self->waiting);
     mem_free(self->served);
     mem_free(self);
 }
@@ -65,7 +63,7 @@ bool participant__reported(struct participant_exec *self) {
     ASSERT(self->pending && participant->pending > 0);
     self->pending = false;
     participant->pending--;
-    fair_pool_release(&participant->unconfirmed, self->owner, self->rows_charged);
+    fair_pool_release(&participant->waiting, self->owner, self->rows_charged);
     self->rows_charged = 0;
     if (!participant->closing) { return true; }
     participant_finish(self);
@@ -113,6 +111,10 @@ struct participant_stats participant_stats(const struct participant *self) {
     return stats;
 }
 
+struct fair_pool *participant_waiting_pool(struct participant *self) {
+    return &self->waiting;
+}
+
 struct waitroom *participant_waitroom(struct participant *self) {
     return self->room;
 }
@@ -128,7 +130,7 @@ void participant_check(const struct participant *self) {
         ASSERT_IF(exec->job != NULL, !exec->pending && exec->waiter.room == NULL);
     }
     waitroom_check(self->room);
-    ASSERT(kept == self->kept.used);
+    ASSERT(kept == self->kept_size);
     ASSERT(self->serving.used == self->stats.served);
     ASSERT(pending <= self->pending);
 }

@@ -201,6 +201,14 @@ struct participant_stats {
     struct waitroom_stats locks;
 };
 struct participant_stats participant_stats(const struct participant *self);
+// Returns the pool for the bytes of calls that wait: forwarded requests, and the rows of unfinished
+// reads, including the gateway's.
+struct fair_pool *participant_waiting_pool(struct participant *self);
+// Small amounts always pass, since the number of calls bounds them.
+static inline bool participant_may_wait(const struct fair_pool *pool, uint64_t owner, size_t size) {
+    enum { SMALL_SIZE = 1024 };
+    return size <= SMALL_SIZE || fair_pool_admits(pool, owner, size);
+}
 // Returns the prepared transactions of the shards led here and their waiters, to be listed.
 struct waitroom *participant_waitroom(struct participant *self);
 // A key that an interactive transaction asked to be left alone. The view lives during the visit.

@@ -70,8 +70,8 @@ struct participant {
     struct participant_pause *pauses;  // of shards that are about to split or merge
     struct participant_union unions[PARTICIPANT_UNIONS_MAX];
     uint32_t union_count;
-    struct fair_pool kept;              // bytes: payloads of requests that wait
-    struct fair_pool unconfirmed;       // bytes: rows of reads that wait for a quorum
+    size_t kept_size;                   // payloads of requests that wait
+    struct fair_pool waiting;           // see participant_waiting_pool
     struct participant_job *jobs;       // that are not abandoned
     struct participant_batch *batches;  // the point reads of this turn, oldest first
     uint32_t busy_batches;              // how many more may be offloaded although they are small

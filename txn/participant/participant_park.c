@@ -75,7 +75,7 @@ void participant__park_destroy(struct participant *self) {
     for (uint32_t i = 0; i < self->served_count; i++) {
         participant__park_end(&self->served[i].exec);
     }
-    ASSERT(self->kept.used == 0 || self->pending > 0);
+    ASSERT(self->kept_size == 0 || self->pending > 0);
     waitroom_destroy(self->room);
     self->room = NULL;
 }
@@ -84,7 +84,8 @@ void participant__park_destroy(struct participant *self) {
 
 void participant__unkeep(struct participant_exec *self) {
     if (self->kept.data == NULL) { return; }
-    fair_pool_release(&self->participant->kept, self->owner, self->kept.size);
+    self->participant->kept_size -= self->kept.size;
+    fair_pool_release(&self->participant->waiting, self->owner, self->kept.size);
     buf_deinit(&self->kept);
     self->kept = (struct buf){0};
     self->payload = SLICE_EMPTY;
@@ -99,7 +100,9 @@ void participant__park_end(struct participant_exec *self) {
 bool participant__keep(struct participant_exec *self) {
     struct participant *participant = self->participant;
     if (self->lasting || self->kept.data != NULL) { return true; }
-    if (!fair_pool_admits(&participant->kept, self->owner, self->payload.size)) { return false; }
+    if (!participant_may_wait(&participant->waiting, self->owner, self->payload.size)) {
+        return false;
+    }
     buf_init(&self->kept, COMMAND_PAYLOAD_SIZE_MAX);
     if (buf_append(&self->kept, self->payload) != STATUS_OK) {
         buf_deinit(&self->kept);
@@ -107,7 +110,8 @@ bool participant__keep(struct participant_exec *self) {
         return false;
     }
     self->payload = buf_slice(&self->kept);
-    fair_pool_charge(&participant->kept, self->owner, self->kept.size);
+    participant->kept_size += self->kept.size;
+    fair_pool_charge(&participant->waiting, self->owner, self->kept.size);
     return true;
 }
 

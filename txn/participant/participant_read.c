@@ -177,13 +177,19 @@ static void on_confirmed(struct replica_read *read, enum status status) {
     participant__exec_answer(self, &response);
 }
 
+static bool needs_quorum(const struct participant_exec *self, const struct replica *replica) {
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    return self->read.read_index || frontiers.lease_remaining_us == 0;
+}
+
 // Executed first, confirmed after (docs/internals/protocols/time.md, "The read").
 static bool read_confirm(struct participant_exec *self, struct replica *replica,
                          struct command_response *out) {
-    struct fair_pool *pool = &self->participant->unconfirmed;
-    if (!fair_pool_admits(pool, self->owner, self->rows.size)) {
+    struct fair_pool *pool = &self->participant->waiting;
+    if (!participant_may_wait(pool, self->owner, self->rows.size) && needs_quorum(self, replica)) {
         participant__refuse(out, STATUS_OVERLOADED,
-                            "reads that wait for a quorum are using too much memory "
+                            "calls that wait on the leader are using too much memory "
                             "(limits.memory_mb); retry later");
         return true;
     }

@@ -209,6 +209,10 @@ void router_on_absorbed(struct router *self, struct shard_id shard) {
     }
 }
 
+struct fair_pool *router_waiting_pool(const struct router *self) {
+    return participant_waiting_pool(self->config.participant);
+}
+
 struct router_stats router_stats(const struct router *self) {
     return self->stats;
 }

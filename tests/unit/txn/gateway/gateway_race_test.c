@@ -279,6 +279,12 @@ static uint64_t delay(struct race *race) {
     return prng_below(&race->prng, most) * MS;
 }
 
+struct fair_pool *router_waiting_pool(const struct router *self) {
+    static struct fair_pool pool = {.capacity = COMMAND_PAYLOAD_SIZE_MAX};
+    (void)self;
+    return &pool;
+}
+
 void router_start(struct router *self, struct router_call *call) {
     struct race *race = the_race;
     uint32_t at = 0;

@@ -29,6 +29,12 @@ static void remove_call(struct world *self, struct router_call *call) {
     self->call_count--;
 }
 
+struct fair_pool *router_waiting_pool(const struct router *self) {
+    static struct fair_pool pool = {.capacity = COMMAND_PAYLOAD_SIZE_MAX};
+    (void)self;
+    return &pool;
+}
+
 void router_start(struct router *self, struct router_call *call) {
     struct world *world = the_world;
     ASSERT((void *)self == (void *)world);
