@@ -17,6 +17,7 @@ enum { NOW = 100 * WINDOW_MS + 1000 };
 static struct engine *store;
 static struct engine *buffer;
 static const struct engine_ops *store_ops;
+static const struct engine_cursor_ops *cursor_ops;
 static unsigned store_gets;
 static unsigned store_seeks;
 static void (*during_seek)(struct engine_cursor *cursor);
@@ -27,12 +28,23 @@ static enum status counted_get(struct engine *engine, enum engine_family family,
     return store_ops->get(engine, family, key, out);
 }
 
-static struct engine_cursor *hooked_cursor(struct engine *engine, enum engine_family family) {
-    struct engine_cursor *cursor = store_ops->cursor_create(engine, family);
+// The hook runs once the cursor's view is fixed.
+static void hooked_refresh(struct engine_cursor *cursor) {
+    cursor->ops = cursor_ops;
+    engine_cursor_refresh(cursor);
     void (*hook)(struct engine_cursor *) = during_seek;
     during_seek = NULL;
-    store_seeks++;
     if (hook != NULL) { hook(cursor); }
+}
+
+static struct engine_cursor *hooked_cursor(struct engine *engine, enum engine_family family) {
+    static struct engine_cursor_ops ops;
+    struct engine_cursor *cursor = store_ops->cursor_create(engine, family);
+    cursor_ops = cursor->ops;
+    ops = *cursor_ops;
+    ops.refresh = hooked_refresh;
+    cursor->ops = &ops;
+    store_seeks++;
     return cursor;
 }
 
