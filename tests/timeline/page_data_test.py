@@ -10,7 +10,7 @@ import tempfile
 import unittest
 from typing import Iterator
 
-from timelines import RENDER, SIM, Json, data_of, hostile, render, simulate
+from timelines import RENDER, SIM, Json, data_of, failing_run, hostile, render, simulate
 
 RAFT_NAMES = {"prevote": "PreVote", "vote": "RequestVote", "append": "AppendEntries", "timeout_now": "TimeoutNow"}
 
@@ -102,8 +102,8 @@ class SimulatorTest(unittest.TestCase):
         self.assertFalse({"await: home writes", "await: home shows"} & phases)
 
     def test_a_failure_or_an_assertion_ends_the_page(self) -> None:
-        for mutant, seed, pattern in (("APPLY_LOCAL", 1, "holds other data"), ("CEILING_FORGOTTEN", 4, "^ASSERT failed")):
-            data = self.record("--plan", "v5", "--seed", seed, "--mutant", mutant, code=1)
+        for mutant, pattern in (("APPLY_LOCAL", "holds other data"), ("CEILING_FORGOTTEN", "^ASSERT failed")):
+            data = self.record(*failing_run(mutant, pattern.lstrip("^")), code=1)
             [failure] = items(data, "failure")
             self.assertRegex(failure["text"], pattern)
             self.assertIn(failure["text"], self.output)

@@ -25,6 +25,12 @@ def simulate(*options: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run([SIM, *map(str, options)], capture_output=True, text=True, errors="replace", check=False)
 
 
+def failing_run(mutant: str, text: str) -> tuple[object, ...]:
+    """Returns the options of a run that fails with this text. Changes to the product shift the seeds that do."""
+    runs = (("--plan", "v5", "--seed", seed, "--mutant", mutant) for seed in range(1, 200))
+    return next(run for run in runs if text in simulate("--once", *run).stdout)
+
+
 def data_of(page: str) -> Json:
     return json.loads(page.partition('id="data">')[2].partition("</script>")[0])
 

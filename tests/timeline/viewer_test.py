@@ -8,7 +8,7 @@ import unittest
 
 from selenium.webdriver import ActionChains, Keys
 
-from timelines import HOSTILE, ROOT, Json, data_of, hostile, largest, render, report, short_incident, simulate
+from timelines import HOSTILE, ROOT, Json, data_of, failing_run, hostile, largest, render, report, short_incident, simulate
 
 sys.path.append(str(ROOT / "tests/console"))
 
@@ -224,7 +224,7 @@ class ViewerTest(unittest.TestCase):
         browser.photograph("election")
 
     def test_a_failed_simulation_opens_at_its_failure(self) -> None:
-        simulate("--plan", "v5", "--seed", 4, "--mutant", "CEILING_FORGOTTEN", "--html", self.page)
+        simulate(*failing_run("CEILING_FORGOTTEN", "ASSERT failed"), "--html", self.page)
         self.open()
         browser.shows("#failure", f"Failed at {texts('#now')[0]}: ASSERT failed")
         browser.photograph("failure")
