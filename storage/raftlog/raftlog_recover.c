@@ -259,6 +259,9 @@ static enum status skip_unreadable(struct recovery *self) {
     if (self->shard == NULL || self->shard->bounds.last_index != self->index) {
         return refused(self, STATUS_CORRUPT, "the following records cannot be read");
     }
+    if (!self->has_hard_state && self->index == 0) {
+        return refused(self, STATUS_CORRUPT, "the hard state cannot be read");
+    }
     while (step < UINT64_MAX / 4 - bad && !seek_readable(self, bad + step)) {
         step *= 2;
     }
