@@ -7,7 +7,7 @@
 #include "tests/sim/log_disk.h"
 #include "tests/sim/world.h"
 
-enum { KIND_OFFSET = 8, KIND_CHECKPOINT = 0, RECORD_VERSION = 2, ATTEMPTS = 8 };
+enum { KIND_OFFSET = 8, KIND_CHECKPOINT = 0, KIND_START = 2, RECORD_VERSION = 2, ATTEMPTS = 8 };
 
 struct record {
     struct sim_sectors sectors;
@@ -48,9 +48,11 @@ static struct records list_records(struct sim_log *log) {
             flushed = key.data[KIND_OFFSET] == KIND_CHECKPOINT ? checkpoint_index(value) : 0;
         }
         if (value.size == 0) { continue; }
+        // Without a checkpoint, losing the start of a log costs a snapshot, like losing an entry.
         const bool is_unflushed =
-            key.size == SIM_LOG_ENTRY_KEY_SIZE &&
-            __builtin_bswap64(codec_load_u64(key.data + KIND_OFFSET + 1)) > flushed;
+            key.size == SIM_LOG_ENTRY_KEY_SIZE
+                ? __builtin_bswap64(codec_load_u64(key.data + KIND_OFFSET + 1)) > flushed
+                : key.data[KIND_OFFSET] == KIND_START && flushed == 0;
         ARRAY_RESERVE(list.items, list.count, list.capacity, 64);
         list.items[list.count++] = (struct record){sim_dir_last_read(log->dir), is_unflushed};
     }
