@@ -17,6 +17,7 @@
 
 // As the disk has them.
 enum raftlog_key_kind {
+    RAFTLOG_CHECKPOINT = 0,
     RAFTLOG_HARD_STATE = 1,
     RAFTLOG_START = 2,
     RAFTLOG_TOMBSTONE = 4,
@@ -485,6 +486,39 @@ static void test_raftlog_unreadable_border_is_refused(void **state) {
     assert_refused(f, STATUS_CORRUPT, "shard 7", "cannot be read");
 }
 
+// Shard A gets every record of a healthy log, and then loses one.
+static void lose_metadata(struct fixture *f, enum raftlog_key_kind kind) {
+    uint8_t key[17];
+    f->store->remove(f->store->ctx, A, 1);
+    write_ten(f);
+    submit_hard_state(f, A, 5);
+    f->store->trim(f->store->ctx, A, 2, 5);
+    f->store->checkpoint(f->store->ctx, A, &(struct log_checkpoint){6, {900}, {1}, true});
+    raftlog_turn(f->log);
+    assert_int_equal(sim_engine_corrupt(f->engine, ENGINE_LOG, shard_key(kind, key)), STATUS_OK);
+}
+
+// Regression: after a checkpoint, an unreadable hard state counted as lost entries.
+static void test_raftlog_unreadable_metadata_is_refused(void **state) {
+    const enum raftlog_key_kind kinds[] = {RAFTLOG_CHECKPOINT, RAFTLOG_HARD_STATE,
+                                           RAFTLOG_TOMBSTONE};
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        lose_metadata(*state, kinds[i]);
+        assert_refused(*state, STATUS_CORRUPT, "shard", "cannot be read");
+        assert_int_equal(teardown(state), 0);
+        assert_int_equal(setup(state), 0);
+    }
+}
+
+static void test_raftlog_checkpoint_replaces_an_unreadable_start(void **state) {
+    struct fixture *f = *state;
+    lose_metadata(f, RAFTLOG_START);
+    reopen(f);
+    assert_int_equal(bounds_of(f, A).damaged_from, 0);
+    assert_bounds(f, A, 6, 10);
+    assert_entries(f, A, 7, 10, 5);
+}
+
 // --- Random crashes ---
 
 enum { SHARDS = 3, INDEX_MAX = 2000 };
@@ -615,6 +649,8 @@ int main(void) {
         IMMEDIATE(test_raftlog_unreadable_entries_damage_the_shard),
         IMMEDIATE(test_raftlog_unreadable_entries_in_two_places),
         IMMEDIATE(test_raftlog_unreadable_border_is_refused),
+        IMMEDIATE(test_raftlog_unreadable_metadata_is_refused),
+        IMMEDIATE(test_raftlog_checkpoint_replaces_an_unreadable_start),
         DELAYED(test_raftlog_crashes_leave_whole_groups),
     };
     return cmocka_run_group_tests_name("raftlog_recover", tests, NULL, NULL);
