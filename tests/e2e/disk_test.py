@@ -240,7 +240,9 @@ class FullDiskTest(unittest.TestCase):
 
     def test_writes_resume_after_the_ballasts_were_used_up(self):
         nodes = self.cluster.nodes
-        retry = put_request("t", b"before", self.VALUE, txn_id=os.urandom(16))
+        self.cluster.create("wide", 2, splits=[b"m"])
+        retry = put_request("wide", b"before", self.VALUE, txn_id=os.urandom(16))
+        retry.mutations.extend(put_request("wide", b"z", b"1").mutations)
         nodes[0].data_service.Commit(retry, timeout=30)
         wait(lambda: all((node.data / "data/ballast").exists() for node in nodes), 60, "the ballasts")
         for node in nodes:
@@ -251,7 +253,7 @@ class FullDiskTest(unittest.TestCase):
             for node in nodes:
                 node.resume()
 
-            def is_blocked():  # retries add entries to the log
+            def is_blocked():  # retries across shards add entries to the log
                 with contextlib.suppress(grpc.RpcError):
                     nodes[0].data_service.Commit(retry, timeout=2)
                 return sum("to=sick" in node.log_text() for node in nodes) >= 2
@@ -261,7 +263,7 @@ class FullDiskTest(unittest.TestCase):
             self.assertNotRegex(nodes[2].log_text(), "FATAL|ASSERT|Assertion")
         nodes[2].start()
         self.eventually("kv put t after 1")
-        self.assertEqual(get(nodes[0], "t", b"before"), self.VALUE)
+        self.assertEqual(get(nodes[0], "wide", b"before"), self.VALUE)
         self.assertTrue(all(node.alive for node in nodes))
 
     def test_a_full_disk_refuses_writes_and_nothing_else(self):

@@ -122,6 +122,10 @@ uint64_t apply_life(struct apply *self, struct shard_id shard);
 // Outcome of a transaction on a shard: STATUS_NOT_FOUND when none is kept.
 NODISCARD enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_id txn,
                                     struct command_outcome *out);
+// If the id of a verified commit has an outcome, returns true and the result of applying it again.
+// The payload is valid until the next call into `self`.
+bool apply_retry_result(struct apply *self, struct shard_id shard, struct slice commit,
+                        struct apply_result *out);
 // Returns the kind of the versions that merges of this type write.
 enum mvcc_kind apply_merge_kind(enum command_merge_type type);
 // The locks of prepared transactions, as of everything applied. Valid until the shard is removed.

@@ -404,6 +404,17 @@ static bool is_repeat(struct apply *self, struct apply_shard *shard,
     return true;
 }
 
+bool apply_retry_result(struct apply *self, struct shard_id shard, struct slice commit,
+                        struct apply_result *out) {
+    apply__write(self);
+    struct apply_shard *state = apply__shard(self, shard);
+    const struct log_entry entry = {.timestamp = state->timestamp};
+    const struct one_phase request = {
+        .entry = &entry, .commit = commit, .txn = command_commit_mutations(commit).txn};
+    *out = (struct apply_result){0};
+    return is_repeat(self, state, &request, out);
+}
+
 static void trace_commit(const struct apply *self, const struct apply_shard *shard,
                          const struct txn_id *txn, struct trace_event event) {
     event.kind = TRACE_APPLIED;

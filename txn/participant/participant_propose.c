@@ -345,6 +345,31 @@ static void name_request(struct participant_exec *self, const struct command_com
     if (w.status == STATUS_OK) { self->entry = buf_slice(entry); }
 }
 
+// An outcome never changes, so a retry need not use the last space in the log.
+static bool answers_from_outcome(struct participant_exec *self, struct replica *replica,
+                                 struct command_response *out) {
+    struct replica_proposal_result result = {0};
+    if (replica_space_refusal(replica) == NULL || !replica_is_ready(replica) ||
+        !apply_retry_result(self->participant->config.apply, self->shard, self->payload,
+                            &result.applied)) {
+        return false;
+    }
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    result.term = frontiers.term;
+    result.index = frontiers.applied;
+    // The caller may run another command before it has read the answer.
+    self->rows = participant__buf_take(self->participant);
+    if (buf_append(&self->rows, result.applied.payload) != STATUS_OK) {
+        buf_deinit(&self->rows);
+        self->rows = (struct buf){0};
+        return false;
+    }
+    result.applied.payload = buf_slice(&self->rows);
+    answer_applied(self, &result, out);
+    return true;
+}
+
 bool participant__exec_commit(struct participant_exec *self, struct replica *replica,
                               struct command_response *out) {
     if (!command_commit_fits(self->payload, replica_descriptor(replica))) {
@@ -358,6 +383,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     const enum status st = command_commit_open(&reader, self->payload);
     ASSERT(st == STATUS_OK);
     if (participant__fence_stops_write(self, reader.txn, self->payload, out)) { return true; }
+    if (answers_from_outcome(self, replica, out)) { return true; }
     if (participant__refuses_emits(self, reader.txn, self->payload, false, out)) { return true; }
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {

@@ -35,6 +35,34 @@ static void test_full_disk_answers_retries(void **state) {
     world_destroy(world);
 }
 
+static uint64_t last_index(struct world_node *node, struct shard_id shard) {
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica_table_find(node->table, shard), &frontiers);
+    return frontiers.last;
+}
+
+// Regression: retries used up the log space that reads and elections need.
+static void test_full_disk_does_not_log_a_finished_commit_again(void **state) {
+    (void)state;
+    struct world *world = world_create_led();
+    struct world_node *leader = world_node(world, 1);
+    struct world_call call;
+    world_put(leader, &call, 1, KEY("a"), SLICE_LITERAL("x"));
+    world_run(world, 100);
+    const struct command_certificate first = call.certificate;
+    expect(world, &call, STATUS_OK);
+    replica_table_set_room(leader->table, REPLICA_ROOM_CRITICAL, "full");
+    const uint64_t last = last_index(leader, first.shard);
+    world_put(leader, &call, 1, KEY("a"), SLICE_LITERAL("x"));
+    world_run(world, 100);
+    assert_int_equal(call.certificate.timestamp.v, first.timestamp.v);
+    expect(world, &call, STATUS_OK);
+    world_put(leader, &call, 1, KEY("a"), SLICE_LITERAL("another value"));
+    expect(world, &call, STATUS_INVALID_ARGUMENT);
+    assert_int_equal(last_index(leader, first.shard), last);
+    world_destroy(world);
+}
+
 static void test_full_disk_admits_parts_that_add_nothing(void **state) {
     (void)state;
     struct world *world = world_create_led();
@@ -55,6 +83,7 @@ static void test_full_disk_admits_parts_that_add_nothing(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_full_disk_answers_retries),
+        cmocka_unit_test(test_full_disk_does_not_log_a_finished_commit_again),
         cmocka_unit_test(test_full_disk_admits_parts_that_add_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
