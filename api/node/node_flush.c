@@ -121,7 +121,6 @@ void node__support_on_time(struct node *self, uint64_t now_ns) {
 void node__flush_on_time(struct node *self, uint64_t now_ns) {
     if (self->core == NULL || self->flush_job.running) { return; }
     if (!node_schedule_wants_flush(&self->schedule, self->core, now_ns)) { return; }
-    if (!node_core_flush_wanted(self->core) && node__space_defers_flush(self, now_ns)) { return; }
     node_schedule_note_flush(&self->schedule, self->core, now_ns);
     if (!node_core_flush_begin(self->core)) { return; }
     self->flush_job.node = self;

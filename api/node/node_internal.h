@@ -63,11 +63,6 @@ struct node_disks {
     uint64_t data_free_size;
     uint64_t measure_ns;
     uint64_t update_ns;
-    // As of the last flush that node__space_defers_flush allowed.
-    uint64_t catalog_version;
-    uint64_t log_bytes;
-    uint64_t progress_ns;  // when the backoff began
-    uint64_t flush_ns;     // no other flush starts before
     bool filling;
     bool was_short;
 };
@@ -273,8 +268,6 @@ void node__reads_measure(struct node *self);
 void node__space_init(struct node *self);
 void node__space_deinit(struct node *self);
 void node__space_turn(struct node *self, uint64_t now_ns);
-// Returns whether to skip a flush that is due.
-bool node__space_defers_flush(struct node *self, uint64_t now_ns);
 // Returns whether to retry the write of a small file that ended with `status`. On any thread.
 bool node__make_space(struct node *self, enum status status);
 

@@ -8,7 +8,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_debt.h"
 
 #include <stdio.h>
 #include <sys/statvfs.h>
@@ -16,7 +15,6 @@
 enum {
     MEASURE_NS = 500000000,
     UPDATE_NS = 100000000,
-    FLUSH_LOG_GROWTH = 4 << 20,
     BALLAST_STEP = 8 << 20,
     BALLAST_RESERVE_MAX = 256 << 20,  // a larger reserve does not enlarge the ballasts
     LOG_PART = 8,                     // of the reserve
@@ -133,23 +131,4 @@ void node__space_turn(struct node *self, uint64_t now_ns) {
     };
     node_room_update(self->core, &report);
     self->room = replica_table_room(node_core_table(self->core));
-}
-
-// Each flush adds a level-0 file, and a full disk may allow no compaction. Frequent flushes would
-// then stall the store within minutes, so they back off exponentially while little changes.
-bool node__space_defers_flush(struct node *self, uint64_t now_ns) {
-    struct node_disks *space = &self->space;
-    const uint64_t version = catalog_version(node_core_catalog(self->core));
-    const uint64_t bytes = raftlog_stats(self->log).bytes;
-    if (self->room == REPLICA_ROOM_ENOUGH ||
-        !replica_table_debt(node_core_table(self->core)).slows ||
-        version != space->catalog_version) {
-        space->progress_ns = now_ns;
-    } else if (now_ns < space->flush_ns && bytes - space->log_bytes < FLUSH_LOG_GROWTH) {
-        return true;
-    }
-    space->catalog_version = version;
-    space->log_bytes = bytes;
-    space->flush_ns = now_ns + (now_ns - space->progress_ns);
-    return false;
 }

@@ -6,17 +6,27 @@
 // Each flush adds a file to level 0, however small. So the node flushes a memtable just before
 // RocksDB would, whose own flush truncates nothing. While writes are throttled, only that, a
 // snapshot, a full disk or a much longer log asks for one.
+//
+// A full disk may allow no compaction, so level 0 only grows, from throttling at 10 files to the
+// write stall at 48. Flushes then back off exponentially, to about 30 in a month. Those that
+// can free space are counted separately, so that they are prompt even after a long wait.
 #include "controlplane/node/node_schedule.h"
 
+#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_room.h"
 #include "storage/engine/write_buffer.h"
+#include "txn/apply/apply_sweep.h"
 
 enum {
     FLUSH_INTERVAL_NS_MIN = 1000000000,
     THROTTLED_LOG_FACTOR = 8,
     URGENT_PERIOD_DIVISOR = 12,
+    BACKOFF_LOG_DIVISOR = 16,
+    BACKOFF_STEPS_MAX = 12,
+    PROMPT_RECLAIMS = 8,
     MEMTABLE_PERCENT = 90,
     MEMTABLE_CHECK_NS = 20000000,
     TABLE_AGE_NS = 200000000,  // a table that does not fill up is written at the next turn after it
@@ -36,6 +46,43 @@ static bool catalog_is_leaderless(const struct node_core *core) {
     return replica != NULL && replica_leader(replica, &term).v == 0;
 }
 
+static bool flush_frees_space(const struct node_schedule *self, struct node_core *core) {
+    // A replica of an erased keyspace stays until its last split is flushed.
+    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
+        const struct shard_descriptor *shard = replica_descriptor(replica_table_at(core->table, i));
+        if (catalog_key_is_erased(core->catalog, bytes_slice(shard->start))) { return true; }
+    }
+    return replica_table_count(core->table) < self->replica_count || core->removal_waits ||
+           apply_sweep_needs_flush(core->apply);
+}
+
+// Each step quadruples the interval.
+static bool has_waited(const struct node_schedule *self, uint64_t steps, uint64_t now_ns) {
+    const uint64_t first_ns = self->period_ns / URGENT_PERIOD_DIVISOR;
+    return now_ns - self->flushed_ns >= first_ns << (2 * min_u64(steps, BACKOFF_STEPS_MAX));
+}
+
+static bool backoff_allows_flush(struct node_schedule *self, struct node_core *core,
+                                 uint64_t now_ns) {
+    struct node_flush_backoff *backoff = &self->backoff;
+    if (now_ns < backoff->check_ns) { return false; }
+    backoff->check_ns = now_ns + FLUSH_INTERVAL_NS_MIN;
+    // A shorter retention takes a while to reach the shards.
+    if (backoff->catalog_due_ns == 0 && catalog_version(core->catalog) != self->catalog_version) {
+        backoff->catalog_due_ns = now_ns + self->period_ns;
+    }
+    const bool is_extra = backoff->catalog_due_ns != 0 && now_ns >= backoff->catalog_due_ns;
+    const uint64_t steps = max_u64(backoff->reclaim_count, PROMPT_RECLAIMS) - PROMPT_RECLAIMS;
+    if ((is_extra || has_waited(self, steps, now_ns)) && flush_frees_space(self, core)) {
+        if (is_extra) { backoff->catalog_due_ns = 0; }
+        backoff->reclaim_count++;
+        return true;
+    }
+    if (!has_waited(self, backoff->routine_count, now_ns)) { return false; }
+    backoff->routine_count++;
+    return true;
+}
+
 bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *core,
                                uint64_t now_ns) {
     if (node_core_flush_wanted(core)) { return true; }
@@ -46,9 +93,13 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
         return true;
     }
     const bool is_full = replica_table_room(core->table) != REPLICA_ROOM_ENOUGH;
-    if (!is_full && replica_table_debt(core->table).slows) {
-        return growth > THROTTLED_LOG_FACTOR * self->log_size;
+    const bool is_throttled = replica_table_debt(core->table).slows;
+    if (is_full && is_throttled) {
+        return (growth > self->log_size / BACKOFF_LOG_DIVISOR && has_waited(self, 0, now_ns)) ||
+               backoff_allows_flush(self, core, now_ns);
     }
+    if (is_throttled) { return growth > THROTTLED_LOG_FACTOR * self->log_size; }
+    self->backoff = (struct node_flush_backoff){0};
     const bool is_urgent = is_full || catalog_is_leaderless(core);
     return growth > self->log_size || catalog_version(core->catalog) != self->catalog_version ||
            now_ns >= self->flushed_ns + self->period_ns / (is_urgent ? URGENT_PERIOD_DIVISOR : 1);
@@ -57,6 +108,7 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
 void node_schedule_note_flush(struct node_schedule *self, const struct node_core *core,
                               uint64_t now_ns) {
     self->flushed_ns = now_ns;
+    self->replica_count = replica_table_count(core->table);
     self->logged_size = raftlog_stats(core->config.log).bytes;
     self->catalog_version = catalog_version(core->catalog);
 }

@@ -13,6 +13,14 @@ struct node_core;
 enum { NODE_FLUSH_LOG_SIZE = 64 << 20 };
 #define NODE_FLUSH_PERIOD_NS UINT64_C(60000000000)
 
+// Of the flushes on a full disk that allows no compaction. It ends with the throttling.
+struct node_flush_backoff {
+    uint32_t routine_count;
+    uint32_t reclaim_count;  // flushes that garbage collection or a removal needed
+    uint64_t check_ns;
+    uint64_t catalog_due_ns;  // when a catalog change allows an extra one of those; 0 = never
+};
+
 struct node_schedule {
     struct engine *buffer;  // the write buffer of the data store
     uint64_t memtable_size;
@@ -22,10 +30,13 @@ struct node_schedule {
     uint64_t flushed_ns;   // when the last flush began
     uint64_t logged_size;  // bytes written to the log by then
     uint64_t catalog_version;
+    uint32_t replica_count;
     uint64_t memtable_check_ns;
     uint64_t table_due_ns;
+    struct node_flush_backoff backoff;
 };
 
+// After true, the caller must begin a flush.
 bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *core, uint64_t now_ns);
 // Call it before node_core_flush_begin.
 void node_schedule_note_flush(struct node_schedule *self, const struct node_core *core,

@@ -60,6 +60,17 @@ static bool outcomes_are_due(const struct apply *self, const struct apply_shard 
            apply__is_old(self->kept_us, garbage->outcomes_due, garbage->flushed.aging);
 }
 
+bool apply_sweep_needs_flush(struct apply *self) {
+    for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        const struct hlc_ts gc = it->held.gc;
+        if (!it->hollow && hlc_before(it->garbage.flushed.gc, gc) &&
+            (has_passed(gc, it->garbage.versions_due) || has_passed(gc, it->garbage.expiry_due))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // Lists the shards whose sweep a flush has made due. Each has its turn before any has a second.
 static void list_due(struct apply *self) {
     if (self->unswept_count > 0 || !self->flushed_since) { return; }

@@ -18,6 +18,8 @@ struct apply_sweep_stretch {
     bool failed;     // to free any space; the shard will be swept again
 };
 
+// Returns whether a flush would let a sweep drop more versions.
+bool apply_sweep_needs_flush(struct apply *self);
 // Returns NULL when no shard waits for one.
 struct apply_sweep *apply_sweep_begin(struct apply *self);
 // Walks one stretch, and compacts it if enough of it is dead. Blocks as long as that takes.

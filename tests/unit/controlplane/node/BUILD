@@ -51,3 +51,17 @@ lightcone_cc_test(
         "//tests/sim/disk",
     ],
 )
+
+lightcone_cc_test(
+    name = "node_schedule_test",
+    srcs = ["node_schedule_test.c"],
+    deps = [
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/replica",
+        "//tests/sim:fleet",
+        "//tests/sim/disk",
+        "//txn/apply",
+        "//txn/command",
+    ],
+)
