@@ -83,4 +83,5 @@ class PartitionTest(unittest.TestCase):
             net.heal()
             self.assertEqual(get(three, "shop", calls.KEYS[0], PATIENCE_S), b"newest")
             put(three, "shop", b"healed", b"yes", PATIENCE_S)
-            wait(lambda: cluster.shards("fresh", three), PATIENCE_S, "the new keyspace at node 3")
+            wait(lambda: any(it.name == "fresh" for it in three.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=PATIENCE_S).keyspaces),
+                 PATIENCE_S, "the new keyspace at node 3")
