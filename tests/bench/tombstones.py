@@ -18,6 +18,7 @@ sys.dont_write_bytecode = True
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / "harness")]
 
 from cluster import LIGHTCONED, Cluster, Node, cli, get  # noqa: E402
+from procfs import threads  # noqa: E402
 from stubs import pb, rpc  # noqa: E402
 
 BATCH = 2000
@@ -62,8 +63,7 @@ def consume_messages(node: Node, count: int) -> None:
 
 def measure(node: Node, name: str, work: Callable[[], Any]) -> float:
     """Prints a row, and returns the longest turn in milliseconds."""
-    threads = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
-    stat = next(it for it in threads if (it / "comm").read_text() == "shard\n") / "schedstat"
+    stat = threads(node.process.pid, "shard")[0] / "schedstat"
     samples, start = [int(stat.read_text().split()[0])], time.monotonic()
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         job, done = pool.submit(retry, work), False
