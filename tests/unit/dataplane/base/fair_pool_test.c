@@ -13,7 +13,9 @@
 enum { CAPACITY = 640, OWNERS = 40 };
 
 static uint64_t fill(struct fair_pool *pool, uint64_t owner) {
-    while (fair_pool_take(pool, owner, 1)) {}
+    while (fair_pool_take(pool, owner, 1)) {
+        assert_true(pool->used <= fair_pool_slots((uint32_t)pool->capacity));
+    }
     return fair_pool_held(pool, owner);
 }
 
