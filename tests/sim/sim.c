@@ -2,6 +2,7 @@
 // sim --seed N replays one world; sim --seeds A..B runs a swarm. A failing seed can be thinned out:
 // --shrink drops kinds of faults, faults, time and clients, as long as it still fails, and prints
 // the command that replays what is left.
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "tests/sim/html.h"
 #include "tests/sim/runner.h"
@@ -197,6 +198,7 @@ static void finish_job(const struct options *options, struct seed_job *job,
 
 // Returns a job that has ended, or the first one if the wait was interrupted.
 static struct seed_job *await_job(struct seed_job *jobs, int count) {
+    ASSERT(count > 0 && count <= JOBS_MAX);
     struct pollfd fds[JOBS_MAX];
     for (int i = 0; i < count; i++) {
         fds[i] = (struct pollfd){.fd = jobs[i].child.fd, .events = POLLIN};
