@@ -133,10 +133,12 @@ void replica__budget_check(const struct replica_table *table) {
 
 // --- Admission ---
 
+// A shard may hold only as much as it leaves free, so one that is stuck does not block the others.
 // An idle shard may always take a small write, so that bulk writes cannot lock it out.
 bool replica__may_propose(const struct replica *self, const struct replica_proposal *proposal) {
     const uint64_t budget = self->table->config.budgets.proposals_size;
-    if (budget == 0 || self->table->totals.proposals_size < budget) { return true; }
+    const uint64_t own = MUTANT(PROPOSALS_UNSHARED) ? 0 : self->pending_size;
+    if (budget == 0 || self->table->totals.proposals_size + own < budget) { return true; }
     return proposal->pace == REPLICA_PACE_NEVER || MUTANT(PROPOSALS_UNBOUNDED) ||
            (self->pending_count == 0 && proposal->payload.size <= budget / 8192);
 }

@@ -183,6 +183,18 @@ static void test_shards_share_the_proposals(void **state) {
     finish();
 }
 
+static void test_one_shard_leaves_proposals_to_the_others(void **state) {
+    (void)state;
+    start((struct replica_budgets){.proposals_size = BUDGET});
+    for (uint32_t i = 0; i < 20; i++) {
+        (void)propose(1, 0, VALUE);
+    }
+    assert_int_equal(propose(1, 0, VALUE), STATUS_OVERLOADED);
+    assert_int_equal(propose(1, 1, VALUE), STATUS_OK);
+    assert_int_equal(propose(1, 1, VALUE), STATUS_OK);
+    finish();
+}
+
 // --- Flow control ---
 
 static void test_a_returning_peer_gets_one_window(void **state) {
@@ -407,6 +419,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_shards_share_the_cache),
         cmocka_unit_test(test_shards_share_the_proposals),
+        cmocka_unit_test(test_one_shard_leaves_proposals_to_the_others),
         cmocka_unit_test(test_a_returning_peer_gets_one_window),
         cmocka_unit_test(test_probes_carry_no_bulk_data),
         cmocka_unit_test(test_a_busy_shard_does_not_starve_another),
