@@ -416,7 +416,7 @@ static void machine_apply(void *ctx, struct shard_id shard, const struct log_ent
     ASSERT(shard_id_equal(shard, SHARD_CATALOG));
     ASSERT(!self->hollow);
     ASSERT(entry->index > self->applied);
-    *out = (struct apply_result){STATUS_OK, SLICE_EMPTY};
+    *out = (struct apply_result){.status = STATUS_OK};
     if (entry->kind == LOG_ENTRY_COMMAND) {
         out->status = catalog_apply(self->state, entry->payload, &self->result);
         out->payload = buf_slice(&self->result);

@@ -14,6 +14,7 @@
 struct apply_result {
     enum status status;    // outcome of the command, the same on every replica
     struct slice payload;  // encoded result for the proposer; may be empty
+    uint64_t merged_size;  // of the values that it computed, which can far exceed the entry
 };
 
 // A consistent view of one shard, being read out chunk by chunk for a snapshot.

@@ -53,7 +53,7 @@ static void settle(struct replica *self, const struct log_entry *entry,
         .term = entry->term,
         .index = entry->index,
         .timestamp = entry->timestamp,
-        .applied = {applied->status, {NULL, applied->payload.size}}};
+        .applied = {applied->status, .payload = {NULL, applied->payload.size}}};
 }
 
 void replica__applied(struct replica *self, const struct log_entry *entry,
@@ -64,7 +64,7 @@ void replica__applied(struct replica *self, const struct log_entry *entry,
     ASSERT_IF(entry->timestamp.v != 0, hlc_before(self->closed, entry->timestamp));
     self->closed = hlc_larger(self->closed, entry->closed);
     settle(self, entry, result);
-    replica__note_applied(self, entry->payload.size);
+    replica__note_applied(self, entry->payload.size, result->merged_size);
     if (entry->kind == LOG_ENTRY_COMMAND) { self->written = entry->index; }
     if (entry->kind == LOG_ENTRY_DIGEST) { replica__digest_applied(self, entry); }
 }

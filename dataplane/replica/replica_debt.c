@@ -11,6 +11,7 @@
 #include "dataplane/replica/replica_debt.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
@@ -28,9 +29,10 @@
 #define RESIGN_NS       UINT64_C(1000000000)
 #define CALM_NS         UINT64_C(10000000000)  // without debt, until the log says so
 enum {
-    LOOK_SIZE = 256 << 10,    // applied between two looks
-    CATCH_UP_SIZE = 4 << 20,  // applied in one turn after a stall
-    PEER_PARTS = 8,           // a peer's debt leaves one of so many between `slow` and `stop`
+    LOOK_SIZE = 256 << 10,  // applied between two looks
+    TURN_SIZE = 4 << 20,    // applied in one turn
+    ENTRY_SIZE_MIN = 512,   // what an entry counts toward that
+    PEER_PARTS = 8,         // a peer's debt leaves one of so many between `slow` and `stop`
     PERCENT = 10,
 };
 
@@ -174,28 +176,51 @@ bool replica__may_apply(struct replica *self) {
         return true;
     }
     if (debt->unseen_size >= LOOK_SIZE) { look(self->table, replica__now(self)); }
-    if (!debt->stalled && !(debt->catches_up && debt->turn_size >= CATCH_UP_SIZE)) { return true; }
+    if (!debt->stalled && (debt->turn_size < TURN_SIZE || MUTANT(BACKLOG_IN_ONE_TURN))) {
+        return true;
+    }
     debt->held_back = true;
     return false;
 }
 
-void replica__note_applied(struct replica *self, uint64_t size) {
+void replica__note_applied(struct replica *self, uint64_t size, uint64_t merged_size) {
     struct replica_debt *debt = &self->table->debt;
-    debt->unseen_size += size;
-    debt->turn_size += size;
+    const uint64_t written = max_u64(size, merged_size);
+    debt->unseen_size += written;
+    debt->turn_size += max_u64(written, ENTRY_SIZE_MIN);
     debt->total_size += size;
     if (!raft_is_leader(self->raft)) { debt->followed_size += size; }
+}
+
+static void drive_first(struct replica *self) {
+    struct replica_table *table = self->table;
+    ASSERT(self->dirty);
+    struct replica *before = table->dirty_head;
+    if (before == self) { return; }
+    while (before->next_dirty != self) {
+        before = before->next_dirty;
+    }
+    before->next_dirty = self->next_dirty;
+    if (table->dirty_tail == self) { table->dirty_tail = before; }
+    self->next_dirty = table->dirty_head;
+    table->dirty_head = self;
 }
 
 // Begins with another replica each time, so that each gets its part of the turns.
 static void wake_held_back(struct replica_table *table) {
     const uint32_t first = table->debt.position;
+    struct replica *last = NULL;
     for (uint32_t i = table->count; i > 0; i--) {
         const uint32_t position = (first + table->count - i) % table->count;
         struct replica *replica = table->replicas[position];
         if (replica->applied >= raft_commit_index(replica->raft)) { continue; }
         replica__mark_dirty(replica);
         table->debt.position = position;
+        last = replica;
+    }
+    // A busy shard is dirty before the turn begins, and would otherwise always go first.
+    if (last != NULL && table->debt.contended && !MUTANT(BACKLOG_STARVES_SHARD)) {
+        drive_first(last);
     }
 }
 
@@ -222,8 +247,8 @@ void replica__debt_turn(struct replica_table *table) {
     tell(table, now_ns);
     replica_brake_follow(&self->brake, self->followed_size, now_ns);
     self->followed_size = 0;
+    self->contended = self->held_back && (self->contended || self->turn_size >= TURN_SIZE);
     self->turn_size = 0;
-    self->catches_up = self->held_back;
     if (self->held_back && !self->stalled) {
         self->held_back = false;
         wake_held_back(table);

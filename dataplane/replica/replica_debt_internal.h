@@ -18,7 +18,7 @@ struct replica_debt {
     bool disk_lags;
     bool resigned;      // for this stall
     bool held_back;     // a replica has committed entries that it was not allowed to apply
-    bool catches_up;    // in this turn
+    bool contended;     // a turn has reached its limit during this backlog
     uint32_t position;  // in the table, of the replica that was woken last
     uint64_t stalled_ns;
     uint64_t look_ns;
@@ -37,7 +37,7 @@ bool replica__admits(struct replica *self, struct replica_proposal *proposal);
 bool replica__is_burdened(struct replica_table *table, struct node_id node);
 // Ask before each entry. After false the replica is made dirty when it may go on.
 bool replica__may_apply(struct replica *self);
-void replica__note_applied(struct replica *self, uint64_t size);
+void replica__note_applied(struct replica *self, uint64_t size, uint64_t merged_size);
 // At the start of a turn.
 void replica__debt_turn(struct replica_table *table);
 uint64_t replica__debt_deadline(const struct replica_table *table);

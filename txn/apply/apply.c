@@ -54,7 +54,9 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
         out->status = STATUS_NOT_CACHED;
         return;
     }
+    const uint64_t merged_before = self->merged.total_size;
     if (entry->kind == LOG_ENTRY_COMMAND) { apply__command(self, shard, entry, out); }
+    out->merged_size = self->merged.total_size - merged_before;
     if (out->status == STATUS_NOT_CACHED) {
         apply__defer(self, shard);
         return;
@@ -65,7 +67,7 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     apply__advance(self, shard, entry->timestamp);
     apply__journal_expire(self, shard);
     apply__mark_dirty(self, shard);
-    if (self->touched.full || engine_batch_size(self->batch) > BATCH_SIZE_MAX) {
+    if (self->touched.full || engine_batch_size(self->batch) + self->merged.size > BATCH_SIZE_MAX) {
         apply__write(self);
     }
 }

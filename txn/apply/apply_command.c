@@ -302,13 +302,19 @@ bool apply__make_ready(struct apply *self, const struct apply_shard *shard, stru
     return reads;
 }
 
+static bool rewrites_newer(const struct command_mutation *mutation) {
+    struct command_merge merge;
+    return command_merge_of(mutation, &merge) &&
+           (merge.type != COMMAND_MERGE_REGISTER || MUTANT(LATE_REGISTER_WALKS));
+}
+
 void apply__read_ahead(struct apply *self, const struct apply_shard *shard, struct slice commit,
                        struct hlc_ts ts) {
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (mutation.kind == COMMAND_DELETE_RANGE) { (void)keys_of(self, &mutation, ts); }
         if (reads_its_key(&mutation)) { (void)apply__read(self, mutation.key, ts); }
-        if (mutation.kind == COMMAND_MERGE) { apply__load_above(self, mutation.key, ts); }
+        if (rewrites_newer(&mutation)) { apply__load_above(self, mutation.key, ts); }
         if (mutation.kind == COMMAND_CONSUME) {
             apply__journal_read_ahead(self, shard, &mutation, ts);
         }
@@ -331,6 +337,17 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     if (out->status != STATUS_OK) { out->counters.count = 0; }
 }
 
+// The merges that are still prepared on the key may have to rewrite the new version.
+static void charge_overtaken(const struct apply *self, const struct apply_shard *shard,
+                             const struct command_mutation *mutation, struct hlc_ts ts) {
+    struct mvcc_version version;
+    if (lock_table_count(shard->locks) > 0 && rewrites_newer(mutation) &&
+        apply_merged_at(&self->merged, mutation->key, ts, &version)) {
+        lock_table_overtake(shard->locks, mutation->key, ts,
+                            version.value.size + version.meta.size);
+    }
+}
+
 void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
                    struct hlc_ts ts, struct hlc_ts prepared) {
     struct command_commit_reader reader = command_commit_mutations(commit);
@@ -347,6 +364,7 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
         } else {
             mutate(self, &mutation, ts, prepared);
         }
+        charge_overtaken(self, shard, &mutation, ts);
     }
 }
 

@@ -13,6 +13,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 #define uthash_malloc(size)  mem_alloc(size)
 #define uthash_free(p, size) mem_free(p)
@@ -48,6 +49,7 @@ static void value_free(struct merged_version *self) {
 }
 
 void apply_merged_clear(struct apply_merged *self) {
+    self->size = 0;
     while (self->keys != NULL) {
         struct apply_merged_key *entry = self->keys;
         HASH_DEL(self->keys, entry);
@@ -92,6 +94,9 @@ void apply_merged_put(struct apply_merged *self, struct slice key,
                       const struct mvcc_version *version, bool dirty) {
     struct apply_merged_key *entry = find_or_add(self, key);
     ARRAY_RESERVE(entry->versions, entry->count, entry->capacity, 4);
+    const size_t size = MUTANT(MERGED_SIZE_IGNORED) ? 0 : version->value.size + version->meta.size;
+    self->size += size;
+    self->total_size += size;
     struct merged_version copy = {*version, dirty};
     copy.version.value = slice_make(copy_of(version->value), version->value.size);
     if (version->meta.size > 0) { copy.version.meta.data = copy_of(version->meta); }

@@ -14,6 +14,8 @@ struct apply_merged_key;
 
 struct apply_merged {
     struct apply_merged_key *keys;  // uthash
+    uint64_t size;                  // of the values put since the last clear
+    uint64_t total_size;            // and since the start
 };
 
 void apply_merged_clear(struct apply_merged *self);

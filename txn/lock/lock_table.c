@@ -426,6 +426,16 @@ void lock_table_each_merge(const struct lock_table *self, struct slice key,
     }
 }
 
+void lock_table_overtake(struct lock_table *self, struct slice key, struct hlc_ts ts, size_t size) {
+    for (uint32_t i = items_lower(&self->keys, key); i < self->keys.count; i++) {
+        const struct lock_item *held = &self->keys.items[i];
+        if (!slice_equal(held->start, key)) { return; }
+        if (held->mode == LOCK_MERGE && hlc_before(held->entry->holder.prepared, ts)) {
+            held->entry->holder.rewrite_size += size + LOCK_VERSION_OVERHEAD;
+        }
+    }
+}
+
 // --- Checks ---
 
 static void check_items(const struct lock_items *self, bool spans) {

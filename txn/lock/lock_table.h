@@ -13,6 +13,8 @@
 struct fair_pool;
 struct lock_table;
 
+enum { LOCK_VERSION_OVERHEAD = 512 };  // the cost of rewriting an empty version, in bytes
+
 // One prepared transaction on this shard. Views are the table's.
 struct lock_holder {
     struct txn_id txn;
@@ -22,6 +24,7 @@ struct lock_holder {
     struct slice prepare;              // the encoded command_prepare, with participants and part
     struct hlc_ts until;               // it commits only below this; zero = at any time
     struct command_counters counters;  // that its part returns
+    uint64_t rewrite_size;  // see lock_table_overtake; not stored, so replicas may differ
 };
 
 struct lock_conflict {
@@ -65,4 +68,7 @@ void lock_table_each_merge(const struct lock_table *self, struct slice key,
                            void (*visit)(void *ctx, const struct lock_holder *holder,
                                          struct slice merge),
                            void *ctx);
+// Adds a version of `size` bytes, plus the overhead, to the rewrite_size of each holder whose merge
+// of the key may commit below `ts`.
+void lock_table_overtake(struct lock_table *self, struct slice key, struct hlc_ts ts, size_t size);
 void lock_table_check(const struct lock_table *self);

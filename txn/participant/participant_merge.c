@@ -9,9 +9,12 @@
 // Rejected: having the log answer "locked" instead. Replicas of different releases would then apply
 // the same entry differently.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/crdt/crdt.h"
 #include "txn/participant/participant_internal.h"
+
+enum { REWRITE_SIZE_MAX = 8 << 20 };
 
 // The merges of one key by other transactions. An id commits at most once, so its other attempts
 // never take effect together with this one.
@@ -19,12 +22,15 @@ struct rivals {
     struct txn_id own;
     struct lock_escrow escrow;
     struct participant_blocker youngest;  // of the undecided; a zero id = there is none
+    uint32_t count;
+    uint64_t rewrite_size;  // the largest of any holder
 };
 
 static void add_undecided(struct rivals *self, struct txn_id txn, struct hlc_ts begin,
                           const struct lock_escrow_share *share) {
     if (txn_id_equal(txn, self->own)) { return; }
     lock_escrow_add(&self->escrow, share, true);
+    self->count++;
     struct participant_blocker *youngest = &self->youngest;
     if (txn_id_is_zero(youngest->txn) || txn_is_older(youngest->begin, youngest->txn, begin, txn)) {
         youngest->txn = txn;
@@ -37,7 +43,9 @@ static void add_holder(void *ctx, const struct lock_holder *holder, struct slice
     const enum status st = command_merge_decode(encoded, &merge);
     ASSERT(st == STATUS_OK);
     const struct lock_escrow_share share = lock_escrow_share_of(&merge);
-    add_undecided(ctx, holder->txn, holder->begin, &share);
+    struct rivals *self = ctx;
+    add_undecided(self, holder->txn, holder->begin, &share);
+    self->rewrite_size = max_u64(self->rewrite_size, holder->rewrite_size);
 }
 
 static void find_undecided(const struct participant_exec *self, struct slice key,
@@ -71,19 +79,35 @@ static bool may_exceed_home(struct slice key, const struct command_merge *merge,
     return !fits;
 }
 
+// A merge that commits late rewrites all newer versions in one batch, which must stay small. Each
+// rival may add another version.
+static bool overtakes_too_much(const struct rivals *rivals, const struct command_merge *merge,
+                               const struct mvcc_version *newest) {
+    if (merge->type == COMMAND_MERGE_REGISTER || MUTANT(LATE_MERGE_UNBOUNDED)) { return false; }
+    uint64_t size = newest->value.size + newest->meta.size + LOCK_VERSION_OVERHEAD;
+    if (!command_merge_is_counter(merge)) {
+        size += min_u64((uint64_t)rivals->escrow.up, SHARD_VALUE_SIZE_MAX);
+    }
+    return rivals->rewrite_size + rivals->count * size > REWRITE_SIZE_MAX;
+}
+
 static enum lock_escrow_verdict decide(const struct participant *self, struct slice key,
-                                       const struct command_merge *merge,
-                                       struct lock_escrow *escrow) {
+                                       const struct command_merge *merge, struct rivals *rivals) {
+    struct lock_escrow *escrow = &rivals->escrow;
     if (participant_inflight_overwrites(&self->inflight, key)) { return LOCK_ESCROW_DEPENDS; }
     const struct participant_write *write =
         participant_inflight_first(&self->inflight, PARTICIPANT_MERGE_OF_COMMIT, key);
     for (; write != NULL; write = participant_inflight_next(write)) {
         lock_escrow_add(escrow, &write->share, false);
+        rivals->count++;
     }
     struct mvcc_version newest;
     const enum status st = apply_try_read(self->config.apply, key, HLC_MAX, &newest);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return LOCK_ESCROW_DEPENDS; }
-    if (may_exceed_home(key, merge, &newest, escrow)) { return LOCK_ESCROW_DEPENDS; }
+    if (may_exceed_home(key, merge, &newest, escrow) ||
+        overtakes_too_much(rivals, merge, &newest)) {
+        return LOCK_ESCROW_DEPENDS;
+    }
     const enum lock_escrow_verdict if_absent =
         lock_escrow_decide(escrow, merge, SLICE_EMPTY, false);
     if (st == STATUS_NOT_FOUND) { return if_absent; }
@@ -115,7 +139,7 @@ enum participant_merges participant__check_merges(const struct participant_exec 
         find_undecided(self, mutation.key, &rivals);
         if (txn_id_is_zero(rivals.youngest.txn)) { continue; }
         const enum lock_escrow_verdict verdict =
-            decide(self->participant, mutation.key, &merge, &rivals.escrow);
+            decide(self->participant, mutation.key, &merge, &rivals);
         // The log stops at the first mutation that fails, too.
         if (verdict == LOCK_ESCROW_FAILS) { return PARTICIPANT_MERGES_NO_EFFECT; }
         if (verdict == LOCK_ESCROW_DEPENDS) {

@@ -108,6 +108,7 @@ static void machine_apply(void *ctx, struct shard_id shard, const struct log_ent
     node->applied[place_of(shard)] = entry->index;
     out->status = STATUS_OK;
     out->payload = SLICE_EMPTY;
+    out->merged_size = node->merged_size;
 }
 static void machine_end(void *ctx) {
     (void)ctx;

@@ -41,6 +41,7 @@ struct cluster_node {
     struct log_completion done[CLUSTER_SHARDS_MAX];
     uint64_t submitted[CLUSTER_SHARDS_MAX];
     uint32_t done_count;
+    uint64_t merged_size;                          // that each entry reports
     uint64_t sent[PEER_MESSAGE_TYPE_COUNT];        // messages
     uint64_t sent_bytes[PEER_MESSAGE_TYPE_COUNT];  // and their sizes
 };

@@ -280,6 +280,43 @@ static void test_replica_debt_full_buffer_pauses_applying_without_throttling(voi
     assert_int_equal(answered, 2);
 }
 
+static void propose_without_turn(struct cluster *cluster, uint32_t place) {
+    struct replica_proposal *proposal = mem_alloc(sizeof(*proposal));
+    *proposal = (struct replica_proposal){SLICE_LITERAL("x"), .shard_epoch = 1, .done = done};
+    assert_int_equal(replica_propose(cluster_replica(cluster, 1, place), proposal), STATUS_OK);
+}
+
+// A single node commits 40 small entries with large results to one shard, and one to another.
+static struct cluster *create_with_backlog(void) {
+    struct cluster *cluster = create(1);
+    cluster->nodes[0].merged_size = 2 << 20;
+    for (uint32_t i = 0; i < 40; i++) {
+        propose_without_turn(cluster, 0);
+    }
+    propose_without_turn(cluster, 1);
+    cluster_turn(&cluster->nodes[0]);
+    return cluster;
+}
+
+static void test_replica_debt_turn_is_limited_without_a_stall(void **state) {
+    struct cluster *cluster = *state = create_with_backlog();
+    assert_int_equal(answered, 2);
+    assert_true(replica_table_deadline_ns(cluster->nodes[0].table) <= cluster->now_ns);
+    cluster_run(cluster, 500);
+    assert_int_equal(answered, 41);
+}
+
+static void test_replica_debt_busy_shard_shares_the_turns(void **state) {
+    struct cluster *cluster = *state = create_with_backlog();
+    const uint64_t before = cluster->nodes[0].applied[1];
+    for (uint32_t turn = 0; turn < 2; turn++) {
+        propose_without_turn(cluster, 0);
+        replica_table_turn(cluster->nodes[0].table);
+    }
+    assert_true(cluster->nodes[0].applied[1] > before);
+    cluster_run(cluster, 500);
+}
+
 int main(void) {
 #define DEBT_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -294,6 +331,8 @@ int main(void) {
         DEBT_TEST(test_replica_debt_stalled_follower_closes_only_what_it_applied),
         DEBT_TEST(test_replica_debt_stall_of_a_second_ends_leaderships),
         DEBT_TEST(test_replica_debt_backlog_is_applied_over_several_turns),
+        cmocka_unit_test_teardown(test_replica_debt_turn_is_limited_without_a_stall, teardown),
+        cmocka_unit_test_teardown(test_replica_debt_busy_shard_shares_the_turns, teardown),
         DEBT_TEST(test_replica_debt_full_buffer_pauses_applying_without_throttling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Entries and scans behind more garbage than a turn may walk, on RocksDB with a write buffer.
 #include "dataplane/base/mark.h"
+#include "dataplane/shard/shard_merge.h"
 #include "storage/engine/engine_view.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/write_buffer.h"
@@ -136,17 +137,20 @@ static enum status apply_by_job(struct slice payload) {
     return fixture_apply(&f, 1, payload).status;
 }
 
-static struct slice prepare(const struct op *ops) {
+static struct slice prepare_part(struct slice part) {
     const struct slice anchors[] = {KEY("a"), KEY("z")};
     struct codec_writer w = codec_rewrite(&message);
-    command_prepare_encode(
-        &w, &(struct command_prepare){.txn = fixture_id(9999),
-                                      .attempt = {1, 7},
-                                      .begin = {1000},
-                                      .participant_count = 2,
-                                      .participants = anchors,
-                                      .part = fixture_commit(&f, fixture_id(9999), ops)});
+    command_prepare_encode(&w, &(struct command_prepare){.txn = fixture_id(9999),
+                                                         .attempt = {1, 7},
+                                                         .begin = {1000},
+                                                         .participant_count = 2,
+                                                         .participants = anchors,
+                                                         .part = part});
     return buf_slice(&message);
+}
+
+static struct slice prepare(const struct op *ops) {
+    return prepare_part(fixture_commit(&f, fixture_id(9999), ops));
 }
 
 static struct slice resolve(struct hlc_ts at) {
@@ -239,6 +243,68 @@ static void test_late_merge_reaches_all_newer_versions(void **state) {
     assert_int_equal(mvcc_read(apply_reader(f.apply), KEY("n"), f.clock, &version), STATUS_OK);
     assert_int_equal(command_merge_number(version.value, true, &number), STATUS_OK);
     assert_int_equal(number, 2 * STEPS + 1);
+}
+
+static struct slice merge_commit(uint64_t id, enum command_merge_type type, struct slice element) {
+    struct codec_writer w = codec_rewrite(&message);
+    command_merge_encode(&w, &(struct command_merge){type, .element = element});
+    const struct command_mutation merge = {COMMAND_MERGE, KEY("n"), .value = buf_slice(&message)};
+    w = codec_rewrite(&f.payload);
+    command_commit_encode(&w, &(struct command_commit){
+                                  .txn = fixture_id(id), .mutation_count = 1, .mutations = &merge});
+    return buf_slice(&f.payload);
+}
+
+static void test_late_register_write_reads_no_newer_versions(void **state) {
+    (void)state;
+    (void)fixture_apply(
+        &f, 1, prepare_part(merge_commit(9999, COMMAND_MERGE_REGISTER, SLICE_LITERAL("old"))));
+    const struct hlc_ts prepared = f.clock;
+    for (int i = 0; i < 2 * STEPS; i++) {
+        (void)fixture_apply(
+            &f, 1, merge_commit(++f.next_id, COMMAND_MERGE_REGISTER, SLICE_LITERAL("new")));
+        next_turn();
+    }
+    assert_int_equal(fixture_apply(&f, 1, resolve(prepared)).status, STATUS_OK);
+    assert_string_equal(fixture_get(&f, "n"), "new");
+}
+
+// The entries add up to 240 KiB, and their versions to 7 MiB.
+static void test_merges_into_a_large_set_count_their_results(void **state) {
+    (void)state;
+    struct apply_result result;
+    for (uint8_t i = 1; i <= 60; i++) {
+        const uint8_t element[COMMAND_MERGE_ELEMENT_SIZE_MAX] = {i};
+        result = fixture_apply(
+            &f, 1, merge_commit(i, COMMAND_MERGE_SET, slice_make(element, sizeof(element))));
+    }
+    assert_in_range(f.machine->applied(f.apply, ONE), 40, 50);
+    assert_int_equal(result.merged_size / COMMAND_MERGE_ELEMENT_SIZE_MAX, 60);
+}
+
+static void test_absorb_waits_for_the_walk_of_a_crossing_commit(void **state) {
+    (void)state;
+    const struct shard_id right = {2};
+    uint8_t cede[SHARD_MERGE_ENTRY_SIZE_MAX];
+    apply_set_range(f.apply, right, KEY("z"), KEY("zz"));
+    add_garbage(ENGINE_VERSION, DELETED_KEYS);
+    (void)fixture_run(&f, 1, OPS(PUT("i", "1")));
+    assert_int_equal(apply_by_job(prepare(OPS(DELETE_RANGE("a", "y")))), STATUS_OK);
+    assert_int_equal(fixture_apply(&f, 2, prepare(OPS(PUT("z", "1")))).status, STATUS_OK);
+    assert_int_equal(fixture_apply(&f, 2, resolve(f.clock)).status, STATUS_OK);
+    assert_int_equal(fixture_apply(&f, 2, shard_cede_encode(f.clock, cede)).status, STATUS_OK);
+    for (int i = 0; i < 2; i++) {
+        assert_true(f.machine->absorb_waits(f.apply, ONE, right));
+        assert_string_equal(fixture_get(&f, "i"), "1");
+    }
+    next_turn();
+    assert_false(f.machine->absorb_waits(f.apply, ONE, right));
+    const struct log_entry entry = {
+        .index = ++f.index[0], .shard_epoch = FIXTURE_EPOCH, .timestamp = {++f.clock.v}};
+    f.machine->absorb(f.apply, ONE, &entry, right);
+    assert_int_equal(lock_table_count(apply_locks(f.apply, ONE)), 0);
+    assert_string_equal(fixture_get(&f, "i"), "-");
+    assert_string_equal(fixture_get(&f, "z"), "1");
 }
 
 static void apply_to_both(struct slice payload) {
@@ -493,6 +559,9 @@ int main(void) {
         CASE(test_point_read_over_collected_versions_waits_for_a_job),
         CASE(test_prepare_and_commit_each_wait_for_their_walk),
         CASE(test_late_merge_reaches_all_newer_versions),
+        CASE(test_late_register_write_reads_no_newer_versions),
+        CASE(test_merges_into_a_large_set_count_their_results),
+        CASE(test_absorb_waits_for_the_walk_of_a_crossing_commit),
         CASE(test_late_consume_searches_the_journal_in_a_job),
         CASE(test_scan_sees_what_is_written_into_a_gap),
         CASE(test_scan_reports_an_error_behind_tombstones),

@@ -232,6 +232,36 @@ static void test_merge_full_set_drops_nothing(void **state) {
     assert_memory_equal(set.data + set.size - 4, "\1x\1y", 4);
 }
 
+// Seven versions of a full set fit the limit.
+static void overtake(bool in_flight) {
+    fill_set();
+    expect(commit(insert("x")), STATUS_OK);
+    const struct request *late = prepared(prepare(insert("y"), MIDDLE));
+    const struct request *last = NULL;
+    for (uint32_t i = 0; i < 7; i++) {
+        last = commit(insert("x"));
+        if (!in_flight) { expect(last, STATUS_OK); }
+    }
+    const struct request *waiter = commit(insert("x"));
+    expect(last, STATUS_OK);
+    expect_waiting(waiter);
+    expect_aborted(prepare(insert("x"), YOUNG), COMMAND_REASON_LOCKED);
+    resolve(late, true);
+    expect(waiter, STATUS_OK);
+    const struct slice set = value();
+    assert_memory_equal(set.data + set.size - 4, "\1x\1y", 4);
+}
+
+static void test_merge_overtakes_a_prepared_one_up_to_a_limit(void **state) {
+    (void)state;
+    overtake(false);
+}
+
+static void test_merge_counts_overtaking_merges_in_flight(void **state) {
+    (void)state;
+    overtake(true);
+}
+
 static void test_merge_with_a_certain_result_does_not_wait(void **state) {
     (void)state;
     expect(commit(add(100)), STATUS_OK);
@@ -406,6 +436,8 @@ int main(void) {
         TEST(test_merge_overflow_waits),
         TEST(test_merge_another_type_waits),
         TEST(test_merge_full_set_drops_nothing),
+        TEST(test_merge_overtakes_a_prepared_one_up_to_a_limit),
+        TEST(test_merge_counts_overtaking_merges_in_flight),
         TEST(test_merge_with_a_certain_result_does_not_wait),
         TEST(test_merge_older_prepare_waits_and_younger_dies),
         TEST(test_merge_refusal_spares_a_prepared_copy),

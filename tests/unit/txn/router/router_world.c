@@ -60,7 +60,8 @@ static void catalog_apply(void *ctx, struct shard_id shard, const struct log_ent
     struct world_node *node = ctx;
     node->catalog_applied = entry->index;
     const bool again = slice_equal(entry->payload, SLICE_LITERAL("again"));
-    *out = (struct apply_result){again ? STATUS_ALREADY_EXISTS : STATUS_OK, entry->payload};
+    *out =
+        (struct apply_result){again ? STATUS_ALREADY_EXISTS : STATUS_OK, .payload = entry->payload};
 }
 
 static void catalog_end(void *ctx) {
