@@ -635,6 +635,8 @@ X(LOST_LINES_UNCOUNTED, 64, "the retained log forgets the count of a dropped los
 X(POOL_WITHOUT_RESERVE, 64, "a full pool treats root like any other owner")
 X(POOL_HEADROOM_FOR_ALL, 64, "the owner that filled a pool also takes its headroom")
 X(OVERDRAFT_TAKES_HEADROOM, 64, "an owner's charges beyond the capacity lock out the others")
+X(PREPARES_OUTLIVE_CALL, 64, "a gateway keeps large prepares after their call has ended")
+X(ROOT_LOCKS_UNBOUNDED, 64, "root's prepares ignore the pool of locks")
 X(TAKES_WITHOUT_MEMORY, 64, "a subscription keeps fetching messages that it must hand back")
 X(PRIVILEGE_NOT_FORWARDED, 64, "a leader does not learn that a request is root's")
 X(WATCH_WAITS_FOR_PREFETCH, 64, "a watch's next page waits for memory that its later pages hold")

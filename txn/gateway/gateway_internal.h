@@ -18,7 +18,7 @@
 
 enum {
     GATEWAY_BUCKETS = 1024,
-    GATEWAY_KEPT_SIZE_MAX = 1 << 16,  // memory that a free object keeps
+    GATEWAY_KEPT_SIZE_MAX = 1 << 12,  // per buffer of an object without a call
     GATEWAY_READ_ROUNDS_MAX = 16,
     GATEWAY_KEY_TEXT_SIZE = 120,
     GATEWAY_NO_PLACE = COMMAND_OPS_MAX,  // of an operation in a request

@@ -530,6 +530,7 @@ void gateway__txn_on_resolved(struct gateway_txn *txn, uint32_t i, enum coordina
 static void send_prepare(struct gateway_txn *txn, uint32_t i) {
     struct gateway_member *member = &txn->members[i];
     ASSERT(!member->calling && member->batched == COORDINATOR_SEND_NOTHING);
+    ASSERT(txn->prepares.size > 0);
     coordinator_sent(&txn->coordinator, i);
     gateway__trace_sent(txn, i, COORDINATOR_SEND_PREPARE);
     member->calling = true;
@@ -560,9 +561,18 @@ static void send_resolution(struct gateway_txn *txn, uint32_t i, enum coordinato
 }
 
 // Nobody waits for prepares any more: at a participant they may wait long for a lock.
+// No pool pays for them once the call has ended, so large ones then count as lost, and probes
+// decide the outcome.
 static void end_prepares(struct gateway_txn *txn) {
-    if (txn->coordinator.phase == COORDINATOR_PREPARING) { return; }
+    const bool may_keep = txn->call != NULL || txn->prepares.size <= GATEWAY_KEPT_SIZE_MAX ||
+                          MUTANT(PREPARES_OUTLIVE_CALL);
+    if (txn->coordinator.phase == COORDINATOR_PREPARING && may_keep) { return; }
     cancel_prepares(txn);
+    for (uint32_t i = 0; i < txn->coordinator.count; i++) {
+        if (coordinator_next(&txn->coordinator, i) == COORDINATOR_SEND_PREPARE) {
+            coordinator_on_silence(&txn->coordinator, i, COORDINATOR_SEND_PREPARE);
+        }
+    }
     gateway__buf_trim(&txn->prepares);
 }
 

@@ -512,12 +512,19 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
     return false;
 }
 
-// The log does not say who prepared, so locks are charged to keyspaces and root is never refused.
-static bool refuses_locks(const struct participant_exec *self,
+// The log does not say who prepared, so locks are charged to keyspaces. Root would therefore never
+// exhaust its reserve, and loses its privilege instead when the pool is far over its capacity.
+static bool refuses_locks(const struct participant_exec *self, const struct replica *replica,
                           const struct command_prepare_view *prepare,
                           struct command_response *out) {
-    if (fair_pool_admits(self->participant->latches.pool, self->owner, prepare->part.size) ||
-        is_prepared(self, prepare)) {
+    const struct fair_pool *pool = self->participant->latches.pool;
+    uint64_t owner = self->owner;
+    if (fair_owner_is_privileged(owner) && pool->used >= pool->capacity + pool->capacity / 2 &&
+        !MUTANT(ROOT_LOCKS_UNBOUNDED)) {
+        owner =
+            participant_owner(self->kind, bytes_slice(replica_descriptor(replica)->start), false);
+    }
+    if (fair_pool_admits(pool, owner, prepare->part.size) || is_prepared(self, prepare)) {
         return false;
     }
     participant__refuse(out, STATUS_OVERLOADED,
@@ -545,7 +552,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     }
     bool ended = false;
     if (participant__waits_for_split(self, prepare.txn, out, &ended)) { return ended; }
-    if (refuses_locks(self, &prepare, out)) { return true; }
+    if (refuses_locks(self, replica, &prepare, out)) { return true; }
     return admit_prepare(self, replica, &prepare, out);
 }
 

@@ -71,18 +71,24 @@ static void test_full_lock_tables_refuse_only_new_prepares(void **state) {
     world = world_create_led();
     struct world_node *gateway = world_node(world, 4);
     struct fair_pool *pool = apply_lock_pool(world_node(world, 1)->apply);
-    const struct world_part parts[] = {part_of(1, KEY("a")), part_of(2, KEY("b"))};
+    static const uint8_t value[512];  // larger than the headroom
+    struct world_part parts[] = {part_of(1, KEY("a")), part_of(2, KEY("b")), part_of(3, KEY("c"))};
+    parts[1].value = slice_make(value, sizeof(value));
     struct world_call call;
     pool->capacity = 1;
     for (uint32_t copy = 0; copy < 2; copy++) {
         world_prepare(gateway, &call, &parts[0], 1000);
         expect(&call, STATUS_OK);
     }
+    pool->capacity = pool->used;
     world_prepare(gateway, &call, &parts[1], 1000);
     expect(&call, STATUS_OVERLOADED);
     world->privileged = true;
     world_prepare(gateway, &call, &parts[1], 1000);
     expect(&call, STATUS_OK);
+    pool->capacity = 1;
+    world_prepare(gateway, &call, &parts[2], 1000);
+    expect(&call, STATUS_OVERLOADED);  // root's reserve is bounded too
     for (uint32_t i = 0; i < 2; i++) {
         world_resolve(gateway, &call, &parts[i], COMMAND_DECIDE_ABORT, HLC_ZERO);
         expect(&call, STATUS_OK);
