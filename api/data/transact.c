@@ -180,7 +180,7 @@ static bool data_transact_resize(struct data_transact *state, enum rpc_pool pool
 
 bool data__transact_charge(struct data_transact *state) {
     return data_transact_resize(state, RPC_POOL_TRANSACTIONS, &state->charged,
-                                state->buffer.bytes) &&
+                                interactive_memory_size(&state->buffer)) &&
            data_transact_resize(state, RPC_POOL_REPLIES, &state->reply_size, state->out.size);
 }
 

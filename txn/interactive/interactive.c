@@ -50,6 +50,12 @@ uint32_t interactive_mutations(const struct interactive *self) {
     return self->entry_count + self->effect_count;
 }
 
+size_t interactive_memory_size(const struct interactive *self) {
+    return self->bytes +
+           interactive_mutations(self) * (sizeof(struct interactive_entry) + sizeof(void *)) +
+           self->read_count * (sizeof(struct interactive_read) + sizeof(void *));
+}
+
 // --- What both lists need ---
 
 enum status interactive__no_memory(struct interactive_refusal *out) {

@@ -43,6 +43,8 @@ void interactive_init(struct interactive *self, size_t bytes_max);
 void interactive_deinit(struct interactive *self);
 // How many mutations a commit would have.
 uint32_t interactive_mutations(const struct interactive *self);
+// Returns the size of the keys and values, plus the overhead of each mutation and read.
+size_t interactive_memory_size(const struct interactive *self);
 
 // Why something was refused.
 struct interactive_refusal {
