@@ -12,6 +12,9 @@
 // Where answers are slow to come, as from a leader in another region, one command fetches as many
 // pages as an answer holds: each command costs a round trip.
 //
+// Answers shrink as the pool of replies fills. A refusal would not help a client that merges many
+// scans, because it reads none of the others until the refused one continues.
+//
 // Encoding and sending a MiB takes a millisecond, so a job does that for large pages. Meanwhile
 // the loop only notes what it hears: that the next page is wanted, or that the client went away.
 #include "api/data/data_internal.h"
@@ -30,6 +33,7 @@ enum {
     DATA_SCAN_FAR_NS = 20000000,
     DATA_SCAN_JOB_SIZE = 32 << 10,
     DATA_SCAN_LONG_SIZE = 256 << 10,
+    DATA_SCAN_POOL_DIVISOR = 16,  // an answer may take this fraction of the free reply memory
 };
 
 // State of a call.
@@ -46,6 +50,7 @@ struct data_scan {
     struct data_partial partial;
     // The loop's.
     uint64_t asked_ns;
+    uint32_t rows_max;        // per answer, while memory is short; 0 = no limit
     struct data_timer timer;  // of the page: the whole scan lasts as long as its reader likes
     bool far;                 // the latest answer was slow to come
     struct command_certificate certificate;  // of that answer
@@ -271,6 +276,39 @@ static void data_scan_pinned(struct data_scan *state, const struct router_result
     data_scan_post(state);
 }
 
+static bool data_scan_fits(struct data_scan *state, size_t size) {
+    return size <= RPC_SMALL_SIZE ||
+           rpc_pool_admits(rpc_call_of(state), RPC_POOL_REPLIES, size * DATA_SCAN_POOL_DIVISOR);
+}
+
+static uint32_t data_scan_count_rows(struct slice answer) {
+    struct codec_reader r;
+    struct command_row row;
+    struct data_page page = {0};
+    codec_reader_init(&r, answer);
+    while (command_scan_row_decode(&r, &row, &page.more, &page.resume) == STATUS_OK && row.found) {
+        page.rows++;
+    }
+    return (uint32_t)page.rows;
+}
+
+// Adapts rows_max to the free memory. Returns whether to fetch this answer again with fewer rows.
+static bool data_scan_shrinks(struct data_scan *state, struct slice answer) {
+    if (data_scan_fits(state, answer.size)) {
+        if (state->rows_max > 0 && data_scan_fits(state, 2 * answer.size)) {
+            state->rows_max = state->rows_max < COMMAND_SCAN_ROWS_MAX ? 2 * state->rows_max : 0;
+        }
+        return false;
+    }
+    const uint32_t rows = data_scan_count_rows(answer);
+    if (rows <= 1) { return false; }
+    state->rows_max = rows / 2;
+    while (state->rows_max > 1 && !data_scan_fits(state, answer.size / rows * state->rows_max)) {
+        state->rows_max /= 2;
+    }
+    return true;
+}
+
 static void data_scan_done(struct router_call *router_call, const struct router_result *result) {
     struct data_scan *state = data_scan_of(router_call, offsetof(struct data_scan, call));
     struct data_answer answer = {COMMAND_SCAN, .result = result};
@@ -289,6 +327,8 @@ static void data_scan_done(struct router_call *router_call, const struct router_
         data_scan_fail(state, &error);
     } else if (state->request.pins) {
         data_scan_pinned(state, result);
+    } else if (data_scan_shrinks(state, result->payload)) {
+        data_scan_post(state);
     } else if (!rpc_pool_try_resize(rpc_call_of(state), RPC_POOL_REPLIES, &state->charged,
                                     result->payload.size)) {
         const struct rpc_error error = rpc_pool_error(rpc_call_of(state), RPC_POOL_REPLIES);
@@ -319,6 +359,9 @@ static void data_scan_page(struct data_scan *state) {
     }
     scan.types = env_has_version(data->config.env, CLUSTER_VERSION_5);
     if (state->far) { scan.row_limit *= COMMAND_SCAN_ROWS_MAX / scan.row_limit; }
+    if (state->rows_max > 0 && scan.row_limit > state->rows_max) {
+        scan.row_limit = state->rows_max;
+    }
     state->asked_ns = data__now(data);
     data__timer_begin(&state->timer, state->asked_ns);
     if (scan.row_limit > state->left) { scan.row_limit = (uint32_t)state->left; }

@@ -130,6 +130,27 @@ class RequestMemoryTest(FloodCase):
         self.unread_scans()
         self.check()
 
+    def test_interleaved_scans_finish(self):
+        keys = [b"%04d" % i for i in range(800)]
+        mutations = [pb.Mutation(put=pb.Put(key=key, value=VALUE[:10000])) for key in keys]
+        self.node.data_service.Commit(pb.CommitRequest(keyspace="quiet", mutations=mutations), timeout=TIMEOUT)
+
+        def scan(reverse):
+            for page in self.data.Scan(pb.ScanRequest(keyspace="quiet", reverse=reverse), timeout=TIMEOUT):
+                yield from (row.key for row in page.rows)
+        rows = zip(*map(scan, [False, True] * 8), strict=True)
+        self.assertEqual(list(rows), [pair * 8 for pair in zip(keys, reversed(keys), strict=True)])
+
+    def test_transactions_of_tiny_writes(self):
+        write = pb.TransactWrite(mutations=[pb.Mutation(put=pb.Put(key=i.to_bytes(2, "big"))) for i in range(10000)])
+        status = ""
+        while not status:
+            call = self.stream(self.data.Transact, pb.TransactRequest(begin=pb.TransactBegin(keyspace="busy")), pb.TransactRequest(write=write))
+            next(call)
+            status = next(call).error.status
+        self.assertEqual(status, "OVERLOADED")
+        self.check()
+
     def test_open_transactions(self):
         self.open_transactions(400, 1)
         self.open_transactions(80, 8)
@@ -191,6 +212,18 @@ class ReplicatedTest(FloodCase):
     NODES = 3
     test_a_mix = RequestMemoryTest.test_a_mix
     test_the_largest_read_fits = RequestMemoryTest.test_the_largest_read_fits
+
+    def test_commits_that_time_out_without_a_quorum(self):
+        for node in self.nodes[1:]:
+            node.kill()
+        request = pb.CommitRequest(keyspace="busy", mutations=puts(12)[4:]).SerializeToString()
+        commit = self.channel.unary_unary("/lightcone.v1.Data/Commit")
+        for _ in range(50):
+            for future in [commit.future(request, timeout=0.25) for _ in range(2)]:
+                self.assertIsNotNone(future.exception())
+        for node in self.nodes[1:]:
+            node.start()
+        self.check_memory(self.node)
 
 
 if __name__ == "__main__":
