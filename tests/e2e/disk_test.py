@@ -152,10 +152,12 @@ class FullDiskTest(unittest.TestCase):
         if done.returncode != 0:
             self.skip_loudly(f"no tmpfs can be mounted: {done.stderr.strip()}")
         self.addCleanup(subprocess.run, ["umount", "-l", self.mount], check=False)
+
+    def start(self, reserve_mb=RESERVE_MB):
         logs = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         before, tempfile.tempdir = tempfile.tempdir, self.mount
         self.addCleanup(setattr, tempfile, "tempdir", before)
-        cluster = Cluster(3, f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {self.RESERVE_MB}}}")
+        cluster = Cluster(3, f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {reserve_mb}}}")
         for node in cluster.nodes:
             node.log = logs / node.log.name
         cluster.__enter__()
@@ -209,6 +211,7 @@ class FullDiskTest(unittest.TestCase):
 
     # Regression: nodes exited when another program took the last byte.
     def test_space_can_be_freed_when_no_node_has_a_byte_left(self):
+        self.start()
         nodes = self.cluster.nodes
         self.eventually("keyspace create shop --split-at m")
         payments = [(f"txn run shop - --txn-id {1:032}", "put a 1\nput z 1"), (f"kv put shop paid once --txn-id {2:032}",)]
@@ -238,24 +241,29 @@ class FullDiskTest(unittest.TestCase):
         self.eventually("kv put shop after 1")
         self.assertTrue(all(node.alive for node in nodes))
 
-    def test_writes_resume_after_the_ballasts_were_used_up(self):
+    # Regression: each retry logged its payload, until the nodes could neither lead nor vote.
+    def test_retries_do_not_use_up_the_log(self):
+        self.start()
         nodes = self.cluster.nodes
         self.cluster.create("wide", 2, splits=[b"m"])
-        retry = put_request("wide", b"before", self.VALUE, txn_id=os.urandom(16))
-        retry.mutations.extend(put_request("wide", b"z", b"1").mutations)
+        retry = put_request("wide", b"a", self.VALUE, txn_id=os.urandom(16))
+        retry.mutations.extend(put_request("wide", b"z", self.VALUE).mutations)
         nodes[0].data_service.Commit(retry, timeout=30)
         wait(lambda: all((node.data / "data/ballast").exists() for node in nodes), 60, "the ballasts")
-        for node in nodes:
-            node.pause()
-            for path in node.data.glob("*/ballast"):
-                os.truncate(path, 0)
         with self.no_byte_free():
-            for node in nodes:
-                node.resume()
+            wait(lambda: not any(serves(node) for node in nodes), 60, "three full disks")
+            for node in nodes * 100:
+                node.data_service.Commit(retry, timeout=30)
+            self.eventually("txn run wide -", "delete a z")
 
-            def is_blocked():  # retries across shards add entries to the log
+    def test_writes_resume_after_the_logs_ran_out_of_space(self):
+        self.start(reserve_mb=0)  # so there is no ballast, and commits are admitted to the last byte
+        nodes = self.cluster.nodes
+        put(nodes[0], "t", b"before", self.VALUE)
+        with self.no_byte_free():
+            def is_blocked():
                 with contextlib.suppress(grpc.RpcError):
-                    nodes[0].data_service.Commit(retry, timeout=2)
+                    put(nodes[0], "t", b"filler", self.VALUE, timeout=2)
                 return sum("to=sick" in node.log_text() for node in nodes) >= 2
             wait(is_blocked, 120, "logs that cannot be written")
             time.sleep(11)  # longer than disk.stop_ms
@@ -263,10 +271,11 @@ class FullDiskTest(unittest.TestCase):
             self.assertNotRegex(nodes[2].log_text(), "FATAL|ASSERT|Assertion")
         nodes[2].start()
         self.eventually("kv put t after 1")
-        self.assertEqual(get(nodes[0], "wide", b"before"), self.VALUE)
+        self.assertEqual(get(nodes[0], "t", b"before"), self.VALUE)
         self.assertTrue(all(node.alive for node in nodes))
 
     def test_a_full_disk_refuses_writes_and_nothing_else(self):
+        self.start()
         cluster, node = self.cluster, self.cluster.nodes[0]
         put(node, "t", b"before", b"1")
         self.fill(self.RESERVE_MB + 24)

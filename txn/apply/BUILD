@@ -61,6 +61,7 @@ lightcone_cc_library(
         "apply.h",
         "apply_absorb.h",
         "apply_decided.h",
+        "apply_preview.h",
         "apply_sweep.h",
         "apply_touched.h",
     ],

@@ -10,6 +10,7 @@
 #include "txn/apply/apply_fence.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_preview.h"
 
 void apply__answer(struct apply *self, const struct command_txn_answer *answer) {
     struct codec_writer w;
@@ -80,6 +81,16 @@ static bool known_already(struct apply *self, struct apply_shard *shard,
         return true;
     }
     return recorded && record.state == COMMAND_TXN_COMMITTED;
+}
+
+bool apply_preview_prepare(struct apply *self, struct shard_id shard, struct slice payload,
+                           struct hlc_ts now, struct codec_writer *w) {
+    apply__write(self);
+    const struct command_prepare_view prepare = command_prepare_of(payload);
+    struct command_txn_answer answer;
+    if (!known_already(self, apply__shard(self, shard), &prepare, now, &answer)) { return false; }
+    command_txn_answer_encode(w, &answer);
+    return true;
 }
 
 // Whether it is the bound of a counter, or a consume, that does not hold.

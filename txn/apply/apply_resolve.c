@@ -16,6 +16,7 @@
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
+#include "txn/apply/apply_preview.h"
 
 // One resolution on its way: what the shard holds of the transaction, and what is to be told.
 struct resolving {
@@ -303,6 +304,34 @@ static struct command_resolution *decode(struct slice payload, uint32_t *out_cou
     }
     *out_count = reader.count;
     return items;
+}
+
+// An abort or a probe leaves no record while another attempt is prepared or committed.
+static bool is_of_retry(struct resolving *self) {
+    const enum command_decision decision = self->item->decision;
+    if (decision != COMMAND_DECIDE_ABORT && decision != COMMAND_DECIDE_PROBE) { return false; }
+    look(self);
+    return self->order != 0 &&
+           (self->holder != NULL || self->record.state == COMMAND_TXN_COMMITTED);
+}
+
+bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct slice payload,
+                           struct hlc_ts now, struct codec_writer *w) {
+    apply__write(self);
+    uint32_t count = 0;
+    struct command_resolution *items = decode(payload, &count);
+    bool is_known = items != NULL;
+    for (uint32_t i = 0; is_known && i < count; i++) {
+        struct resolving resolving = {
+            .apply = self, .shard = apply__shard(self, shard), .item = &items[i], .now = now};
+        is_known = is_of_retry(&resolving);
+        if (!is_known) { break; }
+        resolve_one(&resolving);
+        command_txn_answer_encode(w, &resolving.answer);
+    }
+    ASSERT(engine_batch_count(self->batch) == 0);
+    mem_free(items);
+    return is_known;
 }
 
 // What committing it will look at: what its range deletes meet, and what its merges change.

@@ -14,6 +14,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/apply/apply_preview.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_reach.h"
 #include "txn/command/command_topic_use.h"
@@ -183,21 +184,6 @@ static bool is_of_txn(const struct participant_exec *self) {
     return self->kind == COMMAND_COMMIT || self->kind == COMMAND_PREPARE;
 }
 
-// Returns whether an earlier request with this id has committed, or still may.
-static bool is_retry(const struct participant_exec *self, const struct replica *replica) {
-    struct apply *apply = self->participant->config.apply;
-    const struct txn_id txn = self->proposed_txn;
-    for (struct replica_proposal *it = NULL; (it = replica_next_pending(replica, it)) != NULL;) {
-        if (it->done != on_proposed) { continue; }
-        const struct participant_exec *other = exec_of_proposal(it);
-        if (is_of_txn(other) && txn_id_equal(other->proposed_txn, txn)) { return true; }
-    }
-    struct command_outcome outcome;
-    const enum command_txn_state state = apply_txn_state(apply, self->shard, txn);
-    return state == COMMAND_TXN_PREPARED || state == COMMAND_TXN_COMMITTED ||
-           apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND;
-}
-
 // A part without mutations may guard the deletes of another shard.
 static bool only_removes(const struct participant_exec *self) {
     struct command_prepare_view prepare = {.part = self->payload};
@@ -213,15 +199,17 @@ static bool only_removes(const struct participant_exec *self) {
     return is_part || reader.mutation_count > 0;
 }
 
-// The reserve is for whatever frees space or locks, and for retries, which must get their outcome.
-static bool may_use_reserve(const struct participant_exec *self, const struct replica *replica) {
+// The reserve is for whatever frees space or locks. A committed id gets here only if the shard has
+// no outcome for it, and must not be refused either.
+static bool may_use_reserve(const struct participant_exec *self) {
     if (!is_of_txn(self)) {
         return self->kind == COMMAND_RESOLVE || self->kind == COMMAND_ACTS ||
                self->kind == COMMAND_RETAIN;
     }
     const enum replica_room room = replica_table_room(self->participant->config.table);
     return (room < REPLICA_ROOM_CRITICAL && only_removes(self)) ||
-           (is_retry(self, replica) && !MUTANT(FULL_DISK_REFUSES_RETRY));
+           apply_txn_state(self->participant->config.apply, self->shard, self->proposed_txn) ==
+               COMMAND_TXN_COMMITTED;
 }
 
 static enum replica_pace pace_of(const struct participant_exec *self) {
@@ -257,8 +245,7 @@ bool participant__propose(struct participant_exec *self, struct replica *replica
                                                .shard_epoch = replica_descriptor(replica)->epoch,
                                                .done = on_proposed,
                                                .pace = pace_of(self)};
-    self->proposal.in_reserve =
-        replica_space_refusal(replica) != NULL && may_use_reserve(self, replica);
+    self->proposal.in_reserve = replica_space_refusal(replica) != NULL && may_use_reserve(self);
     const enum status st = replica_propose(replica, &self->proposal);
     if (st != STATUS_OK) {
         participant__answer_route(self, st, out);
@@ -282,6 +269,64 @@ static bool propose_of(struct participant_exec *self, struct replica *replica,
         trace_note(self->participant->config.trace, &id, event);
     }
     return ended;
+}
+
+// --- Retries on a full disk ---
+
+// Returns true if the applied state decides the request, and writes the result's payload.
+static bool preview(const struct participant_exec *self, struct codec_writer *w,
+                    struct apply_result *out) {
+    const struct participant *participant = self->participant;
+    struct apply *apply = participant->config.apply;
+    if (self->kind == COMMAND_COMMIT) {
+        if (!apply_retry_result(apply, self->shard, self->payload, out)) { return false; }
+        codec_put_raw(w, out->payload);
+        return true;
+    }
+    const struct hlc_ts now = hlc_peek(participant->config.hlc, participant__wall(participant));
+    return self->kind == COMMAND_PREPARE
+               ? apply_preview_prepare(apply, self->shard, self->payload, now, w)
+               : apply_preview_resolve(apply, self->shard, self->payload, now, w);
+}
+
+// Returns whether an earlier request with this id may still commit.
+static bool is_undecided(const struct participant_exec *self, const struct replica *replica,
+                         struct txn_id txn) {
+    for (struct replica_proposal *it = NULL; (it = replica_next_pending(replica, it)) != NULL;) {
+        if (it->done != on_proposed) { continue; }
+        const struct participant_exec *other = exec_of_proposal(it);
+        if (is_of_txn(other) && txn_id_equal(other->proposed_txn, txn)) { return true; }
+    }
+    return lock_table_find(participant__locks(self), txn) != NULL;
+}
+
+// A retry must get its outcome, without using the log space that reads and elections need. Returns
+// true if *out is the answer. `txn` is NULL for resolutions.
+static bool answers_retry(struct participant_exec *self, const struct replica *replica,
+                          const struct txn_id *txn, struct command_response *out) {
+    if (replica_space_refusal(replica) == NULL || !replica_is_ready(replica) ||
+        MUTANT(FULL_DISK_REFUSES_RETRY)) {
+        return false;
+    }
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    struct replica_proposal_result result = {.term = frontiers.term, .index = frontiers.applied};
+    struct codec_writer w;
+    self->rows = participant__buf_take(self->participant);
+    codec_writer_init(&w, &self->rows);
+    const bool is_known = preview(self, &w, &result.applied);
+    if (is_known && w.status == STATUS_OK) {
+        result.applied.payload = buf_slice(&self->rows);
+        note_prepare(self, &result);
+        answer_applied(self, &result, out);
+        return true;
+    }
+    participant_recycle(self->participant, &self->rows);
+    if (!is_known && (txn == NULL || !is_undecided(self, replica, *txn))) { return false; }
+    // With an index, the router asks again, and reports UNKNOWN_OUTCOME if it runs out of time.
+    participant__refuse(out, STATUS_UNAVAILABLE, "an earlier request with this id is in progress");
+    out->certificate.index = frontiers.last;
+    return true;
 }
 
 // --- Commits of one shard ---
@@ -345,31 +390,6 @@ static void name_request(struct participant_exec *self, const struct command_com
     if (w.status == STATUS_OK) { self->entry = buf_slice(entry); }
 }
 
-// An outcome never changes, so a retry need not use the last space in the log.
-static bool answers_from_outcome(struct participant_exec *self, struct replica *replica,
-                                 struct command_response *out) {
-    struct replica_proposal_result result = {0};
-    if (replica_space_refusal(replica) == NULL || !replica_is_ready(replica) ||
-        !apply_retry_result(self->participant->config.apply, self->shard, self->payload,
-                            &result.applied)) {
-        return false;
-    }
-    struct replica_frontiers frontiers;
-    replica_frontiers(replica, &frontiers);
-    result.term = frontiers.term;
-    result.index = frontiers.applied;
-    // The caller may run another command before it has read the answer.
-    self->rows = participant__buf_take(self->participant);
-    if (buf_append(&self->rows, result.applied.payload) != STATUS_OK) {
-        buf_deinit(&self->rows);
-        self->rows = (struct buf){0};
-        return false;
-    }
-    result.applied.payload = buf_slice(&self->rows);
-    answer_applied(self, &result, out);
-    return true;
-}
-
 bool participant__exec_commit(struct participant_exec *self, struct replica *replica,
                               struct command_response *out) {
     if (!command_commit_fits(self->payload, replica_descriptor(replica))) {
@@ -383,7 +403,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     const enum status st = command_commit_open(&reader, self->payload);
     ASSERT(st == STATUS_OK);
     if (participant__fence_stops_write(self, reader.txn, self->payload, out)) { return true; }
-    if (answers_from_outcome(self, replica, out)) { return true; }
+    if (answers_retry(self, replica, &reader.txn, out)) { return true; }
     if (participant__refuses_emits(self, reader.txn, self->payload, false, out)) { return true; }
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
@@ -546,6 +566,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
         return true;
     }
     if (participant__fence_stops_write(self, prepare.txn, prepare.part, out)) { return true; }
+    if (answers_retry(self, replica, &prepare.txn, out)) { return true; }
     if (!is_prepared(self, &prepare) &&
         participant__refuses_emits(self, prepare.txn, prepare.part, prepare.relays, out)) {
         return true;
@@ -591,5 +612,5 @@ bool participant__exec_resolve(struct participant_exec *self, struct replica *re
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the resolutions");
         return true;
     }
-    return participant__propose(self, replica, out);
+    return answers_retry(self, replica, NULL, out) || participant__propose(self, replica, out);
 }

@@ -63,6 +63,84 @@ static void test_full_disk_does_not_log_a_finished_commit_again(void **state) {
     world_destroy(world);
 }
 
+static void test_full_disk_does_not_log_a_pending_commit_again(void **state) {
+    (void)state;
+    struct world *world = world_create_led();
+    struct world_node *leader = world_node(world, 1);
+    struct world_call first;
+    struct world_call retry;
+    world_node(world, 2)->disk_hangs = world_node(world, 3)->disk_hangs = true;
+    world_create_key(leader, &first, 1, KEY("a"), 3000);
+    world_run(world, 1);
+    replica_table_set_room(leader->table, REPLICA_ROOM_CRITICAL, "full");
+    const uint64_t last = last_index(leader, WORLD_LEFT);
+    for (uint32_t gateway = 1; gateway <= WORLD_NODES; gateway += 3) {
+        world_create_key(world_node(world, gateway), &retry, 1, KEY("a"), 50);
+        expect(world, &retry, STATUS_UNKNOWN_OUTCOME);
+    }
+    world_create_key(world_node(world, 4), &retry, 1, KEY("a"), 3000);
+    world_run(world, 10);
+    world_node(world, 2)->disk_hangs = world_node(world, 3)->disk_hangs = false;
+    expect(world, &retry, STATUS_OK);
+    assert_int_equal(last_index(leader, WORLD_LEFT), last);
+    expect(world, &first, STATUS_OK);
+    world_destroy(world);
+}
+
+static struct command_txn_answer expect_state(struct world *world, struct world_call *call,
+                                              enum command_txn_state state) {
+    world_run(world, 10);
+    assert_int_equal(call->ended, 1);
+    assert_int_equal(call->status, STATUS_OK);
+    const struct command_txn_answer answer = world_answer(call);
+    assert_int_equal(answer.state, state);
+    world_call_deinit(call);
+    return answer;
+}
+
+static void test_full_disk_does_not_log_a_cross_shard_retry(void **state) {
+    (void)state;
+    struct world *world = world_create_led();
+    struct world_node *leader = world_node(world, 1);
+    const struct hlc_ts now = hlc_peek(&leader->hlc, env_wall_us(&leader->env));
+    const struct world_part part = {
+        .id = 1, .attempt = 1, .begin = now, .key = KEY("a"), .home = true};
+    struct world_part retry = part;
+    retry.attempt = 2;
+    struct world_call first;
+    struct world_call call;
+    const uint64_t last = last_index(leader, WORLD_LEFT);
+    world_prepare(leader, &first, &part, 1000);
+    replica_table_set_room(leader->table, REPLICA_ROOM_CRITICAL, "full");
+    world_prepare(leader, &call, &retry, 1000);
+    (void)expect_state(world, &call, COMMAND_TXN_BUSY);
+    const struct hlc_ts commit = expect_state(world, &first, COMMAND_TXN_PREPARED).timestamp;
+    assert_true(leader->recoveries > 0);
+    world_prepare(leader, &call, &part, 1000);
+    assert_int_equal(expect_state(world, &call, COMMAND_TXN_PREPARED).timestamp.v, commit.v);
+    world_resolve(leader, &call, &retry, COMMAND_DECIDE_PROBE, HLC_ZERO);
+    (void)expect_state(world, &call, COMMAND_TXN_BUSY);
+    world_put(leader, &call, 1, KEY("a"), SLICE_EMPTY);  // as after a shard merge
+    router_cancel(leader->router, &call.call);
+    expect(world, &call, STATUS_UNKNOWN_OUTCOME);
+    assert_int_equal(last_index(leader, WORLD_LEFT), last + 1);
+
+    world_resolve(leader, &call, &part, COMMAND_DECIDE_COMMIT, commit);
+    (void)expect_state(world, &call, COMMAND_TXN_COMMITTED);
+    world_prepare(leader, &call, &retry, 1000);
+    assert_int_equal(expect_state(world, &call, COMMAND_TXN_ABORTED).outcome.timestamp.v, commit.v);
+    world_resolve(leader, &call, &retry, COMMAND_DECIDE_ABORT, HLC_ZERO);
+    assert_int_equal(expect_state(world, &call, COMMAND_TXN_ABORTED).outcome.timestamp.v, commit.v);
+    assert_int_equal(last_index(leader, WORLD_LEFT), last + 2);
+
+    // A probe of an unknown id must still leave its tombstone.
+    retry.id = 2;
+    world_resolve(leader, &call, &retry, COMMAND_DECIDE_PROBE, HLC_ZERO);
+    (void)expect_state(world, &call, COMMAND_TXN_ABORTED);
+    assert_int_equal(last_index(leader, WORLD_LEFT), last + 3);
+    world_destroy(world);
+}
+
 static void test_full_disk_admits_parts_that_add_nothing(void **state) {
     (void)state;
     struct world *world = world_create_led();
@@ -84,6 +162,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_full_disk_answers_retries),
         cmocka_unit_test(test_full_disk_does_not_log_a_finished_commit_again),
+        cmocka_unit_test(test_full_disk_does_not_log_a_pending_commit_again),
+        cmocka_unit_test(test_full_disk_does_not_log_a_cross_shard_retry),
         cmocka_unit_test(test_full_disk_admits_parts_that_add_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -418,7 +418,12 @@ void world_run(struct world *self, uint64_t ms) {
             if (participant_deadline_ns(node->participant) <= self->now_ns ||
                 router_deadline_ns(node->router) <= self->now_ns) {
                 participant_on_time(node->participant);
+                const bool was_idle = participant_deadline_ns(node->participant) > self->now_ns;
                 router_on_time(node->router);
+                // A local retry may ask for a recovery, which node_core_turn would start.
+                if (was_idle && participant_deadline_ns(node->participant) <= self->now_ns) {
+                    participant_on_time(node->participant);
+                }
             }
             participant_turn(node->participant);
             ASSERT(participant_deadline_ns(node->participant) > self->now_ns);
