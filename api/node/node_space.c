@@ -8,6 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
+#include "storage/engine/rocksdb_engine.h"
 
 #include <stdio.h>
 #include <sys/statvfs.h>
@@ -131,4 +132,5 @@ void node__space_turn(struct node *self, uint64_t now_ns) {
     };
     node_room_update(self->core, &report);
     self->room = replica_table_room(node_core_table(self->core));
+    rocksdb_engine_set_full(self->data_store, self->room != REPLICA_ROOM_ENOUGH);
 }

@@ -7,9 +7,9 @@
 // RocksDB would, whose own flush truncates nothing. While writes are throttled, only that, a
 // snapshot, a full disk or a much longer log asks for one.
 //
-// A full disk may allow no compaction, so level 0 only grows, from throttling at 10 files to the
-// write stall at 48. Flushes then back off exponentially, to about 30 in a month. Those that
-// can free space are counted separately, so that they are prompt even after a long wait.
+// A full disk may allow no compaction, so level 0 only grows. From 10 files on, flushes back off
+// exponentially, to about 30 in a month. Those that can free space are counted separately, so that
+// they are prompt even after a long wait.
 #include "controlplane/node/node_schedule.h"
 
 #include "controlplane/catalog/catalog_removal.h"
@@ -93,12 +93,13 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
         return true;
     }
     const bool is_full = replica_table_room(core->table) != REPLICA_ROOM_ENOUGH;
-    const bool is_throttled = replica_table_debt(core->table).slows;
-    if (is_full && is_throttled) {
+    const struct replica_debt_status debt = replica_table_debt(core->table);
+    // A full node may never reach a raised admission.slow_percent.
+    if (is_full && (debt.slows || debt.debt >= REPLICA_DEBT_SLOW)) {
         return (growth > self->log_size / BACKOFF_LOG_DIVISOR && has_waited(self, 0, now_ns)) ||
                backoff_allows_flush(self, core, now_ns);
     }
-    if (is_throttled) { return growth > THROTTLED_LOG_FACTOR * self->log_size; }
+    if (debt.slows) { return growth > THROTTLED_LOG_FACTOR * self->log_size; }
     self->backoff = (struct node_flush_backoff){0};
     const bool is_urgent = is_full || catalog_is_leaderless(core);
     return growth > self->log_size || catalog_version(core->catalog) != self->catalog_version ||

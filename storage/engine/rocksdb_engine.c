@@ -239,7 +239,7 @@ static uint64_t files_max(void) {
     return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
 }
 
-enum { DEBT_STALL = 1000 };
+enum { DEBT_STALL = 1000, FULL_FILES_DEBT_MAX = 650 };
 
 // The memtable that is being filled counts only behind another: alone it waits for no flush. `data`
 // takes more: its flushes share the disk and the processor with its compactions.
@@ -261,7 +261,8 @@ static uint64_t files_debt(struct rocksdb_engine *self) {
     static const struct bend {
         uint64_t files;
         uint64_t debt;
-    } bends[] = {{0, 0}, {10, 500}, {15, 650}, {ROCKSDB_DATA_FILES_STALL, DEBT_STALL}};
+    } bends[] = {
+        {0, 0}, {ROCKSDB_DATA_FILES_SLOW, 500}, {15, 650}, {ROCKSDB_DATA_FILES_STALL, DEBT_STALL}};
     const struct bend *from = bends;
     while (from[1].files < files && from[1].debt < DEBT_STALL) {
         from++;
@@ -270,11 +271,17 @@ static uint64_t files_debt(struct rocksdb_engine *self) {
            (files - from->files) * (from[1].debt - from->debt) / (from[1].files - from->files);
 }
 
+void rocksdb_engine_set_full(struct engine *engine, bool is_full) {
+    self_of(engine)->is_full = is_full;
+}
+
 static uint32_t ops_debt(struct engine *base) {
     struct rocksdb_engine *self = self_of(base);
     const uint64_t pending = property(self, "rocksdb.estimate-pending-compaction-bytes") /
                              (((uint64_t)ROCKSDB_PENDING_GIB_STALL << 30) / DEBT_STALL);
-    return (uint32_t)max_u64(max_u64(memtables_debt(self), files_debt(self)), pending);
+    const uint64_t files =
+        min_u64(files_debt(self), self->is_full ? FULL_FILES_DEBT_MAX : UINT64_MAX);
+    return (uint32_t)max_u64(max_u64(memtables_debt(self), files), pending);
 }
 
 static uint32_t ops_memtable_percent(struct engine *base) {

@@ -42,6 +42,10 @@ NODISCARD enum status rocksdb_engine_open(const struct rocksdb_engine_options *o
 // stop waiting for space.
 void rocksdb_engine_stop_compacting(struct engine *engine);
 
+// While the disk is full, level 0 throttles writes but never stalls them: a stall would also stop
+// the commands that free space for a compaction. The caller must admit no new data meanwhile.
+void rocksdb_engine_set_full(struct engine *engine, bool is_full);
+
 // Starts or stops counting the blocks of the calling thread, which makes its reads a tenth slower.
 void rocksdb_engine_count_blocks(bool counts);
 // Returns how many it has found in a cache meanwhile, and how many it has read, in any store.

@@ -21,7 +21,9 @@
 struct rocksdb_ranges {
     atomic_uint_fast64_t begun;
     atomic_uint_fast64_t ended;
-    atomic_uint_fast64_t gone;  // begun, when the store was last found without any
+    atomic_uint_fast64_t gone;       // begun, when the store was last found without any
+    atomic_uint_fast64_t attempted;  // begun, at the last sweep
+    atomic_uint_fast64_t attempts;   // sweeps since the backoff was reset
     atomic_bool stopping;
     bool running;  // constant while the store is open, as the thread
     pthread_t thread;
@@ -45,6 +47,7 @@ struct rocksdb_engine {
     atomic_uint_fast64_t flushes;
     atomic_bool saw_corruption;  // since the last engine_take_fault
     atomic_bool saw_io_error;
+    atomic_bool is_full;
     struct rocksdb_ranges ranges;
     struct rocksdb_io io;
     struct rocksdb_space *space;     // may be NULL
@@ -56,6 +59,7 @@ enum {
     ROCKSDB_WRITE_BUFFERS_MAX = 4,  // one being filled, the others waiting for their flush
     ROCKSDB_LEVELS = 7,
     ROCKSDB_LOG_FILES_SLOW = 100,  // in level 0 of a log: its writer is slowed down
+    ROCKSDB_DATA_FILES_SLOW = 10,
     ROCKSDB_DATA_FILES_STALL = 48,
     ROCKSDB_DATA_BUFFERS_STALL = 6,
     ROCKSDB_PENDING_GIB_STALL = 64,

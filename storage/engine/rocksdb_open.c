@@ -59,7 +59,8 @@ enum {
     LOG_FILES_STOP = 200,
     // What `data` takes beyond a debt of 1000 before RocksDB makes its writer, the loop, wait.
     DATA_BUFFERS_SPARE = 3,
-    DATA_FILES_SPARE = 12,
+    // Out of reach: a full disk may allow no compaction, and the node limits level 0 otherwise.
+    DATA_FILES_STOP = 1 << 24,
     INFO_LOG_LEVEL_WARN = 2,
     INFO_LOG_FILES = 4,
     INFO_LOG_SIZE = 4 << 20,
@@ -183,11 +184,10 @@ static void set_log_options(rocksdb_options_t *options) {
 }
 
 static void set_data_options(rocksdb_options_t *options) {
-    const int files_slow = ROCKSDB_DATA_FILES_STALL + DATA_FILES_SPARE;
     rocksdb_options_set_max_write_buffer_number(options,
                                                 ROCKSDB_DATA_BUFFERS_STALL + DATA_BUFFERS_SPARE);
-    rocksdb_options_set_level0_slowdown_writes_trigger(options, files_slow);
-    rocksdb_options_set_level0_stop_writes_trigger(options, files_slow + DATA_FILES_SPARE);
+    rocksdb_options_set_level0_slowdown_writes_trigger(options, DATA_FILES_STOP);
+    rocksdb_options_set_level0_stop_writes_trigger(options, DATA_FILES_STOP);
     rocksdb_options_set_soft_pending_compaction_bytes_limit(
         options, (size_t)2 * ROCKSDB_PENDING_GIB_STALL << 30);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_BLOOM_PERCENT / 100.0);

@@ -156,12 +156,28 @@ static void compact_level(struct rocksdb_engine *self, int level) {
     rocksdb_livefiles_destroy(files);
 }
 
+// Each attempt flushes, and a full disk may never let those files leave level 0. Once it is long,
+// the number of skipped attempts doubles, until there are new deletions.
+static bool backs_off(struct rocksdb_engine *self, uint64_t begun) {
+    struct rocksdb_ranges *ranges = &self->ranges;
+    struct engine_pressure pressure;
+    engine_pressure(&self->base, &pressure);
+    if (atomic_exchange(&ranges->attempted, begun) != begun ||
+        pressure.level0_files < ROCKSDB_DATA_FILES_SLOW) {
+        ranges->attempts = 0;
+    }
+    const uint64_t attempts = ranges->attempts++;
+    return (attempts & (attempts + 1)) != 0;
+}
+
 bool rocksdb_ranges__sweep(struct rocksdb_engine *self) {
     struct rocksdb_ranges *ranges = &self->ranges;
     const uint64_t ended = atomic_load(&ranges->ended);
     const uint64_t begun = atomic_load(&ranges->begun);
     // A batch under way would be in neither a file nor the count.
-    if (begun != ended || engine_flush(&self->base) != STATUS_OK) { return false; }
+    if (begun != ended || backs_off(self, begun) || engine_flush(&self->base) != STATUS_OK) {
+        return false;
+    }
     for (int level = 0; level < ROCKSDB_LEVELS; level++) {
         compact_level(self, level);
     }
@@ -244,19 +260,6 @@ void rocksdb_ranges__start(struct rocksdb_engine *self) {
     if (!ranges->running) { FATAL("cannot start a thread for the store in %s", self->path); }
 }
 
-// RocksDB delays a flush that would overfill level 0 until a compaction succeeds, which a full disk
-// may never allow. Without automatic compactions, level 0 has no limit.
-static void release_flushes(struct rocksdb_engine *self) {
-    struct engine_pressure pressure;
-    engine_pressure(&self->base, &pressure);
-    if (pressure.level0_files < ROCKSDB_DATA_FILES_STALL) { return; }
-    const char *name = "disable_auto_compactions";
-    const char *value = "true";
-    char *error = NULL;
-    rocksdb_set_options(self->db, 1, &name, &value, &error);
-    rocksdb_free(error);  // the option takes effect even if it cannot be saved
-}
-
 void rocksdb_ranges__stop(struct rocksdb_engine *self) {
     struct rocksdb_ranges *ranges = &self->ranges;
     self->io.waits = false;
@@ -266,7 +269,6 @@ void rocksdb_ranges__stop(struct rocksdb_engine *self) {
     check(pthread_cond_signal(&ranges->wake));
     check(pthread_mutex_unlock(&ranges->mu));
     rocksdb_disable_manual_compaction(self->db);  // ends the one that runs
-    release_flushes(self);
     check(pthread_join(ranges->thread, NULL));
     check(pthread_cond_destroy(&ranges->wake));
     check(pthread_mutex_destroy(&ranges->mu));

@@ -42,7 +42,9 @@ lightcone_cc_test(
     deps = [
         ":scratch_dir",
         "//dataplane/base",
+        "//deploy/bazel/sys:rocksdb",
         "//storage/engine:rocksdb_engine",
+        "//storage/engine:rocksdb_internal",
     ],
 )
 

@@ -2,6 +2,7 @@
 // RocksDB under a disk quota, which this program imposes by replacing write and statvfs.
 #include "dataplane/base/prng.h"
 #include "storage/engine/rocksdb_engine.h"
+#include "storage/engine/rocksdb_internal.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <dirent.h>
@@ -147,10 +148,11 @@ static enum status flush_on_full_disk(void (*then)(void)) {
     pthread_t thread;
     ballast_fill(ballast, 0);
     put(2, VALUE_SIZE);
+    const uint64_t errors = pressure().background_errors;
     refusals = 0;
     quota = 1;
     assert_int_equal(pthread_create(&thread, NULL, flush, &status), 0);
-    while (refusals < 3 && pressure().background_errors == 0) {
+    while (refusals < 3 && pressure().background_errors == errors) {
         (void)usleep(1000);
     }
     then();
@@ -192,43 +194,62 @@ static void test_garbage_is_dropped_after_a_compaction_has_failed(void **state) 
     assert_in_range(pressure().files_size, 1, VALUE_SIZE);
 }
 
-// Returns the status of a flush that is waiting for level 0 to shrink when the store stops.
-static enum status flush_with_full_level0(uint64_t ballast_size) {
-    enum { LEVEL0_FILES_MAX = 59 };  // one more file would slow down writes
-    static enum status status;
-    pthread_t thread;
+static void restart_on_full_disk(void) {
     close_store();
     open_store(false);
     ballast_fill(ballast, (uint64_t)8 * BALLAST_SIZE);
-    while (pressure().level0_files < LEVEL0_FILES_MAX) {
+}
+
+static void fill_level0(uint64_t count) {
+    while (pressure().level0_files < count) {
         quota = used_size();
         put(2, 4096);
         assert_int_equal(engine_flush(engine), STATUS_OK);
     }
-    ballast_fill(ballast, ballast_size);
-    quota = used_size();
-    put(2, 8);
-    assert_int_equal(pthread_create(&thread, NULL, flush, &status), 0);
-    (void)usleep(100000);  // the test passes in either order
-    stop_waiting();
-    assert_int_equal(pthread_join(thread, NULL), 0);
-    close_store();
+}
+
+static uint64_t property(const char *name) {
+    uint64_t value = 0;
+    assert_int_equal(rocksdb_property_int(((struct rocksdb_engine *)engine)->db, name, &value), 0);
+    return value;
+}
+
+// Regression: RocksDB blocked writes and flushes until a compaction succeeded.
+static void test_level0_blocks_nothing_on_a_full_disk(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    fill_level0(80);
+    restart_on_full_disk();
+    assert_int_equal(property("rocksdb.is-write-stopped"), 0);
+    assert_int_equal(property("rocksdb.actual-delayed-write-rate"), 0);
+    fill_level0(82);
+    assert_true(pressure().stalled);
+    rocksdb_engine_set_full(engine, true);
+    assert_false(pressure().stalled);
+    assert_in_range(engine_debt(engine), 500, 800);
+    assert_int_equal(flush_on_full_disk(stop_waiting), STATUS_NO_SPACE);
+}
+
+// Regression: each attempt added a file to level 0.
+static void test_futile_sweeps_back_off(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    struct rocksdb_engine *store = (struct rocksdb_engine *)engine;
+    rocksdb_engine_stop_compacting(engine);  // every sweep fails, and only this thread runs them
+    fill_level0(10);
     quota = 0;
-    open_store(true);
-    return status;
-}
-
-// Regression: RocksDB delayed the flush until a compaction succeeded, so the node never stopped.
-static void test_a_stop_does_not_wait_for_compactions(void **state) {
-    (void)state;
-    if (!REDIRECTED) { skip(); }
-    assert_int_equal(flush_with_full_level0(BALLAST_SIZE), STATUS_OK);
-}
-
-static void test_a_stop_without_ballast_does_not_wait_for_compactions(void **state) {
-    (void)state;
-    if (!REDIRECTED) { skip(); }
-    assert_int_equal(flush_with_full_level0(0), STATUS_NO_SPACE);
+    for (int round = 0; round < 2; round++) {
+        const uint64_t before = pressure().level0_files;
+        struct engine_batch *batch = engine_batch_create(engine);
+        engine_remove_range(batch, ENGINE_LOCAL, SLICE_LITERAL("a"), SLICE_LITERAL("b"));
+        assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
+        engine_batch_destroy(batch);
+        for (int i = 0; i < 100; i++) {
+            put(1, 8);
+            assert_false(rocksdb_ranges__sweep(store));
+            assert_in_range(pressure().level0_files - before, 1, 8);
+        }
+    }
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
@@ -238,8 +259,8 @@ int main(void) {
         TEST(test_the_ballast_covers_a_flush_and_a_restart),
         TEST(test_a_flush_waits_for_space_while_writes_continue),
         TEST(test_garbage_is_dropped_after_a_compaction_has_failed),
-        TEST(test_a_stop_does_not_wait_for_compactions),
-        TEST(test_a_stop_without_ballast_does_not_wait_for_compactions),
+        TEST(test_level0_blocks_nothing_on_a_full_disk),
+        TEST(test_futile_sweeps_back_off),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
