@@ -329,7 +329,9 @@ static enum status machine_load_items(struct catalog_load *load, struct engine_c
         }
     }
     enum status st = engine_cursor_status(cursor);
-    if (st != STATUS_OK) { return err_set(err, st, "catalog: cannot read the store"); }
+    if (st != STATUS_OK) {
+        return err_set(err, st, "cannot read this node's catalog; see docs/how-to/corruption.md");
+    }
     return STATUS_OK;
 }
 

@@ -73,8 +73,14 @@ class CorruptionTest(unittest.TestCase):
         wait(lambda: cli("kv", "get", "t", "k15", address=bad.rpc, check=False).returncode == 0, 60, "another leader")
         self.assertIn(rows[b"k15"].decode(), cli("kv", "get", "t", "k15", "--consistency", "any", address=bad.rpc).stdout)
 
+        # Applying a condition needs the bad block, so the node exits. The others keep serving.
+        cli("kv", "put", "t", "k15", "new", "--if-absent", address=first.rpc, check=False)
+        wait(lambda: not bad.alive, 60, "the node's exit")
+        self.assertIn("docs/how-to/corruption.md", bad.log_text())
+        self.assert_rows(first, rows)
+        rows = fill(second)
+
         move, *steps = commands("Replace the node", bad)
-        bad.stop()
         (bad.data / "log").rename(bad.data / "log.corrupt")
         self.assertIn("replace this node instead", run_daemon("--config", str(bad.config), "--unsafe-rebuild-log", timeout=60).stderr)
         self.assertFalse((bad.data / "log").exists())

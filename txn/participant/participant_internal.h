@@ -50,6 +50,7 @@ struct participant {
     struct participant_config config;
     uint8_t retry_after[sizeof(uint32_t)];  // payload of the latest OVERLOADED
     char fence_text[96];                    // detail of the latest refusal by a fence
+    char store_text[160];                   // detail of the latest failed read of the store
     struct participant_peers peers;
     struct participant_served *served;
     struct participant_served *served_free;

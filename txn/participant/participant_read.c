@@ -23,6 +23,7 @@
 #include "txn/participant/participant_pause.h"
 
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #define SOON_NS       UINT64_C(100000)    // entries below the snapshot are in flight: look again
@@ -219,13 +220,26 @@ static bool read_ended(struct participant_exec *self, struct replica *replica,
     return true;
 }
 
+static void refuse_read(const struct participant_exec *self, enum status status, const char *detail,
+                        struct command_response *out) {
+    struct participant *participant = self->participant;
+    if (status == STATUS_CORRUPT || status == STATUS_IO) {
+        (void)snprintf(participant->store_text, sizeof(participant->store_text),
+                       "node %u cannot read shard %llu from its disk; retry, and see "
+                       "docs/how-to/corruption.md to repair the node",
+                       participant->config.self.v, (unsigned long long)self->shard.v);
+        detail = participant->store_text;
+    }
+    participant__refuse(out, status, detail);
+}
+
 // Takes over what a walk has found. True when the read is refused.
 static bool take_walk(struct participant_exec *self, struct participant_walk *walk,
                       struct command_response *out) {
     self->rows = walk->rows;
     walk->rows = (struct buf){0};
     self->uncertain = walk->uncertain;
-    if (walk->status != STATUS_OK) { participant__refuse(out, walk->status, walk->detail); }
+    if (walk->status != STATUS_OK) { refuse_read(self, walk->status, walk->detail, out); }
     return walk->status != STATUS_OK;
 }
 
@@ -294,7 +308,7 @@ static bool read_execute(struct participant_exec *self, struct replica *replica,
         return participant__wait_a_moment(
             self, "the node is skipping deleted records; retry shortly", out);
     }
-    participant__refuse(out, st, detail);
+    refuse_read(self, st, detail, out);
     return true;
 }
 

@@ -288,11 +288,24 @@ static bool is_leaders(const struct command_certificate *certificate) {
            certificate->method == COMMAND_METHOD_LOG;
 }
 
+// A leader that cannot read its disk transfers its leaderships. A read waits about a second for
+// that, but ends early enough to report the cause rather than a timeout.
+static bool awaits_next_leader(const struct router_slot *slot) {
+    enum { WAITS_MAX = 14, MARGIN_NS = 250000000 };
+    const struct shard_descriptor *shard = shard_map_by_id(slot->router->config.map, slot->shard);
+    return command_only_reads(slot->call->kind) && shard != NULL && shard->replica_count > 1 &&
+           slot->waits < WAITS_MAX &&
+           router__now(slot->router) + MARGIN_NS < slot->call->deadline_ns;
+}
+
 static struct router_verdict judge(struct router_slot *slot, struct node_id from,
                                    const struct command_response *response) {
-    // A replica cannot read its disk. The next attempt goes to the leader, and its answer is final.
-    if (slot->anywhere && (response->status == STATUS_CORRUPT || response->status == STATUS_IO)) {
-        return (struct router_verdict){.step = ROUTER_RETRY_NOW, .status = response->status};
+    // A replica cannot read its disk. The next attempt goes to the leader.
+    if ((response->status == STATUS_CORRUPT || response->status == STATUS_IO) &&
+        (slot->anywhere || awaits_next_leader(slot))) {
+        return (struct router_verdict){.step =
+                                           slot->anywhere ? ROUTER_RETRY_NOW : ROUTER_RETRY_LATER,
+                                       .status = response->status};
     }
     struct router_judgement judgement = {
         .kind = slot->call->kind,

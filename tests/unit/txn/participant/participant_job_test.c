@@ -241,14 +241,40 @@ static void test_deleted_keys_count_as_a_long_walk(void **state) {
     scan_takes(10, false, 0, 1);
 }
 
-static void test_damage_is_told_from_a_job(void **state) {
-    (void)state;
+static void read_corrupt_row(void) {
     uint8_t key[MVCC_KEY_SIZE_MAX];
     const struct slice stored = slice_make(key, mvcc_key_encode(KEY("a"), first, key));
     assert_int_equal(sim_engine_corrupt(node(1)->engine, ENGINE_VERSION, stored), STATUS_OK);
     read_cold(1, (struct command_snapshot){0});
     fake_jobs_finish(&jobs);
+}
+
+static void run_with_jobs(void) {
+    while (call.ended == 0) {
+        world_run(world, 1);
+        fake_jobs_finish(&jobs);
+    }
+}
+
+static void test_damage_is_told_from_a_job(void **state) {
+    (void)state;
+    read_corrupt_row();
+    run_with_jobs();
     ends_with(STATUS_CORRUPT);
+    assert_non_null(strstr(call.detail, "node 1 "));
+    assert_non_null(strstr(call.detail, "docs/how-to/corruption.md"));
+    world_read_within(node(1), fresh(), KEY("a"), NULL, 50);
+    run_with_jobs();
+    ends_with(STATUS_CORRUPT);
+}
+
+static void test_a_read_of_a_corrupt_row_reaches_the_next_leader(void **state) {
+    (void)state;
+    read_corrupt_row();
+    assert_int_equal(replica_transfer(replica_table_find(node(1)->table, WORLD_LEFT), node(2)->id),
+                     STATUS_OK);
+    run_with_jobs();
+    ends_with(STATUS_OK);
 }
 
 static void test_full_queue_is_overloaded(void **state) {
@@ -621,6 +647,7 @@ int main(void) {
         TEST(test_pages_after_a_long_one_pass_the_cache_by),
         TEST(test_deleted_keys_count_as_a_long_walk),
         TEST(test_damage_is_told_from_a_job),
+        TEST(test_a_read_of_a_corrupt_row_reaches_the_next_leader),
         TEST(test_full_queue_is_overloaded),
         TEST(test_frontier_that_passes_the_snapshot_refuses_the_read),
         TEST(test_frontier_that_passes_a_strong_read_has_it_begin_anew),
