@@ -25,6 +25,7 @@ enum {
     THROTTLED_LOG_FACTOR = 8,
     URGENT_PERIOD_DIVISOR = 12,
     BACKOFF_LOG_DIVISOR = 16,
+    CRITICAL_LOG_DIVISOR = 256,  // a small entry may take a whole sector of the ballast
     BACKOFF_STEPS_MAX = 12,
     PROMPT_RECLAIMS = 8,
     MEMTABLE_PERCENT = 90,
@@ -92,7 +93,11 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
         (growth > self->log_size / 2 && memtable_is_nearly_full(self, now_ns))) {
         return true;
     }
-    const bool is_full = replica_table_room(core->table) != REPLICA_ROOM_ENOUGH;
+    const enum replica_room room = replica_table_room(core->table);
+    if (room >= REPLICA_ROOM_CRITICAL && growth > self->log_size / CRITICAL_LOG_DIVISOR) {
+        return true;
+    }
+    const bool is_full = room != REPLICA_ROOM_ENOUGH;
     const struct replica_debt_status debt = replica_table_debt(core->table);
     // A full node may never reach a raised admission.slow_percent.
     if (is_full && (debt.slows || debt.debt >= REPLICA_DEBT_SLOW)) {

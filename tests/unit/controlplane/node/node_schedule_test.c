@@ -141,6 +141,16 @@ static void test_futile_gc_backs_off_until_the_catalog_changes(void **state) {
     assert_int_equal(flushes_in(2 * MINUTE), 1);
 }
 
+// Regression: small entries, which take a sector each, used up the ballast before a flush was due.
+static void test_a_log_that_is_low_on_ballast_gets_a_flush(void **state) {
+    (void)state;
+    (void)flushes_in(HOUR);
+    schedule.logged_size -= 512 << 10;
+    assert_int_equal(flushes_in(MINUTE), 0);
+    replica_table_set_room(node_core_table(core), REPLICA_ROOM_CRITICAL, "full");
+    assert_int_equal(flushes_in(MINUTE), 1);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -149,6 +159,7 @@ int main(void) {
         TEST(test_gc_gets_a_flush_after_a_long_wait),
         TEST(test_an_erase_gets_a_flush_after_a_long_wait),
         TEST(test_futile_gc_backs_off_until_the_catalog_changes),
+        TEST(test_a_log_that_is_low_on_ballast_gets_a_flush),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
