@@ -424,14 +424,18 @@ static bool has_answered_since(const struct replica *self, struct node_id node, 
 
 // A joint configuration cannot be undone, and a failed node looks alive until its liveness lease
 // expires. So both quorums must answer a heartbeat that was sent after the change was due.
-static void confirm_quorums(const struct replica *self, uint64_t since_ns,
+static void confirm_quorums(const struct replica *self, uint64_t *due_ns,
                             struct replica_members_decision *decision) {
-    if (!decision->propose || !raft_membership_is_joint(&decision->next)) { return; }
+    if (!decision->propose || !raft_membership_is_joint(&decision->next)) {
+        *due_ns = 0;
+        return;
+    }
+    if (*due_ns == 0) { *due_ns = replica__now(self); }
     int32_t old_margin = 0;
     int32_t new_margin = 0;
     for (uint32_t i = 0; i < decision->next.count; i++) {
         const struct raft_member *member = &decision->next.members[i];
-        const int32_t vote = has_answered_since(self, member->node, since_ns) ? 1 : -1;
+        const int32_t vote = has_answered_since(self, member->node, *due_ns) ? 1 : -1;
         old_margin += member->outgoing ? vote : 0;
         new_margin += member->role == RAFT_VOTER ? vote : 0;
     }
@@ -454,7 +458,10 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
     uint64_t now = replica__now(self);
     uint64_t config_epoch = members->config_epoch;
     bool same = progress->config_epoch == config_epoch && progress->since_ns != 0;
-    if (!same) { progress->offered = 0; }
+    if (!same) {
+        progress->offered = 0;
+        progress->due_ns = 0;
+    }
     struct replica_members_view view = {
         .self = self->table->config.self,
         .members = members,
@@ -471,9 +478,10 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
     };
     struct replica_members_decision decision;
     replica_members_plan(&view, &decision);
-    confirm_quorums(self,
-                    same && progress->step == REPLICA_MEMBERS_ENTER ? progress->since_ns : now,
-                    &decision);
+    if (MUTANT(JOINT_CONFIRMED_EARLY) && same && progress->step == REPLICA_MEMBERS_ENTER) {
+        progress->due_ns = progress->since_ns;
+    }
+    confirm_quorums(self, &progress->due_ns, &decision);
     carry_out(self, &decision, &progress->offered);
     note(progress, now, config_epoch, &decision);
 }

@@ -33,6 +33,7 @@ struct replica_members_progress {
     enum replica_members_step step;
     uint64_t config_epoch;  // in use when it was decided
     uint64_t since_ns;      // this step of this configuration is being tried since then; 0 = new
+    uint64_t due_ns;        // since when the joint configuration awaits only heartbeats, or 0
     uint32_t offered;       // bit i: member i was offered the leadership in this step
     char text[REPLICA_MEMBERS_TEXT_SIZE];  // what is done, or what is waited for and why
 };

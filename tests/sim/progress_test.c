@@ -228,6 +228,24 @@ static void test_a_shard_does_not_shrink_onto_a_failed_node(void **state) {
     assert_int_equal(fleet_put(fleet, 1, LOW, 1), STATUS_OK);
 }
 
+// Regression: any heartbeat since the move began to wait counted as confirmation.
+static void test_a_move_that_was_blocked_needs_fresh_heartbeats(void **state) {
+    (void)state;
+    join();
+    join();
+    place(LEFT, "12345");
+    AWAIT(shard(LEFT)->target_count == 0)
+    fleet_stop(fleet, 5);
+    fleet_run(fleet, 2 * SECOND);
+    place(LEFT, "345");
+    fleet_run(fleet, 3 * SECOND);
+    fleet_start(fleet, 5);
+    fleet_stop(fleet, 3);
+    fleet_stop(fleet, 4);
+    fleet_run(fleet, 3 * SECOND);
+    assert_int_equal(fleet_put(fleet, 1, LOW, 1), STATUS_OK);
+}
+
 // Regression: the controller took the node for alive, because it could still send.
 static void test_a_move_to_a_node_that_cannot_receive_rolls_back(void **state) {
     (void)state;
@@ -302,6 +320,7 @@ int main(void) {
         TEST(test_an_envelope_cannot_revive_a_superseded_boot),
         TEST(test_an_envelope_is_forwarded_only_once),
         TEST(test_a_shard_does_not_shrink_onto_a_failed_node),
+        TEST(test_a_move_that_was_blocked_needs_fresh_heartbeats),
         TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back),
         TEST(test_a_failing_leader_resigns_while_its_shard_shrinks),
         TEST(test_a_replica_whose_addition_rolls_back_is_removed),
