@@ -223,6 +223,9 @@ struct node_members_status {
     uint64_t waited_ms;  // in the step of the progress
 };
 
+// Returns whether this node's move of the shard awaits only the heartbeats of both quorums.
+bool node_core_is_confirming_move(const struct node_core *self, struct shard_id shard);
+
 enum { NODE_STATUS_NODES_MAX = SHARD_MEMBERS_MAX + SHARD_REPLICAS_MAX };
 
 // Asks every replica of a shard, the nodes that are to hold one and some others for its frontiers;

@@ -30,6 +30,11 @@ const struct node_watch *node_core__watch_find(const struct node_core *self,
     return find_watch(self, shard);
 }
 
+bool node_core_is_confirming_move(const struct node_core *self, struct shard_id shard) {
+    const struct node_watch *watch = find_watch(self, shard);
+    return watch != NULL && watch->progress.due_ns != 0;
+}
+
 // Intent, log and catalogue differ. Of a replica that leads.
 static bool has_work(const struct shard_descriptor *at, const struct replica *replica) {
     const struct raft_membership *members = replica_members(replica);

@@ -50,13 +50,10 @@ static void begin_anew(struct sim_watcher *self) {
 }
 
 // Tiny pools drop pages, and then allow one change per round trip. Over a distance, that is less
-// than the clients write.
+// than the clients write, so the pool grows once they stop.
 static void resize_pools(const struct sim_stream *stream) {
     const struct sim_plan *plan = &stream->world->plan;
-    if (plan->id < SIM_PLAN_V12 || plan->seed % 4 != 1 || plan->far_ns_max > 0 ||
-        plan->region_count > 0) {
-        return;
-    }
+    if (plan->id < SIM_PLAN_V12 || plan->seed % 4 != 1) { return; }
     struct watches *table = node_core_watches(stream->node->core);
     table->prefetched.capacity =
         stream->world->clients_stop ? UINT32_MAX : UINT64_C(1) << (hash64_u64(plan->seed) % 10);

@@ -55,7 +55,8 @@ uint32_t sim_shard_keyspace(const struct shard_descriptor *shard) {
 }
 
 bool sim_homes_are_placing(const struct sim_world *world) {
-    return world->plan.region_count > 0 && (world->homes.numbers == 0 || world->homes.call.active);
+    return world->plan.id < SIM_PLAN_V12 && world->plan.region_count > 0 &&
+           (world->homes.numbers == 0 || world->homes.call.active);
 }
 
 uint32_t sim_homes_irreplaceable(const struct sim_world *world, const struct catalog *catalog,
@@ -119,12 +120,26 @@ static void list_regions(const struct sim_plan *plan, uint32_t regions,
     }
 }
 
-static void write_creation(struct sim_world *world, struct codec_writer *w) {
+static uint32_t list_lost(const struct sim_world *world, const struct catalog *catalog,
+                          struct node_id out[CATALOG_NODES_MAX]) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct node_id id = catalog_node_at(catalog, i)->id;
+        if (sim_world_node(world, id) == NULL) { out[count++] = id; }
+    }
+    return count;
+}
+
+static void write_creation(struct sim_world *world, const struct catalog *catalog,
+                           struct codec_writer *w) {
     const struct slice split = SLICE_LITERAL("d");
     struct catalog_create_keyspace command = {NAME, .splits = &split};
     command.split_count = prng_chance(&world->homes.prng, 2, 3);
     command.shard_count = command.split_count + 1;
     list_regions(&world->plan, UINT32_MAX, command.homes);
+    if (world->plan.id >= SIM_PLAN_V12) {
+        command.unfit_count = list_lost(world, catalog, command.unfit);
+    }
     catalog_create_keyspace_encode(w, &command);
 }
 
@@ -175,10 +190,7 @@ static void write_change(struct sim_world *world, const struct catalog *catalog,
     if (wanted == regions) { return; }
     struct catalog_set_homes command = {
         homes->keyspaces[0], .version = catalog_siblings_version(catalog, homes->keyspaces[0])};
-    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        const struct node_id id = catalog_node_at(catalog, i)->id;
-        if (sim_world_node(world, id) == NULL) { command.unfit[command.unfit_count++] = id; }
-    }
+    command.unfit_count = list_lost(world, catalog, command.unfit);
     command.heirs[shard_home_number(world->homes.leaving)] = world->homes.heir;
     list_regions(&world->plan, wanted, command.regions);
     SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "set homes", regions, wanted, 0);
@@ -188,7 +200,7 @@ static void write_change(struct sim_world *world, const struct catalog *catalog,
 static void write_command(struct sim_world *world, const struct catalog *catalog,
                           struct codec_writer *w) {
     const struct sim_homes *self = &world->homes;
-    if (self->numbers == 0) { write_creation(world, w); }
+    if (self->numbers == 0) { write_creation(world, catalog, w); }
     if (self->current.count == 0) { return; }
     const struct catalog_keyspace *home =
         catalog_keyspace_by_id(catalog, self->current.keyspaces[0]);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // homes.h - an active-active keyspace: its operator, cuts between its regions, and its audit.
-// Invariants: the home in region 0 outlasts the faults.
+// Invariants: at least one home outlasts the faults.
 // Ownership:  the world owns it.
 // Thread:     confined to the world.
 // See:        tests/sim/homes.md
@@ -38,7 +38,7 @@ uint32_t sim_homes_of_node(const struct sim_node *node);
 // Returns SIM_REGIONS_MAX unless the keyspace is a home.
 uint32_t sim_homes_region(const struct catalog *catalog, uint32_t keyspace);
 uint32_t sim_shard_keyspace(const struct shard_descriptor *shard);
-// Returns whether shards may be about to be placed, so that no node may be lost.
+// Returns whether a plan before v12 is about to place a home, and so may lose no node.
 bool sim_homes_are_placing(const struct sim_world *world);
 
 enum sim_cut { SIM_CUT_ALL, SIM_CUT_ONE, SIM_CUT_ONE_WAY, SIM_CUT_CHAIN, SIM_CUT_COUNT };

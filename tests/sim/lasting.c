@@ -36,7 +36,21 @@ bool sim_lasting_break_link(struct sim_world *world) {
     SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "link broken", from + 1, to + 1, both_ways);
     world->net.blocked[from][to]++;
     world->net.blocked[to][from] += both_ways;
+    world->link_ends = 1U << from | 1U << to;
     return true;
+}
+
+bool sim_lasting_stay_connected(const struct sim_world *world, const struct catalog *catalog,
+                                uint32_t broken) {
+    if (world->link_ends == 0 || (world->link_ends & broken) != 0) { return true; }
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        const struct catalog_node *third = catalog_node(catalog, world->nodes[i].id);
+        if (((world->link_ends | broken) >> i & 1) == 0 && third != NULL &&
+            third->state != CATALOG_NODE_LEAVING && third->state != CATALOG_NODE_DECOMMISSIONED) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool operations_have_ended(struct sim_world *world) {

@@ -1,17 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 // lasting.h - faults that never heal, and the progress that is required in spite of them.
-// Invariants: a run has either a broken link or broken nodes; plans before v12 are unaffected.
+// Invariants: the working nodes stay connected; plans before v12 are unaffected.
 // Ownership:  keeps nothing.
 // Thread:     confined to the world.
 // See:        tests/sim/README.md "Phases of a run"
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
+struct catalog;
 struct sim_world;
 
 // In some runs, ends the other faults and breaks one link for the rest of the run. Returns whether
 // it did.
 bool sim_lasting_break_link(struct sim_world *world);
+// Returns whether the nodes outside `broken` (bit = position) have a path to each other.
+bool sim_lasting_stay_connected(const struct sim_world *world, const struct catalog *catalog,
+                                uint32_t broken);
 // Fails the run unless moves and merges finish or roll back while the broken nodes stay broken.
 bool sim_lasting_await_operations(struct sim_world *world);

@@ -111,6 +111,17 @@ static bool outlives(const struct sim_world *world, const struct shard_descripto
     return false;
 }
 
+// A keyspace cannot give up its last home. Returns the lowest region that has one, or 0.
+static uint32_t spared_region(const struct catalog *catalog) {
+    uint32_t lowest = SIM_REGIONS_MAX;
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        const uint32_t region =
+            sim_homes_region(catalog, sim_shard_keyspace(catalog_shard_at(catalog, i)));
+        if (region < lowest) { lowest = region; }
+    }
+    return lowest < SIM_REGIONS_MAX ? lowest : 0;
+}
+
 static bool may_lose(const struct sim_world *world, const struct catalog *catalog, uint32_t lost) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         if (!world->nodes[i].up || world->nodes[i].damaged) { return false; }
@@ -125,7 +136,7 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
         const bool keeps = has_majority(world, shard, lost);
         const uint32_t region = sim_homes_region(catalog, sim_shard_keyspace(shard));
         // A home that loses a quorum is given up instead of recovered.
-        if (!keeps && region == 0) { return false; }
+        if (!keeps && region == spared_region(catalog)) { return false; }
         if (!keeps && region != SIM_REGIONS_MAX) { continue; }
         if (shard->target_count > 0 || shard_descriptor_is_joint(shard) ||
             !has_majority(world, shard, 0) || !outlives(world, shard, lost) ||

@@ -34,7 +34,7 @@ static bool survives(const struct loss *self, const struct raft_membership *memb
     return half_survives(self, members, false) && half_survives(self, members, true);
 }
 
-// The leader may have just confirmed that the requested voters are alive.
+// The requested voters may already have answered the heartbeat that confirms them.
 static bool targets_survive(const struct loss *self, const struct shard_descriptor *shard) {
     struct raft_membership members = {0};
     for (uint32_t i = 0; shard != NULL && i < shard->target_count; i++) {
@@ -53,7 +53,7 @@ static bool logs_survive(const struct loss *self, const struct sim_shard_record 
         const struct raft_membership *committed = &record->committed_members[i];
         if ((used->config_epoch >= epoch_min && !survives(self, used)) ||
             (committed->config_epoch >= epoch_min && !survives(self, committed)) ||
-            (node->up &&
+            (node->up && node_core_is_confirming_move(node->core, record->id) &&
              !targets_survive(self, catalog_shard(node_core_catalog(node->core), record->id)))) {
             return false;
         }

@@ -11,6 +11,6 @@
 struct sim_world;
 
 // Returns whether every group keeps a quorum and a complete copy without the nodes in `lost` (bit =
-// position), in each configuration that is in effect or has been requested.
+// position), in each configuration that is in effect or is being confirmed.
 bool sim_quorums_survive(const struct sim_world *world, const struct catalog *newest,
                          uint32_t lost);

@@ -460,8 +460,9 @@ static void load(struct sim_world *self) {
         start_newer_workloads(self);
         (void)sim_world_until(self, self->plan.fault_ns, never);
     }
-    self->link_broken = !self->failed && sim_lasting_break_link(self);
-    if (self->link_broken) { (void)sim_world_until(self, SECOND + self->plan.degraded_ns, never); }
+    if (!self->failed && sim_lasting_break_link(self)) {
+        (void)sim_world_until(self, SECOND + self->plan.degraded_ns, never);
+    }
 }
 
 // Whether a set of nodes leaves a group the majority of its voters. One that is hollow counts as
@@ -516,7 +517,7 @@ static bool spares_all(const struct sim_world *self, const struct catalog *catal
 // As many nodes as can be missed, drawn from the plan: liveness must not need them.
 static uint32_t draw_broken(struct sim_world *self) {
     const struct catalog *catalog = sim_newest_catalog(self);
-    if (catalog == NULL || self->plan.heal_all || self->link_broken) { return 0; }
+    if (catalog == NULL || self->plan.heal_all) { return 0; }
     // Recovering from a lost quorum needs all survivors.
     if (self->plan.id >= SIM_PLAN_V12 && !sim_losses_are_recovered(self)) { return 0; }
     uint32_t broken = 0;
@@ -525,7 +526,8 @@ static uint32_t draw_broken(struct sim_world *self) {
     for (uint32_t i = 0; i < self->plan.node_count; i++) {
         if (self->nodes[(first + i) % self->plan.node_count].id.v == 0) { continue; }
         uint32_t more = broken | UINT32_C(1) << (first + i) % self->plan.node_count;
-        if (spares_all(self, catalog, more) && spares_clocks(self, catalog, more)) {
+        if (spares_all(self, catalog, more) && spares_clocks(self, catalog, more) &&
+            sim_lasting_stay_connected(self, catalog, more)) {
             broken = more;
         }
     }

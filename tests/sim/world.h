@@ -92,7 +92,7 @@ struct sim_world {
     bool clients_stop;
     bool actors_go_on;     // in spite of clients_stop
     bool newer_workloads;  // those that the first release lacks have started
-    bool link_broken;      // for the rest of the run
+    uint32_t link_ends;    // of the link that stays broken; bit = position
     uint32_t broken;       // nodes that stay broken while the others must do
     uint32_t touched;      // nodes whose turn is due at the end of this event
     uint64_t restarts;
