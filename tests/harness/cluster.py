@@ -243,7 +243,7 @@ class Cluster:
         try:
             return list(node.admin.ShardList(pb.ShardListRequest(keyspace=keyspace), timeout=5).shards)
         except grpc.RpcError as error:
-            if error.code() == grpc.StatusCode.NOT_FOUND:
+            if error.code() == grpc.StatusCode.NOT_FOUND or "does not know the keyspace" in error.details():
                 return []
             raise
 

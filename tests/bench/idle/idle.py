@@ -54,7 +54,7 @@ def shards_of(node, keyspaces):
         try:
             answer = node.admin.ShardList(pb.ShardListRequest(keyspace=name, limit=KEYSPACE_SHARDS_MAX), timeout=30)
         except grpc.RpcError as error:
-            if error.code() == grpc.StatusCode.NOT_FOUND:
+            if error.code() == grpc.StatusCode.NOT_FOUND or "does not know the keyspace" in error.details():
                 continue  # a node that was not heard when the keyspace was created
             raise
         found += [(shard.id, shard.leader) for shard in answer.shards]
