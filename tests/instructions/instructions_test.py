@@ -23,7 +23,7 @@ class InstructionsTest(unittest.TestCase):
 
     def test_the_product_counts_and_the_harness_does_not(self):
         functions = set(self.profiles["put"])
-        self.assertLessEqual({"gateway_start", "node_core_turn", "raftlog_group_try_write", "mvcc_put_version", "codec_get_u64"}, functions)
+        self.assertLessEqual({"gateway_start", "node_core_turn", "raftlog_group_write", "mvcc_put_version", "codec_get_u64"}, functions)
         self.assertEqual([name for name in functions if name.startswith(("fleet_", "sim_", "__mem", "malloc"))], [])
 
     def test_more_work_fails_and_another_environment_changes_nothing(self):
