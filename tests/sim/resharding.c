@@ -97,7 +97,8 @@ static bool all_have_merged(struct sim_world *world) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         const struct catalog_keyspace *keyspace =
             catalog_keyspace_by_id(catalog, sim_shard_keyspace(shard));
-        if (shard->split_off && keyspace != NULL && !catalog_keyspace_is_deleted(keyspace)) {
+        if (shard->split_off && keyspace != NULL && !catalog_keyspace_is_deleted(keyspace) &&
+            sim_homes_irreplaceable(world, catalog, shard) == 0) {
             return false;
         }
         count += sim_shard_keyspace(shard) == world->keyspace;
