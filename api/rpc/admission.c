@@ -26,6 +26,8 @@ static const struct {
     [RPC_POOL_BATCH_ITEMS] = {"batch_items", "too many requests in flight; retry later"},
     [RPC_POOL_REQUESTS] = {"request_bytes", "requests on this node are using too much memory "
                                             "(limits.memory_mb); send fewer at once"},
+    [RPC_POOL_UPLOADS] = {"upload_bytes", "too many large requests are arriving at this node "
+                                          "(limits.memory_mb); send fewer at once"},
     [RPC_POOL_REPLIES] = {"reply_bytes", "unread responses on this node are using too much memory "
                                          "(limits.memory_mb); read them or request less at once"},
     [RPC_POOL_TRANSACTIONS] = {"transaction_bytes",

@@ -17,6 +17,7 @@ enum rpc_pool {
     RPC_POOL_BATCH_ITEMS,
     // The rest count bytes.
     RPC_POOL_REQUESTS,
+    RPC_POOL_UPLOADS,  // messages that have not fully arrived
     RPC_POOL_REPLIES,  // the server charges what it is given to send
     RPC_POOL_TRANSACTIONS,
     RPC_POOL_COUNT

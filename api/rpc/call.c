@@ -366,6 +366,7 @@ void rpc__receive(struct rpc_call *call, enum rpc_op completion) {
     memset(&op, 0, sizeof(op));
     op.op = GRPC_OP_RECV_MESSAGE;
     op.data.recv_message.recv_message = &call->payload.buffer;
+    rpc__upload_begin(call);
     rpc__start(call, &op, 1, completion);
 }
 
@@ -394,6 +395,7 @@ void rpc__on_close(struct rpc_call *call) {
 void rpc__on_read(struct rpc_call *call, bool ok) {
     const struct rpc_method *method = &call->slot->method;
     struct slice message;
+    rpc__upload_end(call);
     if (!ok || call->payload.buffer == NULL) {
         // A stream that broke ends the same way; CLOSE tells the two apart.
         if (method->handler->half_closed != NULL) {

@@ -15,7 +15,6 @@ enum status rpc__payload_view(struct rpc_payload *self, struct slice *out) {
     if (self->buffer == NULL) { return STATUS_INVALID_ARGUMENT; }
     if (self->buffer->data.raw.compression != GRPC_COMPRESS_NONE) { return STATUS_NOT_SUPPORTED; }
     grpc_slice_buffer *pieces = &self->buffer->data.raw.slice_buffer;
-    rpc__uploads_note_delivery(pieces->length);
     if (pieces->count == 0) {
         *out = SLICE_EMPTY;
         return STATUS_OK;

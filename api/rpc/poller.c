@@ -23,7 +23,7 @@
 
 #include <sched.h>
 
-enum { RPC_SWEEP_EVENTS = 4096, RPC_BURST_EVENTS = 192, RPC_UPLOAD_CHECK_MS = 5 };
+enum { RPC_SWEEP_EVENTS = 4096, RPC_BURST_EVENTS = 192 };
 static const uint64_t RPC_SWEEP_NS = UINT64_C(1000000000);
 
 // --- Replies of other threads ---
@@ -104,6 +104,9 @@ static bool rpc_on_event(struct rpc_server *server, const struct rpc_tag *tag, b
     case RPC_OP_READ:
         rpc__on_read(call, ok);
         break;
+    case RPC_OP_UPLOAD:
+        rpc__on_upload(call);
+        break;
     case RPC_OP_WRITE:
         rpc__on_write(call, ok);
         break;
@@ -147,8 +150,6 @@ static grpc_event rpc_poller_next(struct rpc_poller *self, gpr_timespec until) {
         atomic_store(&self->asleep, false);
         rpc_poller_reply(self);
     }
-    // Partial messages cause no events.
-    if (self->uploads != NULL) { until = gpr_time_from_millis(RPC_UPLOAD_CHECK_MS, GPR_TIMESPAN); }
     thread_rests();
     grpc_event event = grpc_completion_queue_next(self->cq, until, NULL);
     atomic_store(&self->asleep, false);
@@ -168,10 +169,7 @@ void *rpc__poll(void *arg) {
             if (opens || self->burst > 0) { self->burst++; }
         }
         events++;
-        rpc__uploads_check(self);
-        const bool is_due = event.type == GRPC_QUEUE_TIMEOUT &&
-                            gpr_time_cmp(gpr_now(GPR_CLOCK_MONOTONIC), until) >= 0;
-        if (self->index == 0 && (is_due || events >= RPC_SWEEP_EVENTS)) {
+        if (self->index == 0 && (event.type == GRPC_QUEUE_TIMEOUT || events >= RPC_SWEEP_EVENTS)) {
             rpc__streams_sweep(self->server, loop_monotonic_ns());
             until = rpc_poll_until(self);
             events = 0;

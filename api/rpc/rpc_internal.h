@@ -22,6 +22,7 @@ enum rpc_op {
     RPC_OP_CLOSE,    // the call is over for the client: ended or cancelled
     RPC_OP_REQUEST,  // the only message of a call that is not bidirectional
     RPC_OP_READ,
+    RPC_OP_UPLOAD,  // an incomplete message needs a decision
     RPC_OP_WRITE,
     RPC_OP_FINISH,  // the status went out
     RPC_OP_COUNT
@@ -53,18 +54,36 @@ struct rpc_arena {
     size_t total;
 };
 
+enum rpc_upload_state {
+    RPC_UPLOAD_IDLE,
+    RPC_UPLOAD_STARTED,   // the poller has to admit or refuse it
+    RPC_UPLOAD_DRAINING,  // refused, but its stream has not ended yet
+    RPC_UPLOAD_OVERRUN,   // the poller has to cancel that stream
+    RPC_UPLOAD_DECIDED,
+};
+
+// The message that a pending read waits for. Guarded by the mutex of uploads.c.
+struct rpc_upload {
+    struct rpc_call *next;
+    struct rpc_call *previous;
+    enum rpc_upload_state state;
+    uint32_t size;      // constant once it has started
+    uint64_t excess;    // bytes received, if it was refused
+    uint64_t reserved;  // in RPC_POOL_UPLOADS; only the poller uses this
+};
+
 struct rpc_call {
     struct rpc_server *server;
     struct rpc_slot *slot;
-    // Of its poller's uploads; or of the free list or the live streams, guarded by their mutex.
+    // Of the free list or the live streams, guarded by their mutex.
     struct rpc_call *next;
-    struct rpc_call *previous;    // of the uploads or the live streams
+    struct rpc_call *previous;    // of the live streams
     struct rpc_call *next_reply;  // of its poller's replies
     bool listed;                  // in the live streams; guarded by their mutex
     atomic_bool drained;          // relaxed: only its own order matters
-    // Of a recalled stream: the text is written first, and the status publishes it. OK = none.
+    // Of a recalled stream: the error is written first, and the status publishes it. OK = none.
     _Atomic enum status recall_status;
-    struct slice recall_text;
+    struct rpc_error recall_error;
     struct rpc_tag tags[RPC_OP_COUNT];
     struct rpc_poller *poller;
     grpc_call *call;
@@ -75,8 +94,7 @@ struct rpc_call {
     uint64_t owner;                 // in the pools
     const char *user;               // see rpc_caller
     uint64_t held[RPC_POOL_COUNT];  // see admission.c
-    bool uploading;                 // it waits for its request; only its poller uses this
-    uint64_t received_before;       // see uploads.c
+    struct rpc_upload upload;
     // Released with release order, the last drop acquires: its thread sees all earlier writes.
     atomic_uint_fast32_t refs;
     atomic_bool cancelled;  // relaxed: a hint
@@ -132,8 +150,6 @@ struct rpc_poller {
     pthread_t thread;
     uint32_t index;
     uint32_t burst;  // events since the first call of which burst_end was not told; its thread's
-    struct rpc_call *uploads;  // oldest first; its thread's
-    int64_t backlog_min;       // see uploads.c
     // What wakes it: see poller.c.
     grpc_channel *lame;
     grpc_call *bell;
@@ -173,6 +189,7 @@ struct rpc_server {
     struct bytes *descriptors;
     struct rpc_health health;
     struct rpc_admission *admission;
+    uint64_t upload_excess;  // of all calls; guarded by the mutex of uploads.c
     // Relaxed counters, but for stopping: released by rpc_stop, acquired by accepts.
     atomic_bool stopping;
     atomic_uint_fast64_t in_flight;
@@ -222,12 +239,10 @@ void rpc__identify(struct rpc_call *call);
 void rpc__count_refusal(struct rpc_call *call, enum rpc_pool pool);
 void rpc__release_pools(struct rpc_call *call);
 
-// uploads.c: calls that wait for their request, on their poller.
-void rpc__upload_add(struct rpc_call *call);
-void rpc__upload_remove(struct rpc_call *call);
-void rpc__uploads_note_delivery(size_t size);
-// Refuses some if they hold too much memory.
-void rpc__uploads_check(struct rpc_poller *self);
+// uploads.c: every read lies between a begin and an end.
+void rpc__upload_begin(struct rpc_call *call);
+void rpc__upload_end(struct rpc_call *call);
+void rpc__on_upload(struct rpc_call *call);
 
 // payload.c
 // NOT_SUPPORTED for compressed messages. An absent message is INVALID_ARGUMENT.
@@ -272,6 +287,8 @@ void rpc__stream_add(struct rpc_call *call);
 void rpc__stream_remove(struct rpc_call *call);
 // Tells the handler that the server stops; once.
 void rpc__stream_drain(struct rpc_call *call);
+// Asks the handler to end the stream with this error, whose text must be a string literal.
+void rpc__stream_recall(struct rpc_call *call, const struct rpc_error *reason);
 void rpc__streams_drain(struct rpc_server *server);
 // Cancels streams whose deadline passed or whose reader stopped reading, and recalls others.
 void rpc__streams_sweep(struct rpc_server *server, uint64_t now_ns);

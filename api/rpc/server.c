@@ -90,8 +90,9 @@ static void rpc_open(struct rpc_call *call, struct slice request) {
 }
 
 void rpc__on_request(struct rpc_call *call) {
-    if (!call->uploading) { return; }  // it was refused meanwhile
-    rpc__upload_remove(call);
+    rpc__upload_end(call);
+    // It may have been refused while it arrived.
+    if (atomic_load_explicit(&call->finishing, memory_order_relaxed)) { return; }
     struct slice request = SLICE_EMPTY;
     const enum status st = rpc__payload_view(&call->payload, &request);
     if (st != STATUS_OK) {
@@ -112,7 +113,6 @@ static void rpc_admit(struct rpc_call *call) {
     } else if (slot->method.kind == RPC_BIDI_STREAM || slot->handle == NULL) {
         rpc_open(call, SLICE_EMPTY);
     } else {
-        rpc__upload_add(call);
         rpc__receive(call, RPC_OP_REQUEST);
     }
 }
@@ -216,6 +216,8 @@ enum status rpc_create(const struct rpc_config *config, struct rpc_server **out_
     self->admission = rpc__admission_create();
     rpc_pool_set_capacity(self, RPC_POOL_CALLS, self->config.calls_max);
     rpc_pool_set_capacity(self, RPC_POOL_REQUESTS, self->config.bytes_max);
+    // Larger than the pool of requests, which can refuse a message without ending its stream.
+    rpc_pool_set_capacity(self, RPC_POOL_UPLOADS, 2 * self->config.bytes_max);
     rpc_pool_set_capacity(self, RPC_POOL_REPLIES, self->config.reply_bytes_max);
     rpc__health_init(self);
     enum status st = rpc_bind(self, err);

@@ -47,7 +47,7 @@ static bool rpc_try_ref(struct rpc_call *call) {
 }
 
 // reason is NULL when the server stops.
-static void rpc_drain(struct rpc_call *call, const struct rpc_error *reason) {
+void rpc__stream_recall(struct rpc_call *call, const struct rpc_error *reason) {
     const struct rpc_method *method = &call->slot->method;
     if (method->handler->drain == NULL ||
         atomic_load_explicit(&call->finishing, memory_order_relaxed) ||
@@ -55,19 +55,18 @@ static void rpc_drain(struct rpc_call *call, const struct rpc_error *reason) {
         return;
     }
     if (reason != NULL) {
-        call->recall_text = reason->message;
+        call->recall_error = *reason;
         atomic_store(&call->recall_status, reason->status);
     }
     method->handler->drain(method->ctx, call);
 }
 
 void rpc__stream_drain(struct rpc_call *call) {
-    rpc_drain(call, NULL);
+    rpc__stream_recall(call, NULL);
 }
 
 struct rpc_error rpc_call_drain_error(const struct rpc_call *call) {
-    const enum status st = atomic_load(&call->recall_status);
-    if (st != STATUS_OK) { return (struct rpc_error){st, .message = call->recall_text}; }
+    if (atomic_load(&call->recall_status) != STATUS_OK) { return call->recall_error; }
     return (struct rpc_error){STATUS_UNAVAILABLE, .message = SLICE_LITERAL("the node is stopping")};
 }
 
@@ -108,7 +107,7 @@ static void rpc_recall_if_due(struct rpc_call *call) {
     }
     if ((gate != NULL && !gate->keeps(gate->ctx, call, &reason)) ||
         (age_ns != 0 && call->server->recalled_ns > call->accepted_ns + age_ns)) {
-        rpc_drain(call, &reason);
+        rpc__stream_recall(call, &reason);
     }
 }
 

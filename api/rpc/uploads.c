@@ -1,96 +1,153 @@
 // SPDX-License-Identifier: Apache-2.0
-// Bounds the memory of requests that have not fully arrived.
+// Bounds the memory of messages that have not fully arrived.
 //
-// gRPC buffers a message until it is complete, and reveals neither its size nor its progress. Not
-// reading does not help, because each stream has a window of several MiB. Its resource quota resets
-// streams at random, including those of root and of health checks.
+// gRPC buffers a message until it is complete, and its API reveals neither the size nor the
+// progress. Its resource quota resets streams at random, including those of root and of health
+// checks. Counting the bytes of sockets cannot tell an idle stream from one that is sending.
 //
-// So the server counts the bytes that gRPC reads from its sockets and the bytes that it delivers.
-// If the difference grows by half of the request pool while calls are waiting for their requests,
-// the oldest calls continue and the rest are refused. The estimate errs upward, since it includes
-// headers and discarded data. That is safe: a call that is refused here has not started.
+// So this file replaces the function with which gRPC 1.51 peeks at a message's length prefix. gRPC
+// calls it whenever data arrives for a pending read. A large message reserves its full size at
+// once, so an admitted one can always complete. If the pool refuses it, its call ends. A stream
+// first answers its earlier messages, unless refused messages pile up meanwhile.
+//
+// uploads_test fails with a gRPC library that works differently.
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/fair_pool.h"
-#include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
 
-#include <dlfcn.h>
-#include <sys/socket.h>
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <string.h>
 
-// Totals of the process. Relaxed: they only feed an estimate.
-static _Atomic uint64_t received_size;
-static _Atomic uint64_t delivered_size;
+enum {
+    PREFIX_SIZE = 5,       // a flag, then the size in network byte order
+    CALL_SPAN = 12 << 10,  // a grpc_call contains its receive buffer, at an offset of about 8 KiB
+    BUCKET_COUNT = 4099,
+};
 
-static ssize_t (*libc_recvmsg)(int fd, struct msghdr *message, int flags);
+// Process-wide, because gRPC passes no context.
+static pthread_mutex_t mu = PTHREAD_MUTEX_INITIALIZER;
+static struct rpc_call *readers[BUCKET_COUNT];  // calls with a pending read; guarded by mu
 
-static void find_recvmsg(void) {
-    *(void **)&libc_recvmsg = dlsym(RTLD_NEXT, "recvmsg");
-    ASSERT(libc_recvmsg != NULL);
+static struct rpc_call **bucket_of(uintptr_t address) {
+    return &readers[address / CALL_SPAN % BUCKET_COUNT];
 }
 
-// Replaces the C library's function, as in accept.c. Peer connections use read(2) instead.
-ssize_t rpc__recvmsg(int fd, struct msghdr *message, int flags) __asm__("recvmsg")
-    __attribute__((used, visibility("default")));
-ssize_t rpc__recvmsg(int fd, struct msghdr *message, int flags) {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, find_recvmsg);
-    const ssize_t size = libc_recvmsg(fd, message, flags);
-    if (size > 0) {
-        atomic_fetch_add_explicit(&received_size, (uint64_t)size, memory_order_relaxed);
-    }
-    return size;
-}
-
-void rpc__uploads_note_delivery(size_t size) {
-    atomic_fetch_add_explicit(&delivered_size, size, memory_order_relaxed);
-}
-
-static uint64_t received(void) {
-    return atomic_load_explicit(&received_size, memory_order_relaxed);
-}
-
-static int64_t backlog(void) {
-    return (int64_t)(received() - atomic_load_explicit(&delivered_size, memory_order_relaxed));
-}
-
-void rpc__upload_add(struct rpc_call *call) {
-    struct rpc_poller *poller = call->poller;
-    if (poller->uploads == NULL) { poller->backlog_min = backlog(); }
-    call->uploading = true;
-    call->received_before = received();
-    DL_APPEND2(poller->uploads, call, previous, next);
-}
-
-void rpc__upload_remove(struct rpc_call *call) {
-    ASSERT(call->uploading);
-    call->uploading = false;
-    DL_DELETE2(call->poller->uploads, call, previous, next);
-}
-
-// A call holds at most what has arrived since it began.
-static void shed(struct rpc_poller *self) {
-    const struct rpc_config *config = &self->server->config;
-    struct fair_pool kept = {.capacity = config->bytes_max / config->poller_count};
-    for (struct rpc_call *next, *call = self->uploads; call != NULL; call = next) {
-        next = call->next;
-        const uint64_t size = min_u64(received() - call->received_before, RPC_MESSAGE_SIZE_MAX);
-        if (call->slot->pool != RPC_POOL_CALLS || fair_pool_take(&kept, call->owner, size)) {
-            continue;
+// The buffer belongs to the nearest call below it. Addresses are only compared.
+static struct rpc_call *reader_of(const grpc_slice_buffer *buffer) {
+    struct rpc_call *nearest = NULL;
+    uintptr_t offset_min = CALL_SPAN;
+    for (uintptr_t back = 0; back <= CALL_SPAN; back += CALL_SPAN) {
+        struct rpc_call *call = *bucket_of((uintptr_t)buffer - back);
+        for (; call != NULL; call = call->upload.next) {
+            const uintptr_t offset = (uintptr_t)buffer - (uintptr_t)call->call;
+            if (offset >= offset_min) { continue; }
+            offset_min = offset;
+            nearest = call;
         }
-        MARK("rpc.upload.shed");
-        rpc__upload_remove(call);
-        rpc__count_refusal(call, RPC_POOL_REQUESTS);
-        rpc__refuse_overload(call, RPC_POOL_REQUESTS);
     }
-    fair_pool_deinit(&kept);
+    return nearest;
 }
 
-void rpc__uploads_check(struct rpc_poller *self) {
-    if (self->uploads == NULL) { return; }
-    const int64_t growth = backlog() - self->backlog_min;
-    const bool is_over = growth > (int64_t)(self->server->config.bytes_max / 2);
-    if (is_over) { shed(self); }
-    if (is_over || growth < 0) { self->backlog_min += growth; }
+// --- Inside gRPC's transport, on any thread ---
+
+// An empty batch completes at once, which hands the decision to the call's poller.
+static void notify(struct rpc_call *call, enum rpc_upload_state state) {
+    call->upload.state = state;
+    rpc__start(call, NULL, 0, RPC_OP_UPLOAD);
+}
+
+static void note_progress(struct rpc_call *call, uint32_t size, size_t received) {
+    struct rpc_upload *upload = &call->upload;
+    struct rpc_server *server = call->server;
+    if (received >= size) {
+        upload->state = RPC_UPLOAD_DECIDED;
+    } else if (upload->state == RPC_UPLOAD_IDLE) {
+        upload->size = size;
+        notify(call, RPC_UPLOAD_STARTED);
+    } else if (upload->state == RPC_UPLOAD_DRAINING) {
+        server->upload_excess += received - upload->excess;
+        upload->excess = received;
+        if (server->upload_excess > server->config.bytes_max) { notify(call, RPC_UPLOAD_OVERRUN); }
+    }
+}
+
+// Replaces grpc_slice_buffer_copy_first_into_buffer, in the way that accept.c replaces accept4.
+void rpc__peek(const grpc_slice_buffer *buffer, size_t size, uint8_t *out) __asm__(
+    "_Z40grpc_slice_buffer_copy_first_into_bufferP17grpc_slice_buffermPv")
+    __attribute__((used, visibility("default")));
+void rpc__peek(const grpc_slice_buffer *buffer, size_t size, uint8_t *out) {
+    ASSERT(buffer->length >= size);
+    for (size_t i = 0, at = 0; at < size; i++) {
+        const size_t part = min_u64(GRPC_SLICE_LENGTH(buffer->slices[i]), size - at);
+        memcpy(out + at, GRPC_SLICE_START_PTR(buffer->slices[i]), part);
+        at += part;
+    }
+    if (size != PREFIX_SIZE) { return; }
+    uint32_t declared = 0;
+    memcpy(&declared, out + 1, sizeof(declared));
+    if (ntohl(declared) <= RPC_SMALL_SIZE) { return; }
+    (void)pthread_mutex_lock(&mu);
+    struct rpc_call *call = reader_of(buffer);
+    if (call != NULL) { note_progress(call, ntohl(declared), buffer->length - PREFIX_SIZE); }
+    (void)pthread_mutex_unlock(&mu);
+}
+
+// --- Reads ---
+
+void rpc__upload_begin(struct rpc_call *call) {
+    struct rpc_call **bucket = bucket_of((uintptr_t)call->call);
+    (void)pthread_mutex_lock(&mu);
+    ASSERT(call->upload.previous == NULL);
+    DL_PREPEND2(*bucket, call, upload.previous, upload.next);
+    (void)pthread_mutex_unlock(&mu);
+}
+
+void rpc__upload_end(struct rpc_call *call) {
+    struct rpc_call **bucket = bucket_of((uintptr_t)call->call);
+    rpc_pool_release(call, RPC_POOL_UPLOADS, call->upload.reserved);
+    (void)pthread_mutex_lock(&mu);
+    DL_DELETE2(*bucket, call, upload.previous, upload.next);
+    call->server->upload_excess -= call->upload.excess;
+    call->upload = (struct rpc_upload){0};
+    (void)pthread_mutex_unlock(&mu);
+}
+
+// --- Decisions, on the call's poller ---
+
+static bool advance(struct rpc_call *call, enum rpc_upload_state from, enum rpc_upload_state to) {
+    (void)pthread_mutex_lock(&mu);
+    const bool advances = call->upload.state == from;
+    if (advances) { call->upload.state = to; }
+    (void)pthread_mutex_unlock(&mu);
+    return advances;
+}
+
+// The status is the one that gRPC would send after buffering up to 4 GiB.
+static void refuse_oversized(struct rpc_call *call) {
+    char text[80];
+    (void)snprintf(text, sizeof(text), "Received message larger than max (%u vs. %d)",
+                   call->upload.size, RPC_MESSAGE_SIZE_MAX);
+    (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_RESOURCE_EXHAUSTED, text, NULL);
+}
+
+void rpc__on_upload(struct rpc_call *call) {
+    const struct rpc_error error = rpc_pool_error(call, RPC_POOL_UPLOADS);
+    if (advance(call, RPC_UPLOAD_OVERRUN, RPC_UPLOAD_DECIDED)) {
+        // Not OVERLOADED, which would promise that unanswered commits were not applied.
+        (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_UNAVAILABLE,
+                                           (const char *)error.message.data, NULL);
+    }
+    if (!advance(call, RPC_UPLOAD_STARTED, RPC_UPLOAD_DECIDED)) { return; }
+    if (call->upload.size > RPC_MESSAGE_SIZE_MAX) {
+        refuse_oversized(call);
+    } else if (rpc_pool_take(call, RPC_POOL_UPLOADS, call->upload.size)) {
+        call->upload.reserved = call->upload.size;
+    } else if (call->slot->method.kind != RPC_BIDI_STREAM) {
+        rpc__refuse_overload(call, RPC_POOL_UPLOADS);
+    } else {
+        (void)advance(call, RPC_UPLOAD_DECIDED, RPC_UPLOAD_DRAINING);
+        rpc__stream_recall(call, &error);
+    }
 }

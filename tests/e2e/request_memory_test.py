@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A careless client floods a node that has 512 MiB. The node stays within that, and serves everyone else."""
+import collections
 import pathlib
 import queue
 import re
+import socket
+import ssl
+import struct
 import unittest
 
 import grpc
@@ -10,6 +14,7 @@ import grpc
 from cluster import Cluster, detail, get, put, serves, wait
 from log_lines import line
 from scrape import series
+from secure import SecureCluster
 from stubs import pb, rpc
 
 LIMIT_MB = 512
@@ -107,7 +112,10 @@ class FloodCase(unittest.TestCase):
                 next(call)
                 self.assertIn(next(call).error.status, ("", "OVERLOADED"))
             except grpc.RpcError:
-                self.assertFalse(self.succeeds(call))
+                if call.code() == grpc.StatusCode.UNAVAILABLE:
+                    self.assertIn("too many large requests are arriving", call.details())
+                else:
+                    self.assertFalse(self.succeeds(call))
 
     def watches(self, count):
         watches = [self.data.Watch(pb.WatchRequest(keyspace="busy"), timeout=TIMEOUT) for _ in range(count)]
@@ -224,6 +232,79 @@ class ReplicatedTest(FloodCase):
         for node in self.nodes[1:]:
             node.start()
         self.check_memory(self.node)
+
+
+class UploadTest(unittest.TestCase):
+    """Writes HTTP/2 frames, because a gRPC client cannot stop in the middle of a message."""
+    DATA, HEADERS, RESET, SETTINGS, PING, WINDOW = 0, 1, 3, 4, 6, 8
+    ACK, END_HEADERS, INITIAL_WINDOW = 1, 4, 4
+    CHUNK = bytes(16 << 10)
+    check_memory = FloodCase.check_memory
+
+    def setUp(self):
+        cluster = self.enterContext(SecureCluster(1, extra=f"  memory_mb: {LIMIT_MB}", http=True))
+        cluster.found().create("quiet", shards=1, replicas=1)
+        self.node = cluster.nodes[0]
+        self.node.admin.GrantAdd(pb.GrantAddRequest(user="careless", keyspace="quiet", role=pb.ROLE_WRITER), timeout=TIMEOUT)
+        certs = cluster.pki.client("careless")
+        context = ssl.create_default_context(cafile=certs / "ca.crt")
+        context.load_cert_chain(certs / "client.crt", certs / "client.key")
+        context.set_alpn_protocols(["h2"])
+        plain = socket.create_connection(tuple(self.node.rpc.rsplit(":", 1)), TIMEOUT)
+        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.connection = self.enterContext(context.wrap_socket(plain, server_hostname="node.lightcone"))
+        self.input = self.enterContext(self.connection.makefile("rb"))
+        self.connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+        self.send(self.SETTINGS, 0, 0, b"")
+        self.window, self.credit, self.chunks_left = 65535, collections.Counter({0: 65535}), {}
+
+    def send(self, kind, flags, stream, payload):
+        self.connection.sendall(struct.pack(">IBI", len(payload) << 8 | kind, flags, stream) + payload)
+        if kind == self.DATA:
+            self.credit.subtract({0: len(payload), stream: len(payload)})
+
+    def receive(self):
+        size, kind, flags, stream = struct.unpack(">3sBBI", self.input.read(9))
+        payload = self.input.read(int.from_bytes(size, "big"))
+        if kind == self.WINDOW:
+            self.credit[stream] += int.from_bytes(payload, "big")
+        elif kind == self.RESET:
+            self.chunks_left.pop(stream, None)
+        elif kind == self.PING:
+            self.send(kind, self.ACK, 0, payload)
+        elif kind == self.SETTINGS and not flags:
+            self.window = dict(struct.iter_unpack(">HI", payload)).get(self.INITIAL_WINDOW, self.window)
+            self.send(kind, self.ACK, 0, b"")
+
+    def flood(self, path):
+        """Sends half of a 16 MiB message on each of 100 streams."""
+        fields = {":method": "POST", ":scheme": "https", ":path": path, ":authority": "test", "te": "trailers", "content-type": "application/grpc"}
+        headers = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in fields.items()).encode()
+        for stream in range(1, 200, 2):
+            self.send(self.HEADERS, self.END_HEADERS, stream, headers)
+            self.send(self.DATA, 0, stream, struct.pack(">BI", 0, 16 << 20))
+            self.chunks_left[stream] = (8 << 20) // len(self.CHUNK)
+        while any(self.chunks_left.values()):
+            credit = self.credit[0]
+            for stream, left in self.chunks_left.items():
+                if left and min(self.credit[0], self.window + self.credit[stream]) >= len(self.CHUNK):
+                    self.send(self.DATA, 0, stream, self.CHUNK)
+                    self.chunks_left[stream] -= 1
+            if credit == self.credit[0]:
+                self.receive()
+        self.check_memory(self.node)
+        self.assertEqual(series(self.node)['rpc_pool_used_percent{pool="upload_bytes"}'], 100)
+        self.assertTrue(serves(self.node))
+        self.node.data_service.Commit(pb.CommitRequest(keyspace="quiet", mutations=puts(7)), timeout=TIMEOUT)  # as root
+
+    def test_batch(self):
+        self.flood("/lightcone.v1.Data/Batch")
+
+    def test_transact(self):
+        self.flood("/lightcone.v1.Data/Transact")
+
+    def test_health_checks(self):
+        self.flood("/grpc.health.v1.Health/Check")
 
 
 if __name__ == "__main__":

@@ -1,67 +1,201 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/rpc/rpc.h"
-#include "dataplane/base/mark.h"
-#include "dataplane/base/mem.h"
+// A gRPC client cannot stop in the middle of a message, so these tests write HTTP/2 frames.
+#include "api/rpc/admission.h"
 #include "tests/unit/api/rpc/test_client.h"
 
+#include <arpa/inet.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
-enum { CODE_EXHAUSTED = 8 };
+enum { DATA = 0, HEADERS = 1, SETTINGS = 4, END_HEADERS = 4 };
+enum { REQUESTS_SIZE = 6000, POOL_SIZE = 2 * REQUESTS_SIZE };
 
-static void echo(void *ctx, struct rpc_call *call, struct slice request) {
+#define TALK  "/test.T/Talk"
+#define CHECK "/grpc.health.v1.Health/Check"
+#define AWAIT(condition)                              \
+    for (uint32_t tries = 0; !(condition); tries++) { \
+        assert_true(tries < 30000);                   \
+        (void)usleep(1000);                           \
+    }
+
+static const uint8_t zeros[POOL_SIZE];
+static struct rpc_server *server;
+static int connection;
+static uint32_t stream_count;
+static atomic_uint messages, overloads, cancellations;
+
+static void on_start(void *ctx, struct rpc_call *call, struct slice request) {
     (void)ctx;
-    rpc_reply(call, request);
+    (void)request;
+    rpc_read(call);
 }
 
-static void expect(struct test_reply reply, int code) {
-    assert_int_equal(reply.code, code);
-    test_reply_free(&reply);
+static void on_message(void *ctx, struct rpc_call *call, struct slice message) {
+    messages++;
+    on_start(ctx, call, message);
 }
 
-// The server cannot tell whose bytes gRPC holds, so a message that is never delivered stands in for
-// the incomplete requests.
-static void test_rpc_the_oldest_upload_survives_shedding(void **state) {
+// The stream stays open, like one that still owes responses.
+static void on_drain(void *ctx, struct rpc_call *call) {
+    (void)ctx;
+    const struct rpc_error error = rpc_call_drain_error(call);
+    if (error.status == STATUS_OVERLOADED && error.retry_after_ms > 0) { overloads++; }
+}
+
+static void on_cancelled(void *ctx, struct rpc_call *call) {
+    (void)ctx;
+    cancellations++;
+    rpc_finish(call);
+}
+
+static void send_bytes(const void *data, size_t size) {
+    assert_int_equal(send(connection, data, size, MSG_NOSIGNAL), size);
+}
+
+static void send_frame(uint8_t type, uint32_t stream, const void *data, size_t size) {
+    const uint8_t header[9] = {[1] = (uint8_t)(size >> 8),
+                               [2] = (uint8_t)size,
+                               [3] = type,
+                               [4] = type == HEADERS ? END_HEADERS : 0,
+                               [8] = (uint8_t)stream};
+    send_bytes(header, sizeof(header));
+    send_bytes(data, size);
+}
+
+static uint32_t open_stream(const char *path) {
+    const char *const fields[][2] = {{":method", "POST"}, {":scheme", "http"},
+                                     {":path", path},     {":authority", "test"},
+                                     {"te", "trailers"},  {"content-type", "application/grpc"}};
+    char block[256];
+    size_t size = 0;
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        size += (size_t)snprintf(block + size, sizeof(block) - size, "%c%c%s%c%s", 0,
+                                 (int)strlen(fields[i][0]), fields[i][0], (int)strlen(fields[i][1]),
+                                 fields[i][1]);
+    }
+    const uint32_t stream = 1 + 2 * stream_count++;
+    send_frame(HEADERS, stream, block, size);
+    return stream;
+}
+
+// Sends only the prefix of a message, split over two frames.
+static uint32_t announce(uint32_t stream, uint32_t size) {
+    const uint32_t encoded = htonl(size);
+    send_frame(DATA, stream, zeros, 1);
+    send_frame(DATA, stream, &encoded, sizeof(encoded));
+    return stream;
+}
+
+static struct rpc_pool_stats pool(void) {
+    return rpc_pool_stats(server, RPC_POOL_UPLOADS);
+}
+
+static uint32_t fill_pool(const char *path) {
+    const uint32_t stream = announce(open_stream(path), POOL_SIZE);
+    AWAIT(pool().used == POOL_SIZE)
+    return stream;
+}
+
+static int setup(void **state) {
     (void)state;
-    static const struct rpc_handler handler = {.start = echo};
-    const struct rpc_config config = {.address = "127.0.0.1:0", .bytes_max = 20 << 20};
-    struct rpc_server *server = NULL;
+    static const struct rpc_handler handler = {
+        .start = on_start, .message = on_message, .drain = on_drain, .cancelled = on_cancelled};
+    static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+    const struct rpc_config config = {.address = "127.0.0.1:0", .bytes_max = REQUESTS_SIZE};
+    stream_count = 0;
+    messages = 0;
+    overloads = 0;
+    cancellations = 0;
     assert_int_equal(rpc_create(&config, &server, NULL), STATUS_OK);
-    rpc_register(server, &(struct rpc_method){"/test.T/Echo", .handler = &handler});
+    rpc_register(server, &(struct rpc_method){TALK, RPC_BIDI_STREAM, .handler = &handler});
     rpc_start(server);
+    const struct sockaddr_in address = {.sin_family = AF_INET,
+                                        .sin_port = htons(rpc_port(server)),
+                                        .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    connection = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(connect(connection, (const struct sockaddr *)&address, sizeof(address)), 0);
+    send_bytes(preface, strlen(preface));
+    send_frame(SETTINGS, 0, zeros, 0);
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    (void)close(connection);
+    AWAIT(pool().used == 0)
+    rpc_stop(server, 100);
+    rpc_destroy(server);
+    return 0;
+}
+
+static void test_only_the_stream_that_does_not_fit_is_drained(void **state) {
+    (void)state;
+    const uint32_t idle = open_stream(TALK);
+    const uint32_t admitted = fill_pool(TALK);
+    const uint32_t small = announce(open_stream(TALK), RPC_SMALL_SIZE);
+    (void)announce(open_stream(TALK), POOL_SIZE);
+    AWAIT(overloads == 1)
+    send_frame(DATA, small, zeros, RPC_SMALL_SIZE);
+    send_frame(DATA, admitted, zeros, POOL_SIZE);
+    AWAIT(messages == 2)
+    assert_int_equal(pool().used, 0);
+    (void)announce(idle, POOL_SIZE / 2);
+    (void)announce(admitted, POOL_SIZE / 2);
+    AWAIT(pool().used == POOL_SIZE)
+    assert_int_equal(overloads, 1);
+    assert_int_equal(cancellations, 0);
+}
+
+static void test_refused_messages_cannot_pile_up(void **state) {
+    (void)state;
+    (void)fill_pool(TALK);
+    const uint32_t first = announce(open_stream(TALK), POOL_SIZE);
+    const uint32_t second = announce(open_stream(TALK), POOL_SIZE);
+    AWAIT(overloads == 2)
+    send_frame(DATA, first, zeros, REQUESTS_SIZE);
+    send_frame(DATA, second, zeros, 1);
+    AWAIT(cancellations == 1)
+}
+
+static void test_health_checks_are_bounded_but_small_ones_pass(void **state) {
+    (void)state;
+    (void)fill_pool(CHECK);
+    (void)announce(open_stream(CHECK), POOL_SIZE);
+    AWAIT(pool().refused == 1)
+    AWAIT(rpc_pool_stats(server, RPC_POOL_HEALTH_CHECKS).used == 1)
     char address[32];
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", rpc_port(server));
     struct test_client *client = test_client_create(address);
-    struct test_stream *streams[4];
-    const size_t size = RPC_MESSAGE_SIZE_MAX + 1;
-    uint8_t *bytes = mem_alloc(size);
-    mark_reset_all();
-    for (uint32_t i = 0; i < 4; i++) {
-        streams[i] = test_stream_open(client, "/test.T/Echo", 0);
-        expect(test_client_call(client, "/test.T/Echo", SLICE_EMPTY, 0), 0);
-    }
-    expect(test_client_call(client, "/test.T/Echo", slice_make(bytes, size), 0), CODE_EXHAUSTED);
-    test_stream_cancel(streams[1]);  // it may just have fitted
-    for (uint32_t i = 2; i < 4; i++) {
-        expect(test_stream_end(streams[i]), CODE_EXHAUSTED);
-    }
-    assert_true(mark_count("rpc.upload.shed") >= 2);
-    assert_true(test_stream_send(streams[0], SLICE_LITERAL("x")));
-    bytes_unref(test_stream_receive(streams[0]));
-    expect(test_stream_end(streams[0]), 0);
-    mem_free(bytes);
+    struct test_reply reply = test_client_call(client, CHECK, SLICE_EMPTY, 0);
+    assert_int_equal(reply.code, 0);
+    test_reply_free(&reply);
     test_client_destroy(client);
-    rpc_stop(server, 100);
-    rpc_destroy(server);
 }
+
+static void test_an_oversized_message_is_refused_at_its_prefix(void **state) {
+    (void)state;
+    (void)announce(open_stream(TALK), RPC_MESSAGE_SIZE_MAX + 1);
+    AWAIT(cancellations == 1)
+    (void)announce(open_stream(TALK), RPC_MESSAGE_SIZE_MAX);
+    AWAIT(pool().used == RPC_MESSAGE_SIZE_MAX)
+}
+
+#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_rpc_the_oldest_upload_survives_shedding),
+        TEST(test_only_the_stream_that_does_not_fit_is_drained),
+        TEST(test_refused_messages_cannot_pile_up),
+        TEST(test_health_checks_are_bounded_but_small_ones_pass),
+        TEST(test_an_oversized_message_is_refused_at_its_prefix),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
