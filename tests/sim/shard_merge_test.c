@@ -544,6 +544,48 @@ static void test_the_node_without_a_copy_gets_the_union_first(void **state) {
     expect_merged(2, 4);
 }
 
+// Node 3 misses the CEDE, and is partitioned as its snapshot begins. Node 2 has missed the ABSORB.
+static void interrupt_the_first_snapshot(void) {
+    trim_eagerly();
+    fleet->nodes[2].deaf_to_shard = LEFT;
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    put_both(1, 2);
+    put_both(1, 3);
+    fleet_run(fleet, 2 * SECOND);
+    propose_cede();
+    AWAIT(frontiers(3, LEFT).snapshot_in)
+    fleet->nodes[3].side = 1;
+    fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
+}
+
+// Node 2 cannot keep its state until node 3 returns, because the quorum needs it.
+static void test_an_unreachable_receiver_does_not_block_the_next_snapshot(void **state) {
+    (void)state;
+    interrupt_the_first_snapshot();
+    AWAIT(left_epoch(2) == 2)
+    fleet_run(fleet, 2 * SECOND);
+    expect_both(2, 3);
+    put_both(2, 4);
+}
+
+// A known defect (exemptions.md): losing node 1's disk here would lose the shard.
+static void test_two_interrupted_snapshots_leave_only_one_copy(void **state) {
+    (void)state;
+    interrupt_the_first_snapshot();
+    AWAIT(frontiers(2, LEFT).snapshot_in)
+    fleet->nodes[1].side = 1;
+    fleet->nodes[3].side = 0;
+    fleet_run(fleet, 60 * SECOND);
+    for (uint32_t id = 2; id <= 3; id++) {
+        assert_int_equal(frontiers(id, LEFT).applied, 0);
+        assert_null(fleet_replica(fleet, id, RIGHT));
+        assert_false(has_right_log(id));
+        assert_int_equal(fleet_get(fleet, id, HIGH), UINT64_MAX);
+    }
+    fleet->nodes[1].side = 0;
+    expect_merged(2, 3);
+}
+
 // Of the remaining voters, node 3 lacks the union, and node 4 stops answering.
 static void test_a_silent_voter_does_not_count_as_a_copy(void **state) {
     (void)state;
@@ -602,6 +644,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_silent_voter_does_not_count_as_a_copy, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_the_node_without_a_copy_gets_the_union_first, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            test_an_unreachable_receiver_does_not_block_the_next_snapshot, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_two_interrupted_snapshots_leave_only_one_copy, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
