@@ -63,11 +63,6 @@ static void ops_remove_range(struct engine_batch *base, enum engine_family famil
                                     (const char *)high.data, high.size);
 }
 
-static void ops_clear(struct engine_batch *base) {
-    rocksdb_writebatch_clear(self_of(base)->batch);
-    self_of(base)->has_range = false;
-}
-
 static uint32_t ops_count(const struct engine_batch *base) {
     return (uint32_t)rocksdb_writebatch_count(rocksdb_engine__batch(base));
 }
@@ -76,6 +71,18 @@ static uint64_t ops_size(const struct engine_batch *base) {
     size_t size = 0;
     (void)rocksdb_writebatch_data(rocksdb_engine__batch(base), &size);
     return size;
+}
+
+// A cleared batch keeps its capacity, so an unusually large one is replaced.
+static void ops_clear(struct engine_batch *base) {
+    enum { KEPT_SIZE_MAX = 16 << 20 };
+    struct rocksdb_batch *self = self_of(base);
+    if (ops_size(base) > KEPT_SIZE_MAX) {
+        rocksdb_writebatch_destroy(self->batch);
+        self->batch = rocksdb_writebatch_create();
+    }
+    rocksdb_writebatch_clear(self->batch);
+    self->has_range = false;
 }
 
 static void ops_destroy(struct engine_batch *base) {

@@ -145,12 +145,14 @@ static void flush_key(struct apply_merged_key *entry, struct engine_batch *batch
     for (uint32_t i = 0; i < entry->count; i++) {
         struct merged_version *item = &entry->versions[i];
         if (item->dirty) { mvcc_put_version(batch, key, &item->version); }
-        item->dirty = false;
+        value_free(item);  // now, because a growing batch briefly needs twice its size
     }
+    entry->count = 0;
 }
 
 void apply_merged_flush(struct apply_merged *self, struct engine_batch *batch) {
     for (struct apply_merged_key *entry = self->keys; entry != NULL; entry = entry->hh.next) {
         flush_key(entry, batch);
     }
+    apply_merged_clear(self);
 }

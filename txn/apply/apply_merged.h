@@ -32,5 +32,5 @@ bool apply_merged_after(const struct apply_merged *self, struct slice key, struc
 // Whether everything above ts is here, and that it is now.
 bool apply_merged_is_loaded(const struct apply_merged *self, struct slice key, struct hlc_ts ts);
 void apply_merged_set_loaded(struct apply_merged *self, struct slice key, struct hlc_ts ts);
-// Adds the dirty versions to a batch; they are clean then.
+// Adds the dirty versions to a batch, and leaves `self` empty.
 void apply_merged_flush(struct apply_merged *self, struct engine_batch *batch);
