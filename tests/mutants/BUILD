@@ -133,6 +133,7 @@ TABLE = [
     "//tests/unit/txn/gateway:gateway_test",
     "//tests/unit/txn/heat:heat_load_test",
     "//tests/unit/txn/participant:participant_claim_test",
+    "//tests/unit/txn/participant:participant_entry_size_test",
     "//tests/unit/txn/participant:participant_expiry_test",
     "//tests/unit/txn/participant:participant_follower_test",
     "//tests/unit/txn/participant:participant_job_test",

@@ -15,6 +15,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/command/command_merge.h"
 
@@ -44,7 +45,8 @@ struct lock_item {
     struct slice start;
     struct slice end;  // empty = the key `start` alone
     enum lock_mode mode;
-    struct slice merge;  // LOCK_MERGE: the encoded operation
+    uint32_t rewrite_size;  // this key's part of the holder's
+    struct slice merge;     // LOCK_MERGE: the encoded operation
     struct lock_entry *entry;
 };
 
@@ -375,7 +377,9 @@ void lock_table_add(struct lock_table *self, const struct lock_holder *holder) {
     entry->holder.prepare = slice_make(entry->copy, holder->prepare.size);
     HASH_ADD(hh, self->by_id, holder.txn, sizeof(entry->holder.txn), entry);
     link_entry(self, entry);
-    take_items(self, entry, command_prepare_of(entry->holder.prepare).part);
+    const struct slice part = command_prepare_of(entry->holder.prepare).part;
+    entry->holder.set_count = lock_set_count(part);
+    take_items(self, entry, part);
 }
 
 static struct lock_entry *find(const struct lock_table *self, struct txn_id txn) {
@@ -428,12 +432,38 @@ void lock_table_each_merge(const struct lock_table *self, struct slice key,
 
 void lock_table_overtake(struct lock_table *self, struct slice key, struct hlc_ts ts, size_t size) {
     for (uint32_t i = items_lower(&self->keys, key); i < self->keys.count; i++) {
-        const struct lock_item *held = &self->keys.items[i];
+        struct lock_item *held = &self->keys.items[i];
         if (!slice_equal(held->start, key)) { return; }
         if (held->mode == LOCK_MERGE && hlc_before(held->entry->holder.prepared, ts)) {
             held->entry->holder.rewrite_size += size + LOCK_VERSION_OVERHEAD;
+            held->rewrite_size =
+                (uint32_t)min_u64(held->rewrite_size + size + LOCK_VERSION_OVERHEAD, UINT32_MAX);
         }
     }
+}
+
+uint64_t lock_table_rewrite_size(const struct lock_table *self, struct slice key) {
+    uint64_t size = 0;
+    for (uint32_t i = items_lower(&self->keys, key);
+         i < self->keys.count && slice_equal(self->keys.items[i].start, key); i++) {
+        size = max_u64(size, self->keys.items[i].rewrite_size);
+    }
+    return size;
+}
+
+bool lock_changes_set(const struct command_mutation *mutation) {
+    struct command_merge merge;
+    return command_merge_of(mutation, &merge) && !merge.assigns &&
+           (merge.type == COMMAND_MERGE_SET || merge.type == COMMAND_MERGE_GROW_SET);
+}
+
+uint32_t lock_set_count(struct slice commit) {
+    uint32_t count = 0;
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        count += lock_changes_set(&mutation);
+    }
+    return count;
 }
 
 // --- Checks ---

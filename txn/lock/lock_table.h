@@ -25,6 +25,7 @@ struct lock_holder {
     struct hlc_ts until;               // it commits only below this; zero = at any time
     struct command_counters counters;  // that its part returns
     uint64_t rewrite_size;  // see lock_table_overtake; not stored, so replicas may differ
+    uint32_t set_count;     // lock_set_count of its part; lock_table_add computes it
 };
 
 struct lock_conflict {
@@ -71,4 +72,11 @@ void lock_table_each_merge(const struct lock_table *self, struct slice key,
 // Adds a version of `size` bytes, plus the overhead, to the rewrite_size of each holder whose merge
 // of the key may commit below `ts`.
 void lock_table_overtake(struct lock_table *self, struct slice key, struct hlc_ts ts, size_t size);
+// Returns the most that lock_table_overtake has added to one holder for this key.
+uint64_t lock_table_rewrite_size(const struct lock_table *self, struct slice key);
 void lock_table_check(const struct lock_table *self);
+
+// Returns whether the mutation adds or removes an element, which stores the whole set again.
+bool lock_changes_set(const struct command_mutation *mutation);
+// Counts those mutations in a verified commit.
+uint32_t lock_set_count(struct slice commit);

@@ -9,6 +9,7 @@ lightcone_cc_library(
         "participant_cede.c",
         "participant_claim.c",
         "participant_claims.c",
+        "participant_entry_size.c",
         "participant_exec.c",
         "participant_fence.c",
         "participant_inflight.c",

@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "txn/lock/lock_table.h"
 
 static struct participant_write *add_write(struct participant_proposed *proposed,
                                            struct participant_write **head) {
@@ -46,7 +47,10 @@ struct participant_proposed *participant_inflight_add(struct participant_infligh
     struct participant_proposed *proposed =
         mem_alloc(sizeof(*proposed) + reader.mutation_count * sizeof(proposed->writes[0]));
     proposed->txn = reader.txn;
-    if (prepare != NULL) { proposed->begin = prepare->begin; }
+    if (prepare != NULL) {
+        proposed->begin = prepare->begin;
+        proposed->set_count = lock_set_count(commit);
+    }
     struct command_span deleted = {SLICE_EMPTY, SLICE_EMPTY};
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (mutation.kind == COMMAND_DELETE_RANGE) {

@@ -31,6 +31,7 @@ struct participant_write {
 struct participant_proposed {
     struct txn_id txn;
     struct hlc_ts begin;  // of a prepare
+    uint32_t set_count;   // of a prepare
     // private
     struct bytes *range_start;  // NULL = no range delete
     struct bytes *range_end;

@@ -51,6 +51,7 @@ struct participant {
     uint8_t retry_after[sizeof(uint32_t)];  // payload of the latest OVERLOADED
     char fence_text[96];                    // detail of the latest refusal by a fence
     char store_text[160];                   // detail of the latest failed read of the store
+    char sets_text[128];                    // detail of the latest refusal of large sets
     struct participant_peers peers;
     struct participant_served *served;
     struct participant_served *served_free;
@@ -131,6 +132,17 @@ NODISCARD bool participant__exec_prepare(struct participant_exec *self, struct r
                                          struct command_response *out);
 NODISCARD bool participant__exec_resolve(struct participant_exec *self, struct replica *replica,
                                          struct command_response *out);
+
+// --- participant_entry_size.c: the memory that applying an entry takes ---
+
+// Refuses a verified commit whose sets would exceed the memory limit. Returns whether it did.
+NODISCARD bool participant__refuses_sets(const struct participant_exec *self,
+                                         const struct replica *replica, struct slice commit,
+                                         struct command_response *out);
+// Proposes as many of the verified resolutions as fit. The gateway resends those without an answer.
+NODISCARD bool participant__propose_resolutions(struct participant_exec *self,
+                                                struct replica *replica,
+                                                struct command_response *out);
 
 // --- participant_merge.c: merges beside undecided transactions ---
 

@@ -24,6 +24,7 @@ struct rivals {
     struct participant_blocker youngest;  // of the undecided; a zero id = there is none
     uint32_t count;
     uint64_t rewrite_size;  // the largest of any holder
+    uint64_t set_count;     // the largest of any that may commit late, including this one
 };
 
 static void add_undecided(struct rivals *self, struct txn_id txn, struct hlc_ts begin,
@@ -46,6 +47,7 @@ static void add_holder(void *ctx, const struct lock_holder *holder, struct slice
     struct rivals *self = ctx;
     add_undecided(self, holder->txn, holder->begin, &share);
     self->rewrite_size = max_u64(self->rewrite_size, holder->rewrite_size);
+    self->set_count = max_u64(self->set_count, holder->set_count);
 }
 
 static void find_undecided(const struct participant_exec *self, struct slice key,
@@ -59,6 +61,7 @@ static void find_undecided(const struct participant_exec *self, struct slice key
         const struct lock_holder *holder = lock_table_find(locks, write->proposed->txn);
         add_undecided(rivals, write->proposed->txn,
                       holder != NULL ? holder->begin : write->proposed->begin, &write->share);
+        rivals->set_count = max_u64(rivals->set_count, write->proposed->set_count);
     }
 }
 
@@ -80,13 +83,14 @@ static bool may_exceed_home(struct slice key, const struct command_merge *merge,
 }
 
 // A merge that commits late rewrites all newer versions in one batch, which must stay small. Each
-// rival may add another version.
+// rival may add another version, and as many may be pending on the transaction's other sets.
 static bool overtakes_too_much(const struct rivals *rivals, const struct command_merge *merge,
                                const struct mvcc_version *newest) {
     if (merge->type == COMMAND_MERGE_REGISTER || MUTANT(LATE_MERGE_UNBOUNDED)) { return false; }
     uint64_t size = newest->value.size + newest->meta.size + LOCK_VERSION_OVERHEAD;
     if (!command_merge_is_counter(merge)) {
         size += min_u64((uint64_t)rivals->escrow.up, SHARD_VALUE_SIZE_MAX);
+        if (!MUTANT(REWRITE_LIMIT_PER_SET)) { size *= max_u64(rivals->set_count, 1); }
     }
     return rivals->rewrite_size + rivals->count * size > REWRITE_SIZE_MAX;
 }
@@ -126,6 +130,7 @@ enum participant_merges participant__check_merges(const struct participant_exec 
                                                   struct slice commit,
                                                   struct participant_blocker *out) {
     enum participant_merges result = PARTICIPANT_MERGES_UNSHARED;
+    const uint32_t set_count = self->kind == COMMAND_PREPARE ? lock_set_count(commit) : 0;
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         struct command_merge merge;
@@ -134,7 +139,8 @@ enum participant_merges participant__check_merges(const struct participant_exec 
             !command_merge_shares(&merge)) {
             continue;
         }
-        struct rivals rivals = {.own = reader.txn, .youngest.key = mutation.key};
+        struct rivals rivals = {
+            .own = reader.txn, .youngest.key = mutation.key, .set_count = set_count};
         lock_escrow_init(&rivals.escrow);
         find_undecided(self, mutation.key, &rivals);
         if (txn_id_is_zero(rivals.youngest.txn)) { continue; }

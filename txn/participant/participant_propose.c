@@ -404,6 +404,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     ASSERT(st == STATUS_OK);
     if (participant__fence_stops_write(self, reader.txn, self->payload, out)) { return true; }
     if (answers_retry(self, replica, &reader.txn, out)) { return true; }
+    if (participant__refuses_sets(self, replica, self->payload, out)) { return true; }
     if (participant__refuses_emits(self, reader.txn, self->payload, false, out)) { return true; }
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
@@ -574,6 +575,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     bool ended = false;
     if (participant__waits_for_split(self, prepare.txn, out, &ended)) { return ended; }
     if (refuses_locks(self, replica, &prepare, out)) { return true; }
+    if (participant__refuses_sets(self, replica, prepare.part, out)) { return true; }
     return admit_prepare(self, replica, &prepare, out);
 }
 
@@ -612,5 +614,6 @@ bool participant__exec_resolve(struct participant_exec *self, struct replica *re
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the resolutions");
         return true;
     }
-    return answers_retry(self, replica, NULL, out) || participant__propose(self, replica, out);
+    return answers_retry(self, replica, NULL, out) ||
+           participant__propose_resolutions(self, replica, out);
 }

@@ -17,6 +17,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
 ) for name in [
     "participant_claim_test",
     "participant_claims_test",
+    "participant_entry_size_test",
     "participant_expiry_test",
     "participant_follower_test",
     "participant_job_test",

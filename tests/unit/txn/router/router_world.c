@@ -16,6 +16,7 @@ enum { PENDING_MAX = 64, DEADLINE_MS = 3000, WORLD_WAITS_MAX = 8 };
 
 struct dispatch_limits world_dispatch_limits = {4096, 1 << 20, 4096, 256, 1000000000};
 uint32_t world_read_offload_min;
+uint64_t world_memory_mb;
 
 // --- The outside world of a node ---
 
@@ -224,6 +225,7 @@ static void create_router(struct world_node *node) {
         .ctx = node,
         .waits_max = WORLD_WAITS_MAX,
         .read_offload_min = world_read_offload_min,
+        .memory_mb = world_memory_mb,
         .tells_waits = true,
     });
     const struct router_config config = {
@@ -590,6 +592,14 @@ void world_prepare(struct world_node *node, struct world_call *call, const struc
     command_prepare_encode(&w, &whole);
     buf_deinit(&encoded);
     call->call.key = part->key;
+    start(node, call);
+}
+
+void world_send(struct world_node *node, struct world_call *call, enum command_kind kind,
+                struct slice key, struct slice payload) {
+    struct codec_writer w = prepare(node, call, kind, DEADLINE_MS);
+    codec_put_raw(&w, payload);
+    call->call.key = key;
     start(node, call);
 }
 

@@ -85,6 +85,7 @@ struct world {
 // Of the worlds that are created from now on.
 extern struct dispatch_limits world_dispatch_limits;
 extern uint32_t world_read_offload_min;
+extern uint64_t world_memory_mb;
 
 // first_leaders: leaderships as above at once; otherwise nobody campaigns before its time.
 struct world *world_create(uint32_t calls_max, uint32_t served_max, bool first_leaders);
@@ -119,6 +120,8 @@ struct world_call {
 // Starts a call whose deadline is `ms` from now (others: 3 s).
 void world_commit(struct world_node *node, struct world_call *call, uint64_t id, uint64_t ms,
                   const struct command_commit *commit);
+void world_send(struct world_node *node, struct world_call *call, enum command_kind kind,
+                struct slice key, struct slice payload);
 void world_put(struct world_node *node, struct world_call *call, uint64_t id, struct slice key,
                struct slice value);
 // Put if absent.

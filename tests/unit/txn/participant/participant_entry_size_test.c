@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+// The leader limits what one entry stores. At 128 MiB, a commit may change 21 large sets, and an
+// entry of several resolutions 5.
+#include "tests/unit/txn/router/router_world.h"
+#include "txn/command/command_merge.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { SETS = 22, CALLS_MAX = 128, DEADLINE_MS = 3000, KEY_SIZE = 6 };
+
+static struct world *world;
+static struct world_call calls[CALLS_MAX];
+static uint32_t call_count;
+static struct hlc_ts prepared_at[CALLS_MAX];  // by id
+
+static int setup(void **state) {
+    (void)state;
+    world_memory_mb = 128;
+    world = world_create_led();
+    call_count = 0;
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    world_destroy(world);
+    for (uint32_t i = 0; i < call_count; i++) {
+        world_call_deinit(&calls[i]);
+    }
+    return 0;
+}
+
+static struct slice key(uint32_t set) {
+    static uint8_t keys[SETS][KEY_SIZE];
+    memcpy(keys[set], KEY("a").data, KEY_SIZE - 1);
+    keys[set][KEY_SIZE - 1] = (uint8_t)set;
+    return slice_make(keys[set], KEY_SIZE);
+}
+
+static struct codec_writer writer(struct buf *buf) {
+    buf_init(buf, 2 << 20);
+    return codec_rewrite(buf);
+}
+
+static struct world_call *submit(enum command_kind kind, struct buf payload) {
+    assert_true(call_count < CALLS_MAX);
+    struct world_call *call = &calls[call_count++];
+    world_send(world_node(world, 1), call, kind, key(0), buf_slice(&payload));
+    buf_deinit(&payload);
+    return call;
+}
+
+static const struct world_call *expect(const struct world_call *call, enum status status) {
+    for (uint32_t ms = 0; call->ended == 0 && ms < DEADLINE_MS; ms++) {
+        world_run(world, 1);
+    }
+    assert_int_equal(call->status, status);
+    return call;
+}
+
+static struct buf merges(uint64_t id, uint32_t first, uint32_t count, struct command_merge merge) {
+    struct buf value;
+    struct codec_writer w = writer(&value);
+    command_merge_encode(&w, &merge);
+    struct command_mutation mutations[SETS];
+    for (uint32_t i = 0; i < count; i++) {
+        mutations[i] =
+            (struct command_mutation){COMMAND_MERGE, key(first + i), .value = buf_slice(&value)};
+    }
+    struct buf out;
+    w = writer(&out);
+    command_commit_encode(&w, &(struct command_commit){.txn = world_txn_id(id),
+                                                       .mutations = mutations,
+                                                       .mutation_count = count});
+    buf_deinit(&value);
+    return out;
+}
+
+static struct buf inserts(uint64_t id, uint32_t first, uint32_t count) {
+    return merges(id, first, count,
+                  (struct command_merge){COMMAND_MERGE_SET, .element = SLICE_LITERAL("x")});
+}
+
+static struct world_call *fill(uint32_t set) {
+    uint8_t element[4090] = {0};
+    struct buf value;
+    struct codec_writer w = writer(&value);
+    for (uint32_t i = 0; i < 256; i++) {
+        element[0] = (uint8_t)i;
+        codec_put_slice(&w, slice_make(element, sizeof(element)));
+    }
+    const struct command_merge assign = {COMMAND_MERGE_SET, .element = buf_slice(&value),
+                                         .assigns = true};
+    struct world_call *call = submit(COMMAND_COMMIT, merges(1000 + set, set, 1, assign));
+    buf_deinit(&value);
+    return call;
+}
+
+static void fill_first(uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        expect(fill(i), STATUS_OK);
+    }
+}
+
+static struct world_call *commit(uint64_t id, uint32_t first, uint32_t count) {
+    return submit(COMMAND_COMMIT, inserts(id, first, count));
+}
+
+static struct hlc_ts begin(void) {
+    return hlc_from_wall(1700000000000000);
+}
+
+static struct world_call *prepare(uint64_t id, uint32_t first, uint32_t count) {
+    const struct slice anchors[] = {key(first), KEY("other")};
+    struct buf part = inserts(id, first, count);
+    struct buf payload;
+    struct codec_writer w = writer(&payload);
+    command_prepare_encode(&w, &(struct command_prepare){.txn = world_txn_id(id),
+                                                         .attempt = {1, 0},
+                                                         .begin = begin(),
+                                                         .request_hash = id,
+                                                         .participant_count = 2,
+                                                         .participants = anchors,
+                                                         .part = buf_slice(&part)});
+    buf_deinit(&part);
+    return submit(COMMAND_PREPARE, payload);
+}
+
+static void expect_prepared(uint64_t id, uint32_t first, uint32_t count) {
+    const struct command_txn_answer answer =
+        world_answer(expect(prepare(id, first, count), STATUS_OK));
+    assert_int_equal(answer.state, COMMAND_TXN_PREPARED);
+    prepared_at[id] = answer.timestamp;
+}
+
+// Commits the ids from 1 to `last` in one request, and returns how many were answered.
+static uint32_t resolve(uint32_t last) {
+    struct buf payload;
+    struct codec_writer w = writer(&payload);
+    command_resolve_begin(&w, last);
+    for (uint32_t id = 1; id <= last; id++) {
+        command_resolution_encode(&w,
+                                  &(struct command_resolution){.txn = world_txn_id(id),
+                                                               .attempt = {1, 0},
+                                                               .begin = begin(),
+                                                               .decision = COMMAND_DECIDE_COMMIT,
+                                                               .commit = prepared_at[id]});
+    }
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&expect(submit(COMMAND_RESOLVE, payload), STATUS_OK)->result));
+    uint32_t count = 0;
+    for (struct command_txn_answer it; command_txn_answer_decode(&r, &it) == STATUS_OK; count++) {
+        assert_int_equal(it.state, COMMAND_TXN_COMMITTED);
+    }
+    return count;
+}
+
+static void test_too_many_large_sets_are_refused(void **state) {
+    (void)state;
+    fill_first(SETS);
+    assert_non_null(strstr(expect(commit(1, 0, SETS), STATUS_RESOURCE_EXHAUSTED)->detail,
+                           "21 MiB on one shard; change fewer sets per commit"));
+    expect(prepare(2, 0, SETS), STATUS_RESOURCE_EXHAUSTED);
+    expect(commit(3, 0, SETS - 1), STATUS_OK);
+}
+
+static void test_a_retry_gets_its_outcome_after_the_sets_grew(void **state) {
+    (void)state;
+    const struct hlc_ts first = expect(commit(2, 0, SETS), STATUS_OK)->certificate.timestamp;
+    fill_first(SETS - 1);
+    fill(SETS - 1);  // still in flight when the prepare is admitted
+    expect_prepared(1, 0, SETS);
+    expect_prepared(1, 0, SETS);
+    assert_int_equal(resolve(1), 1);
+    assert_int_equal(world_answer(expect(prepare(1, 0, SETS), STATUS_OK)).state,
+                     COMMAND_TXN_COMMITTED);
+    assert_int_equal(expect(commit(2, 0, SETS), STATUS_OK)->certificate.timestamp.v, first.v);
+}
+
+static void test_resolutions_are_spread_over_entries(void **state) {
+    (void)state;
+    fill_first(12);
+    expect_prepared(1, 0, 6);
+    for (uint32_t id = 2; id <= 7; id++) {
+        expect_prepared(id, 4 + id, 1);
+    }
+    assert_int_equal(resolve(7), 1);
+    assert_int_equal(resolve(7), 6);
+    assert_int_equal(resolve(7), 7);
+}
+
+static void test_late_resolutions_count_newer_versions_once(void **state) {
+    (void)state;
+    fill_first(2);
+    expect_prepared(1, 0, 1);
+    expect_prepared(2, 0, 1);
+    expect_prepared(3, 1, 1);
+    for (uint32_t id = 4; id <= 6; id++) {
+        expect(commit(id, 0, 1), STATUS_OK);
+    }
+    assert_int_equal(resolve(3), 2);
+    assert_int_equal(resolve(3), 3);
+}
+
+// Regression: merges in flight could overtake a transaction by 8 MiB on each of its sets.
+static void test_the_sets_of_a_transaction_share_the_rewrite_limit(void **state) {
+    (void)state;
+    fill_first(4);
+    expect_prepared(1, 0, 4);
+    const struct world_call *first = &calls[call_count];
+    for (uint32_t i = 0; i < 12; i++) {
+        commit(2 + i, i % 4, 1);
+    }
+    world_run(world, 30);
+    uint32_t ended = 0;
+    for (uint32_t i = 0; i < 12; i++) {
+        ended += first[i].ended;
+    }
+    assert_int_equal(ended, 8);
+    assert_int_equal(resolve(1), 1);
+    expect(&first[11], STATUS_OK);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(test_too_many_large_sets_are_refused),
+        TEST(test_a_retry_gets_its_outcome_after_the_sets_grew),
+        TEST(test_resolutions_are_spread_over_entries),
+        TEST(test_late_resolutions_count_newer_versions_once),
+        TEST(test_the_sets_of_a_transaction_share_the_rewrite_limit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps the values that one entry stores within the node's memory limit.
+//
+// A merge write is small in the log but stores a whole set, and an entry is applied in one batch.
+// Only the leader can limit that, because replicas of all releases must apply an entry identically.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/memory_shares.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+#include "txn/participant/participant_internal.h"
+
+#include <stdio.h>
+
+enum { COPIES = 3, SEEN_KEYS = 1024 };
+
+// A value passes through the merged versions, the write batch and the memtable.
+static uint64_t entry_size_max(const struct participant *self) {
+    if (self->config.memory_mb == 0) { return UINT64_MAX; }
+    const uint64_t limit = max_u64(self->config.memory_mb, MEMORY_SCALE_MB_MIN) << 20;
+    return (limit - memory_share(MEMORY_BASE, MEMORY_TABLE_MB)) / COPIES;
+}
+
+// A read gives up only among tombstones, which an existing key's newest version precedes.
+static uint64_t stored_size(const struct participant *self, struct slice key) {
+    struct mvcc_version newest;
+    if (apply_try_read(self->config.apply, key, HLC_MAX, &newest) != STATUS_OK) { return 0; }
+    mvcc_expire(&newest, hlc_from_wall(participant__wall(self)));
+    return newest.value.size + newest.meta.size;
+}
+
+// --- Commits and prepares ---
+
+static bool is_in_flight(const struct participant *self, struct txn_id txn, struct slice key) {
+    for (enum participant_write_kind kind = 0; kind <= PARTICIPANT_OVERWRITE; kind++) {
+        const struct participant_write *it = participant_inflight_first(&self->inflight, kind, key);
+        for (; it != NULL; it = participant_inflight_next(it)) {
+            if (txn_id_equal(it->proposed->txn, txn)) { return true; }
+        }
+    }
+    return false;
+}
+
+// The log answers a retry, even if the sets have grown since the first request was admitted.
+static bool is_retry(const struct participant_exec *self, struct txn_id txn, struct slice key) {
+    struct apply *apply = self->participant->config.apply;
+    struct command_outcome outcome;
+    return apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND ||
+           apply_txn_state(apply, self->shard, txn) == COMMAND_TXN_COMMITTED ||
+           lock_table_find(participant__locks(self), txn) != NULL ||
+           is_in_flight(self->participant, txn, key);
+}
+
+// Without a lease, another leader may have committed the transaction.
+static void refuse(struct participant *self, const struct replica *replica,
+                   struct command_response *out) {
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    (void)snprintf(self->sets_text, sizeof(self->sets_text),
+                   "merge: the changed sets exceed %llu MiB on one shard; change fewer sets per "
+                   "commit, or raise limits.memory_mb",
+                   (unsigned long long)(entry_size_max(self) >> 20));
+    participant__refuse(
+        out, frontiers.lease_remaining_us > 0 ? STATUS_RESOURCE_EXHAUSTED : STATUS_UNAVAILABLE,
+        self->sets_text);
+}
+
+bool participant__refuses_sets(const struct participant_exec *self, const struct replica *replica,
+                               struct slice commit, struct command_response *out) {
+    const uint64_t limit = entry_size_max(self->participant);
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    if (reader.mutation_count <= limit / SHARD_VALUE_SIZE_MAX || !replica_is_ready(replica) ||
+        MUTANT(COMMIT_SETS_UNBOUNDED)) {
+        return false;
+    }
+    uint64_t size = 0;
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (!lock_changes_set(&mutation)) { continue; }
+        size += stored_size(self->participant, mutation.key);
+        if (size <= limit) { continue; }
+        if (is_retry(self, reader.txn, mutation.key) && !MUTANT(LARGE_RETRY_REFUSED)) { break; }
+        refuse(self->participant, replica, out);
+        return true;
+    }
+    return false;
+}
+
+// --- Resolutions ---
+
+static void count_holder(void *ctx, const struct lock_holder *holder, struct slice merge) {
+    (void)holder, (void)merge;
+    (*(uint64_t *)ctx)++;
+}
+
+// Returns how many versions the key may gain, up to and including the next entry.
+static uint64_t pending_versions(const struct participant_exec *self, struct slice key) {
+    uint64_t count = 0;
+    lock_table_each_merge(participant__locks(self), key, count_holder, &count);
+    const struct participant_write *it =
+        participant_inflight_first(&self->participant->inflight, PARTICIPANT_MERGE_OF_COMMIT, key);
+    for (; it != NULL; it = participant_inflight_next(it)) {
+        count++;
+    }
+    return max_u64(count, 1);  // a removal holds a write lock
+}
+
+// Transactions on one key rewrite the same versions, so the first is charged for all of them.
+// `seen` caches the hashes of the keys that were charged.
+static uint64_t commit_size(const struct participant_exec *self, struct txn_id txn,
+                            uint64_t seen[SEEN_KEYS]) {
+    const struct lock_table *locks = participant__locks(self);
+    const struct lock_holder *holder = lock_table_find(locks, txn);
+    if (holder == NULL || (holder->set_count == 0 && holder->rewrite_size == 0)) { return 0; }
+    uint64_t size = 0;
+    struct command_commit_reader reader =
+        command_commit_mutations(command_prepare_of(holder->prepare).part);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        const uint64_t hash = hash64(mutation.key, 0);
+        if (mutation.kind != COMMAND_MERGE || seen[hash % SEEN_KEYS] == hash) { continue; }
+        seen[hash % SEEN_KEYS] = hash;
+        size += lock_table_rewrite_size(locks, mutation.key);
+        if (lock_changes_set(&mutation)) {
+            size +=
+                pending_versions(self, mutation.key) * stored_size(self->participant, mutation.key);
+        }
+    }
+    return size;
+}
+
+// Returns how many of the resolutions fit one entry, at least 1, and sets *out to their bytes.
+static uint32_t fitting_prefix(const struct participant_exec *self,
+                               struct command_resolve_reader reader, struct slice *out) {
+    // The next entry follows while the memtable still holds this one.
+    const uint64_t limit = entry_size_max(self->participant) / 4;
+    const size_t items_size = codec_remaining(&reader.reader);
+    *out = slice_make(self->payload.data + self->payload.size - items_size, 0);
+    uint64_t seen[SEEN_KEYS] = {0};
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < reader.count; i++) {
+        struct command_resolution item;
+        const enum status st = command_resolve_next(&reader, &item);
+        ASSERT(st == STATUS_OK);
+        if (item.decision == COMMAND_DECIDE_COMMIT) { size += commit_size(self, item.txn, seen); }
+        if (size > limit && i > 0) { return i; }
+        out->size = items_size - codec_remaining(&reader.reader);
+    }
+    return reader.count;
+}
+
+bool participant__propose_resolutions(struct participant_exec *self, struct replica *replica,
+                                      struct command_response *out) {
+    struct command_resolve_reader reader;
+    const enum status st = command_resolve_open(&reader, self->payload);
+    ASSERT(st == STATUS_OK);
+    const bool is_limited = self->participant->config.memory_mb != 0 && reader.count > 1 &&
+                            replica_is_ready(replica) && !MUTANT(RESOLVE_UNBOUNDED);
+    struct slice items = SLICE_EMPTY;
+    const uint32_t count = is_limited ? fitting_prefix(self, reader, &items) : reader.count;
+    if (count == reader.count) { return participant__propose(self, replica, out); }
+    struct buf entry = participant__buf_take(self->participant);
+    struct codec_writer w = codec_rewrite(&entry);
+    command_resolve_begin(&w, count);
+    codec_put_raw(&w, items);
+    out->status = w.status;
+    self->entry = buf_slice(&entry);
+    const bool ended = w.status != STATUS_OK || participant__propose(self, replica, out);
+    self->entry = SLICE_EMPTY;
+    participant_recycle(self->participant, &entry);
+    return ended;
+}
