@@ -126,6 +126,7 @@ TABLE = [
     "//tests/unit/txn/dispatch:dispatch_test",
     "//tests/unit/txn/gateway:gateway_claim_test",
     "//tests/unit/txn/gateway:gateway_expiry_test",
+    "//tests/unit/txn/gateway:gateway_full_test",
     "//tests/unit/txn/gateway:gateway_memory_test",
     "//tests/unit/txn/gateway:gateway_partial_test",
     "//tests/unit/txn/gateway:gateway_queue_test",

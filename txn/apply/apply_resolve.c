@@ -311,6 +311,7 @@ static bool is_of_retry(struct resolving *self) {
     const enum command_decision decision = self->item->decision;
     if (decision != COMMAND_DECIDE_ABORT && decision != COMMAND_DECIDE_PROBE) { return false; }
     look(self);
+    if (MUTANT(TOMBSTONE_PREVIEWED) && self->holder == NULL && !self->recorded) { return true; }
     return self->order != 0 &&
            (self->holder != NULL || self->record.state == COMMAND_TXN_COMMITTED);
 }
@@ -320,7 +321,7 @@ bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct sli
     apply__write(self);
     uint32_t count = 0;
     struct command_resolution *items = decode(payload, &count);
-    bool is_known = items != NULL;
+    bool is_known = items != NULL && !MUTANT(RETRY_ABORT_LOGGED);
     for (uint32_t i = 0; is_known && i < count; i++) {
         struct resolving resolving = {
             .apply = self, .shard = apply__shard(self, shard), .item = &items[i], .now = now};

@@ -41,6 +41,17 @@ bool command_commit_fits(struct slice payload, const struct shard_descriptor *de
     return st == STATUS_OK;
 }
 
+bool command_commit_adds_data(struct slice payload) {
+    struct command_commit_reader reader = command_commit_mutations(payload);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind != COMMAND_DELETE && mutation.kind != COMMAND_DELETE_RANGE &&
+            mutation.kind != COMMAND_CONSUME) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct slice command_scan_key(const struct command_scan *scan, uint8_t out[SHARD_KEY_SIZE_MAX]) {
     if (!scan->reverse) { return scan->start; }
     uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];

@@ -200,6 +200,20 @@ void coordinator_abandon(struct coordinator *self) {
     pass_by_unasked(self);
 }
 
+// Should a stray copy of the prepare be applied, recovery aborts it: no other shard can prepare.
+void coordinator_withdraw(struct coordinator *self, uint32_t i) {
+    const bool is_alone = i == self->first && coordinator_may_abandon(self);
+    if (!is_alone && !MUTANT(WITHDRAWN_WITH_LOCKS)) { return; }
+    for (uint32_t k = 0; k < self->count; k++) {
+        struct coordinator_participant *p = &self->participants[k];
+        ASSERT(p->sent == (k == i) || MUTANT(WITHDRAWN_WITH_LOCKS));
+        p->state = COMMAND_TXN_ABORTED;
+        p->resolved = true;
+    }
+    self->result = COORDINATOR_ABORTED;
+    self->phase = COORDINATOR_DONE;
+}
+
 // --- Answers, by phase ---
 
 static void on_answer_preparing(struct coordinator *self, uint32_t i, enum coordinator_send sent,

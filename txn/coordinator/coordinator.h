@@ -2,8 +2,8 @@
 // coordinator.h - one attempt of one transaction over several shards, driven to its end: sans-IO.
 // Invariants: told COMMITTED only when every participant answered PREPARED and c lies below each
 //             `until`, or one answered COMMITTED; ABORTED only when some participant is durably
-//             aborted and the home holds a record of this attempt or a higher one; never both;
-//             silence is no answer.
+//             aborted and the home holds a record of this attempt or a higher one, or after
+//             coordinator_withdraw; never both; silence is no answer.
 // Ownership:  the caller owns the struct and its participants; no memory is allocated.
 // Thread:     pure.
 // See:        docs/internals/protocols/transactions.md "The coordinator";
@@ -83,6 +83,9 @@ void coordinator_begin_with(struct coordinator *self, uint32_t first,
 bool coordinator_may_abandon(const struct coordinator *self);
 // It does not go on. Who was asked is told to abort, for the reason of the attempt before.
 void coordinator_abandon(struct coordinator *self);
+// Participant `i` has refused its prepare without logging it. If no other was asked, the attempt
+// ends without any record. That ABORTED says nothing about other attempts: none may follow.
+void coordinator_withdraw(struct coordinator *self, uint32_t i);
 // What participant `i` wants to be sent now; the caller sends it and calls coordinator_sent. After
 // an answer BUSY, and after silence, the caller lets some time pass first.
 enum coordinator_send coordinator_next(const struct coordinator *self, uint32_t i);

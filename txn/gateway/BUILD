@@ -8,6 +8,8 @@ lightcone_cc_library(
         "gateway_admit.c",
         "gateway_batch.c",
         "gateway_claim.c",
+        "gateway_full.c",
+        "gateway_full.h",
         "gateway_home.c",
         "gateway_internal.h",
         "gateway_keys.c",

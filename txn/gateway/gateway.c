@@ -20,6 +20,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/timers.h"
+#include "txn/gateway/gateway_full.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_route.h"
 
@@ -73,6 +74,7 @@ void gateway_destroy(struct gateway *self) {
     for (uint32_t i = 0; i < self->read_count; i++) {
         gateway__read_free(self->reads[i]);
     }
+    gateway__full_clear(self);
     gateway_split_deinit(&self->split);
     heap_deinit(&self->txn_timers);
     heap_deinit(&self->read_timers);

@@ -89,6 +89,7 @@ struct gateway_txn {
     uint32_t why_place;               // of the merge whose bound does not hold
     bool why_is_merge;                // why_key is that of a rejected merge
     bool begins_alone;                // the next attempt begins there, and nowhere else
+    bool begins_at_full;              // this attempt prepares on a full shard first
     struct command_certificate home;  // of the home's last answer, or of any when it gave none
     enum status refusal;              // a prepare was refused by this without a certificate
     uint32_t retry_after_ms;          // of that refusal
@@ -359,6 +360,7 @@ struct gateway {
     struct gateway_admit admit;
     struct gateway_settling *settling;
     struct gateway_sale *sales;
+    struct gateway_full_shard *full_shards;
     struct buf scratch;  // a command being encoded
     struct buf told;     // payload of a result
     bool may_start;      // the router may be called: this is no callback of it

@@ -19,6 +19,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
+#include "txn/gateway/gateway_full.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_route.h"
 
@@ -195,6 +196,7 @@ void gateway__txn_begin(struct gateway_txn *txn, uint32_t count) {
         txn->members[i] = (struct gateway_member){.txn = txn};
     }
     coordinator_init(&txn->coordinator, txn->participants, count, txn->recovering);
+    txn->begins_at_full = false;
     txn->home = (struct command_certificate){0};
     txn->generation++;
     txn->state = GATEWAY_TXN_RUNNING;
@@ -314,6 +316,7 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     const enum status st = encode_parts(txn, split);
     if (st == STATUS_OK) {
         begin_where_refused(txn, split);
+        gateway__full_begin(txn);
         gateway__txn_drive(txn);
         return;
     }
@@ -500,10 +503,15 @@ static void prepare_done(struct router_call *call, const struct router_result *r
     if (result->status == STATUS_OK && result->certificate.method != COMMAND_METHOD_NONE &&
         command_txn_answer_decode(&r, &answer) == STATUS_OK) {
         note_wait(txn, &answer);
+        if (answer.state == COMMAND_TXN_PREPARED) { gateway__full_note(member, false); }
         take_answer(txn, i, COORDINATOR_SEND_PREPARE, &answer, &result->certificate);
     } else {
         note_refusal(txn, result);
         coordinator_on_silence(&txn->coordinator, i, COORDINATOR_SEND_PREPARE);
+        if (result->status == STATUS_NO_SPACE) {
+            gateway__full_note(member, true);
+            coordinator_withdraw(&txn->coordinator, i);
+        }
     }
     gateway__txn_drive(txn);
 }
@@ -535,7 +543,8 @@ static void send_prepare(struct gateway_txn *txn, uint32_t i) {
     gateway__trace_sent(txn, i, COORDINATOR_SEND_PREPARE);
     member->calling = true;
     member->call = (struct router_call){
-        .kind = txn->coordinator.first == i ? COMMAND_PREPARE_ALONE : COMMAND_PREPARE,
+        .kind = txn->coordinator.first == i && !txn->begins_at_full ? COMMAND_PREPARE_ALONE
+                                                                    : COMMAND_PREPARE,
         .key = member->anchor,
         .payload = member->prepare,
         .deadline_ns = txn->deadline_ns,

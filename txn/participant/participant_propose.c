@@ -189,14 +189,8 @@ static bool only_removes(const struct participant_exec *self) {
     struct command_prepare_view prepare = {.part = self->payload};
     const bool is_part = self->kind == COMMAND_PREPARE;
     if (is_part && command_prepare_decode(self->payload, &prepare) != STATUS_OK) { return false; }
-    struct command_commit_reader reader = command_commit_mutations(prepare.part);
-    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (mutation.kind != COMMAND_DELETE && mutation.kind != COMMAND_DELETE_RANGE &&
-            mutation.kind != COMMAND_CONSUME) {
-            return false;
-        }
-    }
-    return is_part || reader.mutation_count > 0;
+    return !command_commit_adds_data(prepare.part) &&
+           (is_part || command_commit_mutations(prepare.part).mutation_count > 0);
 }
 
 // The reserve is for whatever frees space or locks. A committed id gets here only if the shard has
@@ -293,11 +287,12 @@ static bool preview(const struct participant_exec *self, struct codec_writer *w,
 static bool is_undecided(const struct participant_exec *self, const struct replica *replica,
                          struct txn_id txn) {
     for (struct replica_proposal *it = NULL; (it = replica_next_pending(replica, it)) != NULL;) {
-        if (it->done != on_proposed) { continue; }
+        if (it->done != on_proposed || MUTANT(PENDING_RETRY_REFUSED)) { continue; }
         const struct participant_exec *other = exec_of_proposal(it);
         if (is_of_txn(other) && txn_id_equal(other->proposed_txn, txn)) { return true; }
     }
-    return lock_table_find(participant__locks(self), txn) != NULL;
+    return lock_table_find(participant__locks(self), txn) != NULL &&
+           !MUTANT(PREPARED_RETRY_REFUSED);
 }
 
 // A retry must get its outcome, without using the log space that reads and elections need. Returns
@@ -325,7 +320,21 @@ static bool answers_retry(struct participant_exec *self, const struct replica *r
     if (!is_known && (txn == NULL || !is_undecided(self, replica, *txn))) { return false; }
     // With an index, the router asks again, and reports UNKNOWN_OUTCOME if it runs out of time.
     participant__refuse(out, STATUS_UNAVAILABLE, "an earlier request with this id is in progress");
-    out->certificate.index = frontiers.last;
+    out->certificate.index = MUTANT(PENDING_RETRY_FAILS) ? 0 : frontiers.last;
+    return true;
+}
+
+// Follows answers_retry, and precedes the refusals that would make a gateway log an abort. Only a
+// lease shows that no later leader has committed the id.
+static bool lacks_space(struct participant_exec *self, const struct replica *replica,
+                        struct txn_id txn, struct command_response *out) {
+    if (replica_space_refusal(replica) == NULL || !replica_is_ready(replica)) { return false; }
+    self->proposed_txn = txn;
+    if (may_use_reserve(self)) { return false; }
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    const bool is_current = frontiers.lease_remaining_us > 0 || MUTANT(NO_SPACE_WITHOUT_LEASE);
+    participant__answer_route(self, is_current ? STATUS_NO_SPACE : STATUS_UNAVAILABLE, out);
     return true;
 }
 
@@ -404,6 +413,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     ASSERT(st == STATUS_OK);
     if (participant__fence_stops_write(self, reader.txn, self->payload, out)) { return true; }
     if (answers_retry(self, replica, &reader.txn, out)) { return true; }
+    if (lacks_space(self, replica, reader.txn, out)) { return true; }
     if (participant__refuses_sets(self, replica, self->payload, out)) { return true; }
     if (participant__refuses_emits(self, reader.txn, self->payload, false, out)) { return true; }
     struct lock_conflict conflict;
@@ -568,6 +578,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     }
     if (participant__fence_stops_write(self, prepare.txn, prepare.part, out)) { return true; }
     if (answers_retry(self, replica, &prepare.txn, out)) { return true; }
+    if (lacks_space(self, replica, prepare.txn, out)) { return true; }
     if (!is_prepared(self, &prepare) &&
         participant__refuses_emits(self, prepare.txn, prepare.part, prepare.relays, out)) {
         return true;

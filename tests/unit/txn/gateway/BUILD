@@ -31,6 +31,7 @@ lightcone_cc_library(
 ) for name in [
     "gateway_claim_test",
     "gateway_expiry_test",
+    "gateway_full_test",
     "gateway_memory_test",
     "gateway_partial_test",
     "gateway_queue_test",

@@ -158,6 +158,34 @@ static void test_full_disk_admits_parts_that_add_nothing(void **state) {
     world_destroy(world);
 }
 
+static bool is_for_first_node(struct world *world, const struct world_letter *letter) {
+    (void)world;
+    return letter->to.v == 1;
+}
+
+// Regression: a deposed leader answered NO_SPACE for an id that its successor had committed.
+static void test_no_space_requires_a_lease(void **state) {
+    (void)state;
+    struct world *world = world_create_led();
+    struct world_node *old = world_node(world, 1);
+    struct world_call call;
+    assert_int_equal(
+        replica_transfer(replica_table_find(old->table, WORLD_LEFT), (struct node_id){2}),
+        STATUS_OK);
+    world_turn(old);
+    world->lose = is_for_first_node;
+    world_run(world, 20);
+    world_put(world_node(world, 2), &call, 1, KEY("a"), SLICE_LITERAL("x"));
+    expect(world, &call, STATUS_OK);
+    assert_true(replica_is_leader(replica_table_find(old->table, WORLD_LEFT)));
+    replica_table_set_room(old->table, REPLICA_ROOM_NONE, "full");
+    world_put(old, &call, 1, KEY("a"), SLICE_LITERAL("x"));
+    world->lose = NULL;
+    world_run(world, 2000);
+    expect(world, &call, STATUS_OK);
+    world_destroy(world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_full_disk_answers_retries),
@@ -165,6 +193,7 @@ int main(void) {
         cmocka_unit_test(test_full_disk_does_not_log_a_pending_commit_again),
         cmocka_unit_test(test_full_disk_does_not_log_a_cross_shard_retry),
         cmocka_unit_test(test_full_disk_admits_parts_that_add_nothing),
+        cmocka_unit_test(test_no_space_requires_a_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
