@@ -5,6 +5,7 @@ import json
 import pathlib
 import random
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -96,10 +97,12 @@ class BackupTest(unittest.TestCase):
             wait(lambda: transfers.committed > 50)
             saving = self.start("backup", "create", self.name, "--to", self.dir, "--rate", "300k", "--object-size", "100k")
             wait(lambda: list(self.dir.glob("*/000001.rows")))
+            saving.send_signal(signal.SIGSTOP)  # so that it outlasts a slow split
             self.command("shard", "split", Cluster.shards(self.name, self.node)[-1].id, "x003")
             self.assertEqual([pin["shards"] for pin in self.pins()], [5])
             self.node.kill()
             self.assertIsNone(saving.poll())
+            saving.send_signal(signal.SIGCONT)
             backups = [json.loads(saving.stdout.read())["backup"]]
             self.node.start()
             self.cluster.wait_until_whole()
