@@ -29,6 +29,7 @@ lightcone_cc_library(
         "//txn/gateway",
     ],
 ) for name in [
+    "gateway_batch_test",
     "gateway_claim_test",
     "gateway_expiry_test",
     "gateway_full_test",

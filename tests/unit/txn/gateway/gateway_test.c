@@ -641,40 +641,12 @@ static void test_gateway_overloaded(void **state) {
 
 // --- Recovery ---
 
-static void make_holder(struct buf *prepare, uint64_t id, uint64_t p, struct lock_holder *out) {
-    const struct slice anchors[] = {KEY("a"), KEY("h")};
-    const struct command_mutation put = {.kind = COMMAND_PUT, .key = KEY("h")};
-    struct command_commit commit = {.mutation_count = 1, .mutations = &put};
-    struct command_prepare made = {.attempt = {5, 6},
-                                   .begin = {4},
-                                   .self = 1,
-                                   .participant_count = 2,
-                                   .participants = anchors};
-    memcpy(commit.txn.v, &id, sizeof(id));
-    made.txn = commit.txn;
-    struct buf part;
-    buf_init(&part, 1 << 16);
-    struct codec_writer w;
-    codec_writer_init(&w, &part);
-    command_commit_encode(&w, &commit);
-    made.part = buf_slice(&part);
-    buf_reset(prepare);
-    codec_writer_init(&w, prepare);
-    command_prepare_encode(&w, &made);
-    buf_deinit(&part);
-    *out = (struct lock_holder){.txn = made.txn,
-                                .attempt = made.attempt,
-                                .begin = made.begin,
-                                .prepared = {p},
-                                .prepare = buf_slice(prepare)};
-}
-
 static void test_gateway_recovers(void **state) {
     struct fixture *f = *state;
     struct buf prepare;
     struct lock_holder holder;
     buf_init(&prepare, 1 << 16);
-    make_holder(&prepare, 9, 30, &holder);
+    world_holder(&prepare, 9, 30, &holder);
     gateway_recover(f->world->gateway, WORLD_B, &holder);
     gateway_recover(f->world->gateway, WORLD_B, &holder);
     assert_int_equal(gateway_stats(f->world->gateway).recovering, 1);
@@ -732,7 +704,7 @@ static void test_gateway_recovers_thousands_in_batches(void **state) {
     struct lock_holder holder;
     buf_init(&prepare, 1 << 16);
     for (uint64_t i = 0; i < ORPHANS + 1; i++) {
-        make_holder(&prepare, i + 1, 30, &holder);
+        world_holder(&prepare, i + 1, 30, &holder);
         gateway_recover(world->gateway, WORLD_B, &holder);
     }
     assert_int_equal(mark_count("gateway.recoveries_full"), 1);

@@ -191,8 +191,8 @@ void world_silence(struct world *self, struct router_call *call, enum status st)
     world_end(self, call, &result);
 }
 
-static void answer_all(struct world *self, struct router_call *call,
-                       const struct command_txn_answer *answer, uint32_t count) {
+void world_answer_first(struct world *self, struct router_call *call,
+                        const struct command_txn_answer *answer, uint32_t count) {
     struct buf buf;
     buf_init(&buf, 1 << 20);
     struct codec_writer w;
@@ -220,7 +220,7 @@ void world_answer(struct world *self, struct router_call *call,
         assert_int_equal(command_resolve_open(&r, call->payload), STATUS_OK);
         count = r.count;
     }
-    answer_all(self, call, answer, count);
+    world_answer_first(self, call, answer, count);
 }
 
 struct router_call *world_prepare(const struct world *self, struct shard_id shard,
@@ -266,6 +266,34 @@ void world_resolved(struct world *self, struct shard_id shard, enum command_deci
     assert_int_equal(resolution.decision, decision);
     const struct command_txn_answer answer = {.state = state, .timestamp = {ts}};
     world_answer(self, call, &answer);
+}
+
+void world_holder(struct buf *prepare, uint64_t id, uint64_t p, struct lock_holder *out) {
+    const struct slice anchors[] = {KEY("a"), KEY("h")};
+    const struct command_mutation put = {.kind = COMMAND_PUT, .key = KEY("h")};
+    struct command_commit commit = {.mutation_count = 1, .mutations = &put};
+    struct command_prepare made = {.attempt = {5, 6},
+                                   .begin = {4},
+                                   .self = 1,
+                                   .participant_count = 2,
+                                   .participants = anchors};
+    memcpy(commit.txn.v, &id, sizeof(id));
+    made.txn = commit.txn;
+    struct buf part;
+    buf_init(&part, 1 << 16);
+    struct codec_writer w;
+    codec_writer_init(&w, &part);
+    command_commit_encode(&w, &commit);
+    made.part = buf_slice(&part);
+    buf_reset(prepare);
+    codec_writer_init(&w, prepare);
+    command_prepare_encode(&w, &made);
+    buf_deinit(&part);
+    *out = (struct lock_holder){.txn = made.txn,
+                                .attempt = made.attempt,
+                                .begin = made.begin,
+                                .prepared = {p},
+                                .prepare = buf_slice(prepare)};
 }
 
 // --- Clients ---

@@ -52,6 +52,9 @@ void world_end(struct world *self, struct router_call *call, const struct router
 void world_silence(struct world *self, struct router_call *call, enum status st);
 void world_answer(struct world *self, struct router_call *call,
                   const struct command_txn_answer *answer);
+// Answers only the first `count` resolutions of a RESOLVE.
+void world_answer_first(struct world *self, struct router_call *call,
+                        const struct command_txn_answer *answer, uint32_t count);
 // The call that prepares there, alone or not; fails the test when there is none.
 struct router_call *world_prepare(const struct world *self, struct shard_id shard,
                                   struct command_prepare_view *out);
@@ -64,6 +67,8 @@ struct router_call *world_resolve(const struct world *self, struct shard_id shar
 // Answers it, after it was checked for its decision.
 void world_resolved(struct world *self, struct shard_id shard, enum command_decision decision,
                     enum command_txn_state state, uint64_t ts);
+// Describes a transaction on A and B that B prepared at `p`. *out borrows `prepare`.
+void world_holder(struct buf *prepare, uint64_t id, uint64_t p, struct lock_holder *out);
 
 // A client's call and what became of it.
 struct client {
