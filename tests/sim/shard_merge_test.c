@@ -586,6 +586,26 @@ static void test_two_interrupted_snapshots_leave_only_one_copy(void **state) {
     expect_merged(2, 3);
 }
 
+// The same defect after a split: even a complete snapshot of the left half erases the right one.
+static void test_a_snapshot_of_the_left_half_erases_the_right_half(void **state) {
+    (void)state;
+    trim_eagerly();
+    merge();
+    put_both(1, 2);
+    fleet_run(fleet, 2 * SECOND);
+    fleet->nodes[3].deaf_to_shard = LEFT;
+    split_again();
+    assert_int_equal(fleet_put(fleet, 1, LOW, 3), STATUS_OK);
+    fleet_run(fleet, 2 * SECOND);
+    assert_int_equal(left_epoch(3), 2);
+    fleet->nodes[3].deaf_to_shard = THIRD;
+    AWAIT(left_epoch(3) == 3)
+    fleet_run(fleet, 2 * SECOND);
+    assert_int_equal(frontiers(3, THIRD).applied, 0);
+    fleet->nodes[3].deaf_to_shard = 0;
+    AWAIT(frontiers(3, THIRD).applied > 0)
+}
+
 // Of the remaining voters, node 3 lacks the union, and node 4 stops answering.
 static void test_a_silent_voter_does_not_count_as_a_copy(void **state) {
     (void)state;
@@ -647,6 +667,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(
             test_an_unreachable_receiver_does_not_block_the_next_snapshot, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_snapshot_of_the_left_half_erases_the_right_half,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_two_interrupted_snapshots_leave_only_one_copy, setup,
                                         teardown),
     };
