@@ -239,9 +239,10 @@ class Cluster:
         return self
 
     @staticmethod
-    def shards(keyspace, node):
+    def shards(keyspace, node, limit=0, timeout=5):
+        """Returns no shards while the node does not know the keyspace."""
         try:
-            return list(node.admin.ShardList(pb.ShardListRequest(keyspace=keyspace), timeout=5).shards)
+            return list(node.admin.ShardList(pb.ShardListRequest(keyspace=keyspace, limit=limit), timeout=timeout).shards)
         except grpc.RpcError as error:
             if error.code() == grpc.StatusCode.NOT_FOUND or "does not know the keyspace" in error.details():
                 return []

@@ -80,11 +80,13 @@ static bool modes_conflict(enum lock_mode a, enum lock_mode b) {
 
 struct wishes {
     struct command_commit_reader reader;
+    uint32_t set_count;  // of the mutations so far
 };
 
 static void wishes_init(struct wishes *self, struct slice commit) {
     const enum status st = command_commit_open(&self->reader, commit);
     ASSERT(st == STATUS_OK);  // it was verified
+    self->set_count = 0;
 }
 
 static enum lock_mode mode_of(const struct command_mutation *mutation) {
@@ -127,6 +129,7 @@ static bool wishes_next(struct wishes *self, struct lock_item *out) {
         st = command_commit_next_mutation(r, &mutation);
         out->start = mutation.key;
         out->mode = mode_of(&mutation);
+        self->set_count += lock_changes_set(&mutation);
         if (out->mode == LOCK_MERGE) { out->merge = mutation.value; }
         if (mutation.kind == COMMAND_DELETE_RANGE) { out->end = mutation.value; }
     } else {
@@ -363,6 +366,7 @@ static void take_items(struct lock_table *self, struct lock_entry *entry, struct
     items_merge(&self->keys, keys);
     items_merge(&self->spans, spans);
     entry->item_count = keys + spans;
+    entry->holder.set_count = wishes.set_count;
     // The list of participants is left out, so that the largest transaction fits the smallest pool.
     entry->charged = sizeof(*entry) + part.size + entry->item_count * sizeof(item);
     if (self->pool != NULL) { fair_pool_charge(self->pool, entry->keyspace, entry->charged); }
@@ -377,9 +381,7 @@ void lock_table_add(struct lock_table *self, const struct lock_holder *holder) {
     entry->holder.prepare = slice_make(entry->copy, holder->prepare.size);
     HASH_ADD(hh, self->by_id, holder.txn, sizeof(entry->holder.txn), entry);
     link_entry(self, entry);
-    const struct slice part = command_prepare_of(entry->holder.prepare).part;
-    entry->holder.set_count = lock_set_count(part);
-    take_items(self, entry, part);
+    take_items(self, entry, command_prepare_of(entry->holder.prepare).part);
 }
 
 static struct lock_entry *find(const struct lock_table *self, struct txn_id txn) {

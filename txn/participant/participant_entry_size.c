@@ -31,37 +31,25 @@ static uint64_t stored_size(const struct participant *self, struct slice key) {
 
 // --- Commits and prepares ---
 
-static bool is_in_flight(const struct participant *self, struct txn_id txn, struct slice key) {
-    for (enum participant_write_kind kind = 0; kind <= PARTICIPANT_OVERWRITE; kind++) {
-        const struct participant_write *it = participant_inflight_first(&self->inflight, kind, key);
-        for (; it != NULL; it = participant_inflight_next(it)) {
-            if (txn_id_equal(it->proposed->txn, txn)) { return true; }
-        }
-    }
-    return false;
-}
-
 // The log answers a retry, even if the sets have grown since the first request was admitted.
-static bool is_retry(const struct participant_exec *self, struct txn_id txn, struct slice key) {
+static bool is_retry(const struct participant_exec *self, const struct replica *replica,
+                     struct txn_id txn) {
     struct apply *apply = self->participant->config.apply;
     struct command_outcome outcome;
     return apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND ||
            apply_txn_state(apply, self->shard, txn) == COMMAND_TXN_COMMITTED ||
-           lock_table_find(participant__locks(self), txn) != NULL ||
-           is_in_flight(self->participant, txn, key);
+           participant__is_undecided(self, replica, txn);
 }
 
 // Without a lease, another leader may have committed the transaction.
 static void refuse(struct participant *self, const struct replica *replica,
                    struct command_response *out) {
-    struct replica_frontiers frontiers;
-    replica_frontiers(replica, &frontiers);
     (void)snprintf(self->sets_text, sizeof(self->sets_text),
                    "merge: the changed sets exceed %llu MiB on one shard; change fewer sets per "
                    "commit, or raise limits.memory_mb",
                    (unsigned long long)(entry_size_max(self) >> 20));
     participant__refuse(
-        out, frontiers.lease_remaining_us > 0 ? STATUS_RESOURCE_EXHAUSTED : STATUS_UNAVAILABLE,
+        out, participant__has_lease(replica) ? STATUS_RESOURCE_EXHAUSTED : STATUS_UNAVAILABLE,
         self->sets_text);
 }
 
@@ -78,7 +66,7 @@ bool participant__refuses_sets(const struct participant_exec *self, const struct
         if (!lock_changes_set(&mutation)) { continue; }
         size += stored_size(self->participant, mutation.key);
         if (size <= limit) { continue; }
-        if (is_retry(self, reader.txn, mutation.key) && !MUTANT(LARGE_RETRY_REFUSED)) { break; }
+        if (is_retry(self, replica, reader.txn) && !MUTANT(LARGE_RETRY_REFUSED)) { break; }
         refuse(self->participant, replica, out);
         return true;
     }

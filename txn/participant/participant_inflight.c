@@ -30,6 +30,7 @@ static void add_key(struct participant_inflight *self, struct participant_propos
     struct participant_write *write =
         add_write(proposed, &self->buckets[hash % PARTICIPANT_INFLIGHT_BUCKETS]);
     write->hash = hash;
+    proposed->set_count += lock_changes_set(mutation);
     if (shares) { write->share = lock_escrow_share_of(&merge); }
 }
 
@@ -47,10 +48,7 @@ struct participant_proposed *participant_inflight_add(struct participant_infligh
     struct participant_proposed *proposed =
         mem_alloc(sizeof(*proposed) + reader.mutation_count * sizeof(proposed->writes[0]));
     proposed->txn = reader.txn;
-    if (prepare != NULL) {
-        proposed->begin = prepare->begin;
-        proposed->set_count = lock_set_count(commit);
-    }
+    if (prepare != NULL) { proposed->begin = prepare->begin; }
     struct command_span deleted = {SLICE_EMPTY, SLICE_EMPTY};
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (mutation.kind == COMMAND_DELETE_RANGE) {

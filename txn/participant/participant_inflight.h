@@ -31,7 +31,7 @@ struct participant_write {
 struct participant_proposed {
     struct txn_id txn;
     struct hlc_ts begin;  // of a prepare
-    uint32_t set_count;   // of a prepare
+    uint32_t set_count;   // see lock_set_count
     // private
     struct bytes *range_start;  // NULL = no range delete
     struct bytes *range_end;

@@ -95,6 +95,11 @@ static inline uint64_t participant__farthest_ns(const struct participant *self,
                                                 struct shard_id shard) {
     return self->peers.farthest_ns(self->peers.ctx, shard);
 }
+static inline bool participant__has_lease(const struct replica *replica) {
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    return frontiers.lease_remaining_us > 0;
+}
 
 // --- participant_exec.c ---
 
@@ -123,6 +128,9 @@ void participant__note_pending(const struct participant_exec *self);
 
 // Notes that the table of replicas holds the proposal.
 void participant__note_proposed(struct participant_exec *self);
+// Returns whether an earlier request with this id may still commit.
+bool participant__is_undecided(const struct participant_exec *self, const struct replica *replica,
+                               struct txn_id txn);
 // Proposes `entry`, or without one the payload.
 NODISCARD bool participant__propose(struct participant_exec *self, struct replica *replica,
                                     struct command_response *out);

@@ -130,7 +130,7 @@ enum participant_merges participant__check_merges(const struct participant_exec 
                                                   struct slice commit,
                                                   struct participant_blocker *out) {
     enum participant_merges result = PARTICIPANT_MERGES_UNSHARED;
-    const uint32_t set_count = self->kind == COMMAND_PREPARE ? lock_set_count(commit) : 0;
+    uint32_t set_count = 0;  // of a prepare, from its first set on
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         struct command_merge merge;
@@ -138,6 +138,9 @@ enum participant_merges participant__check_merges(const struct participant_exec 
             command_merge_decode(mutation.value, &merge) != STATUS_OK ||
             !command_merge_shares(&merge)) {
             continue;
+        }
+        if (set_count == 0 && self->kind == COMMAND_PREPARE && lock_changes_set(&mutation)) {
+            set_count = lock_set_count(commit);
         }
         struct rivals rivals = {
             .own = reader.txn, .youngest.key = mutation.key, .set_count = set_count};

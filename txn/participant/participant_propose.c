@@ -283,9 +283,8 @@ static bool preview(const struct participant_exec *self, struct codec_writer *w,
                : apply_preview_resolve(apply, self->shard, self->payload, now, w);
 }
 
-// Returns whether an earlier request with this id may still commit.
-static bool is_undecided(const struct participant_exec *self, const struct replica *replica,
-                         struct txn_id txn) {
+bool participant__is_undecided(const struct participant_exec *self, const struct replica *replica,
+                               struct txn_id txn) {
     for (struct replica_proposal *it = NULL; (it = replica_next_pending(replica, it)) != NULL;) {
         if (it->done != on_proposed || MUTANT(PENDING_RETRY_REFUSED)) { continue; }
         const struct participant_exec *other = exec_of_proposal(it);
@@ -317,7 +316,9 @@ static bool answers_retry(struct participant_exec *self, const struct replica *r
         return true;
     }
     participant_recycle(self->participant, &self->rows);
-    if (!is_known && (txn == NULL || !is_undecided(self, replica, *txn))) { return false; }
+    if (!is_known && (txn == NULL || !participant__is_undecided(self, replica, *txn))) {
+        return false;
+    }
     // With an index, the router asks again, and reports UNKNOWN_OUTCOME if it runs out of time.
     participant__refuse(out, STATUS_UNAVAILABLE, "an earlier request with this id is in progress");
     out->certificate.index = MUTANT(PENDING_RETRY_FAILS) ? 0 : frontiers.last;
@@ -331,9 +332,7 @@ static bool lacks_space(struct participant_exec *self, const struct replica *rep
     if (replica_space_refusal(replica) == NULL || !replica_is_ready(replica)) { return false; }
     self->proposed_txn = txn;
     if (may_use_reserve(self)) { return false; }
-    struct replica_frontiers frontiers;
-    replica_frontiers(replica, &frontiers);
-    const bool is_current = frontiers.lease_remaining_us > 0 || MUTANT(NO_SPACE_WITHOUT_LEASE);
+    const bool is_current = participant__has_lease(replica) || MUTANT(NO_SPACE_WITHOUT_LEASE);
     participant__answer_route(self, is_current ? STATUS_NO_SPACE : STATUS_UNAVAILABLE, out);
     return true;
 }

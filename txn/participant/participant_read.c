@@ -179,9 +179,7 @@ static void on_confirmed(struct replica_read *read, enum status status) {
 }
 
 static bool needs_quorum(const struct participant_exec *self, const struct replica *replica) {
-    struct replica_frontiers frontiers;
-    replica_frontiers(replica, &frontiers);
-    return self->read.read_index || frontiers.lease_remaining_us == 0;
+    return self->read.read_index || !participant__has_lease(replica);
 }
 
 // Executed first, confirmed after (docs/internals/protocols/time.md, "The read").

@@ -49,16 +49,7 @@ def resident_mb(pid):
 
 def shards_of(node, keyspaces):
     """(id, leader) of every shard as the node knows it."""
-    found = []
-    for name in keyspaces:
-        try:
-            answer = node.admin.ShardList(pb.ShardListRequest(keyspace=name, limit=KEYSPACE_SHARDS_MAX), timeout=30)
-        except grpc.RpcError as error:
-            if error.code() == grpc.StatusCode.NOT_FOUND or "does not know the keyspace" in error.details():
-                continue  # a node that was not heard when the keyspace was created
-            raise
-        found += [(shard.id, shard.leader) for shard in answer.shards]
-    return found
+    return [(shard.id, shard.leader) for name in keyspaces for shard in Cluster.shards(name, node, KEYSPACE_SHARDS_MAX, timeout=30)]
 
 
 def create(cluster, total):
