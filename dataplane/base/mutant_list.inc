@@ -81,6 +81,7 @@ X(CHECKPOINT_IGNORED, 56, "a corrupt entry damages its replica although it was f
 X(CHECKPOINT_HIDES_VOTE, 58, "recovery skips a lost vote together with flushed entries")
 X(STALE_CHECKPOINT_KEPT, 58, "a checkpoint stays after the log's start has passed it")
 X(REPAIR_DROPS_CEILING, 56, "trimming a corrupt last entry loses its ceiling")
+X(OPEN_REREADS_ENTRY, 56, "a replica stays closed if its last entry goes bad after log recovery")
 X(REPAIR_UNFLUSHED, 59, "a corrupt entry is trimmed before it is flushed")
 X(CATCHUP_ERROR_FATAL, 56, "a leader exits if it cannot read an entry for a follower")
 X(LOG_REBUILT_WITH_PEERS, 58, "a node with peers may discard its log")

@@ -64,6 +64,11 @@ struct log_bounds {
     uint64_t damaged_from;
     // The highest entry that could not be read since recovery; 0 = none, or it has been removed.
     uint64_t unreadable_index;
+    // Of the entry at last_index, so that a replica can open although its sector has gone bad since
+    // recovery. If last_term is 0, they are unknown and the entry has to be read.
+    uint64_t last_term;
+    struct hlc_ts last_ceiling;
+    struct hlc_ts last_timestamp;
 };
 
 // A membership that an entry of the log put in force.

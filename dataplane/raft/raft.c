@@ -43,15 +43,18 @@ static enum status raft_read_last_term(const struct raft_config *config, uint64_
         *out_term = bounds->trim_term;
         return STATUS_OK;
     }
-    struct log_entry entry = {0};
-    uint32_t count = 0;
-    enum status st = config->log->read(config->log->ctx, config->shard, bounds->last_index,
-                                       bounds->last_index + 1, 1, 1, &entry, &count);
-    if (st != STATUS_OK || count != 1) { return STATUS_CORRUPT; }
-    bool valid = entry.index == bounds->last_index && entry.term >= bounds->trim_term &&
-                 entry.term <= bounds->hard_state.term && entry.term > 0;
-    *out_term = entry.term;
-    log_entry_unref(&entry);
+    uint64_t term = bounds->last_term;
+    if (term == 0) {
+        struct log_entry entry = {0};
+        uint32_t count = 0;
+        enum status st = config->log->read(config->log->ctx, config->shard, bounds->last_index,
+                                           bounds->last_index + 1, 1, 1, &entry, &count);
+        if (st != STATUS_OK || count != 1) { return STATUS_CORRUPT; }
+        term = entry.index == bounds->last_index ? entry.term : 0;
+        log_entry_unref(&entry);
+    }
+    bool valid = term >= bounds->trim_term && term <= bounds->hard_state.term && term > 0;
+    *out_term = term;
     return valid ? STATUS_OK : STATUS_CORRUPT;
 }
 

@@ -197,6 +197,11 @@ static enum status recover_ceiling(struct recovery *self) {
     replica->ceiling_log = hlc_larger(replica->ceiling_log, bounds->base_ceiling);
     replica->timestamp_log = hlc_larger(replica->timestamp_log, bounds->base_timestamp);
     if (bounds->last_index == bounds->trim_index) { return STATUS_OK; }
+    if (bounds->last_term != 0) {
+        replica->ceiling_log = hlc_larger(replica->ceiling_log, bounds->last_ceiling);
+        replica->timestamp_log = hlc_larger(replica->timestamp_log, bounds->last_timestamp);
+        return STATUS_OK;
+    }
     struct log_entry last = {0};
     uint32_t count = 0;
     const struct log_store *log = replica->table->config.log;

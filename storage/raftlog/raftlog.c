@@ -65,6 +65,11 @@ void raftlog__settle(struct raftlog_shard *shard) {
     const struct hlc_ts zero = {0};
     bounds->base_ceiling = at_base ? shard->base.ceiling : zero;
     bounds->base_timestamp = at_base ? shard->base.timestamp : zero;
+    const bool at_newest = bounds->last_index > bounds->trim_index &&
+                           bounds->last_index == shard->newest.index && !MUTANT(OPEN_REREADS_ENTRY);
+    bounds->last_term = at_newest ? shard->terms[shard->term_count - 1].term : 0;
+    bounds->last_ceiling = at_newest ? shard->newest.ceiling : zero;
+    bounds->last_timestamp = at_newest ? shard->newest.timestamp : zero;
     bounds->unreadable_index = min_u64(bounds->unreadable_index, bounds->last_index);
     if (bounds->unreadable_index <= bounds->trim_index) { bounds->unreadable_index = 0; }
     // What was cut away since the damage was found may have been acknowledged: the larger of
@@ -135,7 +140,7 @@ static void append(struct raftlog *self, struct raftlog_shard *shard,
     if (entry->kind == LOG_ENTRY_CONFIG) {
         raftlog__mark_push(shard, entry->index, entry->payload);
     }
-    raftlog__term_push(shard, entry->index, entry->term);
+    raftlog__term_push(shard, entry);
     shard->bounds.last_index = entry->index;
     raftlog__sizes_push(self, &shard->sizes, entry->record.size);
     self->stats.entries++;

@@ -97,6 +97,7 @@ struct raftlog_shard {
     const char *damage_text;         // of what recovery found; NULL = none
     struct raftlog_base checkpoint;  // index 0 = none
     bool checkpoint_persists;
+    struct raftlog_base newest;  // the entry that was recovered or appended last
     struct raftlog_term *terms;  // ascending
     uint32_t term_count;
     uint32_t term_capacity;
@@ -189,8 +190,8 @@ void raftlog__note_unreadable(struct raftlog *self, struct shard_id id, uint64_t
 
 // --- Terms (raftlog_terms.c) ---
 
-// Notes the term of the new last entry.
-void raftlog__term_push(struct raftlog_shard *shard, uint64_t index, uint64_t term);
+// Notes the term and the timestamps of the new last entry.
+void raftlog__term_push(struct raftlog_shard *shard, const struct log_entry *entry);
 uint64_t raftlog__term(void *ctx, struct shard_id id, uint64_t index);
 
 // --- Sizes (raftlog_sizes.c) ---

@@ -70,7 +70,7 @@ static void recover_entry(struct recovery *self, uint64_t index, struct slice re
         damaged(shard, index, "an entry has a lower term than the previous one");
     }
     self->last_term = entry.term;
-    raftlog__term_push(shard, index, entry.term);
+    raftlog__term_push(shard, &entry);
     if (entry.kind == LOG_ENTRY_CONFIG) { raftlog__mark_push(shard, index, entry.payload); }
     log_entry_unref(&entry);
 }

@@ -15,7 +15,10 @@ static uint32_t count_up_to(const struct raftlog_shard *shard, uint64_t index) {
 }
 
 // Terms that truncating or trimming has made obsolete are dropped only here.
-void raftlog__term_push(struct raftlog_shard *shard, uint64_t index, uint64_t term) {
+void raftlog__term_push(struct raftlog_shard *shard, const struct log_entry *entry) {
+    const uint64_t index = entry->index;
+    const uint64_t term = entry->term;
+    shard->newest = (struct raftlog_base){index, entry->ceiling, entry->timestamp};
     shard->term_count = count_up_to(shard, index - 1);
     if (shard->term_count > 0 && shard->terms[shard->term_count - 1].term == term) { return; }
     const uint32_t trimmed = count_up_to(shard, shard->bounds.trim_index);

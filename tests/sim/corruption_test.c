@@ -63,6 +63,35 @@ static void test_flushed_entries_are_repaired_on_all_nodes_at_once(void **state)
     assert_int_equal(fleet_put(fleet, 2, KEY, 2), STATUS_OK);
 }
 
+// Runs after the log's recovery, before any replica opens.
+static void corrupt_last_entry(struct node_core_config *config) {
+    const struct log_store *log = raftlog_store(config->log);
+    const struct shard_id id = {SHARD};
+    struct log_bounds bounds;
+    struct log_entry last;
+    uint32_t count = 0;
+    assert_int_equal(log->bounds(log->ctx, id, &bounds), STATUS_OK);
+    assert_int_equal(log->read(log->ctx, id, bounds.last_index, UINT64_MAX, 1, 1, &last, &count),
+                     STATUS_OK);
+    if (bounds.last_term != 0) {
+        assert_int_equal(bounds.last_term, last.term);
+        assert_int_equal(bounds.last_ceiling.v, last.ceiling.v);
+        assert_int_equal(bounds.last_timestamp.v, last.timestamp.v);
+    }
+    log_entry_unref(&last);
+    corrupt(config->self.id.v, bounds.last_index);
+}
+
+// Regression: opening a replica read its last entry again, and gave up (v12 seed 703636).
+static void test_a_replica_opens_if_an_entry_goes_bad_after_recovery(void **state) {
+    (void)state;
+    create(1);
+    fleet->configure = corrupt_last_entry;
+    restart(1);
+    assert_int_equal(fleet_get(fleet, 1, KEY), 1);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+}
+
 static void test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry(void **state) {
     (void)state;
     create(3);
@@ -166,6 +195,8 @@ int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_flushed_entries_are_repaired_on_all_nodes_at_once, teardown),
+        cmocka_unit_test_teardown(test_a_replica_opens_if_an_entry_goes_bad_after_recovery,
+                                  teardown),
         cmocka_unit_test_teardown(test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry,
                                   teardown),
         cmocka_unit_test_teardown(test_a_running_node_repairs_an_entry_only_after_its_flush,
