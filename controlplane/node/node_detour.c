@@ -19,6 +19,7 @@
 #define SILENCE_NS UINT64_C(1000000000)  // also the lifetime of a report
 #define CONFIRM_NS UINT64_C(700000000)   // lets the other nodes report a failed peer
 #define UNUSED_NS  UINT64_C(5000000000)
+#define GAIN_NS    UINT64_C(20000000)  // the least that justifies changing a working detour
 enum { LINKS_MAX = 2 * CATALOG_NODES_MAX, REPORT_ITEM_SIZE = 5, ENVELOPE_SIZE_MAX = 64 << 20 };
 
 // A peer's list of its broken links.
@@ -108,7 +109,14 @@ static bool can_forward(const struct link *link, struct node_id target) {
     return link->broken_since_ns == 0;
 }
 
-// Keeps a working detour, since a change reorders messages. Otherwise takes the nearest node.
+// The steady estimate ignores late replies, so that one stall does not move a detour.
+static bool is_much_farther(const struct node_core *core, struct node_id node, uint64_t trip_ns) {
+    const struct support_peer *peer = support_find(&core->support, node);
+    return peer != NULL && distance_steady_ns(&peer->distance) > 2 * trip_ns + GAIN_NS &&
+           !MUTANT(DETOUR_STAYS_FAR);
+}
+
+// Takes the nearest node, but prefers the current one, since a change reorders messages.
 static struct node_id choose_via(const struct node_core *core, const struct link *link) {
     const struct node_detours *self = core->detours;
     struct node_id best = {0};
@@ -117,9 +125,10 @@ static struct node_id choose_via(const struct node_core *core, const struct link
         return best;
     }
     uint64_t best_ns = UINT64_MAX;
+    bool works = false;
     for (const struct link *other = self->links; other < self->links + self->count; other++) {
         if (!can_forward(other, link->peer)) { continue; }
-        if (node_id_equal(other->peer, link->via)) { return link->via; }
+        works |= node_id_equal(other->peer, link->via);
         const uint64_t measured_ns = support_distance_ns(&core->support, other->peer);
         const uint64_t trip_ns = measured_ns != 0 ? measured_ns : DISTANCE_NS_MAX;
         if (trip_ns < best_ns) {
@@ -127,7 +136,7 @@ static struct node_id choose_via(const struct node_core *core, const struct link
             best_ns = trip_ns;
         }
     }
-    return best;
+    return works && !is_much_farther(core, link->via, best_ns) ? link->via : best;
 }
 
 // Reports never take a detour, so they also probe the broken links.

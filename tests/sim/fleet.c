@@ -20,6 +20,7 @@ struct fleet_letter {
     uint32_t to;
     enum peer_message_type type;
     struct bytes *body;
+    uint64_t due_ns;
 };
 
 // --- What a node finds around it ---
@@ -52,8 +53,8 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
         fleet->letters =
             mem_realloc(fleet->letters, fleet->letter_capacity * sizeof(*fleet->letters));
     }
-    fleet->letters[fleet->letter_count++] =
-        (struct fleet_letter){self->id.v, peer.v, type, bytes_copy(body)};
+    fleet->letters[fleet->letter_count++] = (struct fleet_letter){
+        self->id.v, peer.v, type, bytes_copy(body), fleet->now_ns + self->delay_ms * MS};
     fleet->sent[type] += body.size;
 }
 
@@ -252,14 +253,15 @@ void fleet_run(struct fleet *self, uint32_t ms) {
     for (uint32_t passed = 0; passed < ms; passed += FLEET_STEP_MS) {
         self->now_ns += FLEET_STEP_MS * MS;
         const uint32_t count = self->letter_count;
-        for (uint32_t i = 0; i < count; i++) {
-            deliver(self, self->letters[i]);
+        uint32_t kept = 0;
+        for (uint32_t i = 0; i < self->letter_count; i++) {
+            if (i < count && self->letters[i].due_ns < self->now_ns) {
+                deliver(self, self->letters[i]);
+            } else {
+                self->letters[kept++] = self->letters[i];
+            }
         }
-        self->letter_count -= count;
-        if (count > 0) {
-            memmove(self->letters, self->letters + count,
-                    self->letter_count * sizeof(*self->letters));
-        }
+        self->letter_count = kept;
         for (uint32_t id = 1; id <= self->count; id++) {
             if (self->nodes[id].core != NULL) { turn(self, &self->nodes[id]); }
         }

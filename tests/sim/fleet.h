@@ -18,6 +18,7 @@ struct fleet_node {
     uint32_t side;           // it hears the nodes of its own side
     uint32_t deaf_to;        // except this one, even by a detour; 0 = none
     uint32_t broken_links;   // bit n: it loses what node n sends to it directly
+    uint32_t delay_ms;       // added to each message that it sends
     uint64_t deaf_to_shard;  // whose Raft messages it loses; 0 = none
     bool flushes;            // its data store is flushed each second
     bool touched;

@@ -161,6 +161,20 @@ static void test_a_detour_survives_failures_and_restarts(void **state) {
     expect_service();
 }
 
+// Regression: two nodes of one region kept talking through another region (v12 seed 701343).
+static void test_a_detour_moves_to_a_much_nearer_node(void **state) {
+    (void)state;
+    break_link(1, 2);
+    AWAIT(link_of(1, 2).via.v == 3)
+    fleet->nodes[3].delay_ms = 10;
+    join();
+    fleet_run(fleet, 3 * SECOND);
+    assert_int_equal(link_of(1, 2).via.v, 3);
+    fleet->nodes[3].delay_ms = 100;
+    AWAIT(link_of(1, 2).via.v == 4 && link_of(2, 1).via.v == 4)
+    expect_service();
+}
+
 static void test_a_failed_node_gets_no_detour(void **state) {
     (void)state;
     fleet_stop(fleet, 2);
@@ -314,6 +328,7 @@ int main(void) {
         TEST(test_decommissioning_finishes_across_a_broken_link),
         TEST(test_a_one_way_failure_is_bypassed_until_it_heals),
         TEST(test_a_detour_survives_failures_and_restarts),
+        TEST(test_a_detour_moves_to_a_much_nearer_node),
         TEST(test_a_failed_node_gets_no_detour),
         TEST(test_detours_can_be_turned_off),
         TEST(test_an_envelope_connects_only_the_latest_boots),
