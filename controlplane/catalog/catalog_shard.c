@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Design: intent and fact are two fields of one descriptor. PLACE writes what is wanted (targets),
-// REPORT what the shard's own log says (members), and nothing here derives one from the other: the
-// shard is right about its members even when nobody wanted them. An operation is therefore no
-// object with a life of its own but "targets are there and are not reached yet", which every leader
-// of the shard can take up from any point.
+// REPORT what the shard's own log says (members): the shard is right about its members even when
+// nobody wanted them. An operation is therefore no object with a life of its own but "targets are
+// there and are not reached yet", which every leader of the shard can take up from any point.
 //
 // CANCEL is an intent, too: the members that were there before the operation. So it may cross the
 // operation's next step in flight, and the worst that follows is a step more. Given again after it
@@ -14,6 +13,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 
 // --- Encoding -----------------------------------------------------------------------------------
 
@@ -385,6 +385,33 @@ static void end_when_reached(struct shard_descriptor *shard) {
     shard->targets_epoch = 0;
 }
 
+// A leader with an outdated catalog may resume a move that has ended. The placement controller
+// corrects the voters, but would take a learner of that move for an operator's and keep it.
+static void drop_stray_learners(const struct shard_descriptor *before,
+                                struct shard_descriptor *changed) {
+    struct catalog_place_shard back = {.shard = changed->id};
+    for (uint32_t i = 0; i < changed->replica_count; i++) {
+        if (changed->replicas[i].role != SHARD_VOTER) { continue; }
+        if (back.target_count == SHARD_REPLICAS_MAX) { return; }
+        back.targets[back.target_count++] =
+            (struct shard_target){changed->replicas[i].node, SHARD_VOTER};
+    }
+    bool found = false;
+    for (uint32_t i = 0; i < changed->replica_count; i++) {
+        const struct shard_replica *replica = &changed->replicas[i];
+        if (replica->role != SHARD_LEARNER) { continue; }
+        const struct shard_replica *known = shard_descriptor_replica(before, replica->node);
+        if (known == NULL || known->role != SHARD_LEARNER) {
+            found = true;
+        } else if (back.target_count < SHARD_REPLICAS_MAX) {
+            back.targets[back.target_count++] = (struct shard_target){replica->node, SHARD_LEARNER};
+        }
+    }
+    if (found && !MUTANT(STRAY_LEARNER_STAYS)) {
+        set_targets(changed, &back, before->config_epoch);
+    }
+}
+
 enum status catalog__apply_report(struct catalog *self, const struct catalog_report_shard *command,
                                   struct err *err) {
     const struct shard_descriptor *shard = NULL;
@@ -416,6 +443,9 @@ enum status catalog__apply_report(struct catalog *self, const struct catalog_rep
             changed.leader = command->leader;
         }
         end_when_reached(&changed);
+        if (shard->target_count == 0 && self->cluster_version >= CLUSTER_VERSION_ORPHANS) {
+            drop_stray_learners(shard, &changed);
+        }
     }
     replace_shard(self, &changed);
     return STATUS_OK;

@@ -668,6 +668,7 @@ X(JOINT_UNCONFIRMED, 64, "voters change without a fresh heartbeat from both quor
 X(SENDER_IS_ALIVE, 64, "a node that can send but not receive is never replaced")
 X(LAST_VOTER_IS_SELF, 64, "an outgoing leader takes the only new voter for itself")
 X(ORPHAN_STAYS, 64, "a replica stays after its addition was rolled back")
+X(STRAY_LEARNER_STAYS, 64, "a learner that is added after its move has ended stays forever")
 X(HOME_WITHOUT_QUORUM, 64, "a new home gets most of its voters on failed nodes")
 X(TORN_LINE_KEPT, 64, "the retained log appends to a torn line")
 X(ROTATION_UNREPORTED, 64, "a page of the retained log hides that rotation overtook its cursor")

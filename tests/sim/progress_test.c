@@ -6,6 +6,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_detour.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_merge.h"
 #include "dataplane/replica/replica_resign.h"
 #include "tests/sim/fleet.h"
@@ -298,6 +299,28 @@ static void test_a_replica_whose_addition_rolls_back_is_removed(void **state) {
     assert_int_equal(fleet_put(fleet, 2, LOW, 1), STATUS_OK);
 }
 
+// Regression: a leader restarted with an old catalog and resumed a canceled move. The controller
+// took the learner for an operator's (v12 seed 701023).
+static void test_a_learner_added_after_a_cancel_is_removed(void **state) {
+    (void)state;
+    join();
+    join();
+    struct catalog_place_shard command = {.shard = {LEFT}, .config_epoch = 1, .target_count = 4};
+    for (uint32_t i = 0; i < 5; i++) {
+        command.targets[i] = (struct shard_target){{i + 1}, i < 3 ? SHARD_VOTER : SHARD_LEARNER};
+    }
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w, &command);
+    order();
+    AWAIT(shard(LEFT)->target_count == 0)
+    struct replica_members_progress progress = {0};
+    replica_members_drive(fleet_replica(fleet, 1, LEFT), command.targets, 5, &progress);
+    AWAIT(shard(LEFT)->replica_count == 5)
+    AWAIT(shard(LEFT)->replica_count == 4 && fleet_replica(fleet, 5, LEFT) == NULL)
+    assert_int_equal(shard(LEFT)->target_count, 0);
+    assert_true(shard_descriptor_has_node(shard(LEFT), (struct node_id){4}));
+}
+
 // Regression: two of the three voters went to lost nodes, so the home never had a quorum.
 static void test_a_new_home_starts_with_a_quorum_and_grows(void **state) {
     (void)state;
@@ -339,6 +362,7 @@ int main(void) {
         TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back),
         TEST(test_a_failing_leader_resigns_while_its_shard_shrinks),
         TEST(test_a_replica_whose_addition_rolls_back_is_removed),
+        TEST(test_a_learner_added_after_a_cancel_is_removed),
         TEST(test_a_new_home_starts_with_a_quorum_and_grows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
