@@ -104,10 +104,12 @@ struct state_machine {
     // --- A snapshot beside the state. All NULL: the machine has no stage. ---
     // Begins as ingest_begin, but the state stays whole and chunks go to a stage. They count only
     // if nothing is applied until stage_seal. False: the state holds nothing, or cannot be read.
-    bool (*stage_begin)(void *ctx, struct shard_id shard);
-    // Ends as ingest_end, but the shard is hollow until the stage is moved. False, and nothing
-    // changes, when a chunk is missing.
-    bool (*stage_seal)(void *ctx, struct shard_id shard, uint64_t index, struct slice base);
+    // `range` is that of a snapshot of another epoch, or NULL. With one, the shard may be hollow.
+    bool (*stage_begin)(void *ctx, struct shard_id shard, const struct shard_range *range);
+    // Ends as ingest_end, but the shard is hollow until the stage is moved. The same batch changes
+    // the range, as rerange does. False, and nothing changes, when a chunk is missing.
+    bool (*stage_seal)(void *ctx, struct shard_id shard, const struct shard_range *range,
+                       uint64_t index, struct slice base);
     // Moves about size_max bytes of a sealed stage into place, also after a restart; with the last
     // ones the shard is whole. STATUS_NOT_FOUND: none is sealed. Other errors as ingest.
     enum status (*stage_move)(void *ctx, struct shard_id shard, uint32_t size_max);
@@ -127,6 +129,10 @@ struct state_machine {
     // Makes the shard hollow and gives it a free range, for a snapshot of another epoch. Shards
     // that the range has absorbed lose their state, and must be closed.
     void (*rerange)(void *ctx, struct shard_id shard, const struct shard_range *range);
+    // Opaque proofs of committed splits, kept until the shard is removed. They may differ between
+    // replicas, and are in no digest or export. Empty if there are none, or they cannot be read.
+    void (*proofs)(void *ctx, struct shard_id shard, struct buf *out);
+    void (*set_proofs)(void *ctx, struct shard_id shard, struct slice proofs);
     // Returns whether the shard has applied a CEDE, and so serves nothing.
     bool (*ceded)(void *ctx, struct shard_id shard);
     // Reads what absorb() needs, and returns true while a job does that. May be NULL.

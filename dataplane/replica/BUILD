@@ -30,6 +30,8 @@ lightcone_cc_library(
         "replica_open.c",
         "replica_pace.c",
         "replica_peers.c",
+        "replica_proofs.c",
+        "replica_proofs.h",
         "replica_propose.c",
         "replica_read.c",
         "replica_recover.c",

@@ -8,6 +8,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_proofs.h"
 #include "dataplane/replica/replica_split_internal.h"
 
 #define WAIT_NS UINT64_C(1000000000)
@@ -46,8 +47,8 @@ static bool apply_committed(struct replica *self) {
     return self->applied != applied || self->absorbing.index != absorbing;
 }
 
-// A snapshot erases its receiver's copy of the right shard. Voters without one go first
-// (must_keep_state), so they need time to ask.
+// Without a stage, a snapshot erases its receiver's copy of the right shard. Voters without one go
+// first (must_keep_state), so they need time to ask.
 static void delay_snapshots(struct replica *self) {
     self->snapshot_due_ns = replica__now(self) + 2 * WAIT_NS;
     for (uint32_t i = 0; i < self->table->want_count; i++) {
@@ -61,6 +62,7 @@ static void absorb(struct replica *self, struct replica *right) {
     const struct shard_id id = right->descriptor.id;
     if (self->absorbing.stuck) { step(self, (struct raft_event){.type = RAFT_EVENT_RESUMED}); }
     replica__absorb_forget(self);
+    replica__proofs_inherit(self->machine, id, self->descriptor.id);
     replica__retire(right);
     if (replica__collect(self, self->applied + 1, 1) != 1) {
         FATAL("shard %llu: cannot read a committed entry",

@@ -41,6 +41,7 @@ bool replica__may_lack_union(const struct replica *self);
 void replica__retire(struct replica *self);
 // Whether a replica that the range has absorbed must first apply its log, which may hold a SPLIT.
 bool replica__absorbed_must_replay(struct replica_table *table, const struct shard_range *range);
+bool replica__holds_absorbed(const struct replica_table *table, const struct shard_range *range);
 void replica__retire_absorbed(struct replica_table *table, const struct shard_range *range);
 void replica__retire_flush_begin(struct replica_table *table);
 void replica__retire_flush_done(struct replica_table *table);

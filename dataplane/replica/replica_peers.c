@@ -9,6 +9,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
+#include "dataplane/replica/replica_split_internal.h"
 
 static void writer_start(struct replica_table *table, struct codec_writer *w) {
     *w = codec_rewrite(&table->scratch);
@@ -89,6 +90,8 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
         replica__drive_all(table);
     }
     struct replica *replica = replica__wanted(table, shard, message.to_incarnation);
+    const uint32_t decoded = message.entry_count;
+    if (replica != NULL) { message.entry_count = replica__entries_to_accept(replica, &message); }
     // NULL: the map that places it here has not arrived yet. Raft resends.
     if (replica != NULL && !replica__drops(replica, &message) &&
         replica__accepts(replica, from, &message)) {
@@ -108,7 +111,7 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
         }
         if (st != STATUS_CORRUPT) { st = STATUS_OK; }
     }
-    for (uint32_t i = 0; i < message.entry_count; i++) {
+    for (uint32_t i = 0; i < decoded; i++) {
         log_entry_unref(&table->decode[i]);
     }
     return st;

@@ -54,6 +54,13 @@ bool replica__absorbed_must_replay(struct replica_table *table, const struct sha
     return false;
 }
 
+bool replica__holds_absorbed(const struct replica_table *table, const struct shard_range *range) {
+    for (uint32_t i = 0; i < table->count; i++) {
+        if (!table->replicas[i]->hollow && is_absorbed(table->replicas[i], range)) { return true; }
+    }
+    return false;
+}
+
 void replica__retire_absorbed(struct replica_table *table, const struct shard_range *range) {
     for (uint32_t i = table->count; i > 0; i--) {
         if (!is_absorbed(table->replicas[i - 1], range)) { continue; }

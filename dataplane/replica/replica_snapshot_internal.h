@@ -11,6 +11,7 @@
 #pragma once
 
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/replica/replica_proofs.h"
 
 enum {
     REPLICA_SNAPSHOTS_MAX = 2,          // each way, a node
@@ -53,8 +54,9 @@ struct replica_snapshot_message {
     uint64_t to_incarnation;
     uint64_t id;  // drawn by the sender
     struct replica_snapshot_header header;
-    struct slice end;  // of the range, behind a header of an epoch above 1
-    uint64_t number;   // of a chunk or a question, from 1
+    struct slice end;              // of the range, behind a header of an epoch above 1
+    struct replica_proofs proofs;  // after that end
+    uint64_t number;               // of a chunk or a question, from 1
     bool last;
     struct slice payload;
 };
@@ -145,6 +147,7 @@ struct replica_incoming {
     uint64_t id;
     struct replica_snapshot_header header;
     struct bytes *membership;
+    struct bytes *end;                        // of the range in the epoch of the header
     uint64_t next;                            // chunk that is wanted
     uint64_t last;                            // number of the last chunk; 0 = not seen yet
     struct bytes *early[REPLICA_CHUNKS_MAX];  // by number, those not taken in yet
@@ -152,7 +155,8 @@ struct replica_incoming {
     uint64_t early_size;
     bool brief;           // what this replica holds may be some of it
     uint64_t whole;       // number of a chunk that differs from that
-    uint64_t kept;        // applied index of the state that stays while INGESTING; 0 = none does
+    bool staged;          // the state stays as it is while INGESTING
+    uint64_t kept;        // applied index of that state
     uint64_t take_at_ns;  // the next chunk is not taken in before
     uint64_t bytes;
     uint64_t heard_ns;

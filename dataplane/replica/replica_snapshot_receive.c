@@ -22,7 +22,8 @@
 //
 // Where the disk has room, a whole replica stays whole while INGESTING: chunks go to a stage beside
 // its state. The last chunk seals the stage, and MOVING puts it in place before ENDED. A crash then
-// leaves the old state, or a sealed stage, which the opening moves without any peer.
+// leaves the old state, or a sealed stage, which the opening moves without any peer. After a
+// missed split or merge, the range changes with the seal, and absorbed shards stay until then.
 //
 // A replica that is hollow keeps its log: it votes and stores, so that a shard with one replica
 // being rebuilt loses no more than that replica's reads. What is durable of the state is told by
@@ -70,6 +71,7 @@ static void incoming_free(struct replica_incoming *in) {
         bytes_unref(in->early[i]);
     }
     bytes_unref(in->membership);
+    bytes_unref(in->end);
     *in = (struct replica_incoming){0};
 }
 
@@ -179,12 +181,38 @@ static bool has_room_for_stages(const struct replica_table *table) {
     return true;
 }
 
-static bool begin_stage(const struct replica *self) {
+// `target` is the range of a snapshot of another epoch, or NULL.
+static bool begin_stage(const struct replica *self, const struct shard_range *target) {
     const struct state_machine *machine = self->machine;
-    return self->applied > 0 && machine->stage_begin != NULL &&
-           env_has_version(self->table->config.env, CLUSTER_VERSION_3) &&
-           has_room_for_stages(self->table) &&
-           machine->stage_begin(machine->ctx, self->descriptor.id);
+    const struct env *env = self->table->config.env;
+    const bool wanted = target == NULL
+                            ? self->applied > 0 && env_has_version(env, CLUSTER_VERSION_3)
+                            : (!self->hollow || replica__holds_absorbed(self->table, target)) &&
+                                  env_has_version(env, CLUSTER_VERSION_RANGE_STAGES) &&
+                                  !MUTANT(UNION_NOT_STAGED);
+    return wanted && machine->stage_begin != NULL && has_room_for_stages(self->table) &&
+           machine->stage_begin(machine->ctx, self->descriptor.id, target);
+}
+
+static void begin_in_place(struct replica *self, const struct shard_range *target) {
+    if (target != NULL) {
+        replica__retire_absorbed(self->table, target);
+        self->machine->rerange(self->machine->ctx, self->descriptor.id, target);
+        replica__follow_range(self);
+    }
+    self->machine->ingest_begin(self->machine->ctx, self->descriptor.id);
+}
+
+// Returns NULL if the replica has that range already.
+static const struct shard_range *target_of(const struct replica *self,
+                                           const struct shard_range *range) {
+    return replica__range_differs(self, range->epoch) ? range : NULL;
+}
+
+static bool may_take_range(struct replica *self, const struct shard_range *range) {
+    return target_of(self, range) == NULL ||
+           (replica__has_place_for(self, range) && !replica__must_replay(self, range->epoch) &&
+            !replica__absorbed_must_replay(self->table, range));
 }
 
 static void begin(struct replica_incoming *in, const struct replica_incoming *offered,
@@ -198,24 +226,20 @@ static void begin(struct replica_incoming *in, const struct replica_incoming *of
     *in = *offered;
     in->membership = bytes_copy(in->header.membership);
     in->header.membership = bytes_slice(in->membership);
-    const bool differs = replica__range_differs(self, range->epoch);
-    if (!differs && begin_stage(self)) {
+    in->end = bytes_copy(range->end);
+    in->staged = begin_stage(self, target_of(self, range));
+    if (in->staged) {
         in->kept = self->applied;
     } else {
         const enum status st = give_state_up(in);
         ASSERT(st == STATUS_OK);  // raft has just wanted it
-        if (differs) {
-            replica__retire_absorbed(self->table, range);
-            self->machine->rerange(self->machine->ctx, self->descriptor.id, range);
-            replica__follow_range(self);
-        }
-        self->machine->ingest_begin(self->machine->ctx, self->descriptor.id);
+        begin_in_place(self, target_of(self, range));
     }
     replica__touch_machine(self->table, self->machine);
     replica__mark_dirty(self);
     LOG_INFO("replica.snapshot.receive", LOG_U64("shard", self->descriptor.id.v),
              LOG_U64("from", in->from.v), LOG_U64("index", in->header.index),
-             LOG_BOOL("keeps_state", in->kept != 0));
+             LOG_BOOL("keeps_state", in->staged));
     answer_state(in);
 }
 
@@ -241,10 +265,8 @@ static void on_header(struct replica *self, struct node_id from,
     if (in == NULL) { in = free_place(self->table); }
     const struct shard_range range = {message->header.shard_epoch,
                                       bytes_slice(self->descriptor.start), message->end};
-    if (late || in == NULL || !replica__has_place_for(self, &range) ||
-        replica__must_replay(self, range.epoch) ||
-        (replica__range_differs(self, range.epoch) &&
-         replica__absorbed_must_replay(self->table, &range))) {
+    replica__proofs_receive(self, &message->proofs);
+    if (late || in == NULL || !may_take_range(self, &range)) {
         answer(self, &to, REPLICA_SNAPSHOT_BUSY, 0);
         return;
     }
@@ -279,25 +301,40 @@ static void break_off(struct replica_incoming *in) {
     incoming_free(in);
 }
 
-// STATUS_CORRUPT when the state machine says that something is missing.
-static enum status ingested(struct replica_incoming *in) {
+static struct slice base_of(const struct replica_incoming *in) {
+    replica__base_encode(&in->replica->table->chunk, &in->header);
+    return buf_slice(&in->replica->table->chunk);
+}
+
+static enum status seal(struct replica_incoming *in) {
     struct replica *self = in->replica;
     const struct state_machine *machine = self->machine;
-    const struct shard_id shard = self->descriptor.id;
-    const bool staged = in->kept != 0;
-    const enum status st = staged ? give_state_up(in) : STATUS_OK;
+    const struct shard_range range = {in->header.shard_epoch, bytes_slice(self->descriptor.start),
+                                      bytes_slice(in->end)};
+    const struct shard_range *target = target_of(self, &range);
+    // The neighbors may have changed during the transfer. The next one finds its chunks staged.
+    if (!may_take_range(self, &range)) { return STATUS_FAILED_PRECONDITION; }
+    const enum status st = give_state_up(in);
     if (st != STATUS_OK) { return st; }
-    replica__base_encode(&self->table->chunk, &in->header);
-    const struct slice base = buf_slice(&self->table->chunk);
-    if (!staged) {
-        in->state = REPLICA_INCOMING_ENDED;
-        machine->ingest_end(machine->ctx, shard, in->header.index, base);
-        return machine->hollow(machine->ctx, shard) ? STATUS_CORRUPT : STATUS_OK;
-    }
+    if (target != NULL) { replica__retire_absorbed(self->table, target); }
     in->state = REPLICA_INCOMING_MOVING;
-    if (machine->stage_seal(machine->ctx, shard, in->header.index, base)) { return STATUS_OK; }
-    machine->ingest_begin(machine->ctx, shard);
-    return STATUS_CORRUPT;
+    if (!machine->stage_seal(machine->ctx, self->descriptor.id, target, in->header.index,
+                             base_of(in))) {
+        begin_in_place(self, target);
+        return STATUS_CORRUPT;
+    }
+    replica__follow_range(self);
+    return STATUS_OK;
+}
+
+// STATUS_CORRUPT when the state machine says that something is missing.
+static enum status ingested(struct replica_incoming *in) {
+    if (in->staged) { return seal(in); }
+    const struct state_machine *machine = in->replica->machine;
+    const struct shard_id shard = in->replica->descriptor.id;
+    in->state = REPLICA_INCOMING_ENDED;
+    machine->ingest_end(machine->ctx, shard, in->header.index, base_of(in));
+    return machine->hollow(machine->ctx, shard) ? STATUS_CORRUPT : STATUS_OK;
 }
 
 // A chunk in brief counts as taken in when this replica holds just that, and else is wanted whole.

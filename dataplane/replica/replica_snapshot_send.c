@@ -148,6 +148,9 @@ static void send_header(struct replica_outgoing *out) {
     out->header.sequence = support_next_sequence(out->replica->table->config.support);
     message.header = out->header;
     message.end = bytes_slice(out->end);
+    if (out->header.shard_epoch > 1) {
+        replica__proofs_load(out->replica->machine, message.shard, &message.proofs);
+    }
     post(out, &message);
 }
 

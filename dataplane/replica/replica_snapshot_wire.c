@@ -100,7 +100,10 @@ void replica__snapshot_encode(struct buf *out, const struct replica_snapshot_mes
     codec_put_u64(&w, self->id);
     if (self->kind == REPLICA_SNAPSHOT_HEADER) {
         put_header(&w, &self->header);
-        if (self->header.shard_epoch > 1) { codec_put_slice(&w, self->end); }
+        if (self->header.shard_epoch > 1) {
+            codec_put_slice(&w, self->end);
+            replica__proofs_encode(&w, &self->proofs);
+        }
     }
     if (self->kind == REPLICA_SNAPSHOT_ASK) { codec_put_varint(&w, self->number); }
     if (brings_chunk(self->kind)) {
@@ -128,6 +131,7 @@ enum status replica__snapshot_decode(struct slice body, struct replica_snapshot_
         check_membership(&r, message.header.membership);
         if (message.header.shard_epoch > 1) {
             message.end = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
+            replica__proofs_decode(&r, &message.proofs);
         }
     }
     if (message.kind == REPLICA_SNAPSHOT_ASK) { message.number = codec_get_varint(&r); }

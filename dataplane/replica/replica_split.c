@@ -73,6 +73,21 @@ enum status replica_propose_split(struct replica *self, struct shard_id right, s
     return st;
 }
 
+// A new leader is exempt, because it may need a commit before it can send a snapshot.
+uint32_t replica__entries_to_accept(const struct replica *self, const struct raft_message *append) {
+    for (uint32_t i = 0; i < append->entry_count; i++) {
+        const struct log_entry *entry = &append->entries[i];
+        if ((self->hollow || entry->shard_epoch > self->descriptor.epoch) &&
+            self->machine->split != NULL && entry->kind == LOG_ENTRY_COMMAND &&
+            shard_is_split(entry->payload) && entry->index > append->commit &&
+            entry->term == append->term && !MUTANT(SPLIT_WITHOUT_STATE)) {
+            MARK("replica.split.not_accepted");
+            return i;
+        }
+    }
+    return append->entry_count;
+}
+
 // --- Applying ---
 
 void replica__follow_range(struct replica *self) {
@@ -146,6 +161,7 @@ bool replica__apply_split(struct replica *self, const struct log_entry *entry,
         encode_base(self, entry, &halves.right);
         order.base = buf_slice(&table->chunk);
     }
+    replica__proofs_note(self, entry);
     self->machine->split(self->machine->ctx, self->descriptor.id, &order, out);
     if (out->status != STATUS_OK) {
         shard_descriptor_deinit(&halves.right);
@@ -155,6 +171,9 @@ bool replica__apply_split(struct replica *self, const struct log_entry *entry,
     // The store and the descriptors agree: the halves are adjacent, and in the same epoch.
     ASSERT(self->descriptor.epoch == halves.right.epoch);
     ASSERT(slice_equal(bytes_slice(self->descriptor.end), bytes_slice(halves.right.start)));
+    if (halves.incarnation != 0) {
+        replica__proofs_inherit(self->machine, halves.left, split.right);
+    }
     self->split_unflushed = entry->index;
     struct replica_halves **link = &table->halves;
     while (*link != NULL) {

@@ -35,13 +35,46 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index) {
     return replica__stored_term(self, index);
 }
 
+static bool lacks_state(const struct replica *self, const struct raft_member *member) {
+    return raft_copy_of(self->raft, member->node) == RAFT_COPY_GONE;
+}
+
+static bool quorum_can_apply(const struct replica *self, uint64_t index) {
+    const struct raft_membership *members = raft_members(self->raft);
+    int32_t margin = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct raft_member *it = &members->members[i];
+        if (it->role != RAFT_VOTER) { continue; }
+        margin +=
+            !lacks_state(self, it) && raft_match_index(self->raft, it->node) >= index ? 1 : -1;
+    }
+    return margin > 0;
+}
+
+// A voter without state helps to commit entries, so one with state may fall behind. That one must
+// be able to catch up from the log: a snapshot without a stage would erase the second copy.
+static uint64_t bound_by_copies(const struct replica *self) {
+    const struct raft_membership *members = raft_members(self->raft);
+    bool lacks = false;
+    for (uint32_t i = 0; i < members->count; i++) {
+        lacks |= members->members[i].role == RAFT_VOTER && lacks_state(self, &members->members[i]);
+    }
+    if (!lacks || MUTANT(TRIM_PAST_SECOND_COPY)) { return UINT64_MAX; }
+    uint64_t bound = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const uint64_t match = raft_match_index(self->raft, members->members[i].node);
+        if (quorum_can_apply(self, match)) { bound = max_u64(bound, match); }
+    }
+    return bound;
+}
+
 // A receiver goes on by the log where its snapshot ends.
 uint64_t replica__bound_by_snapshots(const struct replica *self, uint64_t safe) {
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX && !MUTANT(TRIM_PAST_SNAPSHOT); i++) {
         const struct replica_outgoing *out = &self->table->outgoing[i];
         if (out->replica == self) { safe = min_u64(safe, out->header.index); }
     }
-    return safe;
+    return min_u64(safe, bound_by_copies(self));
 }
 
 uint64_t replica__trim_safe(const struct replica *self) {

@@ -105,6 +105,9 @@ void snapshot_ingest_on_empty(struct snapshot_ingest *self);
 // is material as well. The spans must stay as they are until the stage is moved.
 NODISCARD enum status snapshot_ingest_on_stage(struct snapshot_ingest *self,
                                                const struct snapshot_stage *stage);
+// Before the first chunk, with a stage: the records of the span from `key` on belong to someone
+// else, and are not compared. The caller removes them before the stage is moved.
+void snapshot_ingest_ignore_from(struct snapshot_ingest *self, uint32_t span, struct slice key);
 // Takes the next chunk: writes its records in one batch, without sync. STATUS_CORRUPT: nothing of
 // the chunk was written, and this ingest takes no other. STATUS_NOT_SUPPORTED: of a newer format;
 // STATUS_NO_SPACE, STATUS_IO from the store: likewise.

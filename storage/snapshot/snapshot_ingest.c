@@ -76,6 +76,14 @@ void snapshot_ingest_on_empty(struct snapshot_ingest *self) {
     self->on_empty = true;
 }
 
+void snapshot_ingest_ignore_from(struct snapshot_ingest *self, uint32_t span, struct slice key) {
+    ASSERT(self->phase == EXPECTS_FIRST && span < self->spans.count);
+    struct bytes **own_end = &self->spans.items[span].own_end;
+    if (slice_compare(key, bytes_slice(*own_end)) >= 0 || MUTANT(STAGE_TRUSTS_NEIGHBOR)) { return; }
+    bytes_unref(*own_end);
+    *own_end = bytes_copy(key);
+}
+
 enum status snapshot_ingest_on_stage(struct snapshot_ingest *self,
                                      const struct snapshot_stage *stage) {
     ASSERT(self->phase == EXPECTS_FIRST && !self->on_empty);
@@ -83,6 +91,9 @@ enum status snapshot_ingest_on_stage(struct snapshot_ingest *self,
     // This stream may hold what an earlier one lacked.
     if (!MUTANT(STAGE_KEEPS_REMOVALS)) {
         snapshot__stage_clear(stage, self->batch, SNAPSHOT_RECORD);
+    }
+    if (!MUTANT(STAGE_KEEPS_OTHER_RANGE)) {
+        snapshot__stage_clip(stage, self->batch, &self->spans);
     }
     if (engine_batch_count(self->batch) == 0) { return STATUS_OK; }
     const enum status st = engine_write(self->engine, self->batch, false);

@@ -35,6 +35,7 @@ struct snapshot__span {
     enum engine_family family;
     struct bytes *start;
     struct bytes *end;
+    struct bytes *own_end;  // where a receiver stops comparing its own records
 };
 
 struct snapshot__spans {
@@ -57,6 +58,12 @@ enum { SNAPSHOT_STAGE_HEAD_SIZE = SNAPSHOT_STAGE_PREFIX_SIZE + 3 };
 // Adds the removal of all changes of the kinds before `end` to a batch.
 void snapshot__stage_clear(const struct snapshot_stage *self, struct engine_batch *batch,
                            enum snapshot__change end);
+// Adds the removal of the staged records outside the spans, which a stream of another range left.
+void snapshot__stage_clip(const struct snapshot_stage *self, struct engine_batch *batch,
+                          const struct snapshot__spans *spans);
+struct slice snapshot__stage_key(const struct snapshot_stage *self, enum snapshot__change change,
+                                 const struct snapshot__spans *spans, uint32_t span,
+                                 struct slice key, struct buf *out);
 
 // --- What a receiver holds, in order: its spans, and over them its stage (snapshot_stock.c)
 

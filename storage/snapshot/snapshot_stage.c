@@ -16,6 +16,19 @@ static struct slice bound(const struct snapshot_stage *self, enum snapshot__chan
     return slice_make(out, BOUND_SIZE);
 }
 
+struct slice snapshot__stage_key(const struct snapshot_stage *self, enum snapshot__change change,
+                                 const struct snapshot__spans *spans, uint32_t span,
+                                 struct slice key, struct buf *out) {
+    struct codec_writer w = codec_rewrite(out);
+    codec_put_raw(&w, slice_make(self->prefix, sizeof(self->prefix)));
+    codec_put_u8(&w, (uint8_t)change);
+    codec_put_u8(&w, (uint8_t)span);
+    codec_put_u8(&w, (uint8_t)spans->items[span].family);
+    codec_put_raw(&w, key);
+    ASSERT(w.status == STATUS_OK);
+    return buf_slice(out);
+}
+
 static bool stands_before(const struct engine_cursor *cursor, struct slice end) {
     return engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
 }
@@ -56,6 +69,27 @@ void snapshot__stage_clear(const struct snapshot_stage *self, struct engine_batc
 
 void snapshot_stage_clear(const struct snapshot_stage *self, struct engine_batch *batch) {
     snapshot__stage_clear(self, batch, SNAPSHOT_CHANGE_END);
+}
+
+void snapshot__stage_clip(const struct snapshot_stage *self, struct engine_batch *batch,
+                          const struct snapshot__spans *spans) {
+    uint8_t first[BOUND_SIZE];
+    uint8_t last[BOUND_SIZE];
+    struct buf low;
+    struct buf high;
+    buf_init(&low, SNAPSHOT_STAGE_HEAD_SIZE + SNAPSHOT_KEY_SIZE_MAX);
+    buf_init(&high, SNAPSHOT_STAGE_HEAD_SIZE + SNAPSHOT_KEY_SIZE_MAX);
+    struct slice from = bound(self, SNAPSHOT_RECORD, first);
+    for (uint32_t i = 0; i < spans->count; i++) {
+        const struct snapshot__span *span = &spans->items[i];
+        const struct slice to =
+            snapshot__stage_key(self, SNAPSHOT_RECORD, spans, i, bytes_slice(span->start), &high);
+        engine_clear(self->engine, batch, ENGINE_LOCAL, from, to);
+        from = snapshot__stage_key(self, SNAPSHOT_RECORD, spans, i, bytes_slice(span->end), &low);
+    }
+    engine_clear(self->engine, batch, ENGINE_LOCAL, from, bound(self, SNAPSHOT_CHANGE_END, last));
+    buf_deinit(&low);
+    buf_deinit(&high);
 }
 
 static enum status move_one(struct slice staged, struct slice value, struct engine_batch *batch) {

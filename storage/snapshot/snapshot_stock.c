@@ -16,14 +16,7 @@ enum { SKIPS_PER_SPAN = 4 * ENGINE_SKIPS_MAX };
 
 static struct slice staged_key(const struct snapshot__stock *self, enum snapshot__change change,
                                uint32_t span, struct slice key, struct buf *out) {
-    struct codec_writer w = codec_rewrite(out);
-    codec_put_raw(&w, slice_make(self->stage->prefix, sizeof(self->stage->prefix)));
-    codec_put_u8(&w, (uint8_t)change);
-    codec_put_u8(&w, (uint8_t)span);
-    codec_put_u8(&w, (uint8_t)self->spans->items[span].family);
-    codec_put_raw(&w, key);
-    ASSERT(w.status == STATUS_OK);
-    return buf_slice(out);
+    return snapshot__stage_key(self->stage, change, self->spans, span, key, out);
 }
 
 static void set_unread(struct snapshot__stock *self, struct slice key, bool passed) {
@@ -55,7 +48,8 @@ static void enter(struct snapshot__stock *self, uint32_t span, struct slice afte
     const struct snapshot__span *item = &self->spans->items[span];
     const struct slice end = bytes_slice(item->end);
     self->steps = SKIPS_PER_SPAN;
-    self->own = engine_cursor_create_limited(self->engine, item->family, end, &self->steps);
+    self->own = engine_cursor_create_limited(self->engine, item->family, bytes_slice(item->own_end),
+                                             &self->steps);
     if (self->stage != NULL) {
         self->staged = engine_cursor_create_limited(
             self->engine, ENGINE_LOCAL,
@@ -74,7 +68,8 @@ static bool stands_before(struct snapshot__stock *self, const struct engine_curs
 // Chooses the smaller of the records at which the two cursors stand in this span.
 static void choose(struct snapshot__stock *self) {
     const struct slice end = bytes_slice(self->spans->items[self->span].end);
-    self->at_own = stands_before(self, self->own, end);
+    self->at_own =
+        stands_before(self, self->own, bytes_slice(self->spans->items[self->span].own_end));
     if (self->at_own) {
         self->key = engine_cursor_key(self->own);
         self->value = engine_cursor_value(self->own);

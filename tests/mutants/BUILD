@@ -90,6 +90,7 @@ TABLE = [
     "//tests/unit/dataplane/replica:replica_snapshot_test",
     "//tests/unit/dataplane/replica:replica_stage_test",
     "//tests/unit/dataplane/replica:replica_state_test",
+    "//tests/unit/dataplane/replica:replica_trim_test",
     "//tests/unit/dataplane/replica:replica_test",
     "//tests/unit/dataplane/support:support_duration_test",
     "//tests/unit/dataplane/support:support_test",

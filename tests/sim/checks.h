@@ -58,17 +58,18 @@ struct sim_shard_record {
     uint64_t removed[SIM_NODES_MAX];       // the latest incarnation that was taken away there
     struct sim_removal removals[SIM_NODES_MAX][SIM_REMOVALS_MAX];  // the latest ones
     uint32_t removal_count[SIM_NODES_MAX];
-    uint64_t walked[SIM_NODES_MAX];                 // in its present boot
-    uint64_t commits[SIM_NODES_MAX];                // in its present boot
-    uint64_t terms[SIM_NODES_MAX];                  // last term seen there
-    bool whole[SIM_NODES_MAX];                      // also before its present boot
-    bool hollow[SIM_NODES_MAX];                     // as last seen, of a node that is down, too
-    bool back[SIM_NODES_MAX];                       // of a boot, not looked at yet
-    bool open[SIM_NODES_MAX];                       // at the end of its last turn
-    bool seen[SIM_NODES_MAX];                       // in the look under way
-    uint64_t reported[SIM_NODES_MAX];               // index of the product's digest last seen there
-    uint64_t marks[SIM_NODES_MAX];                  // of the replica when it was looked at last
-    uint64_t sums[SIM_NODES_MAX];                   // of its frontiers then, closed aside
+    uint64_t walked[SIM_NODES_MAX];    // in its present boot
+    uint64_t commits[SIM_NODES_MAX];   // in its present boot
+    uint64_t terms[SIM_NODES_MAX];     // last term seen there
+    bool whole[SIM_NODES_MAX];         // also before its present boot
+    bool hollow[SIM_NODES_MAX];        // as last seen, of a node that is down, too
+    bool unstaged[SIM_NODES_MAX];      // hollow, on a node that could not stage its snapshot
+    bool back[SIM_NODES_MAX];          // of a boot, not looked at yet
+    bool open[SIM_NODES_MAX];          // at the end of its last turn
+    bool seen[SIM_NODES_MAX];          // in the look under way
+    uint64_t reported[SIM_NODES_MAX];  // index of the product's digest last seen there
+    uint64_t marks[SIM_NODES_MAX];     // of the replica when it was looked at last
+    uint64_t sums[SIM_NODES_MAX];      // of its frontiers then, closed aside
     struct raft_membership members[SIM_NODES_MAX];  // as last seen, even if the node is down
     struct raft_membership committed_members[SIM_NODES_MAX];
     uint64_t leader_changes;

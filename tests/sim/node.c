@@ -556,9 +556,8 @@ void sim_node_start(struct sim_node *self) {
     }
     sim_wall_clocks_boot(self);
     // A third of the boots has no room for a snapshot beside a state.
-    if (hash64_u64(self->incarnation + self->boot) % 3 == 0) {
-        replica_table_set_spare(node_core_table(self->core), 0);
-    }
+    self->lacks_space = hash64_u64(self->incarnation + self->boot) % 3 == 0;
+    if (self->lacks_space) { replica_table_set_spare(node_core_table(self->core), 0); }
     self->up = true;
     sim_checks_boot(&world->checks, self);
     uint64_t flush = prng_between(&self->prng, 1, world->plan.flush_ns);

@@ -12,11 +12,20 @@ struct loss {
     struct shard_id shard;
 };
 
+static bool is_unstaged(const struct loss *self, const struct sim_node *node) {
+    for (uint32_t i = 0; i < self->world->checks.shard_count; i++) {
+        const struct sim_shard_record *record = &self->world->checks.shards[i];
+        if (shard_id_equal(record->id, self->shard)) { return record->unstaged[node->position]; }
+    }
+    return false;
+}
+
 static bool half_survives(const struct loss *self, const struct raft_membership *members,
                           bool outgoing) {
     int32_t margin = 0;
     bool affected = false;
     bool has_copy = false;
+    bool erased = false;
     for (uint32_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[i];
         if (outgoing ? !member->outgoing : member->role != RAFT_VOTER) { continue; }
@@ -26,8 +35,9 @@ static bool half_survives(const struct loss *self, const struct raft_membership 
         affected |= lost;
         margin += stays ? 1 : -1;
         has_copy |= stays && !sim_checks_is_hollow(&self->world->checks, node, self->shard);
+        erased |= stays && is_unstaged(self, node);
     }
-    return !affected || (margin > 0 && has_copy);
+    return !affected || (margin > 0 && (has_copy || !erased));
 }
 
 static bool survives(const struct loss *self, const struct raft_membership *members) {

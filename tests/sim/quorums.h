@@ -10,7 +10,7 @@
 
 struct sim_world;
 
-// Returns whether every group keeps a quorum and a complete copy without the nodes in `lost` (bit =
+// Returns whether every group keeps a quorum and its data without the nodes in `lost` (bit =
 // position), in each configuration that is in effect or is being confirmed.
 bool sim_quorums_survive(const struct sim_world *world, const struct catalog *newest,
                          uint32_t lost);

@@ -32,6 +32,7 @@
 enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, THIRD, SECOND = 1000 };
 
 static struct fleet *fleet;
+static bool split_may_time_out;
 
 static struct replica_frontiers frontiers(uint32_t node, uint64_t shard) {
     struct replica_frontiers f = {0};
@@ -103,14 +104,19 @@ static void propose_cede(void) {
 static void on_split(struct node_split_call *call, enum status status,
                      const struct command_split *answer, struct slice text) {
     (void)call, (void)answer, (void)text;
-    assert_int_equal(status, STATUS_OK);
+    assert_true(status == STATUS_OK || split_may_time_out);
 }
 
-static void split_again(void) {
+static void start_split(bool may_time_out) {
     static struct node_split_call call;
     call = (struct node_split_call){BOUNDARY, .deadline_ns = fleet->now_ns + 3000 * MS,
                                     .done = on_split};
+    split_may_time_out = may_time_out;
     node_core_split(fleet->nodes[1].core, &call);
+}
+
+static void split_again(void) {
+    start_split(false);
     AWAIT(catalog_shard(fleet_catalog(fleet, 1), (struct shard_id){THIRD}) != NULL)
 }
 
@@ -558,7 +564,7 @@ static void interrupt_the_first_snapshot(void) {
     fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
 }
 
-// Node 2 cannot keep its state until node 3 returns, because the quorum needs it.
+// Node 2 cannot wait until node 3 returns, because the quorum needs it.
 static void test_an_unreachable_receiver_does_not_block_the_next_snapshot(void **state) {
     (void)state;
     interrupt_the_first_snapshot();
@@ -568,42 +574,81 @@ static void test_an_unreachable_receiver_does_not_block_the_next_snapshot(void *
     put_both(2, 4);
 }
 
-// A known defect (exemptions.md): losing node 1's disk here would lose the shard.
-static void test_two_interrupted_snapshots_leave_only_one_copy(void **state) {
+// Node 3 has the second copy of the left shard, and node 2 that of the right one.
+static void test_two_interrupted_snapshots_erase_no_copy(void **state) {
     (void)state;
     interrupt_the_first_snapshot();
     AWAIT(frontiers(2, LEFT).snapshot_in)
     fleet->nodes[1].side = 1;
     fleet->nodes[3].side = 0;
-    fleet_run(fleet, 60 * SECOND);
-    for (uint32_t id = 2; id <= 3; id++) {
-        assert_int_equal(frontiers(id, LEFT).applied, 0);
-        assert_null(fleet_replica(fleet, id, RIGHT));
-        assert_false(has_right_log(id));
-        assert_int_equal(fleet_get(fleet, id, HIGH), UINT64_MAX);
-    }
+    AWAIT(left_epoch(2) == 2 && left_epoch(3) == 2)
+    fleet_run(fleet, 2 * SECOND);
+    expect_both(2, 3);
+    put_both(3, 4);
     fleet->nodes[1].side = 0;
-    expect_merged(2, 3);
+    expect_merged(2, 4);
 }
 
-// The same defect after a split: even a complete snapshot of the left half erases the right one.
-static void test_a_snapshot_of_the_left_half_erases_the_right_half(void **state) {
+static bool has_logged_split(uint32_t node) {
+    const struct log_store *log = raftlog_store(fleet->nodes[node].log);
+    const uint64_t last = frontiers(node, LEFT).last;
+    struct log_entry entry = {0};
+    uint32_t count = 0;
+    const bool found = log->read(log->ctx, (struct shard_id){LEFT}, last, last + 1, 1, UINT64_MAX,
+                                 &entry, &count) == STATUS_OK &&
+                       shard_is_split(entry.payload);
+    log_entry_unref(&entry);
+    return found;
+}
+
+// Node 2 has the SPLIT, but never hears that it committed. Node 3 gets only the left half from
+// node 1, which then dies, and sends that half on to node 2.
+static void test_a_snapshot_of_the_left_half_proves_the_split(void **state) {
     (void)state;
     trim_eagerly();
     merge();
+    fleet_stop(fleet, 3);
     put_both(1, 2);
-    fleet_run(fleet, 2 * SECOND);
-    fleet->nodes[3].deaf_to_shard = LEFT;
-    split_again();
-    assert_int_equal(fleet_put(fleet, 1, LOW, 3), STATUS_OK);
-    fleet_run(fleet, 2 * SECOND);
-    assert_int_equal(left_epoch(3), 2);
+    fleet_run(fleet, 3 * SECOND);
+    start_split(true);
+    AWAIT(has_logged_split(2))
+    fleet->nodes[2].deaf_to = 1;
+    AWAIT(left_epoch(1) == 3)
+    assert_int_equal(left_epoch(2), 2);
+    fleet_stop(fleet, 2);
     fleet->nodes[3].deaf_to_shard = THIRD;
+    fleet_start(fleet, 3);
     AWAIT(left_epoch(3) == 3)
-    fleet_run(fleet, 2 * SECOND);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(fleet_put(fleet, 1, LOW, 2), STATUS_OK);
+        fleet_run(fleet, 2 * SECOND);
+    }
     assert_int_equal(frontiers(3, THIRD).applied, 0);
+    fleet_stop(fleet, 1);
+    fleet_stop(fleet, 3);
     fleet->nodes[3].deaf_to_shard = 0;
+    fleet_start(fleet, 2);
+    fleet_start(fleet, 3);
     AWAIT(frontiers(3, THIRD).applied > 0)
+    expect_both(3, 2);
+}
+
+// Node 3 lacks the right shard. If its acknowledgment committed the SPLIT, it would get a snapshot
+// of the left half alone, and so would node 2.
+static void test_a_voter_without_the_union_commits_no_split(void **state) {
+    (void)state;
+    fleet->nodes[2].deaf_to_shard = LEFT;
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    propose_cede();
+    AWAIT(is_reported(1))
+    start_split(true);
+    AWAIT(has_logged_split(1))
+    assert_int_equal(left_epoch(3), 1);
+    AWAIT(left_epoch(1) == 3)
+    assert_true(left_epoch(3) >= 2);
+    assert_in_range(mark_count("replica.split.not_accepted"), 1, 30);
+    fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
+    expect_merged(3, 1);
 }
 
 // Of the remaining voters, node 3 lacks the union, and node 4 stops answering.
@@ -667,9 +712,11 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(
             test_an_unreachable_receiver_does_not_block_the_next_snapshot, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_snapshot_of_the_left_half_erases_the_right_half,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(test_two_interrupted_snapshots_leave_only_one_copy, setup,
+        cmocka_unit_test_setup_teardown(test_a_voter_without_the_union_commits_no_split, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_snapshot_of_the_left_half_proves_the_split, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_two_interrupted_snapshots_erase_no_copy, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,6 +36,7 @@ enum {
     APPLY_LOCAL_RANGE = 0x18,    // of a shard that has met a split
     APPLY_LOCAL_HELD = 0x19,     // frontier and pins
     APPLY_LOCAL_JOURNAL = 0x1C,  // changes of effects and outcomes, for backups
+    APPLY_LOCAL_PROOFS = 0x1D,   // state_machine.proofs
     APPLY_LOCAL_FORMAT = 1,      // first byte of each value
     APPLY_SHARD_KEY_SIZE = 1 + sizeof(uint64_t),
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
@@ -211,6 +212,8 @@ void apply__forget_state(struct apply *self, struct apply_shard *shard);
 void apply__forget_stage(struct apply *self, struct apply_shard *shard);
 void apply__put_base(struct apply *self, struct shard_id id, struct slice base);
 void apply__put_hollow(struct apply *self, struct shard_id id);
+// Makes the shard hollow, in the batch.
+void apply__set_hollow(struct apply *self, struct apply_shard *shard);
 // Writes the batch, with the mark.
 void apply__become_hollow(struct apply *self, struct apply_shard *shard);
 // Removes the versions and effects of [start, end), in the batch.
@@ -225,6 +228,9 @@ void apply__range_load(struct apply *self, struct apply_shard *shard);
 // Adds the record of the range to the batch, or its removal.
 void apply__range_put(struct apply *self, struct apply_shard *shard);
 void apply__range_remove(struct apply *self, struct apply_shard *shard);
+// Gives the shard the range of a snapshot, in the batch. It erases the keys that the shard gives
+// up or gains, and the shards that the range has absorbed.
+void apply__rerange(struct apply *self, struct apply_shard *shard, const struct shard_range *range);
 // Starts another epoch with a new open space, in the batch.
 void apply__range_set(struct apply *self, struct apply_shard *shard,
                       const struct shard_range *range);

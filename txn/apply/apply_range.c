@@ -222,14 +222,37 @@ void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice sta
     apply__become_hollow(self, shard);
 }
 
+static void vacate(struct apply *self, struct apply_shard *shard) {
+    const struct slice start = bytes_slice(shard->range_start);
+    apply__drop(self, shard);
+    apply__range_set(self, shard, &(struct shard_range){0, start, start});
+    apply__set_hollow(self, shard);
+}
+
 void apply_vacate(struct apply *self, struct shard_id id) {
     apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);
+    if (range_of(shard).epoch == 0) { return; }
+    vacate(self, shard);
+    apply__write_batch(self);
+}
+
+// The versions that stay in the range are material for the snapshot.
+void apply__rerange(struct apply *self, struct apply_shard *shard,
+                    const struct shard_range *range) {
+    for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        const struct shard_range other = range_of(it);
+        if (shard_range_has_absorbed(range, &other)) { vacate(self, apply__shard(self, it->id)); }
+    }
     const struct shard_range held = range_of(shard);
-    if (held.epoch == 0) { return; }
-    apply__drop(self, shard);
-    apply__range_set(self, shard, &(struct shard_range){0, held.start, held.start});
-    apply__become_hollow(self, shard);
+    if (held.epoch != 0 && range->end.size > 0 && shard_range_splits_at(&held, range->end)) {
+        apply__erase(self, range->end, held.end);
+    } else if (held.end.size > 0 && !slice_equal(held.end, range->end)) {
+        apply__erase(self, held.end, range->end);
+    }
+    apply__space_clear(self, shard->space);
+    apply__range_set(self, shard, range);
+    ASSERT_SLOW(overlaps_no_other(self, shard));
 }
 
 // --- The port ---
@@ -248,24 +271,29 @@ static bool port_is_free(void *ctx, struct shard_id id, const struct shard_range
     return true;
 }
 
-// The versions that stay in the range are material for the snapshot.
 static void port_rerange(void *ctx, struct shard_id id, const struct shard_range *range) {
     struct apply *self = ctx;
     apply__write(self);
-    for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
-        const struct shard_range other = range_of(it);
-        if (shard_range_has_absorbed(range, &other)) { apply_vacate(self, it->id); }
-    }
     struct apply_shard *shard = apply__shard(self, id);
-    const struct shard_range held = range_of(shard);
-    if (held.epoch != 0 && range->end.size > 0 && shard_range_splits_at(&held, range->end)) {
-        apply__erase(self, range->end, held.end);
-    }
     apply__forget_state(self, shard);
-    apply__space_clear(self, shard->space);
-    apply__range_set(self, shard, range);
-    ASSERT_SLOW(overlaps_no_other(self, shard));
+    apply__rerange(self, shard, range);
     apply__become_hollow(self, shard);
+}
+
+static void port_proofs(void *ctx, struct shard_id id, struct buf *out) {
+    const struct apply *self = ctx;
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    const enum status st =
+        engine_get(self->engine, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_PROOFS, id, key), out);
+    if (st != STATUS_OK) { buf_reset(out); }
+}
+
+static void port_set_proofs(void *ctx, struct shard_id id, struct slice proofs) {
+    struct apply *self = ctx;
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    apply__write(self);
+    engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_PROOFS, id, key), proofs);
+    apply__write_batch(self);
 }
 
 static enum status judge(const struct apply_shard *shard, const struct state_split *order) {
@@ -357,4 +385,6 @@ void apply__range_port(struct state_machine *port) {
     port->split = port_split;
     port->is_free = port_is_free;
     port->rerange = port_rerange;
+    port->proofs = port_proofs;
+    port->set_proofs = port_set_proofs;
 }

@@ -45,8 +45,9 @@ static size_t bound(struct slice key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
     return mvcc_key_encode(key, HLC_MAX, out) - ENGINE_VERSION_SUFFIX_SIZE;
 }
 
-void apply__spans(const struct apply_shard *shard, struct apply__spans *out) {
-    const struct shard_id space = {shard->space};
+// Without a range, only the spans that do not depend on one.
+static void spans_of(struct shard_id id, struct shard_id space, const struct shard_range *range,
+                     struct apply__spans *out) {
     memset(out->outcomes_high, 0xFF, sizeof(out->outcomes_high));
     (void)apply__shard_key(APPLY_LOCAL_OUTCOME, space, out->outcomes_high);
     out->items[APPLY_SPAN_OUTCOMES] = (struct snapshot_span){
@@ -63,21 +64,28 @@ void apply__spans(const struct apply_shard *shard, struct apply__spans *out) {
     };
     out->items[APPLY_SPAN_JOURNAL] = (struct snapshot_span){
         .family = ENGINE_LOCAL,
-        .start = apply__journal_bound(shard->id, HLC_ZERO, out->journal_low),
-        .end = apply__journal_bound(shard->id, HLC_MAX, out->journal_high),
+        .start = apply__journal_bound(id, HLC_ZERO, out->journal_low),
+        .end = apply__journal_bound(id, HLC_MAX, out->journal_high),
     };
     out->count = APPLY_SPAN_VERSIONS;
-    if (shard->range_start == NULL) { return; }
-    const struct slice end = bytes_slice(shard->range_end);
-    if (end.size > 0 && slice_compare(bytes_slice(shard->range_start), end) >= 0) { return; }
+    if (range == NULL) { return; }
+    const struct slice end = range->end;
+    if (end.size > 0 && slice_compare(range->start, end) >= 0) { return; }
     // No encoded key is as large as this many 0xFF.
     memset(out->high, 0xFF, sizeof(out->high));
     const size_t high_size = end.size > 0 ? bound(end, out->high) : sizeof(out->high);
-    const struct slice low = slice_make(out->low, bound(bytes_slice(shard->range_start), out->low));
+    const struct slice low = slice_make(out->low, bound(range->start, out->low));
     const struct slice high = slice_make(out->high, high_size);
     out->items[APPLY_SPAN_VERSIONS] = (struct snapshot_span){ENGINE_VERSION, low, high};
     out->items[APPLY_SPAN_EFFECTS] = (struct snapshot_span){ENGINE_EFFECT, low, high};
     out->count = APPLY_SPAN_COUNT;
+}
+
+void apply__spans(const struct apply_shard *shard, struct apply__spans *out) {
+    const struct shard_range range = {shard->epoch, bytes_slice(shard->range_start),
+                                      bytes_slice(shard->range_end)};
+    spans_of(shard->id, (struct shard_id){shard->space}, shard->range_start != NULL ? &range : NULL,
+             out);
 }
 
 void apply__erase(struct apply *self, struct slice start, struct slice end) {
@@ -316,7 +324,7 @@ void apply__put_hollow(struct apply *self, struct shard_id id) {
                slice_make(mark, sizeof(mark)));
 }
 
-void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
+void apply__set_hollow(struct apply *self, struct apply_shard *shard) {
     ASSERT(shard->digest == NULL);
     apply__filters_revoke(self, shard);
     if (shard->closed_count > 0) {
@@ -324,13 +332,17 @@ void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
         apply__range_put(self, shard);
     }
     apply__put_hollow(self, shard->id);
-    apply__write_batch(self);
     shard->hollow = true;
     shard->applied = 0;
     shard->written = 0;
     shard->timestamp = (struct hlc_ts){0};
     apply__locks_clear(self, shard);
     apply__forget(self, shard);
+}
+
+void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
+    apply__set_hollow(self, shard);
+    apply__write_batch(self);
 }
 
 // Saves a scan of all records for the locks when the snapshot is complete.
@@ -479,24 +491,42 @@ static void port_ingest_end(void *ctx, struct shard_id id, uint64_t index, struc
     become_whole(self, shard, index, timestamp);
 }
 
-static bool port_stage_begin(void *ctx, struct shard_id id) {
+// Until the seal, the keys that the shard gains may belong to another one, which can change them.
+static void ignore_neighbors(const struct apply_shard *shard) {
+    const struct slice end = bytes_slice(shard->range_end);
+    if (end.size == 0) { return; }
+    uint8_t encoded[MVCC_KEY_SIZE_MAX];
+    const struct slice key = slice_make(encoded, bound(end, encoded));
+    snapshot_ingest_ignore_from(shard->ingest, APPLY_SPAN_VERSIONS, key);
+    snapshot_ingest_ignore_from(shard->ingest, APPLY_SPAN_EFFECTS, key);
+}
+
+static bool port_stage_begin(void *ctx, struct shard_id id, const struct shard_range *target) {
     struct apply *self = ctx;
     struct apply__spans spans;
     apply__write(self);
     struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
-    ASSERT(!shard->hollow);
+    ASSERT(!shard->hollow || target != NULL);
+    if (target != NULL) {
+        spans_of(id, (struct shard_id){apply__space_name(id, target->epoch)}, target, &spans);
+    }
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
-    if (shard->spoiled || !snapshot_range_has_records(&range)) { return false; }
+    if (shard->spoiled || shard->sealed != 0 ||
+        (target == NULL && !snapshot_range_has_records(&range))) {
+        return false;
+    }
     const struct snapshot_stage stage = apply__stage(self, id);
     shard->staged = true;
     set_ingest(shard, &range);
+    if (target != NULL) { ignore_neighbors(shard); }
     return snapshot_ingest_on_stage(shard->ingest, &stage) == STATUS_OK;
 }
 
-static bool port_stage_seal(void *ctx, struct shard_id id, uint64_t index, struct slice base) {
+static bool port_stage_seal(void *ctx, struct shard_id id, const struct shard_range *target,
+                            uint64_t index, struct slice base) {
     struct apply *self = ctx;
     struct apply_shard *shard = apply__shard(self, id);
-    ASSERT(index > 0 && shard->staged && !shard->hollow);
+    ASSERT(index > 0 && shard->staged && (!shard->hollow || target != NULL));
     struct command_held held;
     if (!is_complete(shard, &shard->sealed_timestamp, &held)) { return false; }
     apply__write(self);
@@ -504,6 +534,7 @@ static bool port_stage_seal(void *ctx, struct shard_id id, uint64_t index, struc
     skip_cache_forget(self->budget.skips, ENGINE_LOCAL,
                       apply__shard_key(APPLY_LOCAL_STAGE, id, bounds[0]),
                       apply__shard_key(APPLY_LOCAL_STAGE, (struct shard_id){id.v + 1}, bounds[1]));
+    if (target != NULL) { apply__rerange(self, shard, target); }
     shard->sealed = index;
     forget_index(self, shard);
     shard->held = held;

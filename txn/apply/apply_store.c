@@ -11,6 +11,7 @@
 //   0x18 | be64 shard             -> its range (apply_range.c)
 //   0x19 | be64 shard             -> its frontier and pins (apply_retain.c)
 //   0x1C | be64 shard | ...       -> its journal (apply_journal.c)
+//   0x1D | be64 shard             -> proofs of committed splits, opaque here
 //
 // An outcome older than APPLY_OUTCOME_KEPT_US counts as absent, judged by the timestamps of the
 // entries alone, so that all replicas agree. Its removal then decides nothing and may happen at any
@@ -351,6 +352,8 @@ void apply__remove_shard(struct apply *self, struct shard_id id) {
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(!shard->dirty && engine_batch_count(self->batch) == 0);
     ASSERT(shard->digest == NULL);
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_PROOFS, id, key));
     apply__drop(self, shard);
     apply__range_remove(self, shard);
     apply__write_batch(self);

@@ -190,17 +190,17 @@ static void machine_ingest_end(void *ctx, struct shard_id shard, uint64_t index,
     check_history(node);
 }
 
-static bool machine_stage_begin(void *ctx, struct shard_id shard) {
-    (void)shard;
+static bool machine_stage_begin(void *ctx, struct shard_id shard, const struct shard_range *range) {
+    (void)shard, (void)range;
     struct world_node *node = ctx;
     assert_false(node->state.hollow);
     node->state.staged = node->world->stages;
     return node->state.staged;
 }
 
-static bool machine_stage_seal(void *ctx, struct shard_id shard, uint64_t index,
-                               struct slice base) {
-    (void)shard;
+static bool machine_stage_seal(void *ctx, struct shard_id shard, const struct shard_range *range,
+                               uint64_t index, struct slice base) {
+    (void)shard, (void)range;
     struct world_node *node = ctx;
     assert_true(node->state.staged);
     assert_int_equal(node->digests_open, 0);

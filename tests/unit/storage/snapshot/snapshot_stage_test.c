@@ -44,11 +44,13 @@ static enum status accept(void *ctx, uint32_t span, struct slice key, struct sli
 }
 
 // Sends at most that many chunks, each in brief first. Returns how many had to be sent whole.
-static uint32_t send(struct engine *from, const struct snapshot_stage *stage, uint64_t chunks) {
+static uint32_t send_spans(struct engine *from, const struct snapshot_stage *stage, uint64_t chunks,
+                           const struct snapshot_span *spans, struct slice own_end) {
     struct state_export *export =
-        snapshot_export_open(&(struct snapshot_range){from, 't', SPANS, 2}, SLICE_EMPTY);
+        snapshot_export_open(&(struct snapshot_range){from, 't', spans, 2}, SLICE_EMPTY);
     struct snapshot_ingest *ingest = snapshot_ingest_create(
-        &(struct snapshot_range){stage->engine, 't', SPANS, 2}, accept, NULL);
+        &(struct snapshot_range){stage->engine, 't', spans, 2}, accept, NULL);
+    snapshot_ingest_ignore_from(ingest, 1, own_end);
     assert_int_equal(snapshot_ingest_on_stage(ingest, stage), STATUS_OK);
     uint32_t whole = 0;
     for (bool last = false; !last && chunks > 0; chunks--) {
@@ -73,6 +75,17 @@ static uint32_t send(struct engine *from, const struct snapshot_stage *stage, ui
     return whole;
 }
 
+static uint32_t send(struct engine *from, const struct snapshot_stage *stage, uint64_t chunks) {
+    return send_spans(from, stage, chunks, SPANS, SPANS[1].end);
+}
+
+static void move(const struct snapshot_stage *stage) {
+    struct bytes *next = NULL;
+    do {
+        assert_int_equal(snapshot_stage_move(stage, 500, &next), STATUS_OK);
+    } while (next != NULL);
+}
+
 static void test_stage_ends_as_the_last_stream(void **state) {
     (void)state;
     struct prng prng;
@@ -89,10 +102,7 @@ static void test_stage_ends_as_the_last_stream(void **state) {
             engine_close(from);
         }
         for (int again = 0; again < 2; again++) {
-            struct bytes *next = NULL;
-            do {
-                assert_int_equal(snapshot_stage_move(&stage, 500, &next), STATUS_OK);
-            } while (next != NULL);
+            move(&stage);
             assert_int_equal(digest(stage.engine), wanted);
         }
         engine_close(stage.engine);
@@ -112,10 +122,55 @@ static void test_stage_spares_the_next_stream_what_it_holds(void **state) {
     engine_close(stage.engine);
 }
 
+static void test_stage_drops_what_a_wider_stream_left(void **state) {
+    (void)state;
+    struct prng prng;
+    prng_init(&prng, 3);
+    const struct snapshot_span narrow[] = {
+        {ENGINE_LOCAL, SLICE_LITERAL("a\1"), SLICE_LITERAL("a\2")},
+        {ENGINE_VERSION, SLICE_LITERAL("a\1"), SLICE_LITERAL("a\2")}};
+    struct engine *from = random_store(&prng);
+    uint64_t digests[2];
+    for (int wider = 0; wider < 2; wider++) {
+        const struct snapshot_stage stage = {sim_engine_create(&(struct sim_engine_options){0}),
+                                             .prefix = {'s'}};
+        if (wider) { (void)send(from, &stage, UINT64_MAX); }
+        (void)send_spans(from, &stage, UINT64_MAX, narrow, narrow[1].end);
+        move(&stage);
+        digests[wider] = digest(stage.engine);
+        engine_close(stage.engine);
+    }
+    assert_int_equal(digests[0], digests[1]);
+    engine_close(from);
+}
+
+static void test_stage_copies_the_records_of_a_neighbor(void **state) {
+    (void)state;
+    struct prng prng;
+    prng_init(&prng, 4);
+    const struct slice border = SLICE_LITERAL("a\2");
+    for (int round = 0; round < 20; round++) {
+        const struct snapshot_stage stage = {random_store(&prng), .prefix = {'s'}};
+        struct engine *from = random_store(&prng);
+        (void)send_spans(from, &stage, prng_below(&prng, 100), SPANS, border);
+        (void)send_spans(from, &stage, UINT64_MAX, SPANS, border);
+        struct engine_batch *batch = engine_batch_create(stage.engine);
+        engine_remove_range(batch, ENGINE_VERSION, border, SPANS[1].end);
+        assert_int_equal(engine_write(stage.engine, batch, false), STATUS_OK);
+        engine_batch_destroy(batch);
+        move(&stage);
+        assert_int_equal(digest(stage.engine), digest(from));
+        engine_close(from);
+        engine_close(stage.engine);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_stage_ends_as_the_last_stream),
         cmocka_unit_test(test_stage_spares_the_next_stream_what_it_holds),
+        cmocka_unit_test(test_stage_drops_what_a_wider_stream_left),
+        cmocka_unit_test(test_stage_copies_the_records_of_a_neighbor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -509,10 +509,10 @@ static void test_snapshot_replaces_what_lies_behind_tombstones(void **state) {
 static void test_staged_snapshot_is_installed_before_the_first_turn(void **state) {
     (void)state;
     diverge();
-    assert_true(f.machine->stage_begin(f.apply, ONE));
+    assert_true(f.machine->stage_begin(f.apply, ONE, NULL));
     send_chunks();
     assert_string_equal(fixture_get(&f, "i"), "1");
-    assert_true(f.machine->stage_seal(f.apply, ONE, f.index[0], SLICE_EMPTY));
+    assert_true(f.machine->stage_seal(f.apply, ONE, NULL, f.index[0], SLICE_EMPTY));
     fixture_close(&f);
     open_fixture(&f, f.engine);
     apply_recover(f.apply);
@@ -523,9 +523,9 @@ static void test_staged_snapshot_is_installed_before_the_first_turn(void **state
 // Returns how often the move had to wait.
 static int install_staged(void) {
     int waits = 0;
-    assert_true(f.machine->stage_begin(f.apply, ONE));
+    assert_true(f.machine->stage_begin(f.apply, ONE, NULL));
     send_chunks();
-    assert_true(f.machine->stage_seal(f.apply, ONE, f.index[0], SLICE_EMPTY));
+    assert_true(f.machine->stage_seal(f.apply, ONE, NULL, f.index[0], SLICE_EMPTY));
     for (int i = 0; f.machine->hollow(f.apply, ONE); i++) {
         assert_true(i < 100);
         next_turn();

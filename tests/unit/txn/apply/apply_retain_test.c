@@ -327,10 +327,10 @@ static void test_a_snapshot_has_what_counts_and_the_frontier(void **state) {
     // Beside the state, with a crash before the stage is moved.
     assert_int_equal(order(&f, (struct command_retain){COMMAND_RETAIN_UNPIN, .id = 1}), STATUS_OK);
     (void)frontier(&f, run(&f, OPS(PUT("a", "3"))));
-    assert_true(other.machine->stage_begin(other.machine->ctx, ONE));
+    assert_true(other.machine->stage_begin(other.machine->ctx, ONE, NULL));
     send_chunks(1000);
-    assert_true(
-        other.machine->stage_seal(other.machine->ctx, ONE, f.index[0], SLICE_LITERAL("base")));
+    assert_true(other.machine->stage_seal(other.machine->ctx, ONE, NULL, f.index[0],
+                                          SLICE_LITERAL("base")));
     fixture_flush(&other);
     crash(&other);
     assert_int_equal(other.machine->stage_move(other.machine->ctx, ONE, 1 << 20), STATUS_OK);
@@ -382,10 +382,10 @@ static void test_a_snapshot_behind_the_filters_does_not_rely_on_their_material(v
     (void)run(&f, OPS(PUT("a", "1")));
     (void)run(&f, OPS(PUT("a", "2")));
     sim_engine_compaction_begin(other.engine, NULL);
-    assert_true(other.machine->stage_begin(other.machine->ctx, ONE));
+    assert_true(other.machine->stage_begin(other.machine->ctx, ONE, NULL));
     send_chunks(1000);
-    assert_false(
-        other.machine->stage_seal(other.machine->ctx, ONE, f.index[0], SLICE_LITERAL("base")));
+    assert_false(other.machine->stage_seal(other.machine->ctx, ONE, NULL, f.index[0],
+                                           SLICE_LITERAL("base")));
     send_in_place();
     (void)sim_engine_compaction_end(other.engine);
     assert_int_equal(digest(&other), digest(&f));

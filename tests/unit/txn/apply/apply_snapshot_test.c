@@ -651,9 +651,9 @@ static void test_apply_digest_ends_with_its_range(void **state) {
 #define SNAPSHOT_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 static void stage_all(struct world *w) {
-    assert_true(w->to.machine->stage_begin(w->to.apply, ONE));
+    assert_true(w->to.machine->stage_begin(w->to.apply, ONE, NULL));
     for (uint32_t i = 0; i < w->chunk_count; i++) {
-        assert_false(w->to.machine->stage_seal(w->to.apply, ONE, NEW, BASE));
+        assert_false(w->to.machine->stage_seal(w->to.apply, ONE, NULL, NEW, BASE));
         assert_int_equal(take(&w->to, w->chunks[i]), STATUS_OK);
     }
 }
@@ -678,7 +678,7 @@ static void test_apply_snapshot_staged_is_whole_after_any_crash(void **state) {
         const uint64_t first = sim_engine_sequence(w->to.engine);
         stage_all(w);
         const uint64_t unsealed = sim_engine_sequence(w->to.engine);
-        assert_true(w->to.machine->stage_seal(w->to.apply, ONE, NEW, BASE));
+        assert_true(w->to.machine->stage_seal(w->to.apply, ONE, NULL, NEW, BASE));
         move_all(&w->to);
         assert_true(sim_engine_sequence(w->to.engine) > unsealed + 5);
         all = first + kept == sim_engine_sequence(w->to.engine);
@@ -702,7 +702,7 @@ static void test_apply_snapshot_staged_is_whole_after_any_crash(void **state) {
 static void test_apply_snapshot_in_place_ends_a_sealed_stage(void **state) {
     struct world *w = *state;
     stage_all(w);
-    assert_true(w->to.machine->stage_seal(w->to.apply, ONE, NEW, BASE));
+    assert_true(w->to.machine->stage_seal(w->to.apply, ONE, NULL, NEW, BASE));
     assert_true(has_stage(&w->to));
     begin(&w->to);
     restart(&w->to);
