@@ -20,6 +20,7 @@ enum {
     BALLAST_RESERVE_MAX = 256 << 20,  // a larger reserve does not enlarge the ballasts
     LOG_PART = 8,                     // of the reserve
     DATA_PART = 2,
+    ABORTS_PART = 8,  // of a ballast
 };
 
 static struct ballast *create_ballast(const struct node *self, const char *store) {
@@ -107,6 +108,10 @@ static void measure(struct node *self) {
     fill_ballasts(self, log.files_size, data.files_size + 2 * data.memtable_size);
 }
 
+static bool is_draining(struct ballast_status ballast) {
+    return ballast.is_short && ballast.size < ballast.target - ballast.target / ABORTS_PART;
+}
+
 void node__space_turn(struct node *self, uint64_t now_ns) {
     struct node_disks *space = &self->space;
     const struct ballast_status log = ballast_status(space->log);
@@ -131,6 +136,8 @@ void node__space_turn(struct node *self, uint64_t now_ns) {
         .log_is_blocked = self->log_job.blocked,
     };
     node_room_update(self->core, &report);
+    participant_limit_aborts(node_core_participant(self->core),
+                             is_draining(log) || is_draining(ballast_status(space->data)));
     self->room = replica_table_room(node_core_table(self->core));
     rocksdb_engine_set_full(self->data_store, self->room != REPLICA_ROOM_ENOUGH);
 }

@@ -489,6 +489,14 @@ static void note_wait(const struct gateway_txn *txn, const struct command_txn_an
     if (answer->reason == COMMAND_REASON_LOCKED) { story_holder(story_of(txn), answer->holder); }
 }
 
+// Such an attempt cannot commit, so it needs no abort records when its client leaves. If the full
+// shard did prepare it, recovery aborts it.
+static bool awaits_full_shard(const struct gateway_txn *txn) {
+    return txn->begins_at_full && coordinator_may_abandon(&txn->coordinator) &&
+           txn->participants[txn->coordinator.first].state != COMMAND_TXN_PREPARED &&
+           !MUTANT(FULL_TIMEOUT_LOGGED);
+}
+
 static void prepare_done(struct router_call *call, const struct router_result *result) {
     struct gateway_member *member =
         (struct gateway_member *)(void *)((char *)call - offsetof(struct gateway_member, call));
@@ -512,6 +520,8 @@ static void prepare_done(struct router_call *call, const struct router_result *r
             gateway__full_note(member, true);
             coordinator_withdraw(&txn->coordinator, i);
         }
+        // The timer is due, and ends the attempt without a probe.
+        if (awaits_full_shard(txn) && gateway__now(txn->gateway) >= txn->deadline_ns) { return; }
     }
     gateway__txn_drive(txn);
 }
@@ -684,7 +694,7 @@ static bool give_up(struct gateway_txn *txn, enum status otherwise) {
         if (txn->members[i].calling) { story_join(story_of(txn), &txn->members[i].story); }
     }
     gateway__tell_open(txn, otherwise);
-    if (txn->state == GATEWAY_TXN_WAITING) {
+    if (txn->state == GATEWAY_TXN_WAITING || awaits_full_shard(txn)) {
         gateway__txn_release(txn);
         return true;
     }

@@ -5,6 +5,7 @@ lightcone_cc_library(
     name = "participant",
     srcs = [
         "participant.c",
+        "participant_abort_limit.c",
         "participant_batch.c",
         "participant_cede.c",
         "participant_claim.c",

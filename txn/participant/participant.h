@@ -192,6 +192,8 @@ void participant_on_leader(struct participant *self, struct shard_id shard, stru
 void participant_on_split(struct participant *self, struct shard_id shard);
 // Likewise for an ABSORB. Requests for the right shard are sent to the left one.
 void participant_on_absorbed(struct participant *self, struct shard_id left, struct shard_id right);
+// Limits the rate of abort records, for a disk that is using up its ballast.
+void participant_limit_aborts(struct participant *self, bool is_limited);
 
 struct participant_stats {
     uint64_t served;      // requests of other nodes now

@@ -81,6 +81,8 @@ struct participant {
     struct mvcc_reader *cache_reader;   // NULL until a read needs it
     uint64_t resumes[PARTICIPANT_RESUMES];  // of long jobs, each at its remainder
     uint64_t chores_due_ns;
+    uint64_t aborts_paid_ns;  // when the rate limit will have covered all abort records so far
+    bool limits_aborts;
     bool closing;
     struct participant_stats stats;
 };
@@ -123,6 +125,14 @@ struct buf participant__buf_take(struct participant *self);
 NODISCARD bool participant__reported(struct participant_exec *self);
 // Names the cause of a pending execution's wait in its story.
 void participant__note_pending(const struct participant_exec *self);
+
+// --- participant_abort_limit.c ---
+
+bool participant__aborts_exhausted(const struct participant *self);
+// Charges verified resolutions to the rate limit. Returns true if *out refuses them instead.
+NODISCARD bool participant__refuses_aborts(struct participant_exec *self,
+                                           const struct replica *replica,
+                                           struct command_response *out);
 
 // --- participant_propose.c: what goes through the log ---
 

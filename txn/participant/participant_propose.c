@@ -190,7 +190,8 @@ static bool only_removes(const struct participant_exec *self) {
     const bool is_part = self->kind == COMMAND_PREPARE;
     if (is_part && command_prepare_decode(self->payload, &prepare) != STATUS_OK) { return false; }
     return !command_commit_adds_data(prepare.part) &&
-           (is_part || command_commit_mutations(prepare.part).mutation_count > 0);
+           (command_commit_mutations(prepare.part).mutation_count > 0 ||
+            (is_part && !participant__aborts_exhausted(self->participant)));
 }
 
 // The reserve is for whatever frees space or locks. A committed id gets here only if the shard has
@@ -625,5 +626,6 @@ bool participant__exec_resolve(struct participant_exec *self, struct replica *re
         return true;
     }
     return answers_retry(self, replica, NULL, out) ||
+           participant__refuses_aborts(self, replica, out) ||
            participant__propose_resolutions(self, replica, out);
 }

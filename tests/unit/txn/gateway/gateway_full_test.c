@@ -119,6 +119,21 @@ static void test_an_undecided_retry_stays_unknown(void **state) {
     assert_int_equal(client.result.status, STATUS_UNKNOWN_OUTCOME);
 }
 
+// Regression: clients with short deadlines used up the ballast.
+static void test_a_timeout_writes_nothing(void **state) {
+    (void)state;
+    commit_after_b_filled();
+    world_advance(world, 5000);
+    expect_end(STATUS_UNKNOWN_OUTCOME);
+
+    // The router may notice the deadline first.
+    commit(COMMAND_PUT, COMMAND_PUT);
+    world->now_ns = prepare_at(WORLD_B)->deadline_ns;
+    world_silence(world, prepare_at(WORLD_B), STATUS_UNKNOWN_OUTCOME);
+    world_advance(world, 1);
+    expect_end(STATUS_UNKNOWN_OUTCOME);
+}
+
 static void test_a_retry_gets_its_outcome(void **state) {
     (void)state;
     commit_after_b_filled();
@@ -152,6 +167,7 @@ int main(void) {
         TEST(test_the_part_that_will_be_refused_goes_first),
         TEST(test_a_later_refusal_needs_records),
         TEST(test_an_undecided_retry_stays_unknown),
+        TEST(test_a_timeout_writes_nothing),
         TEST(test_a_retry_gets_its_outcome),
         TEST(test_silence_is_not_a_refusal),
     };

@@ -158,6 +158,40 @@ static void test_full_disk_admits_parts_that_add_nothing(void **state) {
     world_destroy(world);
 }
 
+// Regression: gateways of release 0.3 used up the ballast with the records of rejected commits.
+static void test_abort_records_are_limited_unless_they_release_a_lock(void **state) {
+    (void)state;
+    struct world *world = world_create_led();
+    struct world_node *leader = world_node(world, 1);
+    const struct hlc_ts now = hlc_peek(&leader->hlc, env_wall_us(&leader->env));
+    const struct world_part held = {.id = 1, .attempt = 1, .begin = now, .key = KEY("z")};
+    struct world_part part = {
+        .id = 1, .attempt = 1, .begin = now, .snapshot = now, .key = KEY("a"), .reads = true};
+    struct world_call call;
+    world_prepare(leader, &call, &held, 1000);
+    expect(world, &call, STATUS_OK);
+    replica_table_set_room(leader->table, REPLICA_ROOM_NONE, "full");
+    participant_limit_aborts(leader->participant, true);
+    for (enum status st = STATUS_OK; st != STATUS_NO_SPACE;) {
+        part.id++;
+        assert_in_range(part.id, 0, 300);
+        world_resolve(leader, &call, &part, COMMAND_DECIDE_PROBE, HLC_ZERO);
+        world_run(world, 10);
+        st = call.status;
+        world_call_deinit(&call);
+    }
+    struct world_part other = held;
+    other.key = part.key;
+    world_resolve(leader, &call, &other, COMMAND_DECIDE_PROBE, HLC_ZERO);
+    (void)expect_state(world, &call, COMMAND_TXN_ABORTED);
+    world_prepare(leader, &call, &part, 1000);
+    expect(world, &call, STATUS_NO_SPACE);
+    world_run(world, 2000);
+    world_resolve(leader, &call, &part, COMMAND_DECIDE_PROBE, HLC_ZERO);
+    (void)expect_state(world, &call, COMMAND_TXN_ABORTED);
+    world_destroy(world);
+}
+
 static bool is_for_first_node(struct world *world, const struct world_letter *letter) {
     (void)world;
     return letter->to.v == 1;
@@ -193,6 +227,7 @@ int main(void) {
         cmocka_unit_test(test_full_disk_does_not_log_a_pending_commit_again),
         cmocka_unit_test(test_full_disk_does_not_log_a_cross_shard_retry),
         cmocka_unit_test(test_full_disk_admits_parts_that_add_nothing),
+        cmocka_unit_test(test_abort_records_are_limited_unless_they_release_a_lock),
         cmocka_unit_test(test_no_space_requires_a_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
