@@ -10,6 +10,7 @@
 #include "api/node/node_address.h"
 #include "api/node/node_internal.h"
 #include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_corruption.h"
 #include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_stored_catalog.h"
@@ -181,6 +182,7 @@ static void on_time(void *ctx) {
     }
     node__flush_on_time(self, now);
     node__sweep_on_time(self, now);
+    node__repair_on_time(self, now);
     node__mark_on_time(self);
     node__versions_on_time(self);
     node__support_on_time(self, now);
@@ -208,6 +210,7 @@ static void on_stop(void *ctx) {
     if (self->flusher != NULL) { worker_stop(self->flusher); }
     if (self->metadata_writer != NULL) { worker_stop(self->metadata_writer); }
     if (self->sweeper != NULL) { worker_stop(self->sweeper); }
+    if (self->repair.worker != NULL) { worker_stop(self->repair.worker); }
     if (self->transport != NULL) { transport_close(self->transport); }
 }
 
@@ -324,6 +327,7 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.ctx = self;
     enum status st = node_core_create(&config, &self->core, err);
     if (st != STATUS_OK) { return st; }
+    node_corruption_set_rebuilding(self->core, self->repair.has_quarantine);
     LOG_INFO("node.core.started", LOG_U64("node", self->self.id.v), LOG_U64("boot", config.boot));
     node__tell_started(self);
     if (self->options.ready != NULL) { self->options.ready(self->options.ctx); }
@@ -379,15 +383,13 @@ static enum status open_engine(struct node *self, enum rocksdb_engine_use use, s
         .ballast = use == ROCKSDB_ENGINE_LOG ? self->space.log : self->space.data,
     };
     if (use == ROCKSDB_ENGINE_LOG) { return node__log_open(self, &options, err); }
-    return rocksdb_engine_open(&options, &self->data_store, err);
+    return node__data_open(self, &options, err);
 }
 
 static enum status open_stores(struct node *self, struct err *err) {
     enum status st = open_engine(self, ROCKSDB_ENGINE_DATA, err);
     if (st == STATUS_OK && self->options.rebuilds_log) { st = node__log_rebuild(self, err); }
     if (st == STATUS_OK) { st = open_engine(self, ROCKSDB_ENGINE_LOG, err); }
-    if (st != STATUS_OK) { return st; }
-    st = node__buffer_open(self, memtable_size(self, ROCKSDB_ENGINE_DATA), err);
     if (st != STATUS_OK) { return st; }
     struct raftlog_config config = {
         .engine = self->log_engine,
@@ -396,6 +398,11 @@ static enum status open_stores(struct node *self, struct err *err) {
         .durable_ctx = self,
     };
     st = raftlog_open(&config, &self->log, err);
+    if (st == STATUS_OK && self->repair.is_due) {
+        st = open_engine(self, ROCKSDB_ENGINE_DATA, err);
+    }
+    if (st != STATUS_OK) { return st; }
+    st = node__buffer_open(self, memtable_size(self, ROCKSDB_ENGINE_DATA), err);
     return st == STATUS_OK && self->options.rebuilds_log ? node__log_rebuild(self, err) : st;
 }
 
@@ -413,6 +420,9 @@ static enum status open_threads(struct node *self, struct err *err) {
     st = worker_create(&metadata, &self->metadata_writer, err);
     if (st != STATUS_OK) { return st; }
     st = node__reads_open(self, err);
+    if (st != STATUS_OK) { return st; }
+    struct worker_config repair = {.name = "repair", .jobs_max = 1};
+    st = worker_create(&repair, &self->repair.worker, err);
     if (st != STATUS_OK) { return st; }
     struct worker_config sweeper = {.name = "sweeper", .jobs_max = 1};
     return worker_create(&sweeper, &self->sweeper, err);
@@ -544,6 +554,7 @@ void node_destroy(struct node *self) {
     worker_destroy(self->flusher);
     worker_destroy(self->metadata_writer);
     worker_destroy(self->sweeper);
+    worker_destroy(self->repair.worker);
     transport_destroy(self->transport);
     loop_destroy(self->loop);
     if (self->data_engine != NULL) { engine_close(self->data_engine); }

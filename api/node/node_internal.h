@@ -61,10 +61,28 @@ struct node_disks {
     uint64_t data_target;
     uint64_t log_free_size;
     uint64_t data_free_size;
+    uint64_t data_size;
     uint64_t measure_ns;
     uint64_t update_ns;
     bool filling;
     bool was_short;
+};
+
+struct node_repair {
+    struct worker_job job;
+    struct node *node;
+    struct worker *worker;
+    const char *logged_obstacle;
+    uint64_t check_ns;
+    uint64_t checks;
+    uint32_t ready_checks;    // consecutive ones that found corruption and no obstacle
+    _Atomic bool is_corrupt;  // data/CORRUPT exists; set on any thread
+    bool is_redundant;        // data/REDUNDANT exists
+    bool has_quarantine;
+    bool is_immovable;
+    bool is_due;  // see node__data_open
+    bool running;
+    bool succeeded;
 };
 
 struct node_segments_job {
@@ -213,6 +231,7 @@ struct node {
     enum replica_room room;
     bool many_files;  // beside the limit; as told to the log
     struct node_disks space;
+    struct node_repair repair;
     struct node_schedule schedule;
     struct loop_sleeps sleeps;
     uint64_t entries_seen;  // of the raft log, at the end of the last turn
@@ -270,6 +289,13 @@ void node__space_deinit(struct node *self);
 void node__space_turn(struct node *self, uint64_t now_ns);
 // Returns whether to retry the write of a small file that ended with `status`. On any thread.
 bool node__make_space(struct node *self, enum status status);
+
+// node_repair.c
+// Opens the data store, or sets repair.is_due if it must be replaced. In that case, call it again
+// once the log is open.
+NODISCARD enum status node__data_open(struct node *self, struct rocksdb_engine_options *options,
+                                      struct err *err);
+void node__repair_on_time(struct node *self, uint64_t now_ns);
 
 // node_sweep.c
 void node__sweep_on_time(struct node *self, uint64_t now_ns);

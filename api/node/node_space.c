@@ -101,6 +101,7 @@ static void measure(struct node *self) {
     engine_pressure(self->data_engine, &data);
     self->space.log_free_size = log.disk_free_size;
     self->space.data_free_size = data.disk_free_size;
+    self->space.data_size = data.files_size;
     watch_files(self, log.files + data.files, data.files_max);
     node_core_set_free_percent(
         self->core, (uint32_t)min_u64(free_percent(self, "log"), free_percent(self, "data")));

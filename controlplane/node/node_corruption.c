@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A corrupt data store cannot be repaired in place, because all shards share its files. The node
-// moves its leaderships away, and keeps voting until an operator replaces it.
+// moves its leaderships away, and keeps voting until the store is replaced (node_data_repair.h).
 #include "controlplane/node/node_corruption.h"
 
 #include "controlplane/node/node_core_internal.h"
@@ -45,5 +45,10 @@ void node_corruption_poll(struct node_core *core) {
 }
 
 bool node_corruption_is_present(const struct node_core *core) {
-    return core->corruption.in_log || env_now(core->config.env) < core->corruption.data_until_ns;
+    return core->corruption.in_log || core->corruption.is_rebuilding ||
+           env_now(core->config.env) < core->corruption.data_until_ns;
+}
+
+void node_corruption_set_rebuilding(struct node_core *core, bool is_rebuilding) {
+    core->corruption.is_rebuilding = is_rebuilding;
 }

@@ -14,9 +14,12 @@ struct node_corruption {
     uint64_t transfer_due_ns;
     uint64_t flush_due_ns;
     bool in_log;
+    bool is_rebuilding;
     bool wants_flush;
 };
 
 // Collects the stores' faults and acts on them. Called periodically.
 void node_corruption_poll(struct node_core *core);
 bool node_corruption_is_present(const struct node_core *core);
+// A node that is rebuilding its data store still reports corruption, so that its peers keep theirs.
+void node_corruption_set_rebuilding(struct node_core *core, bool is_rebuilding);

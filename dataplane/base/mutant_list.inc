@@ -83,6 +83,8 @@ X(STALE_CHECKPOINT_KEPT, 58, "a checkpoint stays after the log's start has passe
 X(REPAIR_DROPS_CEILING, 56, "trimming a corrupt last entry loses its ceiling")
 X(OPEN_REREADS_ENTRY, 56, "a replica stays closed if its last entry goes bad after log recovery")
 X(REPAIR_UNFLUSHED, 59, "a corrupt entry is trimmed before it is flushed")
+X(REPAIR_WITHOUT_QUORUM, 59, "a data store that a quorum needs may be replaced")
+X(REPAIR_ENDS_EARLY, 59, "a corrupt store is deleted before its replicas are rebuilt")
 X(CATCHUP_ERROR_FATAL, 56, "a leader exits if it cannot read an entry for a follower")
 X(LOG_REBUILT_WITH_PEERS, 58, "a node with peers may discard its log")
 X(MISSING_SEGMENT_SKIPPED, 64, "recovery skips a missing segment")

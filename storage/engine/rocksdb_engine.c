@@ -83,11 +83,16 @@ static struct rocksdb_engine *self_of(struct engine *base) {
     return (struct rocksdb_engine *)(void *)base;
 }
 
+static void report_fault(struct rocksdb_engine *self, enum status st, const char *detail) {
+    engine_fault_report(self->use == ROCKSDB_ENGINE_LOG ? "log" : "data", st, detail);
+    atomic_store(st == STATUS_CORRUPT ? &self->saw_corruption : &self->saw_io_error, true);
+    if (st == STATUS_CORRUPT && self->on_corruption != NULL) { self->on_corruption(self->ctx); }
+}
+
 enum status rocksdb_engine__read_status(struct rocksdb_engine *self, char *errptr) {
     if (errptr == NULL) { return STATUS_OK; }
     const enum status st = classify(errptr);
-    engine_fault_report(self->use == ROCKSDB_ENGINE_LOG ? "log" : "data", st, errptr);
-    atomic_store(st == STATUS_CORRUPT ? &self->saw_corruption : &self->saw_io_error, true);
+    report_fault(self, st, errptr);
     rocksdb_free(errptr);
     return st;
 }
@@ -172,6 +177,7 @@ static enum status ops_flush(struct engine *base) {
     struct rocksdb_engine *self = self_of(base);
     struct err err = {0};
     const enum status st = flush_and_wait(self, &err);
+    if (st == STATUS_CORRUPT) { report_fault(self, st, err.message); }
     if (st != STATUS_OK && st != STATUS_NO_SPACE) {
         FATAL("cannot sync the store in %s: %s", self->path, err.message);
     }
@@ -191,7 +197,7 @@ static enum status ops_write(struct engine *base, struct engine_batch *batch, bo
     struct err err = {0};
     const enum status st = rocksdb_engine__status(error, &err, "write");
     // A compaction has read a corrupt block, after which RocksDB rejects all writes.
-    if (st == STATUS_CORRUPT && !sync_wal) { engine_fault_report("data", st, err.message); }
+    if (st == STATUS_CORRUPT && !sync_wal) { report_fault(self, st, err.message); }
     // A full disk too: part of the record may be in the WAL already, and RocksDB takes no more
     // writes until it is reopened. The threshold that keeps a reserve is the admission's.
     if (st != STATUS_OK && sync_wal) {

@@ -27,6 +27,9 @@ struct rocksdb_engine_options {
     // Optional, and borrowed until the store is closed. On a full disk, flushes then use its space
     // and wait for more, instead of failing.
     struct ballast *ballast;
+    // Optional. Called on the thread that finds corruption, which may stop the process next.
+    void (*on_corruption)(void *ctx);
+    void *ctx;
 };
 
 // STATUS_NOT_FOUND: there is no store and none is to be created.

@@ -45,6 +45,8 @@ struct rocksdb_engine {
     // Finished flushes. A cursor older than the last one keeps a flushed memtable in memory, so it
     // is renewed. Relaxed: a late look only renews it one turn later.
     atomic_uint_fast64_t flushes;
+    void (*on_corruption)(void *ctx);
+    void *ctx;
     atomic_bool saw_corruption;  // since the last engine_take_fault
     atomic_bool saw_io_error;
     atomic_bool is_full;

@@ -447,6 +447,8 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     rocksdb_engine__install(self);
     atomic_init(&self->flushes, 0);
     self->use = options->use;
+    self->on_corruption = options->on_corruption;
+    self->ctx = options->ctx;
     self->path = mem_strdup(options->path);
     rocksdb_io__init(&self->io, self->path, options->ballast);
     self->write_buffer_size =

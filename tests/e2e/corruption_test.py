@@ -19,7 +19,7 @@ RUNBOOK = (pathlib.Path(__file__).parents[2] / "docs/how-to/corruption.md").read
 def commands(heading, node):
     section = RUNBOOK.split(f"## {heading}\n")[1].split("\n## ")[0]
     section = section.replace("/var/lib/lightcone", str(node.data)).replace("/etc/lightcone/node.yaml", str(node.config))
-    return [line.split() for line in re.findall(r"(?m)^ *((?:mv|lightconed?) .*)$", section)]
+    return [line.split() for line in re.findall(r"(?m)^ *((?:mv|rm|lightconed?) .*)$", section)]
 
 
 def fill(node):
@@ -43,16 +43,96 @@ def copies(paths, value):
 
 def flip(paths, value):
     for path, at in copies(paths, value):
-        data = bytearray(path.read_bytes())
-        data[at] ^= 1
-        path.write_bytes(data)
+        with path.open("r+b") as file:
+            os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, at)[0] ^ 1]), at)
 
 
 class CorruptionTest(unittest.TestCase):
     def assert_rows(self, node, rows):
         self.assertEqual([key for key, value in rows.items() if get(node, "t", key, timeout=30) != value], [])
 
-    def test_a_node_with_a_corrupt_table_is_reported_and_replaced(self):
+    def flushed_leader(self):
+        """Returns a cluster, its leader of shard 16, and rows that are in its tables but not in its cache."""
+        cluster = self.enterContext(Cluster(3))
+        cluster.found().create("t", shards=1)
+        bad = cluster.nodes[2]
+        rows = fill(bad)
+        cli("shard", "split", "16", "k20", address=bad.rpc)
+        wait(lambda: cli("kv", "get", "t", "k29", "--consistency", "any", address=bad.rpc, check=False).returncode == 0)
+        bad.stop()
+        bad.start()
+        cluster.wait_until_whole()
+        transfer(cluster, 16, next(number for number, node in cluster.node_ids().items() if node is bad))
+        wait((bad.data / "data/REDUNDANT").exists, 60, "healthy peers")
+        return cluster, bad, rows
+
+    def assert_rebuilt(self, cluster, bad, rows):
+        wait(lambda: "store.rebuilt" in bad.log_text(), 120, "the rebuild")
+        self.assertEqual(list(bad.data.glob("data.*")), [])
+        cli("cluster", "status", "--wait-healthy", address=bad.rpc, timeout=180)
+        cluster.nodes[0].stop()
+        put(bad, "t", b"after", b"1", timeout=30)
+        cluster.nodes[1].stop()
+        for key, value in rows.items():
+            self.assertIn(value.decode(), cli("kv", "get", "t", key.decode(), "--consistency", "any", address=bad.rpc).stdout)
+
+    def test_a_leader_with_a_corrupt_table_is_rebuilt(self):
+        cluster, bad, rows = self.flushed_leader()
+        flip(bad.data.glob("data/*.sst"), rows[b"k15"])
+        self.assert_rows(cluster.nodes[0], rows)
+        self.assertEqual(bad.process.wait(60), 70)
+        rows[b"k00"] = b"meanwhile"
+        put(cluster.nodes[0], "t", b"k00", rows[b"k00"], timeout=30)
+        bad.start()
+        self.assert_rows(cluster.nodes[1], rows)
+        self.assert_rebuilt(cluster, bad, rows)
+
+    def test_a_rebuild_waits_for_a_quorum_of_other_nodes(self):
+        cluster, bad, rows = self.flushed_leader()
+        cluster.nodes[0].stop()
+        wait(lambda: not (bad.data / "data/REDUNDANT").exists(), 60, "the peer's absence")
+        flip(bad.data.glob("data/*.sst"), rows[b"k15"])
+        cli("kv", "get", "t", "k15", "--consistency", "any", address=bad.rpc, check=False)
+        wait(lambda: "no healthy quorum" in bad.log_text(), 60, "the reason")
+        self.assert_rows(bad, rows)
+        cluster.nodes[0].start()
+        bad.process.wait(60)
+        bad.start()
+        self.assert_rebuilt(cluster, bad, rows)
+
+    def test_a_store_that_does_not_open_is_kept_until_it_is_rebuilt(self):
+        cluster, bad, rows = self.flushed_leader()
+        for node in reversed(cluster.nodes):
+            node.kill()
+        for table in bad.data.glob("data/*.sst"):
+            table.write_bytes(b"")
+        bad.start()
+        wait(lambda: bad.log_text().count("node.core.started") == 3, 60, "the start")
+        time.sleep(2)
+        bad.kill()
+        self.assertTrue((bad.data / "data.quarantine/CURRENT").exists())
+        (bad.data / "data").rename(bad.data / "data.rebuild")  # as after a crash between the two renames
+        for node in cluster.nodes:
+            node.start()
+        self.assert_rebuilt(cluster, bad, rows)
+
+    def test_a_quarantined_store_can_be_restored(self):
+        cluster, bad, rows = self.flushed_leader()
+        flip(bad.data.glob("data/*.sst"), rows[b"k15"])
+        cli("kv", "put", "t", "k15", "new", "--if-absent", address=cluster.nodes[0].rpc, check=False)
+        bad.process.wait(60)
+        for node in cluster.nodes[:2]:
+            node.kill()
+        bad.start()
+        wait(lambda: bad.log_text().count("node.core.started") == 3, 60, "the start")
+        bad.stop()
+        for step in commands("Restore a quarantined store", bad):
+            subprocess.run(step, check=True)
+        bad.start()
+        read = "kv get t k29 --consistency any".split()
+        wait(lambda: rows[b"k29"].decode() in cli(*read, address=bad.rpc, check=False).stdout, 60, "the old rows")
+
+    def test_a_node_that_cannot_rebuild_its_store_is_reported_and_replaced(self):
         cluster = self.enterContext(Cluster(3))
         cluster.found().create("t", shards=1)
         first, second, bad = cluster.nodes
@@ -60,6 +140,7 @@ class CorruptionTest(unittest.TestCase):
         transfer(cluster, 16, old_id)
         rows = fill(bad)
         bad.stop()
+        (bad.data / "data").symlink_to((bad.data / "data").rename(bad.data / "elsewhere"))
         flip(bad.data.glob("data/*.sst"), rows[b"k15"])
         bad.start()
         cluster.wait_until_whole()

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whole nodes with unreadable log entries, a corrupt data store, or no log at all.
 #include "controlplane/node/node_corruption.h"
+#include "controlplane/node/node_data_repair.h"
 #include "controlplane/node/node_log_rebuild.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/obs/log.h"
@@ -164,6 +165,47 @@ static void test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading(v
     assert_int_equal(fleet_get(fleet, leader.v, KEY), 1);
 }
 
+static void test_a_data_store_is_kept_while_a_quorum_needs_it(void **state) {
+    (void)state;
+    create(3);
+    struct node_core *core = fleet->nodes[1].core;
+    assert_null(node_data_repair_obstacle(core));
+    node_corruption_set_rebuilding(fleet->nodes[2].core, true);
+    fleet_run(fleet, SETTLE_MS);
+    assert_non_null(node_data_repair_obstacle(core));
+    fleet_stop(fleet, 2);
+    fleet_run(fleet, SETTLE_MS);
+    assert_non_null(node_data_repair_obstacle(core));
+    fleet_start(fleet, 2);
+    fleet_run(fleet, SETTLE_MS);
+    assert_null(node_data_repair_obstacle(core));
+}
+
+// Node 1 and node 3 have acknowledged a write that node 2 lacks.
+static void test_a_rebuilt_data_store_forgets_no_acknowledged_entry(void **state) {
+    (void)state;
+    create(3);
+    fleet_stop(fleet, 2);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+    const struct replica_frontiers before = frontiers(3);
+    fleet_stop(fleet, 1);
+    fleet_replace_data(fleet, 3);
+    fleet->nodes[3].deaf_to_shard = SHARD;
+    fleet_start(fleet, 2);
+    fleet_run(fleet, 3 * SETTLE_MS);
+    assert_int_equal(frontiers(3).health, RAFT_HOLLOW);
+    assert_int_equal(frontiers(3).term, before.term);
+    assert_int_equal(frontiers(3).last, before.last);
+    assert_false(node_data_repair_is_done(fleet->nodes[3].core));
+
+    restart(3);
+    fleet->nodes[3].deaf_to_shard = 0;
+    fleet_run(fleet, 3 * SETTLE_MS);
+    assert_true(node_data_repair_is_done(fleet->nodes[3].core));
+    assert_int_equal(fleet_get(fleet, 3, KEY), 2);
+}
+
 static enum status rebuild(struct raftlog *log) {
     const struct node_log_rebuild order = {
         {1}, fleet->nodes[1].data_engine, hlc_from_wall(fleet_true_time_us(fleet))};
@@ -203,6 +245,9 @@ int main(void) {
                                   teardown),
         cmocka_unit_test_teardown(
             test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading, teardown),
+        cmocka_unit_test_teardown(test_a_data_store_is_kept_while_a_quorum_needs_it, teardown),
+        cmocka_unit_test_teardown(test_a_rebuilt_data_store_forgets_no_acknowledged_entry,
+                                  teardown),
         cmocka_unit_test_teardown(test_a_single_node_rebuilds_its_log, teardown),
         cmocka_unit_test_teardown(test_a_node_with_peers_may_not_rebuild_its_log, teardown),
     };

@@ -3,6 +3,7 @@
 // has no judges: its user states what must hold.
 #include "tests/sim/fleet.h"
 
+#include "controlplane/node/node_data_repair.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
@@ -131,6 +132,18 @@ void fleet_stop(struct fleet *self, uint32_t node) {
     at->held = NULL;
     if (at->buffer != NULL) { write_buffer_discard(at->buffer); }
     sim_engine_crash_at(at->data_engine, sim_engine_durable(at->data_engine));
+}
+
+void fleet_replace_data(struct fleet *self, uint32_t node) {
+    struct fleet_node *at = &self->nodes[node];
+    struct engine *data = sim_engine_create(&(struct sim_engine_options){0, true});
+    const enum status st = node_data_repair_begin(data, at->log);
+    ASSERT(st == STATUS_OK);
+    sim_engine_make_durable(data, sim_engine_sequence(data));
+    fleet_stop(self, node);
+    engine_close(at->data_engine);
+    at->data_engine = data;
+    fleet_start(self, node);
 }
 
 static uint32_t add(struct fleet *self, uint32_t through) {

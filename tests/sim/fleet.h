@@ -69,6 +69,8 @@ void fleet_destroy(struct fleet *self);
 uint32_t fleet_join(struct fleet *self, uint32_t through);
 void fleet_stop(struct fleet *self, uint32_t node);
 void fleet_start(struct fleet *self, uint32_t node);
+// Restarts a running node with a new data store, as after corruption.
+void fleet_replace_data(struct fleet *self, uint32_t node);
 void fleet_run(struct fleet *self, uint32_t ms);
 uint64_t fleet_true_time_us(const struct fleet *self);
 struct catalog *fleet_catalog(struct fleet *self, uint32_t node);

@@ -3,6 +3,7 @@
 // the catalog, and node 2 leads RIGHT.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_data_repair.h"
 #include "controlplane/node/node_split.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
@@ -672,9 +673,25 @@ static void test_a_silent_voter_does_not_count_as_a_copy(void **state) {
     AWAIT(fleet_replica(fleet, 2, LEFT) == NULL)
 }
 
+static void test_a_data_store_is_rebuilt_during_a_merge_and_a_split(void **state) {
+    (void)state;
+    plan_merge();
+    AWAIT(has_ceded(3))
+    fleet_replace_data(fleet, 3);
+    expect_merged(2, 1);
+    AWAIT(node_data_repair_is_done(fleet->nodes[3].core))
+    lead(LEFT, 1);
+    split_again();
+    fleet_replace_data(fleet, 3);
+    AWAIT(node_data_repair_is_done(fleet->nodes[3].core))
+    expect_merged(3, 1);
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_data_store_is_rebuilt_during_a_merge_and_a_split,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_retry_is_recognized_after_a_merge, setup, teardown),
         cmocka_unit_test_setup_teardown(test_writes_go_on_through_a_merge, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_leader_serves_nothing_from_its_cede_on, setup,

@@ -82,6 +82,8 @@ bool apply_is_free(const struct apply *self, struct shard_id shard,
 bool apply_awaits_split(const struct apply *self, struct slice key);
 // Makes a shard without a recorded range hollow. It holds no keys until a snapshot brings them.
 void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice start);
+// Marks a shard as awaiting a snapshot, in a new store that no replica uses yet.
+void apply_await_snapshot(struct apply *self, struct shard_id id);
 // Returns whether the store holds a state of the shard, or a part of one.
 bool apply_has_state(struct apply *self, struct shard_id id);
 // Removes the versions and effects of [start, end), which no shard holds any more.

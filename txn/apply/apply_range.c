@@ -229,6 +229,12 @@ static void vacate(struct apply *self, struct apply_shard *shard) {
     apply__set_hollow(self, shard);
 }
 
+void apply_await_snapshot(struct apply *self, struct shard_id id) {
+    ASSERT(apply__find(self, id) == NULL);
+    apply__put_hollow(self, id);
+    apply__write_batch(self);
+}
+
 void apply_vacate(struct apply *self, struct shard_id id) {
     apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);

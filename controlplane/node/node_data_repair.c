@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// The new store looks as if a snapshot of every replica had been interrupted. Even a complete log
+// is not replayed, because its splits and merges involve other logs that may be gone.
+#include "controlplane/node/node_data_repair.h"
+
+#include "controlplane/catalog/catalog_range.h"
+#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_operations.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+
+// A heartbeat names one fault, so a wrong clock may hide corruption.
+static bool is_healthy_peer(const struct node_core *core, struct node_id node) {
+    if (node_id_equal(node, core->config.self.id)) { return false; }
+    const struct operations_health health = node_core_health_of(core, node);
+    return health.boot != 0 && !operations_is_impaired(&health) &&
+           health.sickness != OPERATIONS_SICK_CLOCK;
+}
+
+static bool has_other_quorum(const struct node_core *core, const struct shard_descriptor *shard) {
+    int margin = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        if (shard->replicas[i].role != SHARD_VOTER) { continue; }
+        margin += is_healthy_peer(core, shard->replicas[i].node) ? 1 : -1;
+    }
+    return (margin > 0 && !shard_descriptor_is_joint(shard)) || MUTANT(REPAIR_WITHOUT_QUORUM);
+}
+
+const char *node_data_repair_obstacle(struct node_core *core) {
+    if (!env_has_version(core->config.env, CLUSTER_VERSION_DATA_REPAIR)) {
+        return "the cluster version is below 12";
+    }
+    // Only the catalog in its store shows that the recovery has finished.
+    if (node_id_equal(core->config.rebuild.recovery.survivor, core->config.self.id)) {
+        return "the cluster was recovered from this node";
+    }
+    if (!node_core_was_confirmed(core)) { return "the catalog may be out of date"; }
+    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
+        if (!has_other_quorum(core, replica_descriptor(replica_table_at(core->table, i)))) {
+            return "a shard has no healthy quorum without this node";
+        }
+    }
+    return NULL;
+}
+
+struct new_store {
+    struct engine *data;
+    struct apply *apply;
+};
+
+static void await_snapshot(void *ctx, struct shard_id shard, const struct log_bounds *bounds) {
+    const struct new_store *store = ctx;
+    (void)bounds;
+    if (!shard_id_equal(shard, SHARD_CATALOG)) {
+        apply_await_snapshot(store->apply, shard);
+        return;
+    }
+    const struct catalog_machine_config config = {
+        .catalog = catalog_create(), .engine = store->data, .joins = true};
+    struct catalog_machine *machine = NULL;
+    const enum status st = catalog_machine_create(&config, &machine, NULL);
+    ASSERT(st == STATUS_OK);  // it loads nothing
+    catalog_machine_destroy(machine);
+    catalog_destroy(config.catalog);
+}
+
+enum status node_data_repair_begin(struct engine *data, struct raftlog *log) {
+    struct new_store store = {data, apply_create(data)};
+    raftlog_each(log, await_snapshot, &store);
+    apply_destroy(store.apply);
+    return engine_flush(data);
+}
+
+bool node_data_repair_is_done(struct node_core *core) {
+    if (!core->registered || catalog_has_gap(core->catalog) ||
+        !node_core_is_confirmed_current(core)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < catalog_shard_count(core->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, i);
+        const struct replica *replica = replica_table_find(core->table, shard->id);
+        if (replica == NULL && !shard_descriptor_has_node(shard, core->config.self.id)) {
+            continue;
+        }
+        // Another epoch means a split or a merge, whose other shard may be missing here.
+        const bool is_complete = replica != NULL && replica_health(replica) == RAFT_WHOLE &&
+                                 replica_descriptor(replica)->epoch == shard->epoch;
+        if (!is_complete && !MUTANT(REPAIR_ENDS_EARLY)) { return false; }
+    }
+    return true;
+}
