@@ -22,7 +22,7 @@ enum rpc_op {
     RPC_OP_CLOSE,    // the call is over for the client: ended or cancelled
     RPC_OP_REQUEST,  // the only message of a call that is not bidirectional
     RPC_OP_READ,
-    RPC_OP_UPLOAD,  // an incomplete message needs a decision
+    RPC_OP_UPLOAD,  // an incomplete message or a backlog needs a decision
     RPC_OP_WRITE,
     RPC_OP_FINISH,  // the status went out
     RPC_OP_COUNT
@@ -64,12 +64,24 @@ enum rpc_upload_state {
 
 // The message that a pending read waits for. Guarded by the mutex of uploads.c.
 struct rpc_upload {
-    struct rpc_call *next;
-    struct rpc_call *previous;
     enum rpc_upload_state state;
     uint32_t size;      // constant once it has started
     uint64_t excess;    // bytes received, if it was refused
     uint64_t reserved;  // in RPC_POOL_UPLOADS; only the poller uses this
+};
+
+// What gRPC buffers for a stream that has no pending read. Guarded by the mutex of uploads.c.
+struct rpc_backlog {
+    uint64_t charged;  // in RPC_POOL_UPLOADS
+    uint64_t excess;   // the rest, which that pool refused
+    bool is_overrun;   // the poller has to cancel the stream
+};
+
+// An entry in the table of calls that can receive data. Guarded by the mutex of uploads.c.
+struct rpc_reader {
+    struct rpc_call *next;
+    struct rpc_call *previous;
+    uint32_t batch_count;  // pending reads and closes, each of which holds a reference
 };
 
 struct rpc_call {
@@ -94,7 +106,9 @@ struct rpc_call {
     uint64_t owner;                 // in the pools
     const char *user;               // see rpc_caller
     uint64_t held[RPC_POOL_COUNT];  // see admission.c
+    struct rpc_reader reader;
     struct rpc_upload upload;
+    struct rpc_backlog backlog;
     // Released with release order, the last drop acquires: its thread sees all earlier writes.
     atomic_uint_fast32_t refs;
     atomic_bool cancelled;  // relaxed: a hint
@@ -239,8 +253,10 @@ void rpc__identify(struct rpc_call *call);
 void rpc__count_refusal(struct rpc_call *call, enum rpc_pool pool);
 void rpc__release_pools(struct rpc_call *call);
 
-// uploads.c: every read lies between a begin and an end.
-void rpc__upload_begin(struct rpc_call *call);
+// uploads.c: a call is added before each read or close starts, and removed when that completes.
+void rpc__reader_add(struct rpc_call *call);
+void rpc__reader_remove(struct rpc_call *call);
+// Removes it after a read.
 void rpc__upload_end(struct rpc_call *call);
 void rpc__on_upload(struct rpc_call *call);
 

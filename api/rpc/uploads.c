@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Bounds the memory of messages that have not fully arrived.
+// Bounds the memory of messages that have not fully arrived, or that no handler has read yet.
 //
 // gRPC buffers a message until it is complete, and its API reveals neither the size nor the
 // progress. Its resource quota resets streams at random, including those of root and of health
@@ -10,6 +10,10 @@
 // once, so an admitted one can always complete. If the pool refuses it, its call ends. A stream
 // first answers its earlier messages, unless refused messages pile up meanwhile.
 //
+// Without a pending read, gRPC buffers a stream's whole HTTP/2 window, which bandwidth probing
+// raises to 4 MiB or more. A second hook charges that backlog to the same pool. What does not fit
+// counts like a refused message.
+//
 // uploads_test fails with a gRPC library that works differently.
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
@@ -17,8 +21,12 @@
 #include "dataplane/base/tables.h"
 
 #include <arpa/inet.h>
+#include <dlfcn.h>
 #include <stdio.h>
 #include <string.h>
+
+#define DELIVER_SYMBOL \
+    "_Z39grpc_chttp2_maybe_complete_recv_messageP21grpc_chttp2_transportP18grpc_chttp2_stream"
 
 enum {
     PREFIX_SIZE = 5,       // a flag, then the size in network byte order
@@ -28,7 +36,16 @@ enum {
 
 // Process-wide, because gRPC passes no context.
 static pthread_mutex_t mu = PTHREAD_MUTEX_INITIALIZER;
-static struct rpc_call *readers[BUCKET_COUNT];  // calls with a pending read; guarded by mu
+static struct rpc_call *readers[BUCKET_COUNT];          // guarded by mu
+static void (*deliver)(void *transport, void *stream);  // gRPC's own DELIVER_SYMBOL
+// Of the receive buffer in gRPC's stream; 0 until the first peek. Relaxed: it has only one value.
+static atomic_size_t buffer_offset;
+
+// The call of `deliver` that this thread is in.
+static _Thread_local struct delivery {
+    const void *stream;
+    bool is_upload;  // a pending read waits for the rest of a large message
+} delivery;
 
 static struct rpc_call **bucket_of(uintptr_t address) {
     return &readers[address / CALL_SPAN % BUCKET_COUNT];
@@ -40,7 +57,7 @@ static struct rpc_call *reader_of(const grpc_slice_buffer *buffer) {
     uintptr_t offset_min = CALL_SPAN;
     for (uintptr_t back = 0; back <= CALL_SPAN; back += CALL_SPAN) {
         struct rpc_call *call = *bucket_of((uintptr_t)buffer - back);
-        for (; call != NULL; call = call->upload.next) {
+        for (; call != NULL; call = call->reader.next) {
             const uintptr_t offset = (uintptr_t)buffer - (uintptr_t)call->call;
             if (offset >= offset_min) { continue; }
             offset_min = offset;
@@ -58,6 +75,23 @@ static void notify(struct rpc_call *call, enum rpc_upload_state state) {
     rpc__start(call, NULL, 0, RPC_OP_UPLOAD);
 }
 
+static void set_backlog(struct rpc_call *call, uint64_t size) {
+    struct rpc_backlog *backlog = &call->backlog;
+    struct rpc_server *server = call->server;
+    if (size <= backlog->charged ||
+        rpc_pool_admits(call, RPC_POOL_UPLOADS, size - backlog->charged)) {
+        rpc_pool_resize(call, RPC_POOL_UPLOADS, &backlog->charged, size);
+    }
+    const uint64_t before = backlog->excess;
+    backlog->excess = size - backlog->charged;
+    server->upload_excess += backlog->excess - before;
+    if (backlog->excess > before && server->upload_excess > server->config.bytes_max &&
+        !backlog->is_overrun) {
+        backlog->is_overrun = true;
+        rpc__start(call, NULL, 0, RPC_OP_UPLOAD);
+    }
+}
+
 static void note_progress(struct rpc_call *call, uint32_t size, size_t received) {
     struct rpc_upload *upload = &call->upload;
     struct rpc_server *server = call->server;
@@ -65,6 +99,7 @@ static void note_progress(struct rpc_call *call, uint32_t size, size_t received)
         upload->state = RPC_UPLOAD_DECIDED;
     } else if (upload->state == RPC_UPLOAD_IDLE) {
         upload->size = size;
+        set_backlog(call, 0);  // the reservation replaces it
         notify(call, RPC_UPLOAD_STARTED);
     } else if (upload->state == RPC_UPLOAD_DRAINING) {
         server->upload_excess += received - upload->excess;
@@ -84,31 +119,84 @@ void rpc__peek(const grpc_slice_buffer *buffer, size_t size, uint8_t *out) {
         memcpy(out + at, GRPC_SLICE_START_PTR(buffer->slices[i]), part);
         at += part;
     }
-    if (size != PREFIX_SIZE) { return; }
+    if (size != PREFIX_SIZE || delivery.stream == NULL) { return; }
+    if (atomic_load_explicit(&buffer_offset, memory_order_relaxed) == 0) {
+        const size_t offset = (uintptr_t)buffer - (uintptr_t)delivery.stream;
+        ASSERT(offset < CALL_SPAN);
+        atomic_store_explicit(&buffer_offset, offset, memory_order_relaxed);
+    }
     uint32_t declared = 0;
     memcpy(&declared, out + 1, sizeof(declared));
     if (ntohl(declared) <= RPC_SMALL_SIZE) { return; }
+    delivery.is_upload = buffer->length - PREFIX_SIZE < ntohl(declared);
     (void)pthread_mutex_lock(&mu);
     struct rpc_call *call = reader_of(buffer);
     if (call != NULL) { note_progress(call, ntohl(declared), buffer->length - PREFIX_SIZE); }
     (void)pthread_mutex_unlock(&mu);
 }
 
-// --- Reads ---
+// Returns NULL if the stream's receive buffer is nearly empty, or has not been located yet.
+static const grpc_slice_buffer *large_buffer_of(const char *stream) {
+    const size_t offset = atomic_load_explicit(&buffer_offset, memory_order_relaxed);
+    const grpc_slice_buffer *buffer = (const void *)(stream + offset);
+    return offset != 0 && buffer->length > PREFIX_SIZE + RPC_SMALL_SIZE ? buffer : NULL;
+}
 
-void rpc__upload_begin(struct rpc_call *call) {
+static void find_deliver(void) {
+    const void *symbol = dlsym(RTLD_NEXT, DELIVER_SYMBOL);
+    ASSERT(symbol != NULL);
+    memcpy(&deliver, &symbol, sizeof(deliver));
+}
+
+// Wraps grpc_chttp2_maybe_complete_recv_message, which runs after each data frame and at the start
+// of each read, and which peeks if a read is pending.
+void rpc__deliver(void *transport, void *stream) __asm__(DELIVER_SYMBOL)
+    __attribute__((used, visibility("default")));
+void rpc__deliver(void *transport, void *stream) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, find_deliver);
+    const grpc_slice_buffer *before = large_buffer_of(stream);
+    delivery = (struct delivery){.stream = stream};
+    deliver(transport, stream);
+    delivery.stream = NULL;
+    const grpc_slice_buffer *after = large_buffer_of(stream);
+    if (delivery.is_upload || (before == NULL && after == NULL)) { return; }
+    (void)pthread_mutex_lock(&mu);
+    struct rpc_call *call = reader_of(after != NULL ? after : before);
+    if (call != NULL) { set_backlog(call, after != NULL ? after->length : 0); }
+    (void)pthread_mutex_unlock(&mu);
+}
+
+// --- Readers ---
+
+void rpc__reader_add(struct rpc_call *call) {
     struct rpc_call **bucket = bucket_of((uintptr_t)call->call);
     (void)pthread_mutex_lock(&mu);
-    ASSERT(call->upload.previous == NULL);
-    DL_PREPEND2(*bucket, call, upload.previous, upload.next);
+    if (call->reader.batch_count++ == 0) {
+        DL_PREPEND2(*bucket, call, reader.previous, reader.next);
+    }
+    (void)pthread_mutex_unlock(&mu);
+}
+
+static void remove_reader(struct rpc_call *call) {
+    ASSERT(call->reader.batch_count > 0);
+    if (--call->reader.batch_count > 0) { return; }
+    struct rpc_call **bucket = bucket_of((uintptr_t)call->call);
+    DL_DELETE2(*bucket, call, reader.previous, reader.next);
+    set_backlog(call, 0);
+    call->backlog.is_overrun = false;
+}
+
+void rpc__reader_remove(struct rpc_call *call) {
+    (void)pthread_mutex_lock(&mu);
+    remove_reader(call);
     (void)pthread_mutex_unlock(&mu);
 }
 
 void rpc__upload_end(struct rpc_call *call) {
-    struct rpc_call **bucket = bucket_of((uintptr_t)call->call);
     rpc_pool_release(call, RPC_POOL_UPLOADS, call->upload.reserved);
     (void)pthread_mutex_lock(&mu);
-    DL_DELETE2(*bucket, call, upload.previous, upload.next);
+    remove_reader(call);
     call->server->upload_excess -= call->upload.excess;
     call->upload = (struct rpc_upload){0};
     (void)pthread_mutex_unlock(&mu);
@@ -124,6 +212,14 @@ static bool advance(struct rpc_call *call, enum rpc_upload_state from, enum rpc_
     return advances;
 }
 
+static bool refuses_backlog(struct rpc_call *call) {
+    (void)pthread_mutex_lock(&mu);
+    const bool is_overrun = call->backlog.is_overrun;
+    (void)pthread_mutex_unlock(&mu);
+    if (is_overrun) { rpc__count_refusal(call, RPC_POOL_UPLOADS); }
+    return is_overrun;
+}
+
 // The status is the one that gRPC would send after buffering up to 4 GiB.
 static void refuse_oversized(struct rpc_call *call) {
     char text[80];
@@ -134,7 +230,7 @@ static void refuse_oversized(struct rpc_call *call) {
 
 void rpc__on_upload(struct rpc_call *call) {
     const struct rpc_error error = rpc_pool_error(call, RPC_POOL_UPLOADS);
-    if (advance(call, RPC_UPLOAD_OVERRUN, RPC_UPLOAD_DECIDED)) {
+    if (advance(call, RPC_UPLOAD_OVERRUN, RPC_UPLOAD_DECIDED) || refuses_backlog(call)) {
         // Not OVERLOADED, which would promise that unanswered commits were not applied.
         (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_UNAVAILABLE,
                                            (const char *)error.message.data, NULL);

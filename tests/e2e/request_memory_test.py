@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A careless client floods a node that has 512 MiB. The node stays within that, and serves everyone else."""
 import collections
-import pathlib
 import queue
-import re
 import socket
 import ssl
 import struct
@@ -13,6 +11,7 @@ import grpc
 
 from cluster import Cluster, detail, get, put, serves, wait
 from log_lines import line
+from peak_memory import check_peak
 from scrape import series
 from secure import SecureCluster
 from stubs import pb, rpc
@@ -75,11 +74,7 @@ class FloodCase(unittest.TestCase):
         self.commit_the_largest_transaction()
 
     def check_memory(self, node):
-        process = pathlib.Path(f"/proc/{node.process.pid}")
-        peak_mb = int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1]) >> 10
-        print(f"{self.id()}: peak {peak_mb} MiB")
-        if "libjemalloc" in (process / "maps").read_text():  # sanitizers replace it, and multiply the memory
-            self.assertLess(peak_mb, LIMIT_MB)
+        check_peak(self, node, LIMIT_MB)
         names = [f'memory_used_bytes{{owner="{owner}"}}' for owner in ("requests", "replies", "waiting", "transactions", "locks", "watches")]
         wait(lambda: not any(map(series(node).get, names)), TIMEOUT, "empty pools")
 
@@ -162,6 +157,25 @@ class RequestMemoryTest(FloodCase):
     def test_open_transactions(self):
         self.open_transactions(400, 1)
         self.open_transactions(80, 8)
+        self.check()
+
+    def test_streams_that_send_without_reading(self):
+        begin = pb.TransactRequest(begin=pb.TransactBegin(keyspace="busy")).SerializeToString()
+        write = pb.TransactRequest(write=pb.TransactWrite(mutations=puts(1))).SerializeToString()
+        # Even the first response exceeds this window, so the server reads nothing after `begin`.
+        channel = self.enterContext(grpc.insecure_channel(self.node.rpc, [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 5)]))
+        sent = []
+
+        def requests():
+            yield from (begin, write, write, write)
+            sent.append(True)
+        for _ in range(250):
+            sent.clear()
+            self.calls.append(channel.stream_stream("/lightcone.v1.Data/Transact")(requests(), timeout=TIMEOUT))
+            wait(lambda: sent or self.calls[-1].done(), TIMEOUT, "the end of the requests")
+        self.check_memory(self.node)
+        put(self.node, "quiet", b"a", VALUE, TIMEOUT)
+        channel.close()
         self.check()
 
     def test_unread_watches(self):

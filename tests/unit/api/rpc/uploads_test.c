@@ -31,6 +31,7 @@ static struct rpc_server *server;
 static int connection;
 static uint32_t stream_count;
 static atomic_uint messages, overloads, cancellations;
+static struct rpc_call *_Atomic paused;
 
 static void on_start(void *ctx, struct rpc_call *call, struct slice request) {
     (void)ctx;
@@ -38,9 +39,14 @@ static void on_start(void *ctx, struct rpc_call *call, struct slice request) {
     rpc_read(call);
 }
 
+// An empty message pauses the stream.
 static void on_message(void *ctx, struct rpc_call *call, struct slice message) {
+    if (message.size == 0) {
+        paused = call;
+    } else {
+        on_start(ctx, call, message);
+    }
     messages++;
-    on_start(ctx, call, message);
 }
 
 // The stream stays open, like one that still owes responses.
@@ -188,6 +194,46 @@ static void test_an_oversized_message_is_refused_at_its_prefix(void **state) {
     AWAIT(pool().used == RPC_MESSAGE_SIZE_MAX)
 }
 
+static uint32_t open_paused(void) {
+    const uint32_t before = messages;
+    const uint32_t stream = announce(open_stream(TALK), 0);
+    AWAIT(messages > before)
+    return stream;
+}
+
+// The size includes the prefix.
+static void send_message(uint32_t stream, uint32_t size) {
+    send_frame(DATA, announce(stream, size - 5), zeros, size - 5);
+}
+
+static void test_a_backlog_counts_until_it_is_read(void **state) {
+    (void)state;
+    const uint32_t stream = open_paused();
+    for (uint32_t i = 0; i < 5; i++) {
+        send_message(stream, 1000);
+    }
+    AWAIT(pool().used == 5000)
+    send_frame(DATA, announce(stream, POOL_SIZE), zeros, 4995);
+    AWAIT(pool().used == 10000)
+    rpc_read(paused);
+    AWAIT(pool().used == POOL_SIZE)
+    send_frame(DATA, stream, zeros, POOL_SIZE - 4995);
+    AWAIT(messages == 7)
+    assert_int_equal(pool().used, 0);
+    assert_int_equal(pool().refused, 0);
+}
+
+static void test_backlogs_cannot_pile_up(void **state) {
+    (void)state;
+    send_message(open_paused(), POOL_SIZE);
+    send_message(open_paused(), REQUESTS_SIZE);
+    const uint32_t last = open_paused();
+    assert_int_equal(pool().refused, 0);
+    send_message(last, REQUESTS_SIZE);
+    AWAIT(cancellations == 1)
+    assert_int_equal(pool().used, POOL_SIZE);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -196,6 +242,8 @@ int main(void) {
         TEST(test_refused_messages_cannot_pile_up),
         TEST(test_health_checks_are_bounded_but_small_ones_pass),
         TEST(test_an_oversized_message_is_refused_at_its_prefix),
+        TEST(test_a_backlog_counts_until_it_is_read),
+        TEST(test_backlogs_cannot_pile_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
