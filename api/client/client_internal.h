@@ -97,7 +97,7 @@ struct lc_stream {
     bool writing;
     bool metadata_sent;
     bool ended;
-    bool refused;  // it has ended with a refusal of the caller
+    bool refused;  // the node has refused the caller, or is overloaded
     bool lossy;    // a batch has failed, upon which the core may drop replies
     struct lc_tag written, read, initial, status_tag;
     grpc_byte_buffer *in;

@@ -336,7 +336,7 @@ static void lc_stream_over(struct lc_stream *stream) {
     struct lc_node *node = stream->node;
     struct lc_error error;
     lc__error_of_call(&stream->ending, &error);
-    // A node that refuses the caller has answered all that it has begun. Other ends of the stream
+    // A node that refuses the stream has answered all that it has begun. Other ends of the stream
     // say nothing about a request, which is tried elsewhere.
     const bool unread = stream->refused && !stream->lossy && lc__was_told(&stream->ending);
     if (!stream->refused) {
@@ -356,7 +356,8 @@ static void lc_on_ended(struct lc_stream *stream) {
     struct lc_error error;
     lc__error_of_call(&stream->ending, &error);
     stream->ended = true;
-    stream->refused = lc__is_refusal(error.status);
+    stream->refused = lc__is_refusal(error.status) ||
+                      (error.status == STATUS_OVERLOADED && lc__was_told(&stream->ending));
     if (!stream->refused) { lc_stream_over(stream); }
 }
 

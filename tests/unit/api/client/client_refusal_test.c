@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -50,6 +51,7 @@ static void test_client_refused_transaction_is_not_repeated(void **state) {
 struct ending {
     enum status status;
     enum lc_outcome outcome;
+    char message[256];
     atomic_bool done;
 };
 
@@ -57,6 +59,8 @@ static void on_done(void *ctx, const struct lc_result *result) {
     struct ending *ending = ctx;
     ending->status = result->status;
     ending->outcome = result->outcome;
+    (void)snprintf(ending->message, sizeof(ending->message), "%.*s", (int)result->message.size,
+                   result->message.size > 0 ? (const char *)result->message.data : "");
     atomic_store(&ending->done, true);
 }
 
@@ -84,6 +88,41 @@ static void test_client_refusal_after_a_lost_answer_is_unknown(void **state) {
     }
     assert_int_equal(ending.outcome, LC_UNKNOWN);
     assert_int_equal(ending.status, STATUS_UNKNOWN_OUTCOME);
+}
+
+// The deadline precedes the first retry, and on a slow machine also the refusal.
+static bool is_overloaded(struct lc_client *client, struct ending *out) {
+    const struct lc_mutation put = {.kind = LC_PUT, .key = world_text("a")};
+    const struct lc_commit commit = {
+        .keyspace = FAKE_KEYSPACE, .mutations = &put, .mutation_count = 1};
+    atomic_store(&out->done, false);
+    assert_int_equal(lc_commit(client, &commit, &(struct lc_call){45, on_done, out}), STATUS_OK);
+    WAIT_UNTIL(atomic_load(&out->done));
+    return out->status == STATUS_OVERLOADED;
+}
+
+// Regression: it was reported as a lost connection, with an unknown outcome.
+static void test_client_reports_why_its_stream_was_refused(void **state) {
+    (void)state;
+    struct fake_node *node = fake_node_create_limited(1);
+    const char *address = fake_node_address(node);
+    struct lc_client *clients[3];
+    for (size_t i = 0; i < 3; i++) {
+        clients[i] = world_connect(&address, 1, LC_BATCH);
+    }
+    (void)world_put(clients[0], "a", "its stream fills the pool");
+    (void)world_put(clients[1], "a", "its stream fills the headroom");
+    struct ending ending = {0};
+    for (int tries = 0; !is_overloaded(clients[2], &ending); tries++) {
+        assert_true(tries < 200);
+    }
+    assert_int_equal(ending.outcome, LC_ABORTED);
+    assert_non_null(strstr(ending.message, "too many calls are open"));
+    lc_close(clients[0]);
+    (void)world_put(clients[2], "a", "1");
+    lc_close(clients[1]);
+    lc_close(clients[2]);
+    fake_node_destroy(node);
 }
 
 static enum status connect_with(const struct world *world, const char *certs, const char *token,
@@ -122,6 +161,7 @@ int main(void) {
         WORLD_BOTH(test_client_refused_commit_is_aborted),
         WORLD_BATCH(test_client_refused_transaction_is_not_repeated),
         WORLD_BOTH(test_client_refusal_after_a_lost_answer_is_unknown),
+        cmocka_unit_test(test_client_reports_why_its_stream_was_refused),
         WORLD_BATCH(test_client_checks_its_credentials),
         WORLD_BATCH(test_client_takes_the_environment_unless_told),
     };

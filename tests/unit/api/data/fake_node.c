@@ -662,6 +662,10 @@ struct fake_node *fake_node_create_aging(uint32_t stream_age_ms) {
     return fake_create(0, (struct rpc_config){.stream_age_ms = stream_age_ms});
 }
 
+struct fake_node *fake_node_create_limited(uint32_t calls_max) {
+    return fake_create(0, (struct rpc_config){.calls_max = calls_max});
+}
+
 void fake_node_destroy(struct fake_node *self) {
     fake_node_hold(self, false);
     rpc_stop(self->server, 200);

@@ -28,6 +28,8 @@ struct fake_node;
 struct fake_node *fake_node_create(uint32_t items_max, size_t stream_bytes_max);
 // Its streams are recalled at this age.
 struct fake_node *fake_node_create_aging(uint32_t stream_age_ms);
+// It admits this many calls at once.
+struct fake_node *fake_node_create_limited(uint32_t calls_max);
 // Everything in flight is answered first.
 void fake_node_destroy(struct fake_node *self);
 // After the test stopped its server.
