@@ -549,6 +549,23 @@ class ForkTest(JobCase):
             environment = dict(os.environ)  # without what this process passed to putenv
             run(sys.executable, "-c", textwrap.dedent(program).format(setup, forks), env=environment)
 
+    # Regression: gRPC shut down between two connection attempts, and aborted the parent if it forked just then.
+    def test_grpc_keeps_running_until_the_database_is_closed(self):
+        program = """
+            import contextlib, socket
+            import lightcone
+            from lightcone import fork
+
+            refusing = socket.socket()
+            refusing.bind(("127.0.0.1", 0))
+            db = lightcone.connect(f"lightcone://127.0.0.1:{refusing.getsockname()[1]}/x")
+            with contextlib.suppress(lightcone.LightconeError):
+                db.get("a", timeout=0.1)
+            fork.wait_for_shutdown()
+            assert not fork._has_shut_down()
+            """
+        run(sys.executable, "-c", textwrap.dedent(program))
+
     # Regression: after a warning, the child hung in gRPC's fork handler.
     def test_fork_warns_if_the_handlers_cannot_be_turned_off(self):
         program = """

@@ -65,6 +65,14 @@ def has_core_handlers() -> bool:
     return hasattr(os, "register_at_fork") and (not _was_in_time or has_python_handlers())
 
 
+def keep_running() -> Any:
+    """Returns an idle channel that keeps gRPC running until it is closed, or None if a fork has to wait for gRPC to shut down.
+
+    gRPC 1.51 aborts if it shuts down during a fork, even with its handlers turned off. A database has no other channel between two attempts.
+    """
+    return None if has_python_handlers() else protect(grpc.insecure_channel("ipv4:127.0.0.1:0", [("grpc.enable_http_proxy", 0)]))
+
+
 def has_used_asyncio() -> bool:
     return grpc.aio in connected
 

@@ -72,6 +72,7 @@ class Nodes:
         self._credentials = credentials
         self._turn = 0
         self._fork_token = object()
+        self._idle_channel: grpc.Channel | None = None
         self._present: Link | None = None
         self._users: dict[Link, int] = {}
         self._at_close: set[Callable[[], None]] = set()
@@ -128,6 +129,7 @@ class Nodes:
         """Replaces the present link, at the present address."""
         fork.connected.add(self._fork_token)
         fork_guard.register(self)
+        self._idle_channel = self._idle_channel or fork.keep_running()
         link = Link(self.runtime, self.addresses[self._turn % len(self.addresses)], files, self._credentials.token if self._credentials else "")
         self._users[link] = 1  # Being the present link counts as a use.
         old, self._present = self._present, link
@@ -201,9 +203,12 @@ class Nodes:
         with self._lock:
             self.closed.set()
             links, self._users, self._present = self._users, {}, None
+            idle_channel, self._idle_channel = self._idle_channel, None
             acts = list(self._at_close)
         for act in acts:
             act()
         for link in links:
             link.close()
+        if idle_channel is not None:
+            idle_channel.close()
         fork.connected.discard(self._fork_token)
