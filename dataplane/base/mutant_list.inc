@@ -544,6 +544,7 @@ X(MERGED_SIZE_IGNORED, 12, "the values that merges produce count toward no limit
 X(LATE_MERGE_UNBOUNDED, 12, "any number of merges may overtake a prepared one")
 X(REWRITE_LIMIT_PER_SET, 12, "merges in flight may use up the rewrite limit once per set")
 X(COMMIT_SETS_UNBOUNDED, 12, "a commit may change sets of any total size")
+X(JOIN_SIZE_UNBOUNDED, 12, "a CRDT join may store any amount of local data again")
 X(LARGE_RETRY_REFUSED, 12, "a retry is refused because its sets have grown")
 X(RESOLVE_UNBOUNDED, 12, "one entry commits any number of transactions on large sets")
 X(LATE_REGISTER_WALKS, 12, "a late register write loads all newer versions")

@@ -78,6 +78,7 @@ TAGS = {
     "request_memory_test": ["full"],
     "report_test": ["cpu:3"],  # a starved node is a fault too
     "drill_test": ["full"],
+    "entry_memory_test": ["full"],
     "examples_test": ["full"],
     "hostile_test": ["full"],
     "lock_faults_test": ["full"],

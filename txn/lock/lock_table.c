@@ -456,7 +456,8 @@ uint64_t lock_table_rewrite_size(const struct lock_table *self, struct slice key
 bool lock_changes_set(const struct command_mutation *mutation) {
     struct command_merge merge;
     return command_merge_of(mutation, &merge) && !merge.assigns &&
-           (merge.type == COMMAND_MERGE_SET || merge.type == COMMAND_MERGE_GROW_SET);
+           (merge.type == COMMAND_MERGE_SET || merge.type == COMMAND_MERGE_GROW_SET ||
+            (merge.home_op == COMMAND_HOME_JOIN && !MUTANT(JOIN_SIZE_UNBOUNDED)));
 }
 
 uint32_t lock_set_count(struct slice commit) {

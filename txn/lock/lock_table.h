@@ -76,7 +76,8 @@ void lock_table_overtake(struct lock_table *self, struct slice key, struct hlc_t
 uint64_t lock_table_rewrite_size(const struct lock_table *self, struct slice key);
 void lock_table_check(const struct lock_table *self);
 
-// Returns whether the mutation adds or removes an element, which stores the whole set again.
+// Returns whether the mutation adds or removes an element, which stores the whole set again. A CRDT
+// join counts too: it stores the key's elements or concurrent values again.
 bool lock_changes_set(const struct command_mutation *mutation);
 // Counts those mutations in a verified commit.
 uint32_t lock_set_count(struct slice commit);

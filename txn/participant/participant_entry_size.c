@@ -5,28 +5,62 @@
 // Only the leader can limit that, because replicas of all releases must apply an entry identically.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "txn/crdt/crdt.h"
 #include "txn/participant/participant_internal.h"
 
+#include <assert.h>
 #include <stdio.h>
 
-enum { COPIES = 3, SEEN_KEYS = 1024 };
+enum { MEMORY_DIVISOR = 16, ENTRY_SIZE_MIN = 16 << 20, SEEN_KEYS = 1024 };
 
-// A value passes through the merged versions, the write batch and the memtable.
+static_assert(ENTRY_SIZE_MIN > 2 * COMMAND_SCAN_BYTES_MAX, "the join of a scanned page fits");
+
+// A growing write batch takes twice its size, while each of six memtables may hold an earlier
+// entry. Together they get half of the memory. The minimum is what a commit of puts may store.
 static uint64_t entry_size_max(const struct participant *self) {
     if (self->config.memory_mb == 0) { return UINT64_MAX; }
-    const uint64_t limit = max_u64(self->config.memory_mb, MEMORY_SCALE_MB_MIN) << 20;
-    return (limit - memory_share(MEMORY_BASE, MEMORY_TABLE_MB)) / COPIES;
+    return max_u64((self->config.memory_mb / MEMORY_DIVISOR) << 20, ENTRY_SIZE_MIN);
 }
 
-// A read gives up only among tombstones, which an existing key's newest version precedes.
-static uint64_t stored_size(const struct participant *self, struct slice key) {
+static bool is_join(const struct command_mutation *mutation, struct command_merge *out) {
+    return command_merge_of(mutation, out) && out->home_op == COMMAND_HOME_JOIN;
+}
+
+static uint64_t joined_size(struct slice key, const struct mvcc_version *newest,
+                            struct slice join) {
+    const uint32_t home = shard_home_number(shard_keyspace_of(key));
+    const struct command_row row = {.found = newest->kind != MVCC_DELETE,
+                                    .value = newest->value,
+                                    .version = newest->ts,
+                                    .type = newest->kind == MVCC_REGISTER ? COMMAND_MERGE_REGISTER
+                                                                          : CRDT_PLAIN,
+                                    .meta = newest->meta};
+    struct crdt state;
+    const bool is_valid = crdt_from_row(&row, home, &state) == STATUS_OK &&
+                          crdt_apply_join(&state, join, home, HLC_MAX) == STATUS_OK;
+    uint64_t size = 0;
+    for (uint32_t i = 0; is_valid && i < state.item_count; i++) {
+        size += state.items[i].data.size + CRDT_ITEM_OVERHEAD;
+    }
+    crdt_deinit(&state);
+    return size;
+}
+
+// Returns how much of the key's value the mutation stores again. A read gives up only among
+// tombstones, which an existing key's newest version precedes.
+static uint64_t stored_size(const struct participant *self,
+                            const struct command_mutation *mutation) {
     struct mvcc_version newest;
-    if (apply_try_read(self->config.apply, key, HLC_MAX, &newest) != STATUS_OK) { return 0; }
+    if (apply_try_read(self->config.apply, mutation->key, HLC_MAX, &newest) != STATUS_OK) {
+        return 0;
+    }
     mvcc_expire(&newest, hlc_from_wall(participant__wall(self)));
-    return newest.value.size + newest.meta.size;
+    const uint64_t size = newest.value.size + newest.meta.size;
+    struct command_merge merge;
+    if (size <= mutation->value.size || !is_join(mutation, &merge)) { return size; }
+    return min_u64(size, joined_size(mutation->key, &newest, merge.element));
 }
 
 // --- Commits and prepares ---
@@ -41,16 +75,19 @@ static bool is_retry(const struct participant_exec *self, const struct replica *
            participant__is_undecided(self, replica, txn);
 }
 
-// Without a lease, another leader may have committed the transaction.
+// Without a lease, another leader may have committed the transaction. INVALID_ARGUMENT makes the
+// receiver of any release retry with smaller joins.
 static void refuse(struct participant *self, const struct replica *replica,
-                   struct command_response *out) {
+                   const struct command_mutation *mutation, struct command_response *out) {
+    struct command_merge merge;
+    const enum status st =
+        is_join(mutation, &merge) ? STATUS_INVALID_ARGUMENT : STATUS_RESOURCE_EXHAUSTED;
     (void)snprintf(self->sets_text, sizeof(self->sets_text),
                    "merge: the changed sets exceed %llu MiB on one shard; change fewer sets per "
                    "commit, or raise limits.memory_mb",
                    (unsigned long long)(entry_size_max(self) >> 20));
-    participant__refuse(
-        out, participant__has_lease(replica) ? STATUS_RESOURCE_EXHAUSTED : STATUS_UNAVAILABLE,
-        self->sets_text);
+    participant__refuse(out, participant__has_lease(replica) ? st : STATUS_UNAVAILABLE,
+                        self->sets_text);
 }
 
 bool participant__refuses_sets(const struct participant_exec *self, const struct replica *replica,
@@ -64,10 +101,10 @@ bool participant__refuses_sets(const struct participant_exec *self, const struct
     uint64_t size = 0;
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (!lock_changes_set(&mutation)) { continue; }
-        size += stored_size(self->participant, mutation.key);
+        size += stored_size(self->participant, &mutation);
         if (size <= limit) { continue; }
         if (is_retry(self, replica, reader.txn) && !MUTANT(LARGE_RETRY_REFUSED)) { break; }
-        refuse(self->participant, replica, out);
+        refuse(self->participant, replica, &mutation, out);
         return true;
     }
     return false;
@@ -109,7 +146,7 @@ static uint64_t commit_size(const struct participant_exec *self, struct txn_id t
         size += lock_table_rewrite_size(locks, mutation.key);
         if (lock_changes_set(&mutation)) {
             size +=
-                pending_versions(self, mutation.key) * stored_size(self->participant, mutation.key);
+                pending_versions(self, mutation.key) * stored_size(self->participant, &mutation);
         }
     }
     return size;
@@ -118,8 +155,7 @@ static uint64_t commit_size(const struct participant_exec *self, struct txn_id t
 // Returns how many of the resolutions fit one entry, at least 1, and sets *out to their bytes.
 static uint32_t fitting_prefix(const struct participant_exec *self,
                                struct command_resolve_reader reader, struct slice *out) {
-    // The next entry follows while the memtable still holds this one.
-    const uint64_t limit = entry_size_max(self->participant) / 4;
+    const uint64_t limit = entry_size_max(self->participant);
     const size_t items_size = codec_remaining(&reader.reader);
     *out = slice_make(self->payload.data + self->payload.size - items_size, 0);
     uint64_t seen[SEEN_KEYS] = {0};

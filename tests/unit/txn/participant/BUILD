@@ -12,6 +12,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
         "//tests/lib:fake_jobs",
         "//tests/unit/txn/router:router_world",
         "//txn/command",
+        "//txn/crdt",
         "//txn/participant",
     ],
 ) for name in [

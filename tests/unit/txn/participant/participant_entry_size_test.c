@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The leader limits what one entry stores. At 128 MiB, a commit may change 21 large sets, and an
-// entry of several resolutions 5.
+// The leader limits what one entry stores. At 128 MiB, an entry may change 16 large sets.
 #include "tests/unit/txn/router/router_world.h"
 #include "txn/command/command_merge.h"
+#include "txn/crdt/crdt.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-enum { SETS = 22, CALLS_MAX = 128, DEADLINE_MS = 3000, KEY_SIZE = 6 };
+enum { SETS = 17, HOME_KEYS = 300, CALLS_MAX = 128, DEADLINE_MS = 3000, KEY_SIZE = 6 };
 
 static struct world *world;
 static struct world_call calls[CALLS_MAX];
@@ -36,7 +36,7 @@ static int teardown(void **state) {
 }
 
 static struct slice key(uint32_t set) {
-    static uint8_t keys[SETS][KEY_SIZE];
+    static uint8_t keys[2 * SETS][KEY_SIZE];
     memcpy(keys[set], KEY("a").data, KEY_SIZE - 1);
     keys[set][KEY_SIZE - 1] = (uint8_t)set;
     return slice_make(keys[set], KEY_SIZE);
@@ -164,7 +164,7 @@ static void test_too_many_large_sets_are_refused(void **state) {
     (void)state;
     fill_first(SETS);
     assert_non_null(strstr(expect(commit(1, 0, SETS), STATUS_RESOURCE_EXHAUSTED)->detail,
-                           "21 MiB on one shard; change fewer sets per commit"));
+                           "16 MiB on one shard; change fewer sets per commit"));
     expect(prepare(2, 0, SETS), STATUS_RESOURCE_EXHAUSTED);
     expect(commit(3, 0, SETS - 1), STATUS_OK);
 }
@@ -184,10 +184,12 @@ static void test_a_retry_gets_its_outcome_after_the_sets_grew(void **state) {
 
 static void test_resolutions_are_spread_over_entries(void **state) {
     (void)state;
-    fill_first(12);
-    expect_prepared(1, 0, 6);
-    for (uint32_t id = 2; id <= 7; id++) {
-        expect_prepared(id, 4 + id, 1);
+    fill_first(2 * SETS - 1);
+    fill(2 * SETS - 1);  // still in flight, so the first transaction alone exceeds the limit
+    expect_prepared(1, SETS, SETS);
+    expect_prepared(2, 0, 12);
+    for (uint32_t id = 3; id <= 7; id++) {
+        expect_prepared(id, 9 + id, 1);
     }
     assert_int_equal(resolve(7), 1);
     assert_int_equal(resolve(7), 6);
@@ -196,15 +198,16 @@ static void test_resolutions_are_spread_over_entries(void **state) {
 
 static void test_late_resolutions_count_newer_versions_once(void **state) {
     (void)state;
-    fill_first(2);
+    fill_first(13);
     expect_prepared(1, 0, 1);
     expect_prepared(2, 0, 1);
-    expect_prepared(3, 1, 1);
-    for (uint32_t id = 4; id <= 6; id++) {
+    expect_prepared(3, 1, 11);
+    expect_prepared(4, 12, 1);
+    for (uint32_t id = 5; id <= 7; id++) {
         expect(commit(id, 0, 1), STATUS_OK);
     }
-    assert_int_equal(resolve(3), 2);
-    assert_int_equal(resolve(3), 3);
+    assert_int_equal(resolve(4), 3);
+    assert_int_equal(resolve(4), 4);
 }
 
 // Regression: merges in flight could overtake a transaction by 8 MiB on each of its sets.
@@ -226,6 +229,59 @@ static void test_the_sets_of_a_transaction_share_the_rewrite_limit(void **state)
     expect(&first[11], STATUS_OK);
 }
 
+// Applies the mutation to `count` keys of a home.
+static struct world_call *write_home(uint32_t first, uint32_t count,
+                                     struct command_mutation mutation) {
+    uint8_t keys[HOME_KEYS][KEY_SIZE];
+    struct command_mutation mutations[HOME_KEYS];
+    for (uint32_t i = 0; i < count; i++) {
+        const uint8_t name[] = {
+            0x10, 0, 0, 0x10, (uint8_t)((first + i) >> 8), (uint8_t)(first + i)};
+        mutations[i] = mutation;
+        mutations[i].key = slice_make(memcpy(keys[i], name, KEY_SIZE), KEY_SIZE);
+    }
+    struct buf payload;
+    struct codec_writer w = writer(&payload);
+    command_commit_encode(&w, &(struct command_commit){.txn = world_txn_id(1 + call_count),
+                                                       .mutations = mutations,
+                                                       .mutation_count = count});
+    struct world_call *call = &calls[call_count++];
+    world_send(world_node(world, 2), call, COMMAND_COMMIT, KEY("other"), buf_slice(&payload));
+    buf_deinit(&payload);
+    return call;
+}
+
+// Joins the deletes of a home that has seen this one's writes up to `seen`.
+static struct world_call *join(uint32_t count, struct hlc_ts seen) {
+    struct buf operand;
+    struct codec_writer w = writer(&operand);
+    crdt_join_encode(&w, &(struct crdt_join){.receiver.of = {HLC_MAX}, .sender.of = {seen, {1}}});
+    crdt_encode(&w, &(struct crdt){0});
+    struct buf value;
+    w = writer(&value);
+    command_merge_encode(&w, &(struct command_merge){COMMAND_MERGE_REGISTER,
+                                                     .element = buf_slice(&operand),
+                                                     .home_op = COMMAND_HOME_JOIN});
+    struct world_call *call =
+        write_home(0, count, (struct command_mutation){COMMAND_MERGE, .value = buf_slice(&value)});
+    buf_deinit(&value);
+    buf_deinit(&operand);
+    return call;
+}
+
+static void test_a_join_counts_the_values_that_it_keeps(void **state) {
+    (void)state;
+    static const uint8_t value[60000];
+    const struct command_mutation put = {COMMAND_PUT, .value = {value, sizeof(value)}};
+    struct hlc_ts last = HLC_ZERO;
+    for (uint32_t first = 0; first < HOME_KEYS; first += 15) {
+        last = expect(write_home(first, 15, put), STATUS_OK)->certificate.timestamp;
+    }
+    expect(join(HOME_KEYS, HLC_ZERO), STATUS_INVALID_ARGUMENT);
+    expect(join(HOME_KEYS / 2, HLC_ZERO), STATUS_OK);
+    expect(join(HOME_KEYS, last), STATUS_OK);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -235,6 +291,7 @@ int main(void) {
         TEST(test_resolutions_are_spread_over_entries),
         TEST(test_late_resolutions_count_newer_versions_once),
         TEST(test_the_sets_of_a_transaction_share_the_rewrite_limit),
+        TEST(test_a_join_counts_the_values_that_it_keeps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
