@@ -55,10 +55,12 @@ bool sim_lasting_stay_connected(const struct sim_world *world, const struct cata
 
 static bool operations_have_ended(struct sim_world *world) {
     const struct catalog *catalog = sim_newest_catalog(world);
+    const bool controlled =
+        world->plan.operates && sim_upgrade_has_reached(world, CLUSTER_VERSION_PLACEMENT);
     for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         // It takes the controller to cancel a move to a failed node.
-        if ((shard->target_count > 0 && world->plan.operates) || shard_descriptor_is_joint(shard) ||
+        if ((shard->target_count > 0 && controlled) || shard_descriptor_is_joint(shard) ||
             shard->merge != SHARD_MERGE_NONE) {
             return false;
         }
@@ -66,7 +68,21 @@ static bool operations_have_ended(struct sim_world *world) {
     return catalog != NULL;
 }
 
+static bool has_send_only_node(const struct sim_world *world) {
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        if ((world->broken >> i & 1) == 0 || !world->nodes[i].up) { continue; }
+        for (uint32_t peer = 0; peer < world->plan.node_count; peer++) {
+            if (world->net.blocked[i][peer] == 0 && world->net.blocked[peer][i] != 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 bool sim_lasting_await_operations(struct sim_world *world) {
-    return world->broken == 0 || !has_detours(world) ||
+    // Only link reports reveal that a node which still sends heartbeats receives nothing.
+    const bool undetected = !has_detours(world) && has_send_only_node(world);
+    return world->broken == 0 || world->plan.id < SIM_PLAN_V12 || undetected ||
            sim_world_within(world, OPERATIONS_S, operations_have_ended, "operations ended");
 }
