@@ -401,6 +401,7 @@ X(HOLLOW_AWAITS_NOTHING, 51, "the right replica goes while the left one receives
 X(SILENT_IS_COMPLETE, 51, "a new voter that has not answered counts as complete")
 X(NO_CROSS, 51, "an ABSORB leaves transactions of both shards prepared")
 X(ABSORB_KEEPS_GC, 51, "a union keeps the left GC threshold")
+X(INHERITED_SPACE_REUSED, 51, "a removed shard clears the outcomes that another has inherited")
 X(ABSORB_KEEPS_JOURNAL, 51, "a union claims the left journal for all its keys")
 X(ABSORB_KEEPS_HORIZON, 51, "filters use the left GC threshold before a flush covers the ABSORB")
 X(UNION_NOT_SWEPT, 51, "an idle union is never swept")

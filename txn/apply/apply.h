@@ -75,7 +75,7 @@ struct shard_range apply_range(struct apply *self, struct shard_id shard);
 bool apply_is_ranged(const struct apply *self, struct shard_id shard);
 // Returns such shards in no order; id 0 behind the last. A removal moves the last into its place.
 struct shard_id apply_ranged_at(const struct apply *self, uint32_t position);
-// Returns whether no other shard holds a key of the range here.
+// Returns whether no other shard holds a key of the range here, or the outcomes of that epoch.
 bool apply_is_free(const struct apply *self, struct shard_id shard,
                    const struct shard_range *range);
 // Returns whether a whole shard holds the key, so that its log may bring a split there.

@@ -30,6 +30,11 @@ struct apply_stored {
 struct bytes *apply__lineage_evaluate(const struct bytes *lineage, uint8_t kind, uint64_t kept_us,
                                       const struct apply_stored *stored, uint32_t count);
 
+// --- Inherited spaces (apply_space.c) ---
+
+// Returns whether another shard lists the space that `owner` had in that epoch.
+bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, uint64_t epoch);
+
 // --- One merge (apply_join.c) ---
 
 struct apply_join {

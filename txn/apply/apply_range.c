@@ -165,6 +165,8 @@ static bool is_in_the_way(const struct apply_shard *other, struct shard_id shard
 
 bool apply_is_free(const struct apply *self, struct shard_id shard,
                    const struct shard_range *range) {
+    // After a merge and a split, the heir of a space may hold none of its former owner's keys.
+    if (apply__space_is_inherited(self, shard, range->epoch)) { return false; }
     // Shards in epoch 1 do not overlap one another.
     for (uint32_t i = 0; range->epoch == 1 && i < self->ranged_count; i++) {
         if (is_in_the_way(self->ranged[i], shard, range)) { return false; }
@@ -268,6 +270,7 @@ static struct shard_range port_range(void *ctx, struct shard_id id) {
 }
 
 static bool port_is_free(void *ctx, struct shard_id id, const struct shard_range *range) {
+    if (apply__space_is_inherited(ctx, id, range->epoch)) { return false; }
     for (const struct apply_shard *it = NULL; (it = apply__next(ctx, it)) != NULL;) {
         const struct shard_range held = range_of(it);
         if (is_in_the_way(it, id, range) && !shard_range_has_absorbed(range, &held)) {

@@ -172,8 +172,11 @@ void apply__drop(struct apply *self, struct apply_shard *shard) {
     apply__filters_revoke(self, shard);
     shard->garbage.used = (struct apply_horizon){0};
     apply__spans(shard, &spans);
+    // A shard that was removed before has no range record, so it seems to be in epoch 1 again.
+    const bool inherited = !shard->ranged && apply__space_is_inherited(self, shard->id, 1);
     for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
         if (i >= spans.count && i != APPLY_SPAN_JOURNAL) { continue; }
+        if (inherited && (i == APPLY_SPAN_OUTCOMES || i == APPLY_SPAN_TXNS)) { continue; }
         const struct snapshot_span *span = &spans.items[i];
         engine_clear(self->engine, self->batch, span->family, span->start, span->end);
     }

@@ -9,6 +9,7 @@
 // (apply_lineage.h).
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -113,13 +114,23 @@ static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
     return found;
 }
 
-static bool is_listed(const struct apply *self, uint64_t name) {
+static bool is_listed_except(const struct apply *self, uint64_t name, struct shard_id except) {
     for (uint32_t i = 0; i < self->ranged_count; i++) {
+        if (shard_id_equal(self->ranged[i]->id, except)) { continue; }
         for (uint32_t k = 0; k < self->ranged[i]->closed_count; k++) {
             if (self->ranged[i]->closed[k].name == name) { return true; }
         }
     }
     return false;
+}
+
+static bool is_listed(const struct apply *self, uint64_t name) {
+    return is_listed_except(self, name, (struct shard_id){0});
+}
+
+bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, uint64_t epoch) {
+    return is_listed_except(self, apply__space_name(owner, epoch), owner) &&
+           !MUTANT(INHERITED_SPACE_REUSED);
 }
 
 void apply__space_close(struct apply *self, struct apply_shard *shard) {

@@ -595,6 +595,50 @@ static void test_the_layout_of_spaces_changes_no_answer(void **state) {
     assert_true(mark_count("apply.flattened") > 40 && mark_count("apply.absorb_resolves") > 0);
 }
 
+// --- Inherited spaces ---
+
+// Two initial shards merge and split again, and the eager store removes the left half.
+static int setup_heir(void **state) {
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        fixture_open(stores[i], sim_engine_create(&(struct sim_engine_options){0}));
+        const struct slice bounds[] = {KEY(""), KEY("m"), END};
+        for (uint64_t k = 0; k < 2; k++) {
+            const struct shard_id id = {FIRST + k};
+            apply_set_epoch(stores[i]->apply, id, 1);
+            apply_set_range(stores[i]->apply, id, bounds[k], bounds[k + 1]);
+        }
+    }
+    buf_init(&message, 16 << 20);
+    last_shard = FIRST + 1;
+    assert_int_equal(commit(1, OPS(PUT("a", "1"))).status, STATUS_OK);
+    merge('m');
+    assert_int_equal(split('t'), STATUS_OK);
+    eager.machine->remove(eager.apply, (struct shard_id){FIRST});
+    return 0;
+}
+
+static void test_removing_a_shard_again_keeps_inherited_outcomes(void **state) {
+    (void)state;
+    eager.machine->remove(eager.apply, (struct shard_id){FIRST});
+    assert_int_equal(outcome_of('t', 1), STATUS_OK);
+    expect_equal_stores(shard_of('t'));
+}
+
+// Regression: a crash undid the removal of the log. The shard reopened with its initial range,
+// which was free, and then cleared its first space (v12 seed 720219).
+static void test_a_shard_cannot_reopen_an_inherited_space(void **state) {
+    (void)state;
+    const struct shard_id id = {FIRST};
+    const struct shard_range initial = {1, KEY(""), KEY("m")};
+    assert_false(apply_is_free(eager.apply, id, &initial));
+    assert_false(eager.machine->is_free(eager.apply, id, &initial));
+    assert_true(
+        eager.machine->is_free(eager.apply, id, &(struct shard_range){3, KEY(""), KEY("t")}));
+    eager.machine->remove(eager.apply, shard_of('t'));
+    assert_true(apply_is_free(eager.apply, id, &initial));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_cede_waits_for_prepared_transactions, setup, teardown),
@@ -625,6 +669,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_the_union_continues_both_journals_and_pins, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_half_a_journal_is_none, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_removing_a_shard_again_keeps_inherited_outcomes,
+                                        setup_heir, teardown),
+        cmocka_unit_test_setup_teardown(test_a_shard_cannot_reopen_an_inherited_space, setup_heir,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_cede_waits_while_the_journal_is_large, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_the_layout_of_spaces_changes_no_answer, setup,
