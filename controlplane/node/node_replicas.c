@@ -294,6 +294,11 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
                                                  uint64_t incarnation) {
     struct node_core *self = ctx;
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
+    // If no survivor has the union, the right shard must come from the node that still has it.
+    if (at == NULL && replica_table_is_stuck_on(self->table, shard) &&
+        !MUTANT(ABSORBED_NOT_WANTED)) {
+        at = catalog_absorbed(self->catalog, shard);
+    }
     if (at == NULL || (shard_id_equal(shard, SHARD_CATALOG) && !node_core__may_regroup(self))) {
         return NULL;
     }

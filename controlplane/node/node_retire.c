@@ -28,13 +28,17 @@ static bool is_absorbed(const struct node_core *self, struct shard_id id,
 }
 
 // A left neighbor that lags behind the catalog may have the ABSORB ahead of it. So may one that
-// is incomplete, because its snapshot may be older than the ABSORB.
+// is incomplete or has yet to open, because its snapshot may be older than the ABSORB.
 static bool is_awaited(const struct node_core *self, struct slice start) {
     const struct shard_descriptor *left = catalog_shard_before(self->catalog, start);
     if (left == NULL || MUTANT(UNABSORBED)) { return false; }
     const struct replica *replica = replica_table_find(self->table, left->id);
     if (replica != NULL && replica_health(replica) != RAFT_WHOLE) {
         return !MUTANT(HOLLOW_AWAITS_NOTHING);
+    }
+    if (shard_descriptor_has_node(left, self->config.self.id) && !MUTANT(ABSENT_AWAITS_NOTHING) &&
+        (replica == NULL || replica_descriptor(replica)->epoch < left->epoch)) {
+        return true;
     }
     const uint64_t epoch = apply_epoch_before(self->apply, start);
     return epoch != 0 && epoch < left->epoch;

@@ -106,6 +106,15 @@ static void await_snapshot(struct replica *self) {
     step(self, (struct raft_event){.type = RAFT_EVENT_HOLLOWED});
 }
 
+bool replica_table_is_stuck_on(const struct replica_table *self, struct shard_id right) {
+    for (const struct replica *it = self->absorbing; it != NULL; it = it->absorbing.next) {
+        if (it->absorbing.stuck && shard_id_equal(it->absorbing.entry.right, right)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool awaits_reads(const struct replica *self, const struct replica *right) {
     const struct state_machine *machine = self->machine;
     return machine->absorb_waits != NULL &&

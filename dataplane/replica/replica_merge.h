@@ -29,3 +29,5 @@ NODISCARD enum status replica_propose_absorb(struct replica *self, const struct 
 NODISCARD enum status replica_table_retire(struct replica_table *self, struct shard_id shard);
 // Whether the shard's log waits for that flush. It must not be opened.
 bool replica_table_is_retiring(const struct replica_table *self, struct shard_id shard);
+// Returns whether a replica has asked for a snapshot because it cannot absorb this shard.
+bool replica_table_is_stuck_on(const struct replica_table *self, struct shard_id right);

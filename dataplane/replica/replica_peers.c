@@ -64,7 +64,13 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
 // A hollow voter with the longest log would refuse every candidate until the old leader returns.
 static void relay_if_blocking(struct replica *self, const struct raft_message *message) {
     enum { REFUSALS_MAX = 4 };
-    if (raft_leader(self->raft).v != 0) { self->refused_prevotes = 0; }
+    // A late message makes it follow a dead leader again, and it has no election timer to end that.
+    const struct node_id leader = raft_leader(self->raft);
+    if (leader.v != 0 &&
+        (support_granted(self->table->config.support, leader, replica__now(self)) != 0 ||
+         MUTANT(HOLLOW_FOLLOWS_DEAD))) {
+        self->refused_prevotes = 0;
+    }
     const uint64_t term = raft_last_term(self->raft);
     const bool behind = message->index_term != term ? message->index_term < term
                                                     : message->index < raft_last_index(self->raft);
@@ -101,6 +107,7 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
         event.u.message = &message;
         const uint64_t match = raft_match_index(replica->raft, from);
         st = replica__step(replica, &event);
+        if (st == STATUS_OK) { replica__entries_accepted(replica, &message); }
         if (raft_match_index(replica->raft, from) < match && raft_is_leader(replica->raft)) {
             LOG_WARN("replica.log_lost", LOG_U64("shard", shard.v), LOG_U64("node", from.v),
                      LOG_U64("acknowledged", match),

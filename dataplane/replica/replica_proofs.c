@@ -53,7 +53,7 @@ static bool add(struct replica_proofs *self, const struct replica_proof *proof) 
     }
     if (self->count < REPLICA_PROOFS_MAX) {
         slot = &self->items[self->count++];
-    } else if (hlc_before(proof->timestamp, slot->timestamp)) {
+    } else if (hlc_before(proof->timestamp, slot->timestamp) || MUTANT(PROOFS_KEEP_OLDEST)) {
         return false;
     }
     *slot = *proof;
@@ -88,6 +88,7 @@ void replica__proofs_note(struct replica *self, const struct log_entry *split) {
 
 void replica__proofs_inherit(const struct state_machine *machine, struct shard_id from,
                              struct shard_id to) {
+    if (MUTANT(PROOFS_NOT_INHERITED)) { return; }
     struct replica_proofs proofs;
     replica__proofs_load(machine, from, &proofs);
     store(machine, to, proofs.items, proofs.count);

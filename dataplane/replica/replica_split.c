@@ -52,6 +52,15 @@ enum status replica_may_split(const struct replica *self, struct err *err) {
     return STATUS_OK;
 }
 
+// Whoever logs a SPLIT may lead after a restart, and commits nothing until a voter with state
+// accepts that entry. It must then know enough commits to send that voter a snapshot.
+static void keep_commit(struct replica *self) {
+    if (env_has_version(self->table->config.env, CLUSTER_VERSION_SPLIT_PROOFS) &&
+        !MUTANT(SPLIT_FORGETS_COMMIT)) {
+        (void)!replica__step(self, &(struct raft_event){.type = RAFT_EVENT_KEEP_COMMIT});
+    }
+}
+
 enum status replica_propose_split(struct replica *self, struct shard_id right, struct slice key,
                                   struct replica_proposal *proposal) {
     struct err err;
@@ -60,6 +69,7 @@ enum status replica_propose_split(struct replica *self, struct shard_id right, s
     enum status st = replica_may_split(self, &err);
     if (st != STATUS_OK) { return st; }
     if (!shard_split_take_members(&split, &self->descriptor)) { return STATUS_FAILED_PRECONDITION; }
+    keep_commit(self);
     struct buf payload;
     struct codec_writer w;
     buf_init(&payload, (size_t)2 * SHARD_KEY_SIZE_MAX);
@@ -73,19 +83,47 @@ enum status replica_propose_split(struct replica *self, struct shard_id right, s
     return st;
 }
 
-// A new leader is exempt, because it may need a commit before it can send a snapshot.
+// --- Accepting ---
+
+static bool is_split(const struct replica *self, const struct log_entry *entry) {
+    return entry->kind == LOG_ENTRY_COMMAND && shard_is_split(entry->payload) &&
+           self->machine->split != NULL;
+}
+
+// A later leader may know of fewer commits than this node, so that its snapshot would be too old.
+static bool can_wait_for_snapshot(const struct replica *self, const struct raft_message *append,
+                                  const struct log_entry *entry) {
+    if (entry->term == append->term) { return true; }
+    struct shard_split split;
+    if (!env_has_version(self->table->config.env, CLUSTER_VERSION_SPLIT_PROOFS) ||
+        shard_split_decode(entry->payload, &split) != STATUS_OK || MUTANT(OLD_SPLIT_ACCEPTED)) {
+        return false;
+    }
+    const bool committed = entry->index <= raft_commit_index(self->raft) ||
+                           replica_table_find(self->table, split.right) != NULL;
+    return !committed && append->commit >= self->trim;
+}
+
 uint32_t replica__entries_to_accept(const struct replica *self, const struct raft_message *append) {
     for (uint32_t i = 0; i < append->entry_count; i++) {
         const struct log_entry *entry = &append->entries[i];
         if ((self->hollow || entry->shard_epoch > self->descriptor.epoch) &&
-            self->machine->split != NULL && entry->kind == LOG_ENTRY_COMMAND &&
-            shard_is_split(entry->payload) && entry->index > append->commit &&
-            entry->term == append->term && !MUTANT(SPLIT_WITHOUT_STATE)) {
+            is_split(self, entry) && entry->index > append->commit &&
+            can_wait_for_snapshot(self, append, entry) && !MUTANT(SPLIT_WITHOUT_STATE)) {
             MARK("replica.split.not_accepted");
             return i;
         }
     }
     return append->entry_count;
+}
+
+void replica__entries_accepted(struct replica *self, const struct raft_message *append) {
+    for (uint32_t i = 0; i < append->entry_count; i++) {
+        if (is_split(self, &append->entries[i]) && raft_health_of(self->raft) != RAFT_DAMAGED) {
+            keep_commit(self);
+            return;
+        }
+    }
 }
 
 // --- Applying ---

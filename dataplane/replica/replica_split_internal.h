@@ -13,6 +13,8 @@ void replica__follow_range(struct replica *self);
 // Returns how many entries precede an uncommitted SPLIT of a state that this replica lacks. It
 // would get no right half from that entry, so it must not count toward the quorum.
 uint32_t replica__entries_to_accept(const struct replica *self, const struct raft_message *append);
+// Persists the commit index if the message, which Raft has just handled, holds a SPLIT.
+void replica__entries_accepted(struct replica *self, const struct raft_message *append);
 // Applies the entry if it is a SPLIT, and returns whether it is one.
 bool replica__apply_split(struct replica *self, const struct log_entry *entry,
                           struct apply_result *out);

@@ -22,6 +22,7 @@
 
 #define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
 #define LOW       KEY("a")
+#define MIDDLE    KEY("m")
 #define BOUNDARY  KEY("\x80\0")
 #define HIGH      KEY("\xf0")
 #define MS        UINT64_C(1000000)
@@ -108,16 +109,16 @@ static void on_split(struct node_split_call *call, enum status status,
     assert_true(status == STATUS_OK || split_may_time_out);
 }
 
-static void start_split(bool may_time_out) {
+static void start_split(struct slice key, bool may_time_out) {
     static struct node_split_call call;
-    call = (struct node_split_call){BOUNDARY, .deadline_ns = fleet->now_ns + 3000 * MS,
-                                    .done = on_split};
+    call =
+        (struct node_split_call){key, .deadline_ns = fleet->now_ns + 3000 * MS, .done = on_split};
     split_may_time_out = may_time_out;
     node_core_split(fleet->nodes[1].core, &call);
 }
 
 static void split_again(void) {
-    start_split(false);
+    start_split(BOUNDARY, false);
     AWAIT(catalog_shard(fleet_catalog(fleet, 1), (struct shard_id){THIRD}) != NULL)
 }
 
@@ -512,6 +513,34 @@ static void test_a_snapshot_receiver_with_the_longest_log_blocks_no_election(voi
     expect_both(3, 2);
 }
 
+static bool is_not_raft(enum peer_message_type type, struct slice body) {
+    (void)body;
+    return type != PEER_RAFT;
+}
+
+// Node 3 awaits a snapshot, and gets the longest log after node 1's liveness lease has expired.
+static void test_a_late_append_from_a_dead_leader_blocks_no_election(void **state) {
+    (void)state;
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    propose_cede();
+    AWAIT(frontiers(3, LEFT).health == RAFT_HOLLOW)
+    fleet_stop(fleet, 2);
+    static struct replica_proposal late;
+    late = (struct replica_proposal){
+        .payload = SLICE_LITERAL("late"), .shard_epoch = 2, .done = on_proposed};
+    assert_int_equal(replica_propose(fleet_replica(fleet, 1, LEFT), &late), STATUS_OK);
+    fleet->nodes[1].touched = true;
+    fleet->nodes[1].delay_ms = 3 * SECOND;
+    fleet->drops = is_not_raft;
+    fleet_run(fleet, FLEET_STEP_MS);
+    fleet->drops = NULL;
+    fleet_stop(fleet, 1);
+    AWAIT(frontiers(3, LEFT).last >= late.index)
+    fleet_start(fleet, 2);
+    AWAIT(left_epoch(3) == 2)
+    expect_both(3, 1);
+}
+
 // Only nodes 1 and 2 have the latest write on the right, and node 1 dies.
 static void test_the_right_replica_outlasts_an_older_snapshot(void **state) {
     (void)state;
@@ -590,12 +619,12 @@ static void test_two_interrupted_snapshots_erase_no_copy(void **state) {
     expect_merged(2, 4);
 }
 
-static bool has_logged_split(uint32_t node) {
+static bool has_logged_split(uint32_t node, uint64_t shard) {
     const struct log_store *log = raftlog_store(fleet->nodes[node].log);
-    const uint64_t last = frontiers(node, LEFT).last;
+    const uint64_t last = frontiers(node, shard).last;
     struct log_entry entry = {0};
     uint32_t count = 0;
-    const bool found = log->read(log->ctx, (struct shard_id){LEFT}, last, last + 1, 1, UINT64_MAX,
+    const bool found = log->read(log->ctx, (struct shard_id){shard}, last, last + 1, 1, UINT64_MAX,
                                  &entry, &count) == STATUS_OK &&
                        shard_is_split(entry.payload);
     log_entry_unref(&entry);
@@ -611,8 +640,8 @@ static void test_a_snapshot_of_the_left_half_proves_the_split(void **state) {
     fleet_stop(fleet, 3);
     put_both(1, 2);
     fleet_run(fleet, 3 * SECOND);
-    start_split(true);
-    AWAIT(has_logged_split(2))
+    start_split(BOUNDARY, true);
+    AWAIT(has_logged_split(2, LEFT))
     fleet->nodes[2].deaf_to = 1;
     AWAIT(left_epoch(1) == 3)
     assert_int_equal(left_epoch(2), 2);
@@ -642,14 +671,166 @@ static void test_a_voter_without_the_union_commits_no_split(void **state) {
     fleet->nodes[3].deaf_to_shard = RIGHT;
     propose_cede();
     AWAIT(is_reported(1))
-    start_split(true);
-    AWAIT(has_logged_split(1))
+    start_split(BOUNDARY, true);
+    AWAIT(has_logged_split(1, LEFT))
     assert_int_equal(left_epoch(3), 1);
     AWAIT(left_epoch(1) == 3)
     assert_true(left_epoch(3) >= 2);
     assert_in_range(mark_count("replica.split.not_accepted"), 1, 30);
     fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
     expect_merged(3, 1);
+}
+
+static const struct shard_descriptor *holder_of(struct slice key) {
+    return catalog_shard_holding(fleet_catalog(fleet, 1), key);
+}
+
+static bool is_boundary(struct slice key) {
+    return slice_equal(bytes_slice(holder_of(key)->start), key);
+}
+
+static void split_at(struct slice key) {
+    start_split(key, false);
+    AWAIT(is_boundary(key))
+    fleet_run(fleet, 100);
+}
+
+static void merge_at(struct slice key) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_plan_merge_encode(&w, holder_of(key)->id, holder_of(key)->epoch);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    AWAIT(!is_boundary(key))
+}
+
+static bool is_snapshot(enum peer_message_type type, struct slice body) {
+    (void)body;
+    return type == PEER_SNAPSHOT;
+}
+
+static void truncate_log_of(struct slice key) {
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(fleet_put(fleet, 1, key, 2), STATUS_OK);
+        fleet_run(fleet, 2 * SECOND);
+    }
+}
+
+static void expect_both_without_node_1(uint64_t value) {
+    fleet->drops = NULL;
+    fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
+    fleet_run(fleet, 15 * SECOND);
+    expect_both(2, value);
+    put_both(3, value + 1);
+}
+
+// THIRD splits off without node 2. It absorbs RIGHT, which node 3 lacks, and node 1 dies.
+static void merge_shards_of_different_survivors(bool right_splits) {
+    trim_eagerly();
+    lead(RIGHT, 1);
+    fleet_run(fleet, SECOND);
+    fleet->drops = is_snapshot;
+    fleet->nodes[2].deaf_to_shard = LEFT;
+    split_at(MIDDLE);
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    if (right_splits) { split_at(HIGH); }
+    put_both(1, 2);
+    truncate_log_of(LOW);
+    truncate_log_of(BOUNDARY);
+    merge_at(BOUNDARY);
+    if (right_splits) {
+        static struct replica_proposal cede = {.done = on_proposed};
+        const struct shard_id last = holder_of(HIGH)->id;
+        const struct hlc_ts gc = apply_gc(node_core_apply(fleet->nodes[1].core), last);
+        assert_int_equal(replica_propose_cede(fleet_replica(fleet, 1, last.v), gc, &cede),
+                         STATUS_OK);
+        AWAIT(!is_boundary(HIGH))
+    }
+    fleet_run(fleet, 2 * SECOND);
+    fleet_stop(fleet, 1);
+    fleet->drops = NULL;
+    fleet->nodes[2].deaf_to_shard = 0;
+    AWAIT(left_epoch(2) == 2)
+    fleet_run(fleet, SECOND);
+    expect_both_without_node_1(2);
+}
+
+static void test_the_right_replica_waits_for_a_neighbor_to_open(void **state) {
+    (void)state;
+    merge_shards_of_different_survivors(false);
+}
+
+// The shard of HIGH is merged away before node 3 hears of it.
+static void test_an_absorb_opens_a_right_replica_that_never_existed(void **state) {
+    (void)state;
+    merge_shards_of_different_survivors(true);
+}
+
+// Node 2 never hears that the SPLIT of RIGHT committed, and a snapshot of LEFT then replaces RIGHT.
+static void test_a_union_proves_the_latest_splits_of_both_shards(void **state) {
+    (void)state;
+    trim_eagerly();
+    lead(RIGHT, 1);
+    for (int i = 0; i < 65; i++) {  // more than a list of proofs holds
+        split_at(MIDDLE);
+        merge_at(MIDDLE);
+    }
+    fleet_stop(fleet, 3);
+    put_both(1, 2);
+    fleet_run(fleet, 3 * SECOND);
+    start_split(HIGH, true);
+    AWAIT(has_logged_split(2, RIGHT))
+    fleet_stop(fleet, 2);
+    fleet_run(fleet, 2 * SECOND);
+    const uint64_t half = THIRD + 65;
+    assert_non_null(fleet_replica(fleet, 1, half));
+    fleet->nodes[3].deaf_to_shard = half;
+    fleet_start(fleet, 3);
+    AWAIT(is_boundary(HIGH))
+    truncate_log_of(BOUNDARY);
+    merge_at(BOUNDARY);
+    truncate_log_of(LOW);
+    assert_int_equal(frontiers(3, half).applied, 0);
+    fleet_stop(fleet, 1);
+    fleet_start(fleet, 2);
+    expect_both_without_node_1(2);
+}
+
+// Node 3 lacks the union. Only node 1 logs the SPLIT, and it restarts before it leads.
+static void inherit_a_split(uint32_t proposer) {
+    trim_eagerly();
+    lead(LEFT, proposer);
+    fleet->drops = is_snapshot;
+    fleet->nodes[3].deaf_to_shard = RIGHT;
+    put_both(1, 2);
+    fleet->nodes[1].flushes = false;
+    propose_cede();
+    AWAIT(is_reported(1) && is_reported(2))
+    fleet->nodes[2].holds_sync = true;
+    start_split(BOUNDARY, true);
+    AWAIT(has_logged_split(1, LEFT))
+    fleet_stop(fleet, 2);
+    fleet->nodes[2].holds_sync = false;
+    fleet_stop(fleet, 1);
+    fleet_start(fleet, 1);
+    fleet->nodes[1].flushes = true;
+    fleet_run(fleet, 5 * SECOND);
+    fleet->nodes[3].deaf_to_shard = THIRD;
+    fleet->drops = NULL;
+    AWAIT(left_epoch(3) == 3)
+    assert_in_range(mark_count("replica.split.not_accepted"), 1, 100);
+    truncate_log_of(LOW);
+    fleet_stop(fleet, 1);
+    fleet_start(fleet, 2);
+    expect_both_without_node_1(2);
+}
+
+static void test_a_reelected_leader_commits_no_split_alone(void **state) {
+    (void)state;
+    inherit_a_split(1);
+}
+
+static void test_a_new_leader_commits_no_split_alone(void **state) {
+    (void)state;
+    inherit_a_split(2);
 }
 
 // Of the remaining voters, node 3 lacks the union, and node 4 stops answering.
@@ -735,6 +916,17 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_two_interrupted_snapshots_erase_no_copy, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_the_right_replica_waits_for_a_neighbor_to_open, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_an_absorb_opens_a_right_replica_that_never_existed,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_union_proves_the_latest_splits_of_both_shards, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_reelected_leader_commits_no_split_alone, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_new_leader_commits_no_split_alone, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_late_append_from_a_dead_leader_blocks_no_election,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
