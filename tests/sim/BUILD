@@ -577,6 +577,18 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "second_copy_test",
+    size = "medium",
+    srcs = ["second_copy_test.c"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
     name = "merge_recovery_test",
     size = "medium",
     srcs = ["merge_recovery_test.c"],
