@@ -36,8 +36,10 @@ static bool is_awaited(const struct node_core *self, struct slice start) {
     if (replica != NULL && replica_health(replica) != RAFT_WHOLE) {
         return !MUTANT(HOLLOW_AWAITS_NOTHING);
     }
-    if (shard_descriptor_has_node(left, self->config.self.id) && !MUTANT(ABSENT_AWAITS_NOTHING) &&
-        (replica == NULL || replica_descriptor(replica)->epoch < left->epoch)) {
+    const bool lags = replica != NULL ? replica_descriptor(replica)->epoch < left->epoch
+                                      : !MUTANT(REBUILD_RETIRES);
+    if (lags && shard_descriptor_has_node(left, self->config.self.id) &&
+        !MUTANT(ABSENT_AWAITS_NOTHING)) {
         return true;
     }
     const uint64_t epoch = apply_epoch_before(self->apply, start);

@@ -5,6 +5,7 @@
 
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
@@ -165,6 +166,7 @@ static void test_node_split_is_replayed_before_a_snapshot(void **state) {
     fleet_stop(fleet, 3);
     fleet_start(fleet, 3);
     node_core_turn(fleet->nodes[3].core);
+    replica_table_set_spare(node_core_table(fleet->nodes[3].core), 0);  // so nothing is staged
     const struct replica *left = fleet_replica(fleet, 3, LEFT);
     assert_int_equal(replica_descriptor(left)->epoch, 1);
     struct replica_frontiers at;
