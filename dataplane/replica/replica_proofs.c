@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A snapshot of a left half erases the receiver's keys of the right half. A receiver that helped to
 // commit the SPLIT may hold the only other copy of them, without having heard of the commit. The
-// sender's log no longer has the entry, so its offer carries a proof, and the receiver splits first.
+// sender's log no longer has the entry, so its offer has a proof, and the receiver splits first.
 #include "dataplane/replica/replica_proofs.h"
 
 #include "dataplane/base/assert.h"

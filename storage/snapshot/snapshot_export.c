@@ -40,7 +40,7 @@ void snapshot__spans_init(struct snapshot__spans *self, const struct snapshot_ra
     for (uint32_t i = 0; i < range->span_count; i++) {
         const struct snapshot_span *span = &range->spans[i];
         ASSERT(span->start.size > 0 && slice_compare(span->start, span->end) < 0);
-        self->items[i] = (struct snapshot__span){span->family, bytes_copy(span->start),
+        self->items[i] = (struct snapshot__span){i, span->family, bytes_copy(span->start),
                                                  bytes_copy(span->end), bytes_copy(span->end)};
     }
 }

@@ -32,6 +32,7 @@ enum {
 };
 
 struct snapshot__span {
+    uint32_t number;  // its position in the range
     enum engine_family family;
     struct bytes *start;
     struct bytes *end;
@@ -62,8 +63,8 @@ void snapshot__stage_clear(const struct snapshot_stage *self, struct engine_batc
 void snapshot__stage_clip(const struct snapshot_stage *self, struct engine_batch *batch,
                           const struct snapshot__spans *spans);
 struct slice snapshot__stage_key(const struct snapshot_stage *self, enum snapshot__change change,
-                                 const struct snapshot__spans *spans, uint32_t span,
-                                 struct slice key, struct buf *out);
+                                 const struct snapshot__span *span, struct slice key,
+                                 struct buf *out);
 
 // --- What a receiver holds, in order: its spans, and over them its stage (snapshot_stock.c)
 

@@ -17,13 +17,13 @@ static struct slice bound(const struct snapshot_stage *self, enum snapshot__chan
 }
 
 struct slice snapshot__stage_key(const struct snapshot_stage *self, enum snapshot__change change,
-                                 const struct snapshot__spans *spans, uint32_t span,
-                                 struct slice key, struct buf *out) {
+                                 const struct snapshot__span *span, struct slice key,
+                                 struct buf *out) {
     struct codec_writer w = codec_rewrite(out);
     codec_put_raw(&w, slice_make(self->prefix, sizeof(self->prefix)));
     codec_put_u8(&w, (uint8_t)change);
-    codec_put_u8(&w, (uint8_t)span);
-    codec_put_u8(&w, (uint8_t)spans->items[span].family);
+    codec_put_u8(&w, (uint8_t)span->number);
+    codec_put_u8(&w, (uint8_t)span->family);
     codec_put_raw(&w, key);
     ASSERT(w.status == STATUS_OK);
     return buf_slice(out);
@@ -83,9 +83,9 @@ void snapshot__stage_clip(const struct snapshot_stage *self, struct engine_batch
     for (uint32_t i = 0; i < spans->count; i++) {
         const struct snapshot__span *span = &spans->items[i];
         const struct slice to =
-            snapshot__stage_key(self, SNAPSHOT_RECORD, spans, i, bytes_slice(span->start), &high);
+            snapshot__stage_key(self, SNAPSHOT_RECORD, span, bytes_slice(span->start), &high);
         engine_clear(self->engine, batch, ENGINE_LOCAL, from, to);
-        from = snapshot__stage_key(self, SNAPSHOT_RECORD, spans, i, bytes_slice(span->end), &low);
+        from = snapshot__stage_key(self, SNAPSHOT_RECORD, span, bytes_slice(span->end), &low);
     }
     engine_clear(self->engine, batch, ENGINE_LOCAL, from, bound(self, SNAPSHOT_CHANGE_END, last));
     buf_deinit(&low);

@@ -16,7 +16,7 @@ enum { SKIPS_PER_SPAN = 4 * ENGINE_SKIPS_MAX };
 
 static struct slice staged_key(const struct snapshot__stock *self, enum snapshot__change change,
                                uint32_t span, struct slice key, struct buf *out) {
-    return snapshot__stage_key(self->stage, change, self->spans, span, key, out);
+    return snapshot__stage_key(self->stage, change, &self->spans->items[span], key, out);
 }
 
 static void set_unread(struct snapshot__stock *self, struct slice key, bool passed) {

@@ -51,6 +51,7 @@ TABLE = [
     "//tests/sim:homes_test",
     "//tests/sim:outage_reads_test",
     "//tests/sim:merge_recovery_test",
+    "//tests/sim:missed_range_test",
     "//tests/sim:rebuild_test",
     "//tests/sim:progress_test",
     "//tests/sim:shard_merge_test",

@@ -565,7 +565,11 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "shard_merge_test",
     size = "medium",
-    srcs = ["shard_merge_test.c"],
+    srcs = [
+        "merge_fixture.c",
+        "merge_fixture.h",
+        "shard_merge_test.c",
+    ],
     visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":fleet",
@@ -573,6 +577,23 @@ lightcone_cc_test(
         "//controlplane/node:node_core",
         "//dataplane/obs",
         "//txn/fence",
+    ],
+)
+
+lightcone_cc_test(
+    name = "missed_range_test",
+    size = "medium",
+    srcs = [
+        "merge_fixture.c",
+        "merge_fixture.h",
+        "missed_range_test.c",
+    ],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
     ],
 )
 

@@ -228,8 +228,7 @@ void apply__range_load(struct apply *self, struct apply_shard *shard);
 // Adds the record of the range to the batch, or its removal.
 void apply__range_put(struct apply *self, struct apply_shard *shard);
 void apply__range_remove(struct apply *self, struct apply_shard *shard);
-// Gives the shard the range of a snapshot, in the batch. It erases the keys that the shard gives
-// up or gains, and the shards that the range has absorbed.
+// Sets the range of a snapshot, in the batch. Erases lost and gained keys, and absorbed shards.
 void apply__rerange(struct apply *self, struct apply_shard *shard, const struct shard_range *range);
 // Starts another epoch with a new open space, in the batch.
 void apply__range_set(struct apply *self, struct apply_shard *shard,
