@@ -136,12 +136,41 @@ static void on_proposed(struct replica_proposal *proposal,
     mem_free(proposal);
 }
 
-// With the same voters, a quorum of the union has the right shard's log.
-static void absorb(struct node_core *self, const struct replica *right) {
+// Returns whether the right shard lacks voters of the left one, and all of those are dead.
+static bool lacks_only_dead_voters(const struct node_core *self, const struct replica *left,
+                                   const struct replica *right) {
+    const struct raft_membership *members = replica_members(left);
+    bool lacks = false;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct node_id id = members->members[i].node;
+        const struct raft_member *same = raft_membership_find(replica_members(right), id);
+        if (members->members[i].role != RAFT_VOTER || (same != NULL && same->role == RAFT_VOTER)) {
+            continue;
+        }
+        const struct catalog_node *node = catalog_node(self->catalog, id);
+        if (node == NULL || node->state != CATALOG_NODE_DEAD) { return false; }
+        lacks = true;
+    }
+    return lacks && !MUTANT(ABSORB_AWAITS_DEAD);
+}
+
+// With the same voters, a quorum of the union has the right shard's log. A dead node cannot be
+// added, so then the right leader has to count the copies, on the left leader's node.
+static void absorb(struct node_core *self, struct replica *right) {
     const struct shard_id id = replica_shard(right);
     struct replica *left = left_of(self, right);
-    if (left == NULL || !replica_is_ready(left) || !replica_has_voters_of(left, right) ||
-        !apply_may_absorb(self->apply, replica_shard(left), id)) {
+    if (left == NULL) { return; }
+    if (!replica_has_voters_of(left, right)) {
+        if (!lacks_only_dead_voters(self, left, right) || !replica_is_on_quorum_of(right, left)) {
+            return;
+        }
+        uint64_t term = 0;
+        const struct node_id leader = replica_leader(left, &term);
+        if (leader.v != 0 && !replica_is_leader(left)) {
+            (void)!replica_transfer(right, leader);  // the timer retries
+        }
+    }
+    if (!replica_is_ready(left) || !apply_may_absorb(self->apply, replica_shard(left), id)) {
         return;
     }
     struct replica_proposal *proposal = mem_alloc(sizeof(*proposal));
@@ -208,7 +237,7 @@ void node_core__advance_merges(struct node_core *self) {
     const struct replica *chosen = NULL;
     uint64_t unreported = 0;
     for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
-        const struct replica *replica = replica_table_at(self->table, i);
+        struct replica *replica = replica_table_at(self->table, i);
         if (replica_is_ceded(replica)) {
             unfinished = true;
             absorb(self, replica);

@@ -62,6 +62,12 @@ bool replica__may_lack_union(const struct replica *self) {
             replica_has_merge_ahead(self));
 }
 
+static bool has_settled_members(const struct replica *self) {
+    const struct raft_membership *members = raft_members(self->raft);
+    return !raft_membership_is_joint(members) &&
+           members->config_epoch == replica_members_committed(self)->config_epoch;
+}
+
 static bool has_no_other_voters(const struct replica *self, const struct replica *other) {
     const struct raft_membership *members = raft_members(self->raft);
     for (uint32_t i = 0; i < members->count; i++) {
@@ -71,13 +77,37 @@ static bool has_no_other_voters(const struct replica *self, const struct replica
             return false;
         }
     }
-    return !raft_membership_is_joint(members) &&
-           members->config_epoch == replica_members_committed(self)->config_epoch;
+    return has_settled_members(self);
 }
 
 bool replica_has_voters_of(const struct replica *self, const struct replica *other) {
     return (has_no_other_voters(self, other) && has_no_other_voters(other, self)) ||
            MUTANT(MERGE_ANY_VOTERS);
+}
+
+static bool has_copy_on(const struct replica *self, struct node_id node) {
+    const struct raft_member *member = raft_membership_find(raft_members(self->raft), node);
+    if (member == NULL || member->role != RAFT_VOTER) { return false; }
+    if (node_id_equal(node, self->table->config.self)) {
+        struct replica_frontiers own;
+        replica_frontiers(self, &own);
+        return own.durable >= self->applied;
+    }
+    return raft_match_index(self->raft, node) >= self->applied &&
+           raft_copy_of(self->raft, node) != RAFT_COPY_GONE;
+}
+
+bool replica_is_on_quorum_of(const struct replica *right, const struct replica *left) {
+    if (!raft_is_leader(right->raft) || !has_settled_members(right) || !has_settled_members(left)) {
+        return false;
+    }
+    const struct raft_membership *members = raft_members(left->raft);
+    int32_t margin = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->members[i].role != RAFT_VOTER) { continue; }
+        margin += has_copy_on(right, members->members[i].node) ? 1 : -1;
+    }
+    return margin > 0;
 }
 
 static enum status propose(struct replica *self, struct slice payload,

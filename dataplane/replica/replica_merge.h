@@ -15,6 +15,9 @@ bool replica_is_ceded(const struct replica *self);
 bool replica_has_merge_ahead(const struct replica *self);
 // Whether both have the same voters, and neither has a membership change in its log.
 bool replica_has_voters_of(const struct replica *self, const struct replica *other);
+// Returns whether `right` leads, and a quorum of the voters of `left` has acknowledged all that it
+// has applied. False while the members of either are changing.
+bool replica_is_on_quorum_of(const struct replica *right, const struct replica *left);
 
 // The payloads of these proposals are ignored. Errors as replica_propose.
 NODISCARD enum status replica_propose_cede(struct replica *self, struct hlc_ts left_gc,

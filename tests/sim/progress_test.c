@@ -234,6 +234,35 @@ static void test_an_envelope_is_forwarded_only_once(void **state) {
 
 // --- Broken nodes ---
 
+// Regression: neither shard could add the other's dead voter, so the ceded range was unavailable.
+static void test_a_merge_finishes_if_each_shard_loses_another_voter(void **state) {
+    (void)state;
+    set(CATALOG_KEY_NODES_DEAD_AFTER_MS, 5000);
+    set(CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS, 5000);
+    join();
+    fleet->nodes[1].deaf_to_shard = fleet->nodes[4].deaf_to_shard = RIGHT;
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_plan_merge_encode(&w, (struct shard_id){RIGHT}, 1);
+    order();
+    AWAIT(shard(RIGHT)->merge == SHARD_MERGE_CEDED)
+    place(LEFT, "134");
+    AWAIT(shard(LEFT)->target_count == 0)
+    assert_false(
+        replica_is_on_quorum_of(fleet_replica(fleet, 2, RIGHT), fleet_replica(fleet, 1, LEFT)));
+    fleet_stop(fleet, 2);
+    fleet_stop(fleet, 4);
+    fleet->nodes[1].deaf_to_shard = fleet->nodes[4].deaf_to_shard = 0;
+    AWAIT(shard(RIGHT) == NULL)
+    assert_int_equal(fleet_get(fleet, 1, HIGH), 3);
+    fleet_run(fleet, 2 * SECOND);
+    fleet_stop(fleet, 1);
+    fleet_start(fleet, 2);
+    fleet_start(fleet, 4);
+    fleet_run(fleet, 10 * SECOND);
+    assert_int_equal(fleet_get(fleet, 4, HIGH), 3);
+    assert_null(fleet_replica(fleet, 2, RIGHT));
+}
+
 // Regression: the failed node still had a liveness lease, so the shard lost its quorum to it.
 static void test_a_shard_does_not_shrink_onto_a_failed_node(void **state) {
     (void)state;
@@ -357,6 +386,7 @@ int main(void) {
         TEST(test_an_envelope_connects_only_the_latest_boots),
         TEST(test_an_envelope_cannot_revive_a_superseded_boot),
         TEST(test_an_envelope_is_forwarded_only_once),
+        TEST(test_a_merge_finishes_if_each_shard_loses_another_voter),
         TEST(test_a_shard_does_not_shrink_onto_a_failed_node),
         TEST(test_a_move_that_was_blocked_needs_fresh_heartbeats),
         TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back),
