@@ -19,7 +19,7 @@ RUNBOOK = (pathlib.Path(__file__).parents[2] / "docs/how-to/corruption.md").read
 def commands(heading, node):
     section = RUNBOOK.split(f"## {heading}\n")[1].split("\n## ")[0]
     section = section.replace("/var/lib/lightcone", str(node.data)).replace("/etc/lightcone/node.yaml", str(node.config))
-    return [line.split() for line in re.findall(r"(?m)^ *((?:mv|rm|lightconed?) .*)$", section)]
+    return [line.split() for line in re.findall(r"(?m)^ *((?:mv|rm|touch|lightconed?) .*)$", section)]
 
 
 def fill(node):
@@ -114,6 +114,22 @@ class CorruptionTest(unittest.TestCase):
         (bad.data / "data").rename(bad.data / "data.rebuild")  # as after a crash between the two renames
         for node in cluster.nodes:
             node.start()
+        self.assert_rebuilt(cluster, bad, rows)
+
+    def test_two_nodes_that_cannot_start_are_rebuilt_by_force(self):
+        cluster, bad, rows = self.flushed_leader()
+        other = cluster.nodes[1]
+        for node in other, bad:
+            node.stop()
+            (node.data / "data/REDUNDANT").unlink(missing_ok=True)  # as when each has seen the other's corruption
+            for table in node.data.glob("data/*.sst"):
+                table.write_bytes(b"")
+        for node in other, bad:
+            self.assertIn("node.store.refused", run_daemon("--config", str(node.config), timeout=60).stderr)
+            for step in commands("Force a rebuild", node):
+                subprocess.run(step, check=True)
+            node.start()
+            wait(lambda node=node: "store.rebuilt" in node.log_text(), 120, "the rebuild")
         self.assert_rebuilt(cluster, bad, rows)
 
     def test_a_quarantined_store_can_be_restored(self):
