@@ -336,6 +336,7 @@ enum status catalog__put_shard(struct catalog *self, const struct shard_descript
     }
     // Not taken when the map learnt something newer from a hint already: routing keeps that.
     (void)shard_map_put(self->map, descriptor);
+    shard_map_note_targets(self->map, descriptor);
     shard_map_note_version(self->map, self->version);
     return STATUS_OK;
 }

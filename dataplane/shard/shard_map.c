@@ -261,6 +261,14 @@ void shard_map_note_leader(struct shard_map *self, struct shard_id id, struct no
     entry->descriptor.leader = leader;
 }
 
+void shard_map_note_targets(struct shard_map *self, const struct shard_descriptor *descriptor) {
+    struct shard_map_entry *entry = entry_by_id(self, descriptor->id);
+    if (entry == NULL) { return; }
+    entry->descriptor.target_count = descriptor->target_count;
+    entry->descriptor.targets_epoch = descriptor->targets_epoch;
+    memcpy(entry->descriptor.targets, descriptor->targets, sizeof(descriptor->targets));
+}
+
 void shard_map_note_version(struct shard_map *self, uint64_t version) {
     self->version = version > self->version ? version : self->version;
 }

@@ -38,6 +38,8 @@ void shard_map_drop(struct shard_map *self,
 // node 0 forgets the leader of that very term.
 void shard_map_note_leader(struct shard_map *self, struct shard_id id, struct node_id leader,
                            uint64_t term);
+// Takes the targets of the catalog's descriptor, which change without a new epoch.
+void shard_map_note_targets(struct shard_map *self, const struct shard_descriptor *descriptor);
 // Nothing is missing up to `version`: advances the version, never backwards.
 void shard_map_note_version(struct shard_map *self, uint64_t version);
 // The shard that holds key, or NULL for a hole. O(log n).

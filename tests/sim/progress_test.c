@@ -350,6 +350,32 @@ static void test_a_learner_added_after_a_cancel_is_removed(void **state) {
     assert_true(shard_descriptor_has_node(shard(LEFT), (struct node_id){4}));
 }
 
+// Regression: gateways asked only the old voter, and never the new one (v12 seed 723975).
+static void test_a_move_that_the_catalog_missed_is_routed(void **state) {
+    (void)state;
+    join();
+    place(LEFT, "1");
+    AWAIT(shard(LEFT)->target_count == 0)
+    fleet->nodes[4].side = 3;
+    fleet_run(fleet, 2 * SECOND);
+    place(LEFT, "4");
+    fleet_run(fleet, 300);
+    assert_int_equal(shard(LEFT)->replica_count, 1);
+    fleet->nodes[2].side = 1;
+    fleet->nodes[3].side = 2;
+    fleet->nodes[4].side = 0;
+    AWAIT(fleet_replica(fleet, 4, LEFT) != NULL &&
+          replica_is_ready(fleet_replica(fleet, 4, LEFT)) &&
+          replica_members_committed(fleet_replica(fleet, 4, LEFT))->count == 1)
+    fleet_run(fleet, 3 * SECOND);
+    fleet_stop(fleet, 1);
+    fleet->nodes[2].side = 0;
+    assert_int_equal(fleet_put(fleet, 2, LOW, 7), STATUS_OK);
+    assert_int_equal(fleet_get(fleet, 2, LOW), 7);
+    assert_int_equal(catalog_shard(fleet_catalog(fleet, 2), (struct shard_id){LEFT})->target_count,
+                     1);
+}
+
 // Regression: two of the three voters went to lost nodes, so the home never had a quorum.
 static void test_a_new_home_starts_with_a_quorum_and_grows(void **state) {
     (void)state;
@@ -393,6 +419,7 @@ int main(void) {
         TEST(test_a_failing_leader_resigns_while_its_shard_shrinks),
         TEST(test_a_replica_whose_addition_rolls_back_is_removed),
         TEST(test_a_learner_added_after_a_cancel_is_removed),
+        TEST(test_a_move_that_the_catalog_missed_is_routed),
         TEST(test_a_new_home_starts_with_a_quorum_and_grows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -185,6 +185,24 @@ static bool holds_all(const struct router_call *call, const struct shard_descrip
     return call->kind == COMMAND_COMMIT && command_commit_fits(call->payload, descriptor);
 }
 
+// A move can finish while the catalog is unreachable, so its targets may lead already.
+static uint32_t list_possible_leaders(const struct shard_descriptor *shard,
+                                      struct node_id out[SHARD_MEMBERS_MAX]) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        if (shard->replicas[i].role == SHARD_VOTER) { out[count++] = shard->replicas[i].node; }
+    }
+    for (uint32_t i = 0; i < shard->target_count && !MUTANT(TARGETS_NOT_ROUTED); i++) {
+        const struct shard_target *target = &shard->targets[i];
+        const struct shard_replica *known = shard_descriptor_replica(shard, target->node);
+        if (target->role == SHARD_VOTER && (known == NULL || known->role != SHARD_VOTER)) {
+            ASSERT(count < SHARD_MEMBERS_MAX);
+            out[count++] = target->node;
+        }
+    }
+    return count;
+}
+
 bool router__route(struct router_slot *slot) {
     struct router *self = slot->router;
     slot->target = (struct node_id){0};
@@ -216,13 +234,8 @@ bool router__route(struct router_slot *slot) {
         route_anywhere(slot, descriptor);
         return true;
     }
-    struct node_id nodes[SHARD_REPLICAS_MAX];
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < descriptor->replica_count; i++) {
-        if (descriptor->replicas[i].role == SHARD_VOTER) {
-            nodes[count++] = descriptor->replicas[i].node;
-        }
-    }
+    struct node_id nodes[SHARD_MEMBERS_MAX];
+    const uint32_t count = list_possible_leaders(descriptor, nodes);
     slot->target = choose_target(slot, nodes, count);
     return true;
 }
