@@ -284,6 +284,18 @@ static bool is_current(struct admin_call *call) {
     return node_core_is_current(admin__core(call));
 }
 
+// An old catalog is better than no answer, but an empty one would deny every keyspace.
+static void run_after_wait(struct admin_call *call) {
+    void (*const run)(struct admin_call *) = call->method->run;
+    if ((run == admin__map_get || run == admin__keyspace_list) && !is_current(call) &&
+        catalog_version(node_core_catalog(admin__core(call))) == 0) {
+        admin__fail(call, STATUS_UNAVAILABLE, NULL,
+                    "this node has not received the catalog yet: try another node");
+        return;
+    }
+    run(call);
+}
+
 static void on_loop(struct loop_task *task) {
     struct admin_call *call =
         (struct admin_call *)(void *)((char *)task - offsetof(struct admin_call, task));
@@ -295,7 +307,7 @@ static void on_loop(struct loop_task *task) {
     // A catalogue that may be old would deny what exists. DevBlock reads none, and must be able to
     // heal the partition that keeps it old.
     if (!call->method->without_core && call->method->run != admin__dev_block && !is_current(call)) {
-        admin__wait(call, is_current, call->method->run);
+        admin__wait(call, is_current, run_after_wait);
         return;
     }
     call->method->run(call);
