@@ -8,6 +8,7 @@
 #include "api/admin/admin_homes.h"
 #include "api/admin/admin_internal.h"
 #include "api/rpc/admission.h"
+#include "controlplane/node/node_corruption.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"
@@ -284,11 +285,13 @@ static bool is_current(struct admin_call *call) {
     return node_core_is_current(admin__core(call));
 }
 
-// An old catalog is better than no answer, but an empty one would deny every keyspace.
-static void run_after_wait(struct admin_call *call) {
+// An old catalog is better than no answer, but the empty one of a new store denies every keyspace.
+static void run_method(struct admin_call *call) {
     void (*const run)(struct admin_call *) = call->method->run;
-    if ((run == admin__map_get || run == admin__keyspace_list) && !is_current(call) &&
-        catalog_version(node_core_catalog(admin__core(call))) == 0) {
+    if ((run == admin__map_get || run == admin__keyspace_list) &&
+        node_corruption_is_present(admin__core(call)) &&
+        !node_core_was_confirmed(admin__core(call)) &&
+        catalog_keyspace_count(node_core_catalog(admin__core(call))) == 0) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL,
                     "this node has not received the catalog yet: try another node");
         return;
@@ -307,10 +310,10 @@ static void on_loop(struct loop_task *task) {
     // A catalogue that may be old would deny what exists. DevBlock reads none, and must be able to
     // heal the partition that keeps it old.
     if (!call->method->without_core && call->method->run != admin__dev_block && !is_current(call)) {
-        admin__wait(call, is_current, run_after_wait);
+        admin__wait(call, is_current, run_method);
         return;
     }
-    call->method->run(call);
+    run_method(call);
 }
 
 static void on_start(void *ctx, struct rpc_call *rpc, struct slice request) {
