@@ -113,17 +113,27 @@ static bool may_succeed(const struct replica_members_view *view, uint32_t positi
     return node.ready && (!node.unfit || MUTANT(TRANSFER_TO_UNFIT));
 }
 
+bool replica_members_majority(const struct raft_membership *members,
+                              bool (*counts)(const void *ctx, struct node_id node),
+                              const void *ctx) {
+    int32_t margin = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->members[i].role != RAFT_VOTER) { continue; }
+        margin += counts(ctx, members->members[i].node) ? 1 : -1;
+    }
+    return margin > 0;
+}
+
+static bool has_confirmed_copy(const void *view, struct node_id id) {
+    const struct replica_members_node node = look(view, id);
+    return !node.gone && !node.unconfirmed;
+}
+
 // An incomplete replica acknowledges entries too, so the commit of the joint configuration does not
 // prove that the remaining voters have the data.
 static bool has_too_few_copies(const struct replica_members_view *view) {
-    int32_t margin = 0;
-    for (uint32_t i = 0; i < view->members->count; i++) {
-        const struct raft_member *member = &view->members->members[i];
-        if (member->role != RAFT_VOTER) { continue; }
-        const struct replica_members_node node = look(view, member->node);
-        margin += node.gone || node.unconfirmed ? -1 : 1;
-    }
-    return margin <= 0 && !MUTANT(LEAVES_TO_INCOMPLETE);
+    return !replica_members_majority(view->members, has_confirmed_copy, view) &&
+           !MUTANT(LEAVES_TO_INCOMPLETE);
 }
 
 // In a joint configuration: the final one, led by somebody who stays.

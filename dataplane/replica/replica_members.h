@@ -90,6 +90,10 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
 
 // One form of the members into the other.
 void replica_members_of(const struct shard_descriptor *descriptor, struct raft_membership *out);
+// Whether `counts` holds for a majority of the voters. Ignores the outgoing configuration.
+bool replica_members_majority(const struct raft_membership *members,
+                              bool (*counts)(const void *ctx, struct node_id node),
+                              const void *ctx);
 // Returns the count, at most SHARD_MEMBERS_MAX.
 uint32_t replica_members_describe(const struct raft_membership *members,
                                   struct shard_replica out[SHARD_MEMBERS_MAX]);

@@ -85,7 +85,8 @@ bool replica_has_voters_of(const struct replica *self, const struct replica *oth
            MUTANT(MERGE_ANY_VOTERS);
 }
 
-static bool has_copy_on(const struct replica *self, struct node_id node) {
+static bool has_copy_on(const void *ctx, struct node_id node) {
+    const struct replica *self = ctx;
     const struct raft_member *member = raft_membership_find(raft_members(self->raft), node);
     if (member == NULL || member->role != RAFT_VOTER) { return false; }
     if (node_id_equal(node, self->table->config.self)) {
@@ -98,16 +99,8 @@ static bool has_copy_on(const struct replica *self, struct node_id node) {
 }
 
 bool replica_is_on_quorum_of(const struct replica *right, const struct replica *left) {
-    if (!raft_is_leader(right->raft) || !has_settled_members(right) || !has_settled_members(left)) {
-        return false;
-    }
-    const struct raft_membership *members = raft_members(left->raft);
-    int32_t margin = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        if (members->members[i].role != RAFT_VOTER) { continue; }
-        margin += has_copy_on(right, members->members[i].node) ? 1 : -1;
-    }
-    return margin > 0;
+    return raft_is_leader(right->raft) && has_settled_members(right) && has_settled_members(left) &&
+           replica_members_majority(raft_members(left->raft), has_copy_on, right);
 }
 
 static enum status propose(struct replica *self, struct slice payload,

@@ -49,7 +49,7 @@ static bool is_absorbed(const struct replica *self, const struct shard_range *by
 bool replica__absorbed_must_replay(struct replica_table *table, const struct shard_range *range) {
     for (uint32_t i = 0; i < table->count; i++) {
         struct replica *it = table->replicas[i];
-        if (is_absorbed(it, range) && replica__must_replay(it, range->epoch)) { return true; }
+        if (is_absorbed(it, range) && replica__must_replay(it)) { return true; }
     }
     return false;
 }

@@ -211,7 +211,7 @@ static const struct shard_range *target_of(const struct replica *self,
 
 static bool may_take_range(struct replica *self, const struct shard_range *range) {
     return target_of(self, range) == NULL ||
-           (replica__has_place_for(self, range) && !replica__must_replay(self, range->epoch) &&
+           (replica__has_place_for(self, range) && !replica__must_replay(self) &&
             !replica__absorbed_must_replay(self->table, range));
 }
 

@@ -185,8 +185,7 @@ static void encode_base(const struct replica *self, const struct log_entry *entr
 bool replica__apply_split(struct replica *self, const struct log_entry *entry,
                           struct apply_result *out) {
     struct shard_split split;
-    if (entry->kind != LOG_ENTRY_COMMAND || !shard_is_split(entry->payload) ||
-        self->machine->split == NULL || shard_split_decode(entry->payload, &split) != STATUS_OK) {
+    if (!is_split(self, entry) || shard_split_decode(entry->payload, &split) != STATUS_OK) {
         return false;
     }
     struct replica_table *table = self->table;
@@ -277,7 +276,7 @@ static bool has_split_ahead(const struct replica *self) {
                       &count) != STATUS_OK) {
             return index > self->trim || found;  // an unreadable entry may be one
         }
-        found = found || (entry.kind == LOG_ENTRY_COMMAND && shard_is_split(entry.payload));
+        found = found || is_split(self, &entry);
         log_entry_unref(&entry);
     }
     return found;
@@ -325,17 +324,13 @@ bool replica__range_differs(const struct replica *self, uint64_t epoch) {
            machine->range(machine->ctx, self->descriptor.id).epoch != epoch;
 }
 
-bool replica__must_replay(struct replica *self, uint64_t epoch) {
-    if (self->hollow || self->absorbing.stuck || !replica__range_differs(self, epoch) ||
-        MUTANT(SNAPSHOT_SKIPS_SPLIT)) {
-        return false;
-    }
+bool replica__must_replay(struct replica *self) {
+    if (self->hollow || self->absorbing.stuck || MUTANT(SNAPSHOT_SKIPS_SPLIT)) { return false; }
     announce_splits(self);
     return self->applied < raft_commit_index(self->raft);
 }
 
 bool replica__has_place_for(const struct replica *self, const struct shard_range *range) {
-    if (!replica__range_differs(self, range->epoch)) { return true; }
     // A header of epoch 1 names no range. Its sender is about to apply a SPLIT.
     if (range->epoch <= 1 || range->epoch >= SHARD_SPLIT_EPOCH_MAX ||
         (range->end.size > 0 && slice_compare(range->end, range->start) <= 0)) {

@@ -22,6 +22,6 @@ void replica__open_halves(struct replica_table *table);
 // Applies what is committed, and returns whether the log is no longer needed for a right half.
 bool replica__may_go(struct replica *self);
 bool replica__range_differs(const struct replica *self, uint64_t epoch);
-// Whether a snapshot of that epoch must wait for committed entries, which may include a SPLIT.
-bool replica__must_replay(struct replica *self, uint64_t epoch);
+// Whether a snapshot of another epoch must wait for committed entries, which may include a SPLIT.
+bool replica__must_replay(struct replica *self);
 bool replica__has_place_for(const struct replica *self, const struct shard_range *range);

@@ -11,6 +11,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
@@ -35,20 +36,24 @@ uint64_t replica__term_at(const struct replica *self, uint64_t index) {
     return replica__stored_term(self, index);
 }
 
-static bool lacks_state(const struct replica *self, const struct raft_member *member) {
-    return raft_copy_of(self->raft, member->node) == RAFT_COPY_GONE;
+static bool lacks_state(const struct replica *self, struct node_id node) {
+    return raft_copy_of(self->raft, node) == RAFT_COPY_GONE;
+}
+
+struct log_position {
+    const struct replica *replica;
+    uint64_t index;
+};
+
+static bool can_apply(const void *ctx, struct node_id node) {
+    const struct log_position *at = ctx;
+    return !lacks_state(at->replica, node) &&
+           raft_match_index(at->replica->raft, node) >= at->index;
 }
 
 static bool quorum_can_apply(const struct replica *self, uint64_t index) {
-    const struct raft_membership *members = raft_members(self->raft);
-    int32_t margin = 0;
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct raft_member *it = &members->members[i];
-        if (it->role != RAFT_VOTER) { continue; }
-        margin +=
-            !lacks_state(self, it) && raft_match_index(self->raft, it->node) >= index ? 1 : -1;
-    }
-    return margin > 0;
+    return replica_members_majority(raft_members(self->raft), can_apply,
+                                    &(struct log_position){self, index});
 }
 
 // A voter without state helps to commit entries, so one with state may fall behind. That one must
@@ -57,7 +62,8 @@ static uint64_t bound_by_copies(const struct replica *self) {
     const struct raft_membership *members = raft_members(self->raft);
     bool lacks = false;
     for (uint32_t i = 0; i < members->count; i++) {
-        lacks |= members->members[i].role == RAFT_VOTER && lacks_state(self, &members->members[i]);
+        lacks |=
+            members->members[i].role == RAFT_VOTER && lacks_state(self, members->members[i].node);
     }
     if (!lacks || MUTANT(TRIM_PAST_SECOND_COPY)) { return UINT64_MAX; }
     uint64_t bound = 0;

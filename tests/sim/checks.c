@@ -745,13 +745,18 @@ void sim_checks_equality(struct sim_checks *self) {
     }
 }
 
+const struct sim_shard_record *sim_checks_find(const struct sim_checks *self,
+                                               struct shard_id shard) {
+    for (uint32_t i = 0; i < self->shard_count; i++) {
+        if (shard_id_equal(self->shards[i].id, shard)) { return &self->shards[i]; }
+    }
+    return NULL;
+}
+
 bool sim_checks_is_hollow(const struct sim_checks *self, const struct sim_node *node,
                           struct shard_id shard) {
-    for (uint32_t i = 0; i < self->shard_count; i++) {
-        if (!shard_id_equal(self->shards[i].id, shard)) { continue; }
-        return self->shards[i].hollow[node->position];
-    }
-    return false;
+    const struct sim_shard_record *record = sim_checks_find(self, shard);
+    return record != NULL && record->hollow[node->position];
 }
 
 bool sim_checks_was_replaced(struct sim_checks *self, const struct sim_node *node,

@@ -112,6 +112,9 @@ void sim_checks_sent(struct sim_checks *self, const struct sim_node *node, struc
 bool sim_checks_match_catalog(const struct sim_checks *self, const struct catalog *catalog);
 // All replicas of all shards hold the same, and nothing is left to apply.
 bool sim_checks_converged(struct sim_checks *self);
+// Returns NULL if no replica of the shard has been seen.
+const struct sim_shard_record *sim_checks_find(const struct sim_checks *self,
+                                               struct shard_id shard);
 // The node holds no state of the shard: a snapshot is taking its place, or was to.
 bool sim_checks_is_hollow(const struct sim_checks *self, const struct sim_node *node,
                           struct shard_id shard);

@@ -13,11 +13,8 @@ struct loss {
 };
 
 static bool is_unstaged(const struct loss *self, const struct sim_node *node) {
-    for (uint32_t i = 0; i < self->world->checks.shard_count; i++) {
-        const struct sim_shard_record *record = &self->world->checks.shards[i];
-        if (shard_id_equal(record->id, self->shard)) { return record->unstaged[node->position]; }
-    }
-    return false;
+    const struct sim_shard_record *record = sim_checks_find(&self->world->checks, self->shard);
+    return record != NULL && record->unstaged[node->position];
 }
 
 static bool half_survives(const struct loss *self, const struct raft_membership *members,
