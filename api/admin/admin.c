@@ -22,113 +22,114 @@ enum { ADMIN_RETRY_MS = 50, ADMIN_ANSWER_PART = 10 };
 
 static const struct admin_method ADMIN_METHODS[] = {
     {"/lightcone.v1.Admin/ClusterInit", &lightcone__v1__cluster_init_request__descriptor,
-     admin__cluster_init, true},
+     admin__cluster_init, ADMIN_NEEDS_NOTHING},
     {"/lightcone.v1.Admin/ClusterStatus", &lightcone__v1__cluster_status_request__descriptor,
-     admin__cluster_status, true},
+     admin__cluster_status, ADMIN_NEEDS_NOTHING},
     {"/lightcone.v1.Admin/ClusterUpgrade", &lightcone__v1__cluster_upgrade_request__descriptor,
-     admin__cluster_upgrade, false},
+     admin__cluster_upgrade, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/ClusterUnsafeRecover",
      &lightcone__v1__cluster_unsafe_recover_request__descriptor, admin__cluster_unsafe_recover,
-     false},
+     ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/ClusterSettings", &lightcone__v1__cluster_settings_request__descriptor,
-     admin__cluster_settings, false},
+     admin__cluster_settings, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/NodeList", &lightcone__v1__node_list_request__descriptor,
-     admin__node_list, false},
+     admin__node_list, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/NodeShow", &lightcone__v1__node_show_request__descriptor,
-     admin__node_show, false},
+     admin__node_show, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/NodeSkew", &lightcone__v1__node_skew_request__descriptor,
-     admin__node_skew, false},
+     admin__node_skew, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/NodeTrustClock", &lightcone__v1__node_trust_clock_request__descriptor,
-     admin__node_trust_clock, false},
+     admin__node_trust_clock, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/NodeChange", &lightcone__v1__node_change_request__descriptor,
-     admin__node_change, false},
+     admin__node_change, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/OpList", &lightcone__v1__op_list_request__descriptor, admin__op_list,
-     false},
+     ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyspaceAlter", &lightcone__v1__keyspace_alter_request__descriptor,
-     admin__keyspace_alter, false},
+     admin__keyspace_alter, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyspaceCreate", &lightcone__v1__keyspace_create_request__descriptor,
-     admin__keyspace_create, false},
+     admin__keyspace_create, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyspaceDelete", &lightcone__v1__keyspace_retire_request__descriptor,
-     admin__keyspace_delete, false},
+     admin__keyspace_delete, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyspaceRestore", &lightcone__v1__keyspace_retire_request__descriptor,
-     admin__keyspace_restore, false},
+     admin__keyspace_restore, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyspaceErase", &lightcone__v1__keyspace_retire_request__descriptor,
-     admin__keyspace_erase, false},
+     admin__keyspace_erase, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyspaceFence", &lightcone__v1__keyspace_fence_request__descriptor,
-     admin__keyspace_fence, false},
+     admin__keyspace_fence, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyspaceList", &lightcone__v1__keyspace_list_request__descriptor,
-     admin__keyspace_list, false},
+     admin__keyspace_list, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyspaceHomes", &lightcone__v1__keyspace_homes_request__descriptor,
-     admin__keyspace_homes, false},
+     admin__keyspace_homes, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TopicCreate", &lightcone__v1__topic_create_request__descriptor,
-     admin__topic_create, false},
+     admin__topic_create, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TopicList", &lightcone__v1__topic_list_request__descriptor,
-     admin__topic_list, false},
+     admin__topic_list, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TopicAlter", &lightcone__v1__topic_alter_request__descriptor,
-     admin__topic_alter, false},
+     admin__topic_alter, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TopicDelete", &lightcone__v1__topic_delete_request__descriptor,
-     admin__topic_delete, false},
+     admin__topic_delete, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Outbox/Tally", &lightcone__v1__outbox_tally_request__descriptor,
-     admin__outbox_tally, false},
+     admin__outbox_tally, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Outbox/Amend", &lightcone__v1__outbox_amend_request__descriptor,
-     admin__outbox_amend, false},
+     admin__outbox_amend, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Outbox/Show", &lightcone__v1__outbox_show_request__descriptor,
-     admin__outbox_show, false},
+     admin__outbox_show, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/ShardList", &lightcone__v1__shard_list_request__descriptor,
-     admin__shard_list, false},
+     admin__shard_list, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/ShardShow", &lightcone__v1__shard_show_request__descriptor,
-     admin__shard_show, false},
+     admin__shard_show, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/ShardHeat", &lightcone__v1__shard_heat_request__descriptor,
-     admin__shard_heat, false},
+     admin__shard_heat, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/ShardTroubles", &lightcone__v1__shard_troubles_request__descriptor,
-     admin__shard_troubles, false},
+     admin__shard_troubles, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/ShardPlace", &lightcone__v1__shard_place_request__descriptor,
-     admin__shard_place, false},
+     admin__shard_place, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/ShardCancel", &lightcone__v1__shard_cancel_request__descriptor,
-     admin__shard_cancel, false},
+     admin__shard_cancel, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/ShardUnsafeRecover",
-     &lightcone__v1__shard_unsafe_recover_request__descriptor, admin__shard_unsafe_recover, false},
+     &lightcone__v1__shard_unsafe_recover_request__descriptor, admin__shard_unsafe_recover,
+     ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/ShardRetain", &lightcone__v1__shard_retain_request__descriptor,
-     admin__shard_retain, false},
+     admin__shard_retain, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/ShardSplit", &lightcone__v1__shard_split_request__descriptor,
-     admin__shard_split, false},
+     admin__shard_split, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/ShardMerge", &lightcone__v1__shard_merge_request__descriptor,
-     admin__shard_merge, false},
+     admin__shard_merge, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/ShardTransferLeader",
      &lightcone__v1__shard_transfer_leader_request__descriptor, admin__shard_transfer_leader,
-     false},
+     ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TxnList", &lightcone__v1__txn_list_request__descriptor, admin__txn_list,
-     false},
+     ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/TxnWhy", &lightcone__v1__txn_why_request__descriptor, admin__txn_why,
-     false},
+     ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TxnTrace", &lightcone__v1__txn_trace_request__descriptor,
-     admin__txn_trace, false},
+     admin__txn_trace, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyHistory", &lightcone__v1__key_history_request__descriptor,
-     admin__key_history, false},
+     admin__key_history, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/RecordExport", &lightcone__v1__record_export_request__descriptor,
-     admin__record_export, false},
+     admin__record_export, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/RecordImport", &lightcone__v1__record_import_request__descriptor,
-     admin__record_import, false},
+     admin__record_import, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/MapGet", &lightcone__v1__map_get_request__descriptor, admin__map_get,
-     false},
+     ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/GrantAdd", &lightcone__v1__grant_add_request__descriptor,
-     admin__grant_add, false},
+     admin__grant_add, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/GrantRemove", &lightcone__v1__grant_remove_request__descriptor,
-     admin__grant_remove, false},
+     admin__grant_remove, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/GrantList", &lightcone__v1__grant_list_request__descriptor,
-     admin__grant_list, false},
+     admin__grant_list, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TokenCreate", &lightcone__v1__token_create_request__descriptor,
-     admin__token_create, false},
+     admin__token_create, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TokenRevoke", &lightcone__v1__token_revoke_request__descriptor,
-     admin__token_revoke, false},
+     admin__token_revoke, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TokenList", &lightcone__v1__token_list_request__descriptor,
-     admin__token_list, false},
+     admin__token_list, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/WhoAmI", &lightcone__v1__who_am_irequest__descriptor, admin__who_am_i,
-     true},
+     ADMIN_NEEDS_NOTHING},
     {"/lightcone.v1.Admin/DevBlock", &lightcone__v1__dev_block_request__descriptor,
-     admin__dev_block, false},
+     admin__dev_block, ADMIN_NEEDS_CORE},
     {"/lightcone.v1.Admin/DevClock", &lightcone__v1__dev_clock_request__descriptor,
-     admin__dev_clock, true},
+     admin__dev_clock, ADMIN_NEEDS_NOTHING},
 };
 enum { ADMIN_METHOD_COUNT = sizeof(ADMIN_METHODS) / sizeof(ADMIN_METHODS[0]) };
 
@@ -285,10 +286,9 @@ static bool is_current(struct admin_call *call) {
     return node_core_is_current(admin__core(call));
 }
 
-// An old catalog is better than no answer, but the empty one of a new store denies every keyspace.
+// An old catalog is better than no answer, but the empty one of a new store denies everything.
 static void run_method(struct admin_call *call) {
-    void (*const run)(struct admin_call *) = call->method->run;
-    if ((run == admin__map_get || run == admin__keyspace_list) &&
+    if (call->method->needs == ADMIN_NEEDS_CATALOG &&
         node_corruption_is_present(admin__core(call)) &&
         !node_core_was_confirmed(admin__core(call)) &&
         catalog_keyspace_count(node_core_catalog(admin__core(call))) == 0) {
@@ -296,20 +296,21 @@ static void run_method(struct admin_call *call) {
                     "this node has not received the catalog yet: try another node");
         return;
     }
-    run(call);
+    call->method->run(call);
 }
 
 static void on_loop(struct loop_task *task) {
     struct admin_call *call =
         (struct admin_call *)(void *)((char *)task - offsetof(struct admin_call, task));
-    if (admin__core(call) == NULL && !call->method->without_core) {
+    if (admin__core(call) == NULL && call->method->needs != ADMIN_NEEDS_NOTHING) {
         admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
                     "this node has not joined a cluster yet: run `lightcone cluster init` once");
         return;
     }
     // A catalogue that may be old would deny what exists. DevBlock reads none, and must be able to
     // heal the partition that keeps it old.
-    if (!call->method->without_core && call->method->run != admin__dev_block && !is_current(call)) {
+    if (call->method->needs != ADMIN_NEEDS_NOTHING && call->method->run != admin__dev_block &&
+        !is_current(call)) {
         admin__wait(call, is_current, run_method);
         return;
     }

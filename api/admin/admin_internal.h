@@ -41,11 +41,17 @@ struct admin_call {
     struct admin_call *next;
 };
 
+enum admin_needs {
+    ADMIN_NEEDS_NOTHING,  // also runs before the node has joined a cluster
+    ADMIN_NEEDS_CORE,     // diagnosis and recovery, which must work without a catalog
+    ADMIN_NEEDS_CATALOG,
+};
+
 struct admin_method {
     const char *path;
     const ProtobufCMessageDescriptor *request;
     void (*run)(struct admin_call *call);  // loop
-    bool without_core;                     // may run on a node without identity
+    enum admin_needs needs;
 };
 
 struct admin {

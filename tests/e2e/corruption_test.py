@@ -108,7 +108,7 @@ class CorruptionTest(unittest.TestCase):
             table.write_bytes(b"")
         bad.start()
         wait(lambda: bad.log_text().count("node.core.started") == 3, 60, "the start")
-        for command in "keyspace list", "kv get t k29":
+        for command in "keyspace list", "topic list", "grant list", "op list", "kv get t k29":
             done = cli(*command.split(), address=bad.rpc, check=False)
             self.assertNotEqual(done.returncode, 0, command)
             self.assertIn("has not received the catalog", done.stderr)
