@@ -430,6 +430,7 @@ X(UNION_NOT_STAGED, 51, "a replica erases both shards before a snapshot of their
 X(SPLIT_NOT_PROVEN, 51, "a snapshot skips a SPLIT that its receiver helped to commit")
 X(PROOFS_NOT_PASSED_ON, 51, "the receiver of a snapshot forgets which splits it covers")
 X(PROOFS_NOT_INHERITED, 51, "a shard that takes over keys forgets the splits of their last owner")
+X(NEEDED_PROOF_DROPPED, 51, "newer splits displace the proof of a right half with one copy")
 X(PROOFS_KEEP_OLDEST, 51, "a full list of split proofs takes no newer one")
 X(ABSENT_AWAITS_NOTHING, 51, "a merged shard is removed before its left neighbor opens")
 X(ABSORBED_NOT_WANTED, 51, "a node never opens the shard that its ABSORB waits for")

@@ -62,7 +62,7 @@ static void absorb(struct replica *self, struct replica *right) {
     const struct shard_id id = right->descriptor.id;
     if (self->absorbing.stuck) { step(self, (struct raft_event){.type = RAFT_EVENT_RESUMED}); }
     replica__absorb_forget(self);
-    replica__proofs_inherit(self->machine, id, self->descriptor.id);
+    replica__proofs_inherit(self, id, self->descriptor.id);
     replica__retire(right);
     if (replica__collect(self, self->applied + 1, 1) != 1) {
         FATAL("shard %llu: cannot read a committed entry",

@@ -12,12 +12,14 @@ enum { REPLICA_PROOFS_MAX = 64 };
 
 struct replica_proof {
     struct shard_id shard;
+    struct shard_id right;
     uint64_t index;
     uint64_t term;
     struct hlc_ts timestamp;  // an unsafe recovery may reuse the index and the term
 };
 
-// The latest splits of a shard and of those that it came from.
+// The latest splits of a shard and of those that it came from, and older ones whose right half
+// may lack copies.
 struct replica_proofs {
     uint32_t count;
     struct replica_proof items[REPLICA_PROOFS_MAX];
@@ -30,9 +32,9 @@ void replica__proofs_decode(struct codec_reader *r, struct replica_proofs *out);
 void replica__proofs_load(const struct state_machine *machine, struct shard_id shard,
                           struct replica_proofs *out);
 // Records a committed SPLIT of this replica.
-void replica__proofs_note(struct replica *self, const struct log_entry *split);
-// Adds the proofs of a shard to those of one that takes over its keys.
-void replica__proofs_inherit(const struct state_machine *machine, struct shard_id from,
-                             struct shard_id to);
+void replica__proofs_note(struct replica *self, const struct log_entry *split,
+                          struct shard_id right);
+// Adds the proofs of a shard to those of one that takes over its keys. `self` is either one.
+void replica__proofs_inherit(const struct replica *self, struct shard_id from, struct shard_id to);
 // Stores the proofs of a snapshot offer, and commits their entries in this node's logs.
 void replica__proofs_receive(struct replica *self, const struct replica_proofs *proofs);

@@ -318,6 +318,8 @@ static enum status seal(struct replica_incoming *in) {
     if (st != STATUS_OK) { return st; }
     if (target != NULL) { replica__retire_absorbed(self->table, target); }
     in->state = REPLICA_INCOMING_MOVING;
+    // Each chunk was verified, so this fails only if the sender is faulty, or if the snapshot is
+    // older than a state that was lost before it began.
     if (!machine->stage_seal(machine->ctx, self->descriptor.id, target, in->header.index,
                              base_of(in))) {
         begin_in_place(self, target);

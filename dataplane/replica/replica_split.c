@@ -198,7 +198,7 @@ bool replica__apply_split(struct replica *self, const struct log_entry *entry,
         encode_base(self, entry, &halves.right);
         order.base = buf_slice(&table->chunk);
     }
-    replica__proofs_note(self, entry);
+    replica__proofs_note(self, entry, split.right);
     self->machine->split(self->machine->ctx, self->descriptor.id, &order, out);
     if (out->status != STATUS_OK) {
         shard_descriptor_deinit(&halves.right);
@@ -208,9 +208,7 @@ bool replica__apply_split(struct replica *self, const struct log_entry *entry,
     // The store and the descriptors agree: the halves are adjacent, and in the same epoch.
     ASSERT(self->descriptor.epoch == halves.right.epoch);
     ASSERT(slice_equal(bytes_slice(self->descriptor.end), bytes_slice(halves.right.start)));
-    if (halves.incarnation != 0) {
-        replica__proofs_inherit(self->machine, halves.left, split.right);
-    }
+    if (halves.incarnation != 0) { replica__proofs_inherit(self, halves.left, split.right); }
     self->split_unflushed = entry->index;
     struct replica_halves **link = &table->halves;
     while (*link != NULL) {

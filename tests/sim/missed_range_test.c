@@ -229,6 +229,52 @@ static void test_a_union_proves_the_latest_splits_of_both_shards(void **state) {
     expect_both_without_node_1(2);
 }
 
+static bool is_snapshot_of_third(enum peer_message_type type, struct slice body) {
+    return type == PEER_SNAPSHOT && body.data[2] == THIRD;  // after the version and the kind
+}
+
+// Node 2 never hears that THIRD split off, and node 3 waits for it while LEFT keeps splitting.
+static void overflow_the_proofs(void) {
+    trim_eagerly();
+    merge();
+    fleet_stop(fleet, 3);
+    put_both(1, 2);
+    fleet_run(fleet, 3 * SECOND);
+    start_split(BOUNDARY, true);
+    AWAIT(has_logged_split(2, LEFT))
+    fleet->nodes[2].deaf_to = 1;
+    AWAIT(left_epoch(1) == 3)
+    fleet_stop(fleet, 2);
+    fleet->nodes[2].deaf_to = 0;
+    fleet->drops = is_snapshot_of_third;
+    fleet_start(fleet, 3);
+    AWAIT(left_epoch(3) == 3 && is_boundary(BOUNDARY))
+    truncate_log_of(LOW);
+    for (int i = 0; i < 65; i++) {
+        split_at(MIDDLE);
+        merge_at(MIDDLE);
+    }
+    truncate_log_of(LOW);
+    assert_int_equal(frontiers(3, THIRD).applied, 0);
+}
+
+static void test_a_node_without_the_right_half_keeps_its_proof(void **state) {
+    (void)state;
+    overflow_the_proofs();
+    fleet_stop(fleet, 1);
+    fleet_start(fleet, 2);
+    expect_both_without_node_1(2);
+}
+
+static void test_the_only_node_with_the_right_half_keeps_its_proof(void **state) {
+    (void)state;
+    overflow_the_proofs();
+    fleet_start(fleet, 2);
+    AWAIT(left_epoch(2) == left_epoch(1))
+    fleet_stop(fleet, 1);
+    expect_both_without_node_1(2);
+}
+
 // Node 3 lacks the union. Only node 1 logs the SPLIT, and it restarts before it leads.
 static void inherit_a_split(uint32_t proposer) {
     trim_eagerly();
@@ -285,6 +331,10 @@ int main(void) {
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_union_proves_the_latest_splits_of_both_shards, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_a_node_without_the_right_half_keeps_its_proof, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_the_only_node_with_the_right_half_keeps_its_proof,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_reelected_leader_commits_no_split_alone, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_new_leader_commits_no_split_alone, setup, teardown),
