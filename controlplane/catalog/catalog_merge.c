@@ -53,6 +53,24 @@ const struct shard_descriptor *catalog_merge_of(const struct catalog *self,
     return right != NULL && right->merge != SHARD_MERGE_NONE ? right : NULL;
 }
 
+static bool lacks_voter_of(const struct shard_descriptor *shard,
+                           const struct shard_descriptor *other) {
+    for (uint32_t i = 0; i < other->replica_count; i++) {
+        const struct shard_replica *same = shard_descriptor_replica(shard, other->replicas[i].node);
+        if (other->replicas[i].role == SHARD_VOTER && (same == NULL || same->role != SHARD_VOTER)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool catalog_merge_is_stalled(const struct catalog *self, const struct shard_descriptor *right) {
+    if (right->merge != SHARD_MERGE_CEDED || MUTANT(ABSORB_AWAITS_DEAD)) { return false; }
+    const struct shard_descriptor *left = catalog_shard_before(self, bytes_slice(right->start));
+    return left != NULL && left->target_count == 0 && right->target_count == 0 &&
+           (lacks_voter_of(right, left) || lacks_voter_of(left, right));
+}
+
 // --- Encoding ---
 
 static void encode(struct codec_writer *w, struct catalog__merge command) {

@@ -42,6 +42,9 @@ const struct shard_descriptor *catalog_shard_before(const struct catalog *self, 
 // Returns the next shard of the same keyspace, or NULL.
 const struct shard_descriptor *catalog_right_neighbor(const struct catalog *self,
                                                       const struct shard_descriptor *shard);
+// Returns whether `right` has ceded, its voters differ from its left neighbor's, and neither is
+// moving. That lasts while each has a voter that takes no more replicas.
+bool catalog_merge_is_stalled(const struct catalog *self, const struct shard_descriptor *right);
 // Returns the right shard of the merge that this shard takes part in, or NULL.
 const struct shard_descriptor *catalog_merge_of(const struct catalog *self,
                                                 const struct shard_descriptor *shard);

@@ -9,6 +9,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_resign.h"
 #include "txn/apply/apply_absorb.h"
 
 #include <inttypes.h>
@@ -136,32 +137,51 @@ static void on_proposed(struct replica_proposal *proposal,
     mem_free(proposal);
 }
 
-// Returns whether the right shard lacks voters of the left one, and all of those are dead.
-static bool lacks_only_dead_voters(const struct node_core *self, const struct replica *left,
-                                   const struct replica *right) {
-    const struct raft_membership *members = replica_members(left);
-    bool lacks = false;
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct node_id id = members->members[i].node;
-        const struct raft_member *same = raft_membership_find(replica_members(right), id);
-        if (members->members[i].role != RAFT_VOTER || (same != NULL && same->role == RAFT_VOTER)) {
-            continue;
-        }
-        const struct catalog_node *node = catalog_node(self->catalog, id);
-        if (node == NULL || node->state != CATALOG_NODE_DEAD) { return false; }
-        lacks = true;
+// If this node leads `shard` but is not a voter of `other`, hands over to a voter of both.
+static void lead_from_common_voter(struct node_core *self, const struct shard_descriptor *shard,
+                                   const struct shard_descriptor *other) {
+    struct replica *replica = replica_table_find(self->table, shard->id);
+    const struct shard_replica *own = shard_descriptor_replica(other, self->config.self.id);
+    if (replica == NULL || !replica_is_leader(replica) ||
+        (own != NULL && own->role == SHARD_VOTER) || MUTANT(MERGE_LEADERS_APART)) {
+        return;
     }
-    return lacks && !MUTANT(ABSORB_AWAITS_DEAD);
+    for (uint32_t i = 0; i < other->replica_count; i++) {
+        const struct catalog_node *node = catalog_node(self->catalog, other->replicas[i].node);
+        if (other->replicas[i].role == SHARD_VOTER && node != NULL &&
+            node->state == CATALOG_NODE_LIVE &&
+            replica_table_fitness(self->table, node->id) == REPLICA_FIT &&
+            replica_transfer(replica, node->id) == STATUS_OK) {
+            return;
+        }
+    }
 }
 
-// With the same voters, a quorum of the union has the right shard's log. A dead node cannot be
-// added, so then the right leader has to count the copies, on the left leader's node.
+// Returns whether any merge is stalled.
+static bool align_stalled_leaders(struct node_core *self) {
+    bool any = false;
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *right = catalog_shard_at(self->catalog, i);
+        if (!catalog_merge_is_stalled(self->catalog, right)) { continue; }
+        const struct shard_descriptor *left =
+            catalog_shard_before(self->catalog, bytes_slice(right->start));
+        lead_from_common_voter(self, left, right);
+        lead_from_common_voter(self, right, left);
+        any = true;
+    }
+    return any;
+}
+
+// With the same voters, a quorum of the union has the right shard's log. In a stalled merge, the
+// right leader has to count the copies instead, on the left leader's node.
 static void absorb(struct node_core *self, struct replica *right) {
     const struct shard_id id = replica_shard(right);
     struct replica *left = left_of(self, right);
     if (left == NULL) { return; }
     if (!replica_has_voters_of(left, right)) {
-        if (!lacks_only_dead_voters(self, left, right) || !replica_is_on_quorum_of(right, left)) {
+        const struct shard_descriptor *at = catalog_shard(self->catalog, id);
+        if (at == NULL || !catalog_merge_is_stalled(self->catalog, at) ||
+            !replica_is_on_quorum_of(right, left)) {
             return;
         }
         uint64_t term = 0;
@@ -234,6 +254,7 @@ static void report(struct node_core *self, const struct replica *replica) {
 void node_core__advance_merges(struct node_core *self) {
     if (!env_has_version(self->config.env, CLUSTER_VERSION_SHARD_MERGES)) { return; }
     bool unfinished = node_core__retire_absorbed(self);
+    unfinished |= align_stalled_leaders(self);
     const struct replica *chosen = NULL;
     uint64_t unreported = 0;
     for (uint32_t i = 0; i < replica_table_count(self->table); i++) {

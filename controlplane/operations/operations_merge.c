@@ -245,8 +245,40 @@ static void drive_planned(const struct operations_round *round, const struct sha
     }
 }
 
+// Returns one of the nodes, preferring an unreachable one.
+static uint64_t least_useful(uint64_t nodes, uint64_t alive) {
+    return operations__bit(operations__first((nodes & ~alive) != 0 ? nodes & ~alive : nodes));
+}
+
+// Replaces just enough voters of the right shard to put it on a live quorum of the left one.
+static void follow_quorum(const struct operations_round *round, const struct shard_descriptor *left,
+                          const struct shard_descriptor *right) {
+    const struct operations_survey *survey = round->survey;
+    uint64_t alive = 0;
+    uint64_t eligible = 0;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        alive |= survey->places[i].alive ? operations__bit(i) : 0;
+        eligible |= survey->places[i].refusal == NULL ? operations__bit(i) : 0;
+    }
+    const uint64_t wanted = operations__members(survey, left, SHARD_VOTER) & alive;
+    const uint64_t before = operations__members(survey, right, SHARD_VOTER);
+    uint64_t voters = before;
+    while (2 * operations__count(voters & wanted) <= operations__tally_now(survey, left).voters) {
+        const uint64_t candidates = wanted & eligible & ~voters;
+        if (candidates == 0 || (voters & ~wanted) == 0) { return; }
+        voters &= ~least_useful(voters & ~wanted, alive);
+        voters |= operations__bit(operations__first(candidates));
+    }
+    if (voters != before && operations__count(voters) % 2 == 1 &&
+        shard_margin_allows(operations__tally_now(survey, right),
+                            operations__tally(survey, voters))) {
+        const struct operations_plan plan = {.cause = OPERATIONS_CAUSE_MERGE, .voters = voters};
+        operations__order(round, right, &plan);
+    }
+}
+
 // The range is unavailable until the members are equal. So if the right shard cannot follow, for
-// example onto a drained node, the left one moves instead.
+// example onto a drained node, the left one moves instead. If neither can, a quorum will do.
 static void drive_ceded(const struct operations_round *round, const struct shard_descriptor *left,
                         const struct shard_descriptor *right) {
     if (is_moving(right) || MUTANT(CEDED_STAYS_BEHIND)) { return; }
@@ -258,6 +290,9 @@ static void drive_ceded(const struct operations_round *round, const struct shard
     follow(round->survey, left, right, &plan);
     if (plan.ready && operations__count(plan.voters) >= voters) {
         operations__order(round, left, &plan);
+    } else if (catalog_merge_is_stalled(round->operations->catalog, right) &&
+               !MUTANT(CEDED_NEEDS_ALL_VOTERS)) {
+        follow_quorum(round, left, right);
     }
 }
 

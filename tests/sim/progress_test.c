@@ -5,6 +5,7 @@
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_detour.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_merge.h"
@@ -263,6 +264,81 @@ static void test_a_merge_finishes_if_each_shard_loses_another_voter(void **state
     assert_null(fleet_replica(fleet, 2, RIGHT));
 }
 
+static void move_left(const char *voters) {
+    place(LEFT, voters);
+    AWAIT(shard(LEFT)->target_count == 0)
+}
+
+// The node gets no more replicas, but keeps its leaderships.
+static void run_low_on_space(uint32_t node) {
+    const uint64_t low = catalog_setting(fleet_catalog(fleet, 3), CATALOG_KEY_DISKS_LOW_PERCENT);
+    node_core_set_free_percent(fleet->nodes[node].core, (uint32_t)low - 1);
+}
+
+static void on_ceded(struct replica_proposal *proposal,
+                     const struct replica_proposal_result *result) {
+    (void)proposal;
+    assert_int_equal(result->status, STATUS_OK);
+}
+
+// The CEDE of a canceled merge commits late. Node 1 is then lost as soon as it has the union.
+static void expect_merge_without(uint32_t dead, uint32_t right_leader) {
+    set(CATALOG_KEY_NODES_DEAD_AFTER_MS, 5000);
+    fleet_stop(fleet, dead);
+    fleet_run(fleet, 10 * SECOND);
+    static struct replica_proposal cede;
+    cede = (struct replica_proposal){.done = on_ceded};
+    struct replica *right = fleet_replica(fleet, right_leader, RIGHT);
+    assert_int_equal(replica_propose_cede(right, HLC_ZERO, &cede), STATUS_OK);
+    AWAIT(shard(RIGHT)->merge == SHARD_MERGE_CEDED)
+    AWAIT(replica_descriptor(fleet_replica(fleet, 1, LEFT))->epoch == 2)
+    fleet_stop(fleet, 1);
+    fleet_start(fleet, dead);
+    fleet_run(fleet, 10 * SECOND);
+    assert_null(shard(RIGHT));
+    assert_int_equal(fleet_get(fleet, 4, HIGH), 3);
+    assert_null(fleet_replica(fleet, 2, RIGHT));
+}
+
+static void test_a_merge_finishes_if_the_right_leader_lacks_the_left_shard(void **state) {
+    (void)state;
+    join();
+    move_left("134");
+    run_low_on_space(2);
+    expect_merge_without(4, 2);
+}
+
+static void test_a_merge_finishes_if_the_left_leader_lacks_the_right_shard(void **state) {
+    (void)state;
+    join();
+    move_left("134");
+    lead(RIGHT, 3);
+    assert_int_equal(replica_transfer(fleet_replica(fleet, 1, LEFT), (struct node_id){4}),
+                     STATUS_OK);
+    run_low_on_space(4);
+    expect_merge_without(2, 3);
+}
+
+static void test_a_merge_finishes_if_the_differing_voters_are_low_on_space(void **state) {
+    (void)state;
+    join();
+    join();
+    move_left("134");
+    run_low_on_space(2);
+    run_low_on_space(4);
+    expect_merge_without(5, 2);
+}
+
+static void test_a_merge_finishes_if_the_shards_share_no_quorum(void **state) {
+    (void)state;
+    join();
+    join();
+    move_left("145");
+    run_low_on_space(2);
+    run_low_on_space(3);
+    expect_merge_without(5, 2);
+}
+
 // Regression: the failed node still had a liveness lease, so the shard lost its quorum to it.
 static void test_a_shard_does_not_shrink_onto_a_failed_node(void **state) {
     (void)state;
@@ -413,6 +489,10 @@ int main(void) {
         TEST(test_an_envelope_cannot_revive_a_superseded_boot),
         TEST(test_an_envelope_is_forwarded_only_once),
         TEST(test_a_merge_finishes_if_each_shard_loses_another_voter),
+        TEST(test_a_merge_finishes_if_the_right_leader_lacks_the_left_shard),
+        TEST(test_a_merge_finishes_if_the_left_leader_lacks_the_right_shard),
+        TEST(test_a_merge_finishes_if_the_differing_voters_are_low_on_space),
+        TEST(test_a_merge_finishes_if_the_shards_share_no_quorum),
         TEST(test_a_shard_does_not_shrink_onto_a_failed_node),
         TEST(test_a_move_that_was_blocked_needs_fresh_heartbeats),
         TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back),
