@@ -62,6 +62,7 @@ struct node_disks {
     uint64_t log_free_size;
     uint64_t data_free_size;
     uint64_t data_size;
+    uint64_t unflushed_size;
     uint64_t measure_ns;
     uint64_t update_ns;
     bool filling;

@@ -41,6 +41,7 @@ static void update_peers(struct node_core *core) {
         if (health.boot != 0) {
             disk = operations_is_full(&health) ? REPLICA_DISK_FULL : REPLICA_DISK_WRITABLE;
         }
+        if (health.sickness == OPERATIONS_SICK_BALLAST) { disk = REPLICA_DISK_LOW_BALLAST; }
         replica_table_set_peer_disk(node_core_table(core), node, disk);
     }
 }
@@ -56,5 +57,6 @@ void node_room_update(struct node_core *core, const struct node_room_report *rep
     if (room > before) { LOG_WARN("node.disk.full", LOG_STR("what", text)); }
     if (room < before) { LOG_INFO("node.disk.room", LOG_STR("what", text)); }
     replica_table_set_room(table, room, text);
+    replica_table_set_ballast_low(table, report->ballast_is_low);
     update_peers(core);
 }

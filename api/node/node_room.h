@@ -23,6 +23,7 @@ struct node_room_report {
     uint64_t reserve_size;
     bool log_is_critical;  // it has used half of its ballast
     bool log_is_blocked;   // a group is waiting for space
+    bool ballast_is_low;   // in either store
 };
 
 // Tells the replicas how full this node and its peers are. Call it on the shard loop, several times

@@ -21,6 +21,7 @@ enum {
     LOG_PART = 8,                     // of the reserve
     DATA_PART = 2,
     ABORTS_PART = 8,  // of a ballast
+    ERASURE_PART = 3,
 };
 
 static struct ballast *create_ballast(const struct node *self, const char *store) {
@@ -102,6 +103,7 @@ static void measure(struct node *self) {
     self->space.log_free_size = log.disk_free_size;
     self->space.data_free_size = data.disk_free_size;
     self->space.data_size = data.files_size;
+    self->space.unflushed_size = data.memtable_size;
     watch_files(self, log.files + data.files, data.files_max);
     node_core_set_free_percent(
         self->core, (uint32_t)min_u64(free_percent(self, "log"), free_percent(self, "data")));
@@ -111,6 +113,13 @@ static void measure(struct node *self) {
 
 static bool is_draining(struct ballast_status ballast) {
     return ballast.is_short && ballast.size < ballast.target - ballast.target / ABORTS_PART;
+}
+
+// Tombstones free nothing at first, and must leave space for the flushes that do.
+static bool data_ballast_is_low(const struct node_disks *space) {
+    const struct ballast_status data = ballast_status(space->data);
+    const uint64_t available = data.size + (data.is_short ? 0 : space->data_free_size);
+    return available < data.target / ERASURE_PART + space->unflushed_size;
 }
 
 void node__space_turn(struct node *self, uint64_t now_ns) {
@@ -129,12 +138,14 @@ void node__space_turn(struct node *self, uint64_t now_ns) {
     seglog_set_space(self->segments.log, max_u64(log.is_short ? 0 : space->log_free_size, log.size),
                      reserve);
     replica_table_set_spare(node_core_table(self->core), free_size - min_u64(free_size, reserve));
+    const bool log_is_critical = log.is_short && log.size < log.target / 2;
     const struct node_room_report report = {
         .node = self->self.id,
         .free_size = free_size,
         .reserve_size = reserve,
-        .log_is_critical = log.is_short && log.size < log.target / 2,
+        .log_is_critical = log_is_critical,
         .log_is_blocked = self->log_job.blocked,
+        .ballast_is_low = log_is_critical || data_ballast_is_low(space),
     };
     node_room_update(self->core, &report);
     participant_limit_aborts(node_core_participant(self->core),

@@ -131,7 +131,9 @@ static struct operations_health own_health(const struct node_operations *self, u
                                        .sickness = sickness_of(self, now_ns),
                                        .replicas = replica_table_count(core->table)};
     if (full && health.sickness != OPERATIONS_SICK_CLOCK) {
-        health.sickness = OPERATIONS_SICK_DISK;
+        const bool is_low = replica_table_is_ballast_low(core->table) &&
+                            env_has_version(core->config.env, CLUSTER_VERSION_LOW_BALLAST);
+        health.sickness = is_low ? OPERATIONS_SICK_BALLAST : OPERATIONS_SICK_DISK;
     }
     return health;
 }
@@ -154,7 +156,8 @@ const char *node_core_clock_fault(struct node_core *self, struct node_id node) {
         return self->hlc.in_doubt ? "unconfirmed" : NULL;
     }
     const enum operations_sickness sickness = node_core_health_of(self, node).sickness;
-    const bool hidden = sickness == OPERATIONS_SICK_DISK && self->skew_state == HLC_SKEW_SYNCED &&
+    const bool hidden = (sickness == OPERATIONS_SICK_DISK || sickness == OPERATIONS_SICK_BALLAST) &&
+                        self->skew_state == HLC_SKEW_SYNCED &&
                         node_core__wall_of(self, node) == ROUTER_WALL_OFF;
     if (sickness != OPERATIONS_SICK_CLOCK && !hidden) { return NULL; }
     return self->skew.verdict.majority ? "quarantined" : "unconfirmed";

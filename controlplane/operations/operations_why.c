@@ -28,8 +28,12 @@ void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, c
 
 static const char *sickness_text(const struct operations_health *health) {
     static const char *const texts[OPERATIONS_SICKNESS_COUNT] = {
-        "it is healthy", "its disk is slow to sync", "its event loop is overloaded",
-        "its clock is out of sync", "it has corrupt or unreadable data"};
+        "it is healthy",
+        "its disk is slow to sync",
+        "its event loop is overloaded",
+        "its clock is out of sync",
+        "it has corrupt or unreadable data",
+        "its disk is full"};
     return operations_is_full(health) ? "its disk is full" : texts[health->sickness];
 }
 

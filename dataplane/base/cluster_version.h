@@ -82,6 +82,7 @@ enum cluster_version {
     CLUSTER_VERSION_SPLIT_PROOFS = CLUSTER_VERSION_12,  // snapshot offers prove recent splits
     CLUSTER_VERSION_LOG_REPAIR = CLUSTER_VERSION_12,    // a damaged Raft log is repaired in place
     CLUSTER_VERSION_DATA_REPAIR = CLUSTER_VERSION_12,   // a corrupt data store is rebuilt
+    CLUSTER_VERSION_LOW_BALLAST = CLUSTER_VERSION_12,   // heartbeats report a low ballast
     CLUSTER_VERSION_DETOURS = CLUSTER_VERSION_12,       // messages bypass a broken link
     CLUSTER_VERSION_HOME_QUORUM = CLUSTER_VERSION_12,   // a new home starts with a live quorum
     CLUSTER_VERSION_ORPHANS = CLUSTER_VERSION_12,       // replicas left by a rollback are removed

@@ -105,6 +105,7 @@ X(FULL_FLUSH_FAILS, 60, "a flush fails on a full disk, and the store refuses wri
 X(FULL_DISK_STOPS_GC, 60, "garbage collection needs space for a copy of the garbage")
 X(FAILED_GC_FORGOTTEN, 60, "a failed garbage collection is not retried")
 X(FULL_LOG_SKIPS_SEAL, 60, "a retried log write does not finish its seal")
+X(DELETES_DRAIN_BALLAST, 60, "deletes are admitted until a ballast runs out")
 X(FULL_QUORUM_ADMITS, 60, "a leader admits commits although a quorum is full")
 X(FULL_QUORUM_DROPS, 60, "full followers drop entries that need them for a quorum")
 X(FULL_DISK_REFUSES_RETRY, 60, "a full disk refuses the retry of a commit")

@@ -235,6 +235,7 @@ struct replica_table {
     char room_text[160];
     char quorum_text[160];
     bool had_full_peer;
+    bool is_ballast_low;
     struct replica_debt debt;
     bool disk_sick;
     bool sick;               // that, or stalled for long

@@ -27,6 +27,14 @@ void replica_table_set_room(struct replica_table *self, enum replica_room room, 
     (void)snprintf(self->room_text, sizeof(self->room_text), "%s", text);
 }
 
+void replica_table_set_ballast_low(struct replica_table *self, bool is_low) {
+    self->is_ballast_low = is_low;
+}
+
+bool replica_table_is_ballast_low(const struct replica_table *self) {
+    return self->is_ballast_low;
+}
+
 void replica_table_set_spare(struct replica_table *self, uint64_t size) {
     self->spare_size = size;
 }
@@ -43,7 +51,7 @@ void replica_table_set_peer_disk(struct replica_table *self, struct node_id node
                                  enum replica_peer_disk disk) {
     struct replica_peer *peer = replica__peer(self, node);
     if (peer != NULL) { peer->disk = disk; }
-    self->had_full_peer |= disk == REPLICA_DISK_FULL;
+    self->had_full_peer |= disk == REPLICA_DISK_FULL || disk == REPLICA_DISK_LOW_BALLAST;
 }
 
 static enum replica_peer_disk disk_of(struct replica_table *table, struct node_id node) {
@@ -54,8 +62,8 @@ static enum replica_peer_disk disk_of(struct replica_table *table, struct node_i
     return peer != NULL ? peer->disk : REPLICA_DISK_UNKNOWN;
 }
 
-// Returns a full voter if the writable ones are not a quorum, or else node 0.
-static struct node_id needed_full_voter(const struct replica *self) {
+// Returns a voter that is at least as full as `level` if a quorum needs one, or else node 0.
+static struct node_id needed_voter(const struct replica *self, enum replica_peer_disk level) {
     const struct raft_membership *members = raft_members(self->raft);
     for (int outgoing = 0; outgoing <= 1; outgoing++) {
         struct node_id full = {0};
@@ -64,8 +72,8 @@ static struct node_id needed_full_voter(const struct replica *self) {
             const struct raft_member *member = &members->members[i];
             if (outgoing ? !member->outgoing : member->role != RAFT_VOTER) { continue; }
             const enum replica_peer_disk disk = disk_of(self->table, member->node);
-            margin += disk == REPLICA_DISK_WRITABLE ? 1 : -1;
-            if (disk == REPLICA_DISK_FULL) { full = member->node; }
+            margin += disk < level ? 1 : -1;
+            if (disk >= level && disk != REPLICA_DISK_UNKNOWN) { full = member->node; }
         }
         if (margin <= 0 && full.v != 0) { return full; }
     }
@@ -76,13 +84,19 @@ const char *replica_space_refusal(const struct replica *self) {
     struct replica_table *table = self->table;
     if (table->room != REPLICA_ROOM_ENOUGH) { return table->room_text; }
     if (!table->had_full_peer || MUTANT(FULL_QUORUM_ADMITS)) { return NULL; }
-    const struct node_id full = needed_full_voter(self);
+    const struct node_id full = needed_voter(self, REPLICA_DISK_FULL);
     if (full.v == 0) { return NULL; }
     (void)snprintf(table->quorum_text, sizeof(table->quorum_text),
                    "not enough space on the disk of node %u, which the shard needs for a quorum: "
                    "free more than disk.reserve_mb there",
                    full.v);
     return table->quorum_text;
+}
+
+bool replica_has_space_for_deletes(const struct replica *self) {
+    if (self->table->room >= REPLICA_ROOM_CRITICAL) { return false; }
+    return (!self->table->is_ballast_low && needed_voter(self, REPLICA_DISK_LOW_BALLAST).v == 0) ||
+           MUTANT(DELETES_DRAIN_BALLAST);
 }
 
 struct replica_proposal *replica_next_pending(const struct replica *self,
@@ -103,7 +117,7 @@ static bool must_store(const struct replica *self, const struct raft_message *me
     if (room == REPLICA_ROOM_CRITICAL && is_far_behind) { return false; }
     for (uint32_t i = 0; i < message->entry_count; i++) {
         if (message->entries[i].kind == LOG_ENTRY_COMMAND) {
-            return needed_full_voter(self).v != 0;
+            return needed_voter(self, REPLICA_DISK_FULL).v != 0;
         }
     }
     return true;

@@ -24,19 +24,29 @@ enum replica_room {
     REPLICA_ROOM_COUNT
 };
 
-enum replica_peer_disk { REPLICA_DISK_WRITABLE, REPLICA_DISK_FULL, REPLICA_DISK_UNKNOWN };
+enum replica_peer_disk {
+    REPLICA_DISK_WRITABLE,
+    REPLICA_DISK_FULL,
+    REPLICA_DISK_LOW_BALLAST,  // full, with no space for deletes
+    REPLICA_DISK_UNKNOWN
+};
 
 void replica_table_set_peer_disk(struct replica_table *self, struct node_id node,
                                  enum replica_peer_disk disk);
 // Returns why the leader accepts only proposals that are `in_reserve`, or NULL if it accepts all.
 // The text is valid until the next call.
 const char *replica_space_refusal(const struct replica *self);
+// Returns whether this node and a quorum can still store commits that only delete.
+bool replica_has_space_for_deletes(const struct replica *self);
 // Iterates over the unanswered proposals, starting from NULL.
 struct replica_proposal *replica_next_pending(const struct replica *self,
                                               const struct replica_proposal *previous);
 
 // text says to a human which disk it is, and what the threshold is.
 void replica_table_set_room(struct replica_table *self, enum replica_room room, const char *text);
+// The rest of a low ballast is kept for reads, elections, erasures and garbage collection.
+void replica_table_set_ballast_low(struct replica_table *self, bool is_low);
+bool replica_table_is_ballast_low(const struct replica_table *self);
 // Notes the bytes that are free beyond the reserve; without this call there are enough.
 void replica_table_set_spare(struct replica_table *self, uint64_t size);
 enum replica_room replica_table_room(const struct replica_table *self);

@@ -8,6 +8,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -255,6 +256,45 @@ class FullDiskTest(unittest.TestCase):
             for node in nodes * 100:
                 node.data_service.Commit(retry, timeout=30)
             self.eventually("txn run wide -", "delete a z")
+
+    def move_to_another_disk(self, node, *stores):
+        node.stop()
+        for store in stores:
+            (node.data / store).symlink_to(shutil.move(node.data / store, node.log.with_suffix(f".{store}.d")))
+        node.start()
+        self.cluster.wait_until_whole()
+
+    def assert_deletes_leave_space_to_erase(self, full):
+        node = self.cluster.nodes[0]
+        self.cluster.create("old", shards=1)
+        put(node, "t", b"kept", b"1")
+        wait(lambda: all((item.data / "data/ballast").exists() for item in full), 60, "the ballasts")
+        with self.no_byte_free():
+            wait(lambda: not any(serves(item) for item in full), 60, "full disks")
+            for _ in range(300):  # more than a ballast holds
+                deletes = [pb.Mutation(delete=pb.Delete(key=os.urandom(1000))) for _ in range(60)]
+                try:
+                    node.data_service.Commit(pb.CommitRequest(keyspace="old", mutations=deletes), timeout=30)
+                except grpc.RpcError as error:
+                    self.assertEqual(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED, error.details())
+                time.sleep(0.05)
+            self.eventually("kv get t kept")
+            self.eventually("keyspace delete old")
+            self.eventually("keyspace erase old")
+            wait(lambda: all(table_megabytes(item) < 1 for item in full), 60, "the erasure")
+
+    # Regression: a leader with space admitted deletes until its followers could not write their logs.
+    def test_deletes_do_not_use_up_the_ballast_of_followers(self):
+        self.start()
+        self.move_to_another_disk(self.cluster.nodes[0], "log", "data")
+        self.assert_deletes_leave_space_to_erase(self.cluster.nodes[1:])
+
+    # Regression: tombstones took the space of the flush that an erasure needs.
+    def test_deletes_do_not_use_up_the_ballast_of_the_data_store(self):
+        self.start()
+        for node in self.cluster.nodes:
+            self.move_to_another_disk(node, "log")
+        self.assert_deletes_leave_space_to_erase(self.cluster.nodes)
 
     def test_writes_resume_after_the_logs_ran_out_of_space(self):
         self.start(reserve_mb=0)  # so there is no ballast, and commits are admitted to the last byte

@@ -201,8 +201,7 @@ static bool may_use_reserve(const struct participant_exec *self) {
         return self->kind == COMMAND_RESOLVE || self->kind == COMMAND_ACTS ||
                self->kind == COMMAND_RETAIN;
     }
-    const enum replica_room room = replica_table_room(self->participant->config.table);
-    return (room < REPLICA_ROOM_CRITICAL && only_removes(self)) ||
+    return (replica_has_space_for_deletes(participant__replica(self)) && only_removes(self)) ||
            apply_txn_state(self->participant->config.apply, self->shard, self->proposed_txn) ==
                COMMAND_TXN_COMMITTED;
 }

@@ -134,6 +134,20 @@ static void test_replica_room_full_quorum_stores_what_must_continue(void **state
     assert_true(stored);
 }
 
+static void test_replica_room_deletes_stop_at_a_low_ballast(void **state) {
+    struct cluster *cluster = *state;
+    struct replica_table *table = cluster->nodes[0].table;
+    const struct replica *leader = cluster_replica(cluster, 1, 0);
+    replica_table_set_peer_disk(table, (struct node_id){2}, REPLICA_DISK_LOW_BALLAST);
+    replica_table_set_peer_disk(table, (struct node_id){3}, REPLICA_DISK_LOW_BALLAST);
+    assert_non_null(replica_space_refusal(leader));
+    assert_false(replica_has_space_for_deletes(leader));
+    replica_table_set_peer_disk(table, (struct node_id){3}, REPLICA_DISK_FULL);
+    assert_true(replica_has_space_for_deletes(leader));
+    replica_table_set_ballast_low(table, true);
+    assert_false(replica_has_space_for_deletes(leader));
+}
+
 // Goal: the chunks of a snapshot are as if lost.
 static void test_replica_room_takes_no_snapshots_in(void **state) {
     struct cluster *cluster = *state;
@@ -154,6 +168,7 @@ int main(void) {
         ROOM_TEST(test_replica_room_reads_and_leases_go_on),
         ROOM_TEST(test_replica_room_follower_falls_behind_and_catches_up),
         ROOM_TEST(test_replica_room_full_quorum_stores_what_must_continue),
+        ROOM_TEST(test_replica_room_deletes_stop_at_a_low_ballast),
         ROOM_TEST(test_replica_room_takes_no_snapshots_in),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
