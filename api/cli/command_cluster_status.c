@@ -61,6 +61,20 @@ static void add_failure(json_t *object, uint32_t node, struct err *err) {
                                   err->message, "node list", 0});
 }
 
+// The first node cannot see that a shard has no leader if it has no replica of it.
+static void add_leaderless(json_t *object, const Lightcone__V1__ClusterStatusResponse *status) {
+    json_t *list = json_object_get(object, "leaderless");
+    bool is_reported = false;
+    for (size_t i = 0; i < status->n_findings; i++) {
+        is_reported |= strcmp(status->findings[i]->check, "leaders") == 0;
+    }
+    if (!is_reported || json_array_size(list) > 0) { return; }
+    cli_json_u64(object, "shard_leaderless_count", status->shard_leaderless_count);
+    for (size_t i = 0; i < status->n_leaderless; i++) {
+        (void)json_array_append_new(list, json_integer((json_int_t)status->leaderless[i]));
+    }
+}
+
 static void ask_node(const Lightcone__V1__Node *node, const char *certs, json_t *object) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE;
@@ -73,6 +87,7 @@ static void ask_node(const Lightcone__V1__Node *node, const char *certs, json_t 
         return;
     }
     add_answer(object, (const void *)message);
+    add_leaderless(object, (const void *)message);
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
@@ -154,7 +169,7 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
     TABLE_FIELD(&table, "keyspaces", "%" PRIu32, status->keyspace_count);
     TABLE_FIELD(&table, "shards", "%" PRIu64, status->shard_count);
     print_ids(&table, "without leader", "shard", json_object_get(object, "leaderless"),
-              status->shard_leaderless_count);
+              (uint64_t)json_integer_value(json_object_get(object, "shard_leaderless_count")));
     print_ids(&table, "needs snapshot", "shard", json_object_get(object, "incomplete"), 0);
     for (size_t i = 0; i < status->n_remarks; i++) {
         TABLE_FIELD(&table, "note", "%s", status->remarks[i]);

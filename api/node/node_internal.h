@@ -74,6 +74,7 @@ struct node_repair {
     struct node *node;
     struct worker *worker;
     const char *logged_obstacle;
+    struct err failure;  // of the attempt at startup to replace the store
     uint64_t check_ns;
     uint64_t checks;
     uint32_t ready_checks;    // consecutive ones that found corruption and no obstacle

@@ -113,7 +113,8 @@ static void quarantine_store(struct node *self) {
         return;
     }
     LOG_WARN("store.repair_blocked", LOG_STR("why", err.message));
-    self->repair.is_immovable = true;
+    err_wrap(&err, "restart the node to retry");
+    self->repair.failure = err;
 }
 
 static bool is_plain_directory(const struct node *self) {
@@ -143,7 +144,7 @@ enum status node__data_open(struct node *self, struct rocksdb_engine_options *op
         st = rocksdb_engine_open(options, &self->data_store, err);
         if (st == STATUS_CORRUPT && may_replace) { engine_fault_report(STORE, st, err->message); }
     }
-    repair->is_immovable |= !is_plain_directory(self);
+    repair->is_immovable = !is_plain_directory(self);
     repair->is_due = may_replace && st == STATUS_CORRUPT;
     repair->is_corrupt = repair->is_corrupt && !repair->is_due;
     return repair->is_due ? STATUS_OK : st;
@@ -186,7 +187,8 @@ static void update_files(struct node *self) {
 }
 
 static const char *find_obstacle(struct node *self) {
-    if (self->repair.is_immovable) { return "data/ is a link or cannot be renamed"; }
+    if (self->repair.failure.status != STATUS_OK) { return self->repair.failure.message; }
+    if (self->repair.is_immovable) { return "data/ is a symbolic link or a mount point"; }
     if (self->space.data_free_size < self->space.data_size + self->options.disk_reserve_size) {
         return "the disk has no space for a second copy of data/";
     }

@@ -271,6 +271,20 @@ static void check_replicas(struct node_verdict *self, struct node *node,
     }
 }
 
+// Nodes without a replica assume that a shard has a leader if its voters are alive.
+static void check_rebuild(struct node_verdict *self, const struct node *node,
+                          const struct node_survey *survey) {
+    if (!node->repair.has_quarantine) { return; }
+    report(self, NODE_CHECK_DISK, NODE_NOTICE,
+           "node %" PRIu32 " is rebuilding its data store; keep its data.quarantine/ directory, "
+           "and see docs/how-to/corruption.md",
+           node->self.id.v);
+    if (self->local) {
+        report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless,
+                      "without a leader");
+    }
+}
+
 static void check_fences(struct node_verdict *self, const struct catalog *catalog,
                          const struct node_survey *survey) {
     const struct catalog_keyspace *fenced =
@@ -398,6 +412,7 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     if (!self->local) { check_shards(self, catalog, survey); }
     check_quorum(self, node->core);
     check_replicas(self, node, survey);
+    check_rebuild(self, node, survey);
     check_fences(self, catalog, survey);
     check_homes(self, node->core);
     check_time(self, node);

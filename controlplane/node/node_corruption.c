@@ -4,6 +4,7 @@
 #include "controlplane/node/node_corruption.h"
 
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_operations.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_repair.h"
 #include "dataplane/replica/replica_resign.h"
@@ -24,6 +25,21 @@ static void poll_log(struct node_core *core, uint64_t now_ns) {
     }
 }
 
+// A corrupt peer probably has other bad blocks. Going in member order gives each voter a turn.
+static void transfer_to_next_voter(struct node_core *core, struct replica *replica) {
+    const struct raft_membership *members = replica_members(replica);
+    const struct raft_member *own = raft_membership_find(members, core->config.self.id);
+    for (uint32_t i = 1; own != NULL && i < members->count; i++) {
+        const struct node_id node =
+            members->members[(own - members->members + i) % members->count].node;
+        const enum operations_sickness sickness = node_core_health_of(core, node).sickness;
+        if ((sickness == OPERATIONS_WELL || sickness == OPERATIONS_SICK_CORRUPT) &&
+            replica_transfer(replica, node) == STATUS_OK) {
+            return;
+        }
+    }
+}
+
 static void poll_data(struct node_core *core, uint64_t now_ns) {
     struct node_corruption *self = &core->corruption;
     struct engine_fault fault;
@@ -32,9 +48,16 @@ static void poll_data(struct node_core *core, uint64_t now_ns) {
             fault.status == STATUS_CORRUPT ? UINT64_MAX : now_ns + IO_ERROR_NS;
         self->data_until_ns = max_u64(self->data_until_ns, until_ns);
     }
-    if (now_ns < self->data_until_ns && now_ns >= self->transfer_due_ns) {
+    if (now_ns >= self->data_until_ns) { return; }
+    if (now_ns >= self->transfer_due_ns) {
         self->transfer_due_ns = now_ns + TRANSFER_INTERVAL_NS;
         (void)replica_table_give_away(core->table, RAFT_REASON_DISK);
+    }
+    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
+        struct replica *replica = replica_table_at(core->table, i);
+        if (replica_take_unreadable(replica, TRANSFER_INTERVAL_NS)) {
+            transfer_to_next_voter(core, replica);
+        }
     }
 }
 

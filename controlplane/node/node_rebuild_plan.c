@@ -40,9 +40,16 @@ static enum status check_alone(struct node_core *self, struct err *err) {
     return STATUS_OK;
 }
 
+static enum status refuse_quarantined(struct err *err) {
+    return REFUSE("this node has not finished rebuilding its data store, and data.quarantine/ may "
+                  "hold the last copy of a shard: see \"Restore a quarantined store\" in "
+                  "docs/how-to/corruption.md");
+}
+
 static enum status check_survivor(const struct node_core *self, const struct replica *group,
                                   struct err *err) {
     if (group == NULL || !node_core__has_copy(group)) {
+        if (self->corruption.is_rebuilding) { return refuse_quarantined(err); }
         return REFUSE("this node has no complete replica of the catalog: use another survivor, or "
                       "restore a backup into a new cluster");
     }
@@ -198,6 +205,7 @@ static enum status inspect_shards(const struct node_core *self, struct node_rebu
     struct shard_map *copies = shard_map_create();
     uint64_t token = hash64_u64(self->config.self.incarnation + self->config.boot);
     size_t size = 0;
+    bool loses_own = false;
     for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
         const struct replica *replica = replica_table_at(self->table, i);
         if (node_core__has_copy(replica)) {
@@ -208,10 +216,14 @@ static enum status inspect_shards(const struct node_core *self, struct node_rebu
     for (uint32_t i = 0; i < catalog_shard_count(plan->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(plan->catalog, i);
         plan->shards[i] = inspect(self, copies, shard);
+        loses_own |= plan->shards[i].lost && shard_descriptor_has_node(shard, self->config.self.id);
         token = hash64_u64(token + plan->shards[i].lost);
         size += DESCRIPTOR_SIZE_MAX + shard->start->size + shard->end->size;
     }
     shard_map_destroy(copies);
+    if (loses_own && self->corruption.is_rebuilding && !MUTANT(QUARANTINE_ABANDONED)) {
+        return refuse_quarantined(err);
+    }
     plan->order.token =
         hash64_u64(token ^ catalog_digest(plan->catalog) ^ plan->order.recovery.last_index) | 1;
     return size <= CATALOG_REBUILD_SIZE_MAX

@@ -255,7 +255,8 @@ static enum status check_survivor(const struct node_recover_call *self,
                                   const struct node_remains *best, struct err *err) {
     if (best == NULL) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "no live node has a complete replica of the shard");
+                       "no live node has a complete replica of the shard; if one has a "
+                       "data.quarantine/ directory, see docs/how-to/corruption.md");
     }
     if (has_majority(self, &best->members)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,

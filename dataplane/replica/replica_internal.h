@@ -95,7 +95,10 @@ struct replica {
     bool fence_wanted;         // a majority says that this state is wrong: give it up
     uint64_t snapshot_id;      // of the snapshot installed last, to answer its sender again
     uint64_t snapshot_index;
-    uint64_t snapshot_due_ns;  // leader: none is begun before, after a failure or a merge
+    uint64_t snapshot_due_ns;     // leader: none is begun before, after a failure or a merge
+    uint32_t unreadable_exports;  // since the last snapshot that was read to its end
+    uint64_t unreadable_term;     // the latest in which it led and could not read its data
+    uint64_t unreadable_due_ns;   // no transfer for that reason starts earlier
     const struct replica_incoming *installing;  // during the step that installs it
 
     uint64_t split_proposed;   // leader: its latest SPLIT, CEDE or ABSORB; not ready before that

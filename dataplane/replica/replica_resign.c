@@ -169,6 +169,19 @@ void replica_table_offer(struct replica_table *self, enum raft_reason reason) {
     }
 }
 
+void replica_note_unreadable(struct replica *self) {
+    if (raft_is_leader(self->raft)) { self->unreadable_term = raft_term(self->raft); }
+}
+
+bool replica_take_unreadable(struct replica *self, uint64_t interval_ns) {
+    if (!raft_is_leader(self->raft) || self->unreadable_term != raft_term(self->raft) ||
+        replica__now(self) < self->unreadable_due_ns) {
+        return false;
+    }
+    self->unreadable_due_ns = replica__now(self) + interval_ns;
+    return !MUTANT(UNREADABLE_LEADER_STAYS);
+}
+
 // Those that were offered and not taken.
 void replica__resign_on_time(struct replica_table *self, uint64_t now_ns) {
     if (self->resign_due_ns == 0 || now_ns < self->resign_due_ns) { return; }

@@ -24,3 +24,7 @@ void replica_table_set_sick(struct replica_table *self, bool sick);
 enum replica_fitness replica_table_fitness(const struct replica_table *table, struct node_id node);
 // Returns whether another node could lead. During a move, this one may not be a voter itself.
 bool replica_has_other_voter(const struct replica *self);
+// Notes that a read or a snapshot of this replica failed on the disk.
+void replica_note_unreadable(struct replica *self);
+// Returns whether that happened during its current leadership, at most once per `interval_ns`.
+bool replica_take_unreadable(struct replica *self, uint64_t interval_ns);

@@ -34,6 +34,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
+#include "dataplane/replica/replica_resign.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
 #include <string.h>
@@ -49,6 +50,7 @@
 #define PACE_BURST_NS UINT64_C(50000000)
 enum {
     WHOLE_RUN_MAX = 4 * REPLICA_CHUNKS_MAX,
+    BACKOFF_STEPS_MAX = 8,  // each doubles RETRY_NS
     FILL_COUNT = 64,
     FILL_MAX = 1 << 20,  // a peer cannot have acknowledged more that this leader does not have
 };
@@ -211,7 +213,9 @@ static void end(struct replica_outgoing *out, uint64_t index, bool busy) {
         want_add(self->table, &want);
         return;
     }
-    if (index == 0) { self->snapshot_due_ns = want.due_ns; }
+    if (index == 0) {
+        self->snapshot_due_ns = replica__now(self) + (RETRY_NS << self->unreadable_exports);
+    }
     tell_raft(self, &want, index);
 }
 
@@ -424,6 +428,11 @@ static bool make_chunk(struct replica_outgoing *out) {
         out->due_ns = replica__now(out->replica) + UNREAD_NS;
         return false;
     }
+    if (st == STATUS_CORRUPT || st == STATUS_IO) {
+        replica_note_unreadable(out->replica);
+        out->replica->unreadable_exports +=
+            out->replica->unreadable_exports < BACKOFF_STEPS_MAX && !MUTANT(EXPORT_WITHOUT_BACKOFF);
+    }
     if (st != STATUS_OK || buf->size > REPLICA_CHUNK_SIZE_MAX) {
         LOG_WARN("replica.snapshot.export", LOG_U64("shard", out->replica->descriptor.id.v),
                  LOG_STATUS("status", st), LOG_U64("size", buf->size));
@@ -437,6 +446,7 @@ static bool make_chunk(struct replica_outgoing *out) {
     make_brief(out);
     if (last) {
         out->last = out->made;
+        out->replica->unreadable_exports = 0;
         machine->export_close(machine->ctx, out->export);
         out->export = NULL;
     }

@@ -22,10 +22,15 @@ def commands(heading, node):
     return [line.split() for line in re.findall(r"(?m)^ *((?:mv|rm|touch|lightconed?) .*)$", section)]
 
 
-def fill(node):
+def output(node, command):
+    done = cli(*command.split(), address=node.rpc, check=False)
+    return done.stdout + done.stderr
+
+
+def fill(node, keyspace="t"):
     rows = {b"k%02d" % number: base64.b64encode(os.urandom(4000)) for number in range(30)}
     for key, value in rows.items():
-        put(node, "t", key, value)
+        put(node, keyspace, key, value)
     return rows
 
 
@@ -108,7 +113,7 @@ class CorruptionTest(unittest.TestCase):
             table.write_bytes(b"")
         bad.start()
         wait(lambda: bad.log_text().count("node.core.started") == 3, 60, "the start")
-        for command in "keyspace list", "topic list", "grant list", "op list", "kv get t k29":
+        for command in "keyspace list", "outbox topics list", "grant list", "op list", "kv get t k29":
             done = cli(*command.split(), address=bad.rpc, check=False)
             self.assertNotEqual(done.returncode, 0, command)
             self.assertIn("has not received the catalog", done.stderr)
@@ -145,12 +150,80 @@ class CorruptionTest(unittest.TestCase):
             node.kill()
         bad.start()
         wait(lambda: bad.log_text().count("node.core.started") == 3, 60, "the start")
+        for command in "cluster status", "cluster unsafe-recover --gone 1,2":
+            wait(lambda command=command: "data.quarantine/" in output(bad, command), 60, command)
         bad.stop()
         for step in commands("Restore a quarantined store", bad):
             subprocess.run(step, check=True)
         bad.start()
         read = "kv get t k29 --consistency any".split()
         wait(lambda: rows[b"k29"].decode() in cli(*read, address=bad.rpc, check=False).stdout, 60, "the old rows")
+
+    def test_a_shard_with_a_different_bad_block_on_every_node_loses_no_rows(self):
+        cluster = self.enterContext(Cluster(3))
+        cluster.found().create("users", shards=1)
+        first = cluster.nodes[0]
+        rows = fill(first, "users")
+        keys = b"k03", b"k15", b"k25"
+        for node in cluster.nodes:
+            wait(lambda node=node: rows[b"k29"].decode() in output(node, "kv get users k29 --consistency any"), 60, "the rows")
+        for node, key in zip(cluster.nodes, keys, strict=True):
+            node.stop()
+            flip(node.data.glob("data/*.sst"), rows[key])
+            (node.data / "data/REDUNDANT").unlink(missing_ok=True)
+            (node.data / "data").symlink_to((node.data / "data").rename(node.data / "elsewhere"))  # prevents an early rebuild
+        for node in cluster.nodes:
+            node.start()
+        cluster.wait_until_whole()
+        for node, key in zip(cluster.nodes, keys, strict=True):
+            output(node, f"kv get users {key.decode()} --consistency any")
+
+        export, *erase = (command[1:] for command in commands("If every replica is corrupt", first))
+        files = [f"{cluster.directory.name}/{number}.jsonl" for number in range(3)]
+        for number, file in enumerate(files):
+            words = [*export[:-1], file, "--start", f"k{number}", "--end", f"k{number + 1}"]
+            wait(lambda words=words: cli(*words, address=first.rpc, check=False).returncode == 0, 60, "the export")
+        for node in cluster.nodes:
+            node.stop()
+            (node.data / "data").unlink()
+            (node.data / "elsewhere").rename(node.data / "data")
+            for step in commands("Force a rebuild", node):
+                subprocess.run(step, check=True)
+            node.start()
+            if node is first:
+                wait(lambda: any("replica.snapshot.export" in peer.log_text() for peer in cluster.nodes), 60, "a failed snapshot")
+                for step in erase:
+                    cli(*step, address=cluster.nodes[1].rpc)
+            wait(lambda node=node: "store.rebuilt" in node.log_text(), 120, "the rebuild")
+        cluster.create("users", shards=1)
+        for file in files:
+            cli("kv", "import", "users", file, address=first.rpc)
+        self.assertEqual([key for key, value in rows.items() if get(first, "users", key, timeout=30) != value], [])
+
+    def test_status_reports_a_shard_whose_only_copy_is_quarantined(self):
+        cluster, bad, _ = self.flushed_leader()
+        cluster.create("single", shards=3, replicas=1)
+        bad.stop()
+        for step in commands("Force a rebuild", bad):
+            subprocess.run(step, check=True)
+        bad.start()
+        expected = r"(?s)1 shard without a leader.*is rebuilding.*without leader +1: shard"
+        wait(lambda: re.search(expected, output(cluster.nodes[0], "cluster status")), 60, "the findings")
+
+    def test_a_failure_to_create_the_new_store_is_the_reported_reason(self):
+        _, bad, rows = self.flushed_leader()
+        bad.stop()
+        flip(bad.data.glob("data/*.sst"), rows[b"k15"])
+        (bad.data / "data.rebuild").symlink_to("missing/directory")
+        for step in commands("Force a rebuild", bad):
+            subprocess.run(step, check=True)
+        bad.start()
+
+        def reasons():
+            output(bad, "kv get t k15 --consistency any")
+            return re.findall(r"store\.repair_blocked.*", bad.log_text())
+        wait(lambda: len(reasons()) >= 2, 60, "the reasons")
+        self.assertIn("data.rebuild", reasons()[1])
 
     def test_a_node_that_cannot_rebuild_its_store_is_reported_and_replaced(self):
         cluster = self.enterContext(Cluster(3))

@@ -4,6 +4,8 @@
 #include "controlplane/node/node_data_repair.h"
 #include "controlplane/node/node_log_rebuild.h"
 #include "controlplane/node/node_operations.h"
+#include "controlplane/node/node_rebuild.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "storage/engine/engine_fault.h"
 #include "tests/sim/disk/sim_engine.h"
@@ -13,6 +15,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -146,18 +149,22 @@ static bool take_corruption(struct engine *engine, struct engine_fault *out) {
     return true;
 }
 
+static void report_corruption(uint32_t node) {
+    struct engine *engine = fleet->nodes[node].data_engine;
+    const struct engine_ops *original = engine->ops;
+    struct engine_ops faulty = *original;
+    faulty.take_fault = take_corruption;
+    engine->ops = &faulty;
+    node_corruption_poll(fleet->nodes[node].core);
+    engine->ops = original;
+}
+
 static void test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading(void **state) {
     (void)state;
     create(3);
     uint64_t term = 0;
     const struct node_id leader = replica_leader(fleet_replica(fleet, 1, SHARD), &term);
-    struct engine *engine = fleet->nodes[leader.v].data_engine;
-    const struct engine_ops *original = engine->ops;
-    struct engine_ops faulty = *original;
-    faulty.take_fault = take_corruption;
-    engine->ops = &faulty;
-    node_corruption_poll(fleet->nodes[leader.v].core);
-    engine->ops = original;
+    report_corruption(leader.v);
     fleet_run(fleet, 5 * SETTLE_MS);
     assert_int_not_equal(frontiers(leader.v).role, RAFT_LEADER);
     assert_int_equal(node_core_health_of(fleet->nodes[leader.v % 3 + 1].core, leader).sickness,
@@ -206,6 +213,76 @@ static void test_a_rebuilt_data_store_forgets_no_acknowledged_entry(void **state
     assert_int_equal(fleet_get(fleet, 3, KEY), 2);
 }
 
+// Returns the leader. All nodes have empty caches, and report corruption.
+static uint32_t create_corrupt(void) {
+    create(3);
+    for (uint32_t node = 1; node <= 3; node++) {
+        restart(node);
+        report_corruption(node);
+    }
+    fleet_run(fleet, 3 * SETTLE_MS);
+    return frontiers(1).leader.v;
+}
+
+static void corrupt_row(uint32_t node) {
+    struct prng prng;
+    prng_init(&prng, 1);
+    assert_true(sim_engine_corrupt_random(fleet->nodes[node].data_engine, ENGINE_VERSION, &prng));
+}
+
+static void test_a_read_finds_the_intact_block_among_corrupt_nodes(void **state) {
+    (void)state;
+    const uint32_t leader = create_corrupt();
+    corrupt_row(leader);
+    corrupt_row(leader % 3 + 1);
+    assert_int_equal(fleet_get(fleet, leader, KEY), 1);
+}
+
+static void test_a_snapshot_comes_from_the_node_that_can_read_it(void **state) {
+    (void)state;
+    const uint32_t leader = create_corrupt();
+    corrupt_row(leader);
+    fleet_replace_data(fleet, leader % 3 + 1);
+    fleet_run(fleet, 3 * SETTLE_MS);
+    assert_true(node_data_repair_is_done(fleet->nodes[leader % 3 + 1].core));
+}
+
+static void test_an_unreadable_snapshot_is_retried_with_backoff(void **state) {
+    (void)state;
+    (void)create_corrupt();
+    corrupt_row(1);
+    corrupt_row(2);
+    mark_reset_all();
+    fleet_replace_data(fleet, 3);
+    fleet_run(fleet, 15 * SETTLE_MS);
+    assert_in_range(mark_count("replica.snapshot.send_failed"), 2, 20);
+}
+
+static enum status plan_recovery(struct err *err) {
+    const struct catalog_gone gone = {.count = 2, .nodes = {{1}, {2}}};
+    struct node_rebuild_plan plan;
+    const enum status st = node_core_plan_rebuild(fleet->nodes[3].core, &gone, &plan, err);
+    node_rebuild_plan_deinit(&plan);
+    return st;
+}
+
+static void test_no_recovery_abandons_a_quarantined_shard(void **state) {
+    (void)state;
+    struct err err = {0};
+    create(3);
+    fleet_replace_data(fleet, 3);
+    fleet->nodes[3].deaf_to_shard = SHARD;
+    fleet_run(fleet, 3 * SETTLE_MS);
+    fleet_stop(fleet, 1);
+    fleet_stop(fleet, 2);
+    fleet_run(fleet, SETTLE_MS);
+    node_corruption_set_rebuilding(fleet->nodes[3].core, true);
+    assert_int_equal(plan_recovery(&err), STATUS_FAILED_PRECONDITION);
+    assert_non_null(strstr(err.message, "data.quarantine"));
+    node_corruption_set_rebuilding(fleet->nodes[3].core, false);
+    assert_int_equal(plan_recovery(&err), STATUS_OK);
+}
+
 static enum status rebuild(struct raftlog *log) {
     const struct node_log_rebuild order = {
         {1}, fleet->nodes[1].data_engine, hlc_from_wall(fleet_true_time_us(fleet))};
@@ -248,6 +325,10 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_data_store_is_kept_while_a_quorum_needs_it, teardown),
         cmocka_unit_test_teardown(test_a_rebuilt_data_store_forgets_no_acknowledged_entry,
                                   teardown),
+        cmocka_unit_test_teardown(test_a_read_finds_the_intact_block_among_corrupt_nodes, teardown),
+        cmocka_unit_test_teardown(test_a_snapshot_comes_from_the_node_that_can_read_it, teardown),
+        cmocka_unit_test_teardown(test_an_unreadable_snapshot_is_retried_with_backoff, teardown),
+        cmocka_unit_test_teardown(test_no_recovery_abandons_a_quarantined_shard, teardown),
         cmocka_unit_test_teardown(test_a_single_node_rebuilds_its_log, teardown),
         cmocka_unit_test_teardown(test_a_node_with_peers_may_not_rebuild_its_log, teardown),
     };

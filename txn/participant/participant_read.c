@@ -19,6 +19,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_age.h"
+#include "dataplane/replica/replica_resign.h"
 #include "txn/participant/participant_internal.h"
 #include "txn/participant/participant_pause.h"
 
@@ -222,6 +223,8 @@ static void refuse_read(const struct participant_exec *self, enum status status,
                         struct command_response *out) {
     struct participant *participant = self->participant;
     if (status == STATUS_CORRUPT || status == STATUS_IO) {
+        struct replica *replica = participant__replica(self);
+        if (replica != NULL) { replica_note_unreadable(replica); }
         (void)snprintf(participant->store_text, sizeof(participant->store_text),
                        "node %u cannot read shard %llu from its disk; retry, and see "
                        "docs/how-to/corruption.md to repair the node",
