@@ -366,7 +366,6 @@ void rpc__receive(struct rpc_call *call, enum rpc_op completion) {
     memset(&op, 0, sizeof(op));
     op.op = GRPC_OP_RECV_MESSAGE;
     op.data.recv_message.recv_message = &call->payload.buffer;
-    rpc__reader_add(call);
     rpc__start(call, &op, 1, completion);
 }
 
@@ -379,13 +378,11 @@ void rpc__call_opened(struct rpc_call *call) {
     memset(&op, 0, sizeof(op));
     op.op = GRPC_OP_RECV_CLOSE_ON_SERVER;
     op.data.recv_close_on_server.cancelled = &call->close_cancelled;
-    rpc__reader_add(call);
     rpc__start(call, &op, 1, RPC_OP_CLOSE);
 }
 
 void rpc__on_close(struct rpc_call *call) {
     const struct rpc_method *method = &call->slot->method;
-    rpc__reader_remove(call);
     if (call->close_cancelled == 0) { return; }
     atomic_store_explicit(&call->cancelled, true, memory_order_relaxed);
     if (atomic_load_explicit(&call->finishing, memory_order_relaxed)) { return; }

@@ -111,6 +111,7 @@ static bool rpc_on_event(struct rpc_server *server, const struct rpc_tag *tag, b
         rpc__on_write(call, ok);
         break;
     case RPC_OP_FINISH:
+        rpc__reader_remove(call);
         rpc__written(call);
         break;
     case RPC_OP_COUNT:

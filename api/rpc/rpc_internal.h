@@ -81,7 +81,6 @@ struct rpc_backlog {
 struct rpc_reader {
     struct rpc_call *next;
     struct rpc_call *previous;
-    uint32_t batch_count;  // pending reads and closes, each of which holds a reference
 };
 
 struct rpc_call {
@@ -253,10 +252,10 @@ void rpc__identify(struct rpc_call *call);
 void rpc__count_refusal(struct rpc_call *call, enum rpc_pool pool);
 void rpc__release_pools(struct rpc_call *call);
 
-// uploads.c: a call is added before each read or close starts, and removed when that completes.
+// uploads.c: a call is a reader from its admission until its status has been sent.
 void rpc__reader_add(struct rpc_call *call);
 void rpc__reader_remove(struct rpc_call *call);
-// Removes it after a read.
+// Releases the reservation of a completed read.
 void rpc__upload_end(struct rpc_call *call);
 void rpc__on_upload(struct rpc_call *call);
 

@@ -172,31 +172,22 @@ void rpc__deliver(void *transport, void *stream) {
 void rpc__reader_add(struct rpc_call *call) {
     struct rpc_call **bucket = bucket_of((uintptr_t)call->call);
     (void)pthread_mutex_lock(&mu);
-    if (call->reader.batch_count++ == 0) {
-        DL_PREPEND2(*bucket, call, reader.previous, reader.next);
-    }
+    DL_PREPEND2(*bucket, call, reader.previous, reader.next);
     (void)pthread_mutex_unlock(&mu);
 }
 
-static void remove_reader(struct rpc_call *call) {
-    ASSERT(call->reader.batch_count > 0);
-    if (--call->reader.batch_count > 0) { return; }
+void rpc__reader_remove(struct rpc_call *call) {
     struct rpc_call **bucket = bucket_of((uintptr_t)call->call);
+    (void)pthread_mutex_lock(&mu);
     DL_DELETE2(*bucket, call, reader.previous, reader.next);
     set_backlog(call, 0);
     call->backlog.is_overrun = false;
-}
-
-void rpc__reader_remove(struct rpc_call *call) {
-    (void)pthread_mutex_lock(&mu);
-    remove_reader(call);
     (void)pthread_mutex_unlock(&mu);
 }
 
 void rpc__upload_end(struct rpc_call *call) {
     rpc_pool_release(call, RPC_POOL_UPLOADS, call->upload.reserved);
     (void)pthread_mutex_lock(&mu);
-    remove_reader(call);
     call->server->upload_excess -= call->upload.excess;
     call->upload = (struct rpc_upload){0};
     (void)pthread_mutex_unlock(&mu);

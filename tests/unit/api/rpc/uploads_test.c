@@ -19,6 +19,7 @@ enum { DATA = 0, HEADERS = 1, SETTINGS = 4, END_HEADERS = 4 };
 enum { REQUESTS_SIZE = 6000, POOL_SIZE = 2 * REQUESTS_SIZE };
 
 #define TALK  "/test.T/Talk"
+#define HOLD  "/test.T/Hold"
 #define CHECK "/grpc.health.v1.Health/Check"
 #define AWAIT(condition)                              \
     for (uint32_t tries = 0; !(condition); tries++) { \
@@ -114,6 +115,7 @@ static int setup(void **state) {
     (void)state;
     static const struct rpc_handler handler = {
         .start = on_start, .message = on_message, .drain = on_drain, .cancelled = on_cancelled};
+    static const struct rpc_handler holder = {.start = on_message};
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     const struct rpc_config config = {.address = "127.0.0.1:0", .bytes_max = REQUESTS_SIZE};
     stream_count = 0;
@@ -122,6 +124,7 @@ static int setup(void **state) {
     cancellations = 0;
     assert_int_equal(rpc_create(&config, &server, NULL), STATUS_OK);
     rpc_register(server, &(struct rpc_method){TALK, RPC_BIDI_STREAM, .handler = &handler});
+    rpc_register(server, &(struct rpc_method){HOLD, RPC_UNARY, .handler = &holder});
     rpc_start(server);
     const struct sockaddr_in address = {.sin_family = AF_INET,
                                         .sin_port = htons(rpc_port(server)),
@@ -234,6 +237,18 @@ static void test_backlogs_cannot_pile_up(void **state) {
     assert_int_equal(pool().used, POOL_SIZE);
 }
 
+static void test_data_after_a_unary_request_counts_until_the_reply(void **state) {
+    (void)state;
+    const uint32_t stream = announce(open_stream(HOLD), 0);
+    AWAIT(messages == 1)
+    send_message(stream, POOL_SIZE);
+    AWAIT(pool().used == POOL_SIZE)
+    send_message(stream, POOL_SIZE);
+    AWAIT(pool().refused == 1)
+    rpc_reply(paused, SLICE_EMPTY);
+    AWAIT(pool().used == 0)
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -244,6 +259,7 @@ int main(void) {
         TEST(test_an_oversized_message_is_refused_at_its_prefix),
         TEST(test_a_backlog_counts_until_it_is_read),
         TEST(test_backlogs_cannot_pile_up),
+        TEST(test_data_after_a_unary_request_counts_until_the_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
