@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "tests/sim/damage.h"
+#include "tests/sim/data_loss.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/sectors.h"
 #include "tests/sim/world.h"
@@ -433,6 +434,8 @@ static void begin_on_disk(struct sim_faults *self, enum sim_fault kind) {
 static void begin(struct sim_faults *self, enum sim_fault kind) {
     self->counts[kind]++;
     self->begun++;
+    struct sim_node *corrupt = sim_data_loss_draw(self->world, &self->prng);
+    if (corrupt != NULL) { crash(self, corrupt); }
     switch (kind) {
     case SIM_FAULT_HALVES:
     case SIM_FAULT_ONE_WAY:

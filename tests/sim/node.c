@@ -14,6 +14,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_room.h"
 #include "tests/sim/damage.h"
+#include "tests/sim/data_loss.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/log_disk.h"
 #include "tests/sim/sectors.h"
@@ -441,6 +442,7 @@ void sim_node_replace(struct sim_node *self) {
     self->record_ns = 0;
     self->clock_mark = HLC_ZERO;
     self->damaged = false;
+    self->lost_data = false;
     self->group_sequence = 0;
     self->flush_sequence = 0;
 }
@@ -542,6 +544,7 @@ void sim_node_start(struct sim_node *self) {
         sim_fail(world, "node %u cannot open its log: %s", self->id.v, err.message);
         return;
     }
+    sim_data_loss_boot(self);
     struct node_core_config config;
     sim_store_writer_start(self);
     configure(self, &config);

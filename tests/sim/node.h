@@ -87,6 +87,7 @@ struct sim_node {
     uint64_t recording_ns;                   // on its way to the disk; 0 = none
     bool upgraded;                           // writes records as they are written today
     bool damaged;                            // lost something that others have to give back
+    bool lost_data;                          // the next start replaces the data store
     bool lacks_space;                        // for staging a snapshot, in this boot
     uint64_t heal_goal[SIM_ALL_SHARDS_MAX];  // by position among the checks' shards
     uint32_t falls;                          // stops of its own, over its damage
