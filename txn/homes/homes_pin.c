@@ -9,10 +9,13 @@
 
 enum { TTL_US_MIN = 10000000, TTL_US_MAX = 30000000 };
 
-// The longer a scan has run, the longer the outage that its pin survives.
+// The longer a scan has run, the longer the outage that its pin survives. The outage starts with the
+// receiver's last message.
 static uint64_t ttl_us(const struct homes_sender *self) {
-    const uint64_t age_us = (homes__now(self->homes) - self->started_ns) / 1000;
-    return min_u64(max_u64(age_us / 4, TTL_US_MIN), TTL_US_MAX);
+    const uint64_t now_ns = homes__now(self->homes);
+    const uint64_t age_us = (now_ns - self->started_ns) / 1000;
+    const uint64_t silent_us = min_u64(now_ns - self->heard_ns, HOMES_TIMEOUT_NS) / 1000;
+    return min_u64(max_u64(age_us / 4, TTL_US_MIN), TTL_US_MAX) - silent_us;
 }
 
 static void update_shard(struct homes_sender *self, struct slice user_key) {
