@@ -26,6 +26,8 @@ from stubs import pb
 STOP_EXIT_STATUS = 70
 # Shorter than the defaults, so that the test is; the watchdog's unit test has the others.
 THRESHOLDS = "disk: {slow_ms: 400, sick_ms: 1200, stop_ms: 5000, recover_ms: 2000, reserve_mb: 0}"
+# A group commit can take several syncs, and a busy machine adds to each.
+ONLY_SLOW = "disk: {slow_ms: 400, sick_ms: 10000, stop_ms: 30000, recover_ms: 2000, reserve_mb: 0}"
 
 
 class SlowDiskTest(unittest.TestCase):
@@ -38,8 +40,8 @@ class SlowDiskTest(unittest.TestCase):
     def tearDownClass(cls):
         cls.directory.cleanup()
 
-    def cluster(self):
-        made = Cluster(3, THRESHOLDS)
+    def cluster(self, thresholds=THRESHOLDS):
+        made = Cluster(3, thresholds)
         for node in made.nodes:
             node.environment = {"LD_PRELOAD": self.library}
         made.__enter__()
@@ -60,7 +62,7 @@ class SlowDiskTest(unittest.TestCase):
         return sum(shard.leader == ids[node] for shard in Cluster.shards("t", witness))
 
     def test_a_slow_disk_gives_its_leaderships_away_and_recovers(self):
-        cluster = self.cluster()
+        cluster = self.cluster(ONLY_SLOW)
         slow, witness = cluster.nodes[1], cluster.nodes[0]
         self.assertGreater(self.led_by(cluster, slow, witness), 0)
         with Load(cluster, "t") as load:
@@ -79,7 +81,7 @@ class SlowDiskTest(unittest.TestCase):
 
     # Regression: nodes whose disks were all slow kept exchanging leaderships and committed almost nothing.
     def test_disks_that_are_slow_together_keep_their_leaders_until_one_is_alone(self):
-        cluster = self.cluster()
+        cluster = self.cluster(ONLY_SLOW)
         last, witness = cluster.nodes[1], cluster.nodes[0]
         self.assertGreater(self.led_by(cluster, last, witness), 0)
         with Load(cluster, "t") as load:

@@ -6,6 +6,7 @@ import os
 import queue
 import threading
 import time
+from unittest import mock
 
 import lightcone
 from job_case import JobCase
@@ -72,7 +73,7 @@ class StarvationTest(LibraryCase):
 
 
 class RetryTest(JobCase):
-    """Each transaction reads "a" in two attempts, so a third read is the lock."""
+    """Each transaction reads "a" in two attempts, so a third read is the lock. No attempt counts as slow."""
 
     def reads(self, language: str, written: str) -> int:
         def body(txn: lightcone.Transaction) -> None:
@@ -82,10 +83,11 @@ class RetryTest(JobCase):
         relay = self.relay()
         self.db.delete("a")
         if language == "python":
-            with lightcone.connect(self.url(relay.address)) as db:
+            with mock.patch("lightcone.attempt._SLOW_SECONDS", 3600), lightcone.connect(self.url(relay.address)) as db:
                 db.transact(body)
         else:
             javascript(self.url(relay.address),
+                       "const frozen = performance.now(); performance.now = () => frozen;"
                        f"await db.transact(async (txn) => {{ await txn.get('a') ?? await db.put('a', 'conflict'); txn.put('{written}', ''); }})")
         return [step.name for step in relay.steps].count("Transact.get")
 
@@ -93,4 +95,4 @@ class RetryTest(JobCase):
         for language in ("python", "javascript"):
             with self.subTest(language):
                 self.assertEqual(self.reads(language, "a"), 3)
-                self.assertIn(2, (self.reads(language, "b") for _ in range(20)))  # A busy machine can make an attempt slow.
+                self.assertEqual(self.reads(language, "b"), 2)
