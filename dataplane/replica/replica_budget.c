@@ -3,6 +3,7 @@
 #include "dataplane/replica/replica_budget.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
@@ -67,6 +68,7 @@ void replica__charge(struct replica *self) {
     book(self, false);
     raft_usage(self->raft, usage);
     if (usage->unsynced_size > unsynced) { self->charge.source = raft_leader(self->raft); }
+    self->table->totals.has_synced |= usage->unsynced_size < unsynced;
     book(self, true);
     if (usage->cache_size == 0 || usage->cache_size > cached) { leave_cached(self); }
     if (usage->cache_size > cached) {
@@ -78,6 +80,8 @@ void replica__budget_leave(struct replica *self) {
     book(self, false);
     leave_cached(self);
     leave_waiting(self);
+    mem_free(self->charge.dropped);
+    self->charge.dropped = NULL;
 }
 
 void replica__budget_forget_peer(struct replica_table *table, struct node_id node) {
@@ -157,14 +161,45 @@ static uint64_t unsynced_credit(struct replica_table *table, struct node_id sour
                    used == NULL || MUTANT(UNSYNCED_UNSHARED) ? 0 : remaining(share, *used));
 }
 
-bool replica__accepts(const struct replica *self, struct node_id from,
-                      const struct raft_message *message) {
+// Keeps the heartbeat that the leader could have sent after this append.
+static void note_dropped(struct replica *self, const struct raft_message *append) {
+    if (self->charge.dropped == NULL) { self->charge.dropped = mem_alloc(sizeof(*append)); }
+    struct raft_message *heartbeat = self->charge.dropped;
+    *heartbeat = *append;
+    heartbeat->index += append->entry_count;
+    heartbeat->index_term = append->entries[append->entry_count - 1].term;
+    heartbeat->entry_count = 0;
+    heartbeat->entries = NULL;
+    self->table->totals.has_dropped = !MUTANT(DROP_NOT_REPORTED);
+}
+
+bool replica__accepts(struct replica *self, const struct raft_message *message) {
     for (uint32_t i = 0; i < message->entry_count; i++) {
-        if (raft_flow_size(self->descriptor.id, &message->entries[i]) > 0) {
-            return unsynced_credit(self->table, from) > 0 && !replica__log_refuses(self, message);
-        }
+        if (raft_flow_size(self->descriptor.id, &message->entries[i]) == 0) { continue; }
+        if (replica__log_refuses(self, message)) { return false; }
+        if (unsynced_credit(self->table, message->from) > 0) { return true; }
+        note_dropped(self, message);
+        return false;
     }
     return true;
+}
+
+// Raft rejects the heartbeat, so the leader resends at once instead of after a timeout.
+static void report_dropped(struct replica_table *table) {
+    table->totals.has_dropped = false;
+    for (uint32_t i = 0; i < table->count; i++) {
+        struct replica *it = table->replicas[i];
+        struct raft_message *heartbeat = it->charge.dropped;
+        if (heartbeat == NULL) { continue; }
+        if (unsynced_credit(table, heartbeat->from) == 0) {
+            table->totals.has_dropped = true;
+            continue;
+        }
+        it->charge.dropped = NULL;
+        (void)!replica__step(
+            it, &(struct raft_event){.type = RAFT_EVENT_MESSAGE, .u.message = heartbeat});
+        mem_free(heartbeat);
+    }
 }
 
 static void flush_within(struct replica *self, uint64_t credit) {
@@ -188,6 +223,8 @@ void replica__flush_admitted(struct replica *self) {
 }
 
 void replica__serve_waiting(struct replica_table *table) {
+    if (table->totals.has_dropped && table->totals.has_synced) { report_dropped(table); }
+    table->totals.has_synced = false;
     while (table->totals.waiting != NULL) {
         const uint64_t credit = unsynced_credit(table, table->config.self);
         if (credit == 0) { return; }

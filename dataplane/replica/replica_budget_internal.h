@@ -14,7 +14,8 @@ struct replica_charge {
     struct node_id source;  // the leader that is charged for the unsynced entries
     struct replica *cached_prev, *cached_next;
     struct replica *waiting_prev, *waiting_next;
-    bool log_full;  // it awaits a snapshot, and its log is over the budget
+    struct raft_message *dropped;  // stands in for the last append that exceeded the budget; owned
+    bool log_full;                 // it awaits a snapshot, and its log is over the budget
 };
 
 struct replica_totals {
@@ -25,6 +26,8 @@ struct replica_totals {
     uint64_t log_size;
     struct replica *cached;   // least recently written first
     struct replica *waiting;  // leaders whose proposals wait for a sync, in order of arrival
+    bool has_dropped;         // some replica may have to report a dropped append
+    bool has_synced;          // since the last turn
 };
 
 // replica_budget.c
@@ -35,8 +38,7 @@ void replica__budget_leave(struct replica *self);
 void replica__budget_forget_peer(struct replica_table *table, struct node_id node);
 bool replica__may_propose(const struct replica *self, const struct replica_proposal *proposal);
 // Returns false for an append that must be dropped. Its leader sends it again.
-bool replica__accepts(const struct replica *self, struct node_id from,
-                      const struct raft_message *message);
+bool replica__accepts(struct replica *self, const struct raft_message *message);
 // Passes as many gathered entries to Raft as the budget allows, and queues for the rest.
 void replica__flush_admitted(struct replica *self);
 void replica__serve_waiting(struct replica_table *table);

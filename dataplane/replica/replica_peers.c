@@ -90,6 +90,8 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
     struct raft_message message = {0};
     enum status st = raft_message_decode(&r, owner, &message, table->decode, REPLICA_COLLECT_MAX);
     if (st != STATUS_OK) { return st; }
+    message.from = from;
+    message.to = table->config.self;
     // A vote for a right half may be asked for in one burst with the commit of its SPLIT.
     if (message.entry_count == 0 && replica_table_find(table, shard) == NULL &&
         env_has_version(table->config.env, CLUSTER_VERSION_6)) {
@@ -100,9 +102,7 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
     if (replica != NULL) { message.entry_count = replica__entries_to_accept(replica, &message); }
     // NULL: the map that places it here has not arrived yet. Raft resends.
     if (replica != NULL && !replica__drops(replica, &message) &&
-        replica__accepts(replica, from, &message)) {
-        message.from = from;
-        message.to = table->config.self;
+        replica__accepts(replica, &message)) {
         struct raft_event event = {.type = RAFT_EVENT_MESSAGE};
         event.u.message = &message;
         const uint64_t match = raft_match_index(replica->raft, from);

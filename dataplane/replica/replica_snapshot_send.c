@@ -236,8 +236,12 @@ static bool is_member(const struct replica *self, struct node_id node, uint64_t 
     return member != NULL && member->incarnation == incarnation;
 }
 
+// A node that can send but not receive keeps its liveness lease, yet no snapshot reaches it.
 static bool is_present(const struct replica_table *table, struct node_id node) {
-    return support_granted(table->config.support, node, env_now(table->config.env)) != 0;
+    const uint64_t now_ns = env_now(table->config.env);
+    return support_granted(table->config.support, node, now_ns) != 0 &&
+           (support_is_answering(table->config.support, node, now_ns) ||
+            MUTANT(SNAPSHOT_AWAITS_SENDER));
 }
 
 static bool votes(const struct raft_member *member) {

@@ -278,6 +278,17 @@ static void test_leaders_share_the_unsynced_bytes_of_a_follower(void **state) {
     finish();
 }
 
+static void test_dropped_appends_are_resent_after_the_sync(void **state) {
+    (void)state;
+    start((struct replica_budgets){.unacked_size = BUDGET, .unsynced_size = BUDGET});
+    fleet_stop(fleet, 3);
+    write_to(0, 500);
+    fleet_start(fleet, 3);
+    fleet_run(fleet, 4000);
+    assert_int_equal(frontiers(3, 0).last, frontiers(1, 0).last);
+    finish();
+}
+
 static void test_proposals_wait_for_the_sync(void **state) {
     (void)state;
     start((struct replica_budgets){.unsynced_size = BUDGET});
@@ -426,6 +437,7 @@ int main(void) {
         cmocka_unit_test(test_a_silent_replica_releases_the_link),
         cmocka_unit_test(test_the_catalog_passes_full_budgets),
         cmocka_unit_test(test_leaders_share_the_unsynced_bytes_of_a_follower),
+        cmocka_unit_test(test_dropped_appends_are_resent_after_the_sync),
         cmocka_unit_test(test_proposals_wait_for_the_sync),
         cmocka_unit_test(test_waiting_proposals_hold_back_the_closed_timestamp),
         cmocka_unit_test(test_the_largest_log_is_truncated_first),
