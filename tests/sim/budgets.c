@@ -15,6 +15,19 @@ static uint64_t draw(struct prng *prng, uint64_t least) {
     return least << prng_below(prng, 6);
 }
 
+// Allows 64 bytes per millisecond for the workloads, which would otherwise outrun replication.
+static uint64_t written_in(uint64_t duration_ns) {
+    return 64 * (duration_ns / NS_PER_MS);
+}
+
+static uint64_t slowest_sync_ns(const struct sim_world *world) {
+    uint64_t scale = 1;
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        scale = max_u64(scale, world->nodes[i].sync_scale);
+    }
+    return scale * world->plan.sync_ns_max;
+}
+
 void sim_budgets_configure(struct sim_node *node, struct node_core_config *config) {
     const struct sim_plan *plan = &node->world->plan;
     struct sim_budgets *self = &node->budgets;
@@ -24,16 +37,17 @@ void sim_budgets_configure(struct sim_node *node, struct node_core_config *confi
     prng_init(&prng, hash64(slice_from_string("budgets"), plan->seed));
     self->sync_ns_per_byte = draw(&prng, 8);
     if (prng_chance(&prng, 1, 2)) { return; }
-    // A window must cover the round trip, or the workloads outrun replication.
-    const uint64_t window = 512 + 64 * (plan->far_ns_max / NS_PER_MS);
+    // A window must cover the round trip, which includes the follower's sync.
+    const uint64_t window = 512 + written_in(plan->far_ns_max);
+    const uint64_t per_sync = written_in(slowest_sync_ns(node->world));
     if (config->append_size_max == 0) { config->append_size_max = draw(&prng, 512); }
     self->append_size_max = config->append_size_max;
     prng_init(&prng, prng_next(&prng) + node->position);
     self->limits.cache_size = draw(&prng, 256);
     // As in production, the largest transaction fits. Those that replicate homes are larger.
     self->limits.proposals_size = draw(&prng, (plan->region_count > 0 ? 16 : 2) * window);
-    self->limits.unacked_size = draw(&prng, window);
-    self->limits.unsynced_size = draw(&prng, 2 * window);
+    self->limits.unacked_size = max_u64(draw(&prng, window), per_sync);
+    self->limits.unsynced_size = max_u64(draw(&prng, 2 * window), 2 * per_sync);
     self->limits.snapshot_size = draw(&prng, 16 * window);
     self->limits.log_size = draw(&prng, 2048);
     self->limits.log_size_min = LOG_SIZE_MIN;
