@@ -131,13 +131,17 @@ static void shorten_lists(struct apply *self) {
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         struct apply_shard *shard = self->ranged[i];
         if (shard->lineage != NULL) { continue; }
-        uint32_t kept = 0;
-        for (uint32_t k = 0; k < shard->closed_count; k++) {
-            if (shard->closed[k].needed) { shard->closed[kept++] = shard->closed[k]; }
+        const uint32_t count = shard->closed_count;
+        for (uint32_t k = count; k-- > 0;) {
+            const struct apply_space space = shard->closed[k];
+            if (space.needed) { continue; }
+            memmove(&shard->closed[k], &shard->closed[k + 1],
+                    (--shard->closed_count - k) * sizeof(space));
+            // The pass may have kept records for a shard that has left since.
+            apply__space_release(self, space.name);
         }
-        if (kept == shard->closed_count) { continue; }
+        if (count == shard->closed_count) { continue; }
         MARK("apply.space_left");
-        shard->closed_count = kept;
         apply__range_put(self, shard);
     }
 }

@@ -220,6 +220,7 @@ void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice sta
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(!shard->ranged && start.size > 0);
     apply__forget_state(self, shard);
+    apply__space_release(self, shard->space);
     apply__range_set(self, shard, &(struct shard_range){0, start, start});
     apply__become_hollow(self, shard);
 }

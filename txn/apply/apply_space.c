@@ -158,10 +158,13 @@ void apply__space_clear(struct apply *self, uint64_t name) {
     }
 }
 
+void apply__space_release(struct apply *self, uint64_t name) {
+    if (!is_listed(self, name)) { apply__space_clear(self, name); }
+}
+
 void apply__spaces_leave(struct apply *self, struct apply_shard *shard) {
     while (shard->closed_count > 0) {
-        const uint64_t name = shard->closed[--shard->closed_count].name;
-        if (!is_listed(self, name)) { apply__space_clear(self, name); }
+        apply__space_release(self, shard->closed[--shard->closed_count].name);
     }
     mem_free(shard->closed);
     shard->closed = NULL;

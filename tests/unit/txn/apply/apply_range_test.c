@@ -261,6 +261,15 @@ static void test_a_removed_half_leaves_the_other_whole(void **state) {
     assert_int_equal(records_in(&f), 0);
 }
 
+// Regression: a crash undid the removal of an incomplete replica, whose shard then split.
+static void test_a_shard_that_gives_up_its_first_range_leaves_no_outcomes(void **state) {
+    (void)state;
+    (void)commit(LEFT, 1, OPS(PUT("a", "1"), PUT("x", "1")));
+    apply_hold_nothing(f.apply, id(LEFT), KEY(""));
+    f.machine->remove(f.machine->ctx, id(LEFT));
+    assert_int_equal(records_in(&f), 0);
+}
+
 static void test_snapshots_carry_all_spaces_as_one(void **state) {
     (void)state;
     for (uint64_t txn = 1; txn < 30; txn += 3) {
@@ -315,6 +324,20 @@ static void test_a_closed_space_goes_when_no_half_needs_it(void **state) {
 
 // FORGET comes to the anchor's half alone. Its record hides the inherited one, which must not
 // return.
+static void test_a_closed_space_goes_if_its_last_user_leaves_during_a_pass(void **state) {
+    (void)state;
+    (void)commit(LEFT, 1, OPS(PUT("a", "1")));
+    (void)commit(LEFT, 2, OPS(PUT("a", "2")));
+    split(LEFT, KEY("m"), RIGHT);
+    f.clock = hlc_add_us(f.clock, 25 * HOUR_US);
+    (void)commit(RIGHT, 3, OPS(PUT("x", "1")));
+    assert_int_equal(apply_collect(f.apply, 1), 0);
+    f.machine->remove(f.machine->ctx, id(LEFT));
+    (void)apply_collect(f.apply, 1000);
+    f.machine->remove(f.machine->ctx, id(RIGHT));
+    assert_int_equal(records_in(&f), 0);
+}
+
 static void test_a_committed_record_waits_for_forget_in_one_half(void **state) {
     (void)state;
     split(LEFT, KEY("m"), RIGHT);
@@ -384,8 +407,10 @@ int main(void) {
         TEST(test_a_crash_leaves_both_halves_or_the_undivided_shard),
         TEST(test_a_right_half_that_lives_elsewhere_is_erased),
         TEST(test_a_removed_half_leaves_the_other_whole),
+        TEST(test_a_shard_that_gives_up_its_first_range_leaves_no_outcomes),
         TEST(test_snapshots_carry_all_spaces_as_one),
         TEST(test_a_closed_space_goes_when_no_half_needs_it),
+        TEST(test_a_closed_space_goes_if_its_last_user_leaves_during_a_pass),
         TEST(test_a_committed_record_waits_for_forget_in_one_half),
         TEST(test_the_middle_key_halves_small_and_large_shards),
         TEST(test_a_dead_record_stays_until_its_closed_spaces_are_durably_gone),
