@@ -53,6 +53,15 @@ bool sim_lasting_stay_connected(const struct sim_world *world, const struct cata
     return false;
 }
 
+void sim_lasting_reconnect(struct sim_world *world, const struct catalog *catalog) {
+    if (sim_lasting_stay_connected(world, catalog, world->broken)) { return; }
+    const int low = __builtin_ctz(world->link_ends);
+    const int high = __builtin_ctz(world->link_ends & (world->link_ends - 1));
+    SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "link repaired", 0, 0, 0);
+    world->net.blocked[low][high] = world->net.blocked[high][low] = 0;
+    world->link_ends = 0;
+}
+
 static bool operations_have_ended(struct sim_world *world) {
     const struct catalog *catalog = sim_newest_catalog(world);
     const bool controlled =

@@ -9,6 +9,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/checksum.h"
 #include "tests/sim/damage.h"
+#include "tests/sim/lasting.h"
 #include "tests/sim/world.h"
 #include "txn/heat/heat_load.h"
 
@@ -103,6 +104,7 @@ static void retire(struct sim_world *world, const struct catalog *catalog) {
         const bool former = known != NULL ? known->state == CATALOG_NODE_DECOMMISSIONED
                                           : catalog_node_is_removed(catalog, node->id);
         if (!node->up || !former) { continue; }
+        sim_lasting_reconnect(world, catalog);
         sim_node_crash(node);  // the catalogue may have been its own
         sim_damage_wipe(world, node);
         return;
