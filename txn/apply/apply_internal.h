@@ -266,8 +266,6 @@ NODISCARD enum status apply__space_get(struct apply *self, const struct apply_sh
 void apply__space_close(struct apply *self, struct apply_shard *shard);
 // Removes what a space holds, in the batch.
 void apply__space_clear(struct apply *self, uint64_t name);
-// The same, unless a shard lists it as closed.
-void apply__space_release(struct apply *self, uint64_t name);
 // Empties the list of closed spaces, and clears those that no other shard lists.
 void apply__spaces_leave(struct apply *self, struct apply_shard *shard);
 // Returns a cursor that shows the newest record of each id as if it lay in the open space; NULL

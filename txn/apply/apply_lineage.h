@@ -34,6 +34,8 @@ struct bytes *apply__lineage_evaluate(const struct bytes *lineage, uint8_t kind,
 
 // Returns whether another shard lists the space that `owner` had in that epoch.
 bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, uint64_t epoch);
+// Clears a space in the batch, unless a shard lists it as closed.
+void apply__space_release(struct apply *self, uint64_t name);
 
 // --- One merge (apply_join.c) ---
 

@@ -9,8 +9,8 @@
 
 enum { TTL_US_MIN = 10000000, TTL_US_MAX = 30000000 };
 
-// The longer a scan has run, the longer the outage that its pin survives. The outage starts with the
-// receiver's last message.
+// The longer a scan has run, the longer the outage that its pin survives. The outage starts with
+// the receiver's last message.
 static uint64_t ttl_us(const struct homes_sender *self) {
     const uint64_t now_ns = homes__now(self->homes);
     const uint64_t age_us = (now_ns - self->started_ns) / 1000;

@@ -524,32 +524,6 @@ static void test_snapshot_never_leaves_two_voters_hollow(void **state) {
     world_destroy(world);
 }
 
-static bool is_not_for_fourth(struct world *world, const struct world_letter *letter) {
-    (void)world;
-    return letter->to.v != 4;
-}
-
-static void test_snapshot_does_not_wait_for_a_voter_that_receives_nothing(void **state) {
-    (void)state;
-    struct world *world = world_create(5, 5, 8);
-    world->chunk_pad = 300 << 10;
-    world->bytes_per_s = 4000000;
-    start_all(world);
-    world->cut[3] = true;
-    world->cut[4] = true;
-    world_puts(world, 60);
-    world_run(world, 500);
-    world->cut[3] = false;
-    world_run(world, 300);
-    world_puts(world, 1);
-    assert_int_equal(world_frontiers(world, 4).health, RAFT_HOLLOW);
-    world->filter = is_not_for_fourth;
-    world->cut[4] = false;
-    world_run(world, 30000);
-    assert_true(world_frontiers(world, 5).applied >= world->acknowledged);
-    world_destroy(world);
-}
-
 // Goal: a leader that restarted with the first change of members in its log, not committed, knows
 // the members before it. Else it waited for itself: the change needs node 3, node 3 a snapshot, and
 // none is sent before the members in force are known.
@@ -801,7 +775,6 @@ int main(void) {
         TEST(test_snapshot_replaces_a_state_that_was_lost),
         cmocka_unit_test(test_snapshot_at_most_two_are_sent_at_once),
         cmocka_unit_test(test_snapshot_never_leaves_two_voters_hollow),
-        cmocka_unit_test(test_snapshot_does_not_wait_for_a_voter_that_receives_nothing),
         cmocka_unit_test(test_snapshot_fills_a_replica_that_was_added),
         cmocka_unit_test(test_snapshot_successor_of_a_removed_replica_begins_empty),
         cmocka_unit_test(test_snapshot_half_a_state_of_a_removed_replica_is_wiped),

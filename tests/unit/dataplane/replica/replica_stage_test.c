@@ -115,6 +115,35 @@ static void test_stage_ends_when_entries_change_the_state(void **state) {
     assert_int_equal(world_node(world, 3)->ingests_ended, 0);
 }
 
+static bool is_not_for_fourth(struct world *world, const struct world_letter *letter) {
+    (void)world;
+    return letter->to.v != 4;
+}
+
+static void test_snapshot_does_not_wait_for_a_voter_that_receives_nothing(void **state) {
+    (void)state;
+    struct world *world = world_create(5, 5, 8);
+    world->chunk_pad = 300 << 10;
+    world->bytes_per_s = 4000000;
+    for (uint32_t i = 1; i <= 5; i++) {
+        world_start(world, i, i == 1);
+    }
+    world_run(world, 500);
+    world->cut[3] = true;
+    world->cut[4] = true;
+    world_puts(world, 60);
+    world_run(world, 500);
+    world->cut[3] = false;
+    world_run(world, 300);
+    world_puts(world, 1);
+    assert_int_equal(world_frontiers(world, 4).health, RAFT_HOLLOW);
+    world->filter = is_not_for_fourth;
+    world->cut[4] = false;
+    world_run(world, 30000);
+    assert_true(world_frontiers(world, 5).applied >= world->acknowledged);
+    world_destroy(world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_stage_outlasts_a_lost_sender_and_a_restart, setup,
@@ -125,6 +154,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_stage_gives_way_to_a_disk_that_fills, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stage_ends_when_entries_change_the_state, setup,
                                         teardown),
+        cmocka_unit_test(test_snapshot_does_not_wait_for_a_voter_that_receives_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
