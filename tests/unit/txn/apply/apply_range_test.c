@@ -322,8 +322,6 @@ static void test_a_closed_space_goes_when_no_half_needs_it(void **state) {
     assert_true(mark_count("apply.nothing_to_collect") > 0);
 }
 
-// FORGET comes to the anchor's half alone. Its record hides the inherited one, which must not
-// return.
 static void test_a_closed_space_goes_if_its_last_user_leaves_during_a_pass(void **state) {
     (void)state;
     (void)commit(LEFT, 1, OPS(PUT("a", "1")));
@@ -338,6 +336,8 @@ static void test_a_closed_space_goes_if_its_last_user_leaves_during_a_pass(void 
     assert_int_equal(records_in(&f), 0);
 }
 
+// FORGET comes to the anchor's half alone. Its record hides the inherited one, which must not
+// return.
 static void test_a_committed_record_waits_for_forget_in_one_half(void **state) {
     (void)state;
     split(LEFT, KEY("m"), RIGHT);
