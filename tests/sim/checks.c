@@ -60,8 +60,8 @@ static void note_whole(void *ctx, struct replica *replica) {
     struct sim_shard_record *record = record_of(self, replica_shard(replica));
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
-    // A replica that was just added has nothing on disk, and a snapshot may be what opens it again.
-    const bool blank = f.incarnation > 1 && f.durable == 0 && f.applied == 0;
+    // A replica with no durable or applied entry has no state to lose, and may reopen by snapshot.
+    const bool blank = f.durable == 0 && f.applied == 0;
     record->whole[self->node->position] = (f.health == RAFT_WHOLE && !blank) || f.snapshot_staged;
 }
 
