@@ -225,4 +225,5 @@ const struct cli_command commands_backup_follow = {
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .runs_until_stopped = true,
 };

@@ -86,9 +86,9 @@ static void verify(struct cli *cli, const struct backup_shelf *shelf,
     }
     if (cli->format == CLI_TABLE && backup->finished) {
         (void)fprintf(cli->out, "%s: %s\n", backup->id, st == STATUS_OK ? "ok" : err.message);
-        if (has_lost_pin(shelf, backup)) {
-            cli_warn(cli, "warning: backup %s is inexact: " BACKUP_RECORDS_INEXACT, backup->id);
-        }
+    }
+    if (backup->finished && has_lost_pin(shelf, backup)) {
+        cli_warn(cli, "warning: backup %s is inexact: " BACKUP_RECORDS_INEXACT, backup->id);
     }
 }
 

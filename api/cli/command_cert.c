@@ -84,6 +84,13 @@ static void print_json(const struct job *job) {
     cli_print_json(job->cli, object);
 }
 
+static void warn_of_problems(struct job *job) {
+    for (size_t i = 0; i < job->list.count; i++) {
+        const struct err *problem = &job->list.items[i].problem;
+        if (problem->status != STATUS_OK) { cli_warn(job->cli, "%s", problem->message); }
+    }
+}
+
 static void print_table(struct job *job) {
     static const struct table_column columns[] = {{.title = "KIND"},
                                                   {.title = "NAME"},
@@ -117,10 +124,7 @@ static void print_table(struct job *job) {
     }
     cli_print_table(job->cli, &table);
     buf_deinit(&hosts);
-    for (size_t i = 0; i < job->list.count; i++) {
-        const struct err *problem = &job->list.items[i].problem;
-        if (problem->status != STATUS_OK) { cli_warn(job->cli, "%s", problem->message); }
-    }
+    warn_of_problems(job);
     if (job->next.size > 0 && !job->cli->quiet) {
         (void)fprintf(job->cli->out, "\nnext: %s\n", text_string(&job->next));
     }
@@ -148,6 +152,7 @@ static enum cli_exit report(struct job *job, enum status st) {
     }
     if (job->cli->format == CLI_JSON) {
         print_json(job);
+        warn_of_problems(job);
     } else {
         print_table(job);
     }

@@ -246,4 +246,5 @@ const struct cli_command commands_console = {
                 "  lightcone console --port 7380 --address n1:7401,n2:7401 --certs certs/ada\n",
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .runs_until_stopped = true,
 };

@@ -137,5 +137,6 @@ const struct cli_command commands_elect = {
     .operand_max = UINT32_MAX,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .runs_until_stopped = true,
     .takes_command = true,
 };

@@ -239,9 +239,7 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
                             response->n_warnings);
     } else {
         exit = follow_policy(cli, request.policy, response);
-        if (exit != CLI_OK && cli->format != CLI_JSON) {
-            cli_warn(cli, "keyspace %s was created", request.name);
-        }
+        if (exit != CLI_OK) { cli_warn(cli, "keyspace %s was created", request.name); }
         if (exit == CLI_OK) { report(cli, response->keyspace, cuts, request.policy != NULL); }
     }
     lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);

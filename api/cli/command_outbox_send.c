@@ -331,4 +331,5 @@ const struct cli_command commands_outbox_send = {
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .runs_until_stopped = true,
 };

@@ -145,6 +145,7 @@ static enum cli_exit follow(struct watching *self) {
     lc_watch_close(watch);
     char time[TEXT_SIZE];
     if (exit != CLI_OK) { return exit; }
+    cli_hold_reports(self->cli);  // the watch has ended, and an error may follow
     if (self->resolved != 0) {
         cli_warn(self->cli, "to resume: %s%s--after %s", home_full_name(&self->session, ""),
                  self->session.home != NULL ? " " : "",
@@ -218,4 +219,5 @@ const struct cli_command commands_watch = {
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
+    .runs_until_stopped = true,
 };

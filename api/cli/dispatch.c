@@ -143,6 +143,7 @@ static enum cli_exit run_command(struct cli *cli, struct split_line *line, struc
     }
     if (st != STATUS_OK) { return cli_usage(cli, "%s", err->message); }
     enum cli_exit exit = check_operands(cli);
+    if (!cli->command->runs_until_stopped) { cli_hold_reports(cli); }
     return exit == CLI_OK ? cli->command->run(cli) : exit;
 }
 
@@ -204,5 +205,6 @@ enum cli_exit cli_run(struct cli *cli, int argc, char **argv) {
                  "; use --escape to escape every field, or `kv export` for exact data",
                  cli->escaped_count);
     }
+    cli_release_reports(cli);
     return cli_check_written(cli, exit);
 }

@@ -63,10 +63,6 @@ static void print_in_place(struct cli *cli, const struct backup_report *report) 
                       "dead letters of an undone restore, now pending again: %" PRIu64 "\n",
                       report->requeued);
     }
-    if (report->has_topics) {
-        cli_warn(cli, "warning: messages delivered since the restored time are not delivered "
-                      "again, even where their consumers' writes were undone");
-    }
 }
 
 static void print_text(struct cli *cli, const struct backup_restore *order,
@@ -117,5 +113,9 @@ void backup_report_print(struct cli *cli, const struct backup_restore *order,
         (void)fprintf(cli->out, "keyspace %s: restore aborted\n", order->into);
     } else {
         print_text(cli, order, plan, report);
+    }
+    if (report->in_place && !report->aborted && report->has_topics) {
+        cli_warn(cli, "warning: messages delivered since the restored time are not delivered "
+                      "again, even where their consumers' writes were undone");
     }
 }

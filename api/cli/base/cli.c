@@ -6,10 +6,13 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <string.h>
 
-enum { CLI_MESSAGE_SIZE = 512 };
+enum { CLI_MESSAGE_SIZE = 2048, HELD_WARNINGS_MAX = 256 };
+
+static pthread_mutex_t held_mutex = PTHREAD_MUTEX_INITIALIZER;  // guards the contents of cli->held
 
 // stdio forgets why a write failed; the first reason is kept.
 static bool is_broken(struct cli *cli) {
@@ -88,6 +91,46 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
     buf_deinit(&text);
 }
 
+// Prints and empties the report. Warnings alone take one line, which suits a log.
+static void print_report(struct cli *cli, json_t *report) {
+    if (json_object_size(report) == 0) { return; }
+    const bool failed = json_object_get(report, "error") != NULL;
+    (void)json_dumpf(report, cli->err, failed ? JSON_INDENT(2) : JSON_COMPACT);
+    (void)fputc('\n', cli->err);
+    (void)json_object_clear(report);
+}
+
+// Takes ownership of `error` and `warning`; one of them is NULL.
+static void add_to_report(struct cli *cli, json_t *error, json_t *warning) {
+    (void)pthread_mutex_lock(&held_mutex);
+    json_t *report = cli->held != NULL ? json_incref(cli->held) : json_object();
+    if (error != NULL) {
+        if (json_object_get(report, "error") != NULL) { print_report(cli, report); }
+        (void)json_object_set_new(report, "error", error);
+    } else {
+        json_t *warnings = json_object_get(report, "warnings");
+        if (warnings == NULL) { warnings = cli_json_array(report, "warnings"); }
+        (void)json_array_append_new(warnings, warning);
+        if (json_array_size(warnings) == HELD_WARNINGS_MAX) { print_report(cli, report); }
+    }
+    if (cli->held == NULL) { print_report(cli, report); }
+    json_decref(report);
+    (void)pthread_mutex_unlock(&held_mutex);
+}
+
+void cli_hold_reports(struct cli *cli) {
+    ASSERT(cli->held == NULL);
+    cli->held = json_object();
+}
+
+void cli_release_reports(struct cli *cli) {
+    if (cli->held == NULL) { return; }
+    cli_flush(cli);
+    print_report(cli, cli->held);
+    json_decref(cli->held);
+    cli->held = NULL;
+}
+
 static void report_json(struct cli *cli, const struct cli_error *error, const char *message) {
     json_t *body = json_object();
     cli_json_string(body, "status",
@@ -101,10 +144,7 @@ static void report_json(struct cli *cli, const struct cli_error *error, const ch
         cli_json_u64(body, "stock_elsewhere", error->stock_elsewhere);
     }
     if (error->hint != NULL) { cli_json_string(body, "hint", error->hint); }
-    json_t *object = json_pack("{s:o}", "error", body);
-    (void)json_dumpf(object, cli->err, JSON_INDENT(2));
-    (void)fputc('\n', cli->err);
-    json_decref(object);
+    add_to_report(cli, body, NULL);
 }
 
 // These errors have the same remedy in every command.
@@ -176,7 +216,7 @@ enum cli_exit cli_usage(struct cli *cli, const char *format, ...) {
 
 __attribute__((format(printf, 3, 0))) static void say(struct cli *cli, const char *style,
                                                       const char *format, va_list arguments) {
-    if (cli->quiet || cli->format == CLI_JSON) { return; }
+    if (cli->quiet) { return; }
     char message[CLI_MESSAGE_SIZE];
     (void)vsnprintf(message, sizeof(message), format, arguments);
     bool colour = cli->err_terminal && cli->colour;
@@ -184,8 +224,14 @@ __attribute__((format(printf, 3, 0))) static void say(struct cli *cli, const cha
     buf_init(&text, TEXT_BUF_MAX);
     text_escape(&text, slice_from_string(message), TEXT_BLOCK);
     cli_flush(cli);
-    (void)fprintf(cli->err, "%s%.*s%s\n", colour ? style : "", (int)text.size,
-                  (const char *)text.data, colour ? "\033[0m" : "");
+    const char *line = text_string(&text);
+    if (cli->format == CLI_JSON) {
+        static const char label[] = "warning: ";
+        if (strncmp(line, label, strlen(label)) == 0) { line += strlen(label); }
+        add_to_report(cli, NULL, json_string(line));
+    } else {
+        (void)fprintf(cli->err, "%s%s%s\n", colour ? style : "", line, colour ? "\033[0m" : "");
+    }
     buf_deinit(&text);
 }
 
@@ -197,7 +243,7 @@ void cli_warn(struct cli *cli, const char *format, ...) {
 }
 
 void cli_note(struct cli *cli, const char *format, ...) {
-    if (!cli->out_terminal && !cli->verbose) { return; }
+    if (cli->format == CLI_JSON || (!cli->out_terminal && !cli->verbose)) { return; }
     va_list arguments;
     va_start(arguments, format);
     say(cli, "\033[2m", format, arguments);

@@ -41,7 +41,8 @@ struct cli_command {
     bool takes_data;  // operands are KEYSPACE, KEY, then values: they may begin with a dash
     struct args_table options;
     enum cli_exit (*run)(struct cli *cli);
-    bool takes_command;  // operands are KEYSPACE, KEY, then a command line
+    bool takes_command;       // operands are KEYSPACE, KEY, then a command line
+    bool runs_until_stopped;  // so its JSON warnings cannot wait for its end
 };
 
 struct cli {
@@ -69,6 +70,7 @@ struct cli {
     uint64_t escaped_count;  // fields for a pipe that held a separator
     int write_error;         // errno of the first write to out that failed; 0 = none did
     const char *future_option;  // an option whose time is not in the past; NULL = none
+    json_t *held;  // the JSON error and warnings that are not printed yet; NULL = print at once
 };
 
 // --- For commands
@@ -92,11 +94,15 @@ enum cli_exit cli_fail_err(struct cli *cli, const struct err *err, const char *h
 // A wrong line: reports with a pointer to the help; CLI_USAGE.
 enum cli_exit cli_usage(struct cli *cli, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-// Prints on err what a script's log should hold too. Silent with --quiet and with --format json.
+// Prints on err what a script's log should hold too, as JSON with --format json. Silent with
+// --quiet. Any thread may call it.
 void cli_warn(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
-// Prints a remark on err, as cli_warn does, but only when out is a terminal or with --verbose.
+// Prints a remark on err, but only in text mode, when out is a terminal or with --verbose.
 void cli_note(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 enum cli_exit cli_exit_of(enum status st);
+// Scripts parse err as one JSON value, so the error and warnings between these calls are combined.
+void cli_hold_reports(struct cli *cli);
+void cli_release_reports(struct cli *cli);
 
 // How tables are to look on out.
 struct table_style cli_style(const struct cli *cli);

@@ -170,6 +170,56 @@ static void test_cli_run_reports_errors_as_json(void **state) {
     }
 }
 
+// Regression: --format json dropped every warning. Scripts parse err as one value, so warnings
+// before and after an error must share its object.
+static void test_cli_warn_joins_the_json_error(void **state) {
+    (void)state;
+    char *text = NULL;
+    size_t size = 0;
+    struct cli cli = {.out = stdout, .err = open_memstream(&text, &size), .format = CLI_JSON};
+    cli_hold_reports(&cli);
+    cli_warn(&cli, "warning: before");
+    assert_int_equal(cli_fail_text(&cli, STATUS_IO, "failed", NULL), CLI_FAILED);
+    cli_warn(&cli, "after \xff");
+    cli_release_reports(&cli);
+    assert_int_equal(fclose(cli.err), 0);
+    json_t *root = json_loads(text, 0, NULL);
+    const char *parts[3] = {NULL};
+    assert_int_equal(json_unpack(root, "{s:[ss!],s:{s:s}}", "warnings", &parts[0], &parts[1],
+                                 "error", "message", &parts[2]),
+                     0);
+    assert_string_equal(parts[0], "before");
+    assert_string_equal(parts[1], "after \\xff");
+    assert_string_equal(parts[2], "failed");
+    json_decref(root);
+    mem_free(text);
+}
+
+// Goal: warnings are printed at once unless they are held, and only a bounded number is held.
+static void test_cli_warn_prints_json_lines(void **state) {
+    (void)state;
+    enum { COUNT = 1000 };
+    char *text = NULL;
+    size_t size = 0;
+    struct cli cli = {.out = stdout, .err = open_memstream(&text, &size), .format = CLI_JSON};
+    cli_warn(&cli, "now");
+    assert_int_equal(fflush(cli.err), 0);
+    assert_string_equal(text, "{\"warnings\":[\"now\"]}\n");
+    cli_hold_reports(&cli);
+    for (int i = 0; i < COUNT; i++) {
+        cli_warn(&cli, "#");
+    }
+    assert_true(json_array_size(json_object_get(cli.held, "warnings")) < COUNT / 2);
+    cli_release_reports(&cli);
+    assert_int_equal(fclose(cli.err), 0);
+    int printed = 0;
+    for (size_t i = 0; i < size; i++) {
+        printed += text[i] == '#';
+    }
+    assert_int_equal(printed, COUNT);
+    mem_free(text);
+}
+
 // Goal: a result that could not be written is a failure that says why.
 static void test_cli_run_reports_a_full_disk(void **state) {
     (void)state;
@@ -277,6 +327,8 @@ int main(void) {
         cmocka_unit_test(test_cli_run_shows_help),
         cmocka_unit_test(test_cli_run_shows_help_of_a_command),
         cmocka_unit_test(test_cli_run_reports_errors_as_json),
+        cmocka_unit_test(test_cli_warn_joins_the_json_error),
+        cmocka_unit_test(test_cli_warn_prints_json_lines),
         cmocka_unit_test(test_cli_run_reports_a_full_disk),
         cmocka_unit_test(test_cli_run_prints_json),
         cmocka_unit_test(test_cli_run_reports_an_unreachable_node),
