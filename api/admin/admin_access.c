@@ -4,6 +4,7 @@
 #include "api/admin/admin_access.h"
 
 #include "api/access/access_caller.h"
+#include "controlplane/node/node_grants.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/tls/tls_name.h"
@@ -17,6 +18,17 @@ struct admin_access *admin__access_begin(struct admin_call *call, enum catalog_a
     return self;
 }
 
+static bool all_confirmed(struct admin_call *call) {
+    return node_grants_confirmed_by_all(admin__core(call), call->version);
+}
+
+void admin__access_await(struct admin_call *call) {
+    admin__wait(call, all_confirmed, call->finish);
+    // A node that lags must not cost the client the answer, which may hold a secret.
+    const uint64_t latest_ns = admin__deadline_ns(call);
+    if (latest_ns < call->deadline_ns) { call->deadline_ns = latest_ns; }
+}
+
 static void changed(struct router_call *router, const struct router_result *result) {
     struct admin_call *call = admin__proposed(router, result);
     if (call == NULL) { return; }
@@ -28,10 +40,7 @@ static void changed(struct router_call *router, const struct router_result *resu
         return;
     }
     call->version = self->receipt.version;
-    admin__wait(call, admin__all_hold, call->finish);
-    // A node that lags must not cost the client the answer, which may hold a secret.
-    const uint64_t latest_ns = admin__deadline_ns(call);
-    if (latest_ns < call->deadline_ns) { call->deadline_ns = latest_ns; }
+    admin__access_await(call);
 }
 
 void admin__access_change(struct admin_call *call, enum status st, struct err *err,
@@ -56,7 +65,7 @@ uint32_t *admin__access_behind(struct admin_call *call, size_t *out_count) {
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
         if (node->state != CATALOG_NODE_DECOMMISSIONED &&
-            !node_core_holds(admin__core(call), node->id, call->version)) {
+            !node_grants_confirmed_by(admin__core(call), node->id, call->version)) {
             nodes[(*out_count)++] = node->id.v;
         }
     }

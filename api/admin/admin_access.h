@@ -21,6 +21,8 @@ struct admin_access *admin__access_begin(struct admin_call *call, enum catalog_a
 // other than OK fails the call with *err instead.
 void admin__access_change(struct admin_call *call, enum status st, struct err *err,
                           void (*reply)(struct admin_call *call));
+// Runs call->finish once all reachable nodes have confirmed call->version, or time runs out.
+void admin__access_await(struct admin_call *call);
 // Returns the nodes that are not known to hold the change.
 uint32_t *admin__access_behind(struct admin_call *call, size_t *out_count);
 // Copies a user's name from the request. INVALID_ARGUMENT: it is no name.

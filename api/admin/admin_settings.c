@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_settings.c - the settings of the cluster are listed, after a change if one is asked for.
 
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_access.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/assert.h"
+
+#include <string.h>
 
 static Lightcone__V1__Setting *setting_of(struct admin_call *call, enum catalog_key key) {
     const struct catalog_key_info *info = catalog_key_info(key);
@@ -15,6 +17,24 @@ static Lightcone__V1__Setting *setting_of(struct admin_call *call, enum catalog_
     out->default_value = admin__text(call, catalog_key_format(key, info->fallback, text));
     out->help = admin__text(call, info->help);
     return out;
+}
+
+// Enforcing grants revokes access, so it is confirmed like a revocation.
+static bool sets_auth(const struct admin_call *call) {
+    const Lightcone__V1__ClusterSettingsRequest *request = (const void *)call->request;
+    for (size_t i = 0; i < request->n_set; i++) {
+        if (strcmp(request->set[i]->name, catalog_key_info(CATALOG_KEY_AUTH)->name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void auth_changed(struct router_call *router, const struct router_result *result) {
+    struct admin_call *call = admin__proposed(router, result);
+    if (call == NULL) { return; }
+    call->version = call->result_id;
+    admin__access_await(call);
 }
 
 static void reply(struct admin_call *call) {
@@ -31,6 +51,9 @@ static void reply(struct admin_call *call) {
     }
     response.settings = settings;
     response.n_settings = CATALOG_KEY_COUNT;
+    if (sets_auth(call)) {
+        response.nodes_behind = admin__access_behind(call, &response.n_nodes_behind);
+    }
     admin__reply(call, &response.base);
 }
 
@@ -55,5 +78,10 @@ void admin__cluster_settings(struct admin_call *call) {
     codec_writer_init(&w, &call->payload);
     catalog_set_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
-    admin__change(call, reply);
+    if (sets_auth(call)) {
+        call->finish = reply;
+        admin__propose(call, auth_changed);
+    } else {
+        admin__change(call, reply);
+    }
 }

@@ -75,17 +75,23 @@ json_t *access_show_token_json(const Lightcone__V1__Token *token) {
     return object;
 }
 
-void access_show_change(struct cli *cli, json_t *object, struct access_change change) {
+json_t *access_show_behind(struct cli *cli, const uint32_t *nodes, size_t count) {
     json_t *behind = json_array();
-    for (size_t i = 0; i < change.behind_count; i++) {
-        (void)json_array_append_new(behind, json_integer(change.nodes_behind[i]));
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append_new(behind, json_integer(nodes[i]));
         cli_warn(cli,
                  "node %" PRIu32
-                 " has not confirmed the change; it will apply it when it is reachable again",
-                 change.nodes_behind[i]);
+                 " has not confirmed the change, and may enforce the old grants until it is "
+                 "reachable and has synced the change to disk",
+                 nodes[i]);
     }
+    return behind;
+}
+
+void access_show_change(struct cli *cli, json_t *object, struct access_change change) {
     cli_json_u64(object, "auth_version", change.auth_version);
-    (void)json_object_set_new(object, "nodes_behind", behind);
+    (void)json_object_set_new(object, "nodes_behind",
+                              access_show_behind(cli, change.nodes_behind, change.behind_count));
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, object);
     } else {

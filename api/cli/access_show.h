@@ -16,6 +16,9 @@ json_t *access_show_grants_json(Lightcone__V1__Grant *const *grants, size_t coun
 void access_show_grants(struct cli *cli, Lightcone__V1__Grant *const *grants, size_t count);
 json_t *access_show_token_json(const Lightcone__V1__Token *token);
 
+// Warns of each node that has not confirmed a change, and returns them as a new array.
+json_t *access_show_behind(struct cli *cli, const uint32_t *nodes, size_t count);
+
 // What every answer to a change has.
 struct access_change {
     uint64_t auth_version;
@@ -25,6 +28,6 @@ struct access_change {
 #define ACCESS_CHANGE(response)                                                 \
     ((struct access_change){(response)->auth_version, (response)->nodes_behind, \
                             (response)->n_nodes_behind})
-// Ends a change. With --format json it prints the object with the change's members; otherwise it
+// Ends a change. With --format json it prints the object with the change's members. It also
 // warns of the nodes that are behind. Drops the object.
 void access_show_change(struct cli *cli, json_t *object, struct access_change change);

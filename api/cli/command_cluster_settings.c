@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists and changes the settings of the cluster. The nodes hold the table, so this file knows none.
+#include "api/cli/access_show.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/session.h"
 #include "dataplane/base/units.h"
@@ -37,6 +38,7 @@ static void print_table(struct cli *cli, const void *message) {
         table_cell(&table, "%s", setting->help);
     }
     cli_print_table(cli, &table);
+    json_decref(access_show_behind(cli, list->nodes_behind, list->n_nodes_behind));
 }
 
 static void print_json(struct cli *cli, const void *message) {
@@ -50,7 +52,9 @@ static void print_json(struct cli *cli, const void *message) {
         cli_json_string(object, "help", list->settings[i]->help);
         (void)json_array_append_new(settings, object);
     }
-    cli_print_json(cli, json_pack("{s:o}", "settings", settings));
+    cli_print_json(cli,
+                   json_pack("{s:o,s:o}", "settings", settings, "nodes_behind",
+                             access_show_behind(cli, list->nodes_behind, list->n_nodes_behind)));
 }
 
 static enum cli_exit run_settings(struct cli *cli) {

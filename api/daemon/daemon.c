@@ -17,6 +17,7 @@
 #include "api/stream/stream.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_topic.h"
+#include "controlplane/node/node_grants.h"
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -48,6 +49,8 @@ struct daemon {
     struct directory *published;  // owned by `data`, until the next one replaces it
     uint64_t renew_due_ns;
     bool has_homes;
+    bool has_tls;
+    bool has_grants;     // loop: some have been published
     uint64_t distances;  // by which the published homes are ordered
     uint64_t distances_due_ns;
     struct monitor *monitor;
@@ -104,11 +107,19 @@ static void renew_directory(struct daemon *self) {
     self->renew_due_ns = now + DAEMON_RENEW_NS;
 }
 
+static bool refuses_users(const struct daemon *self) {
+    return self->has_tls && !self->has_grants;
+}
+
 static void publish_directory(struct daemon *self) {
-    const struct catalog *catalog = node_core_catalog(node_core_get(self->node));
-    const bool confirmed = self->directory == DIRECTORY_CONFIRMED;
+    struct node_core *core = node_core_get(self->node);
+    const struct catalog *catalog = node_core_catalog(core);
     // The grants go first: a request is never judged by grants older than its keyspace.
-    if (confirmed) { access_set_catalog(self->access, catalog); }
+    if (node_grants_are_trusted(core)) {
+        access_set_catalog(self->access, catalog);
+        self->has_grants = true;
+    }
+    monitor_set_refuses_users(self->monitor, refuses_users(self));
     const uint32_t all = catalog_keyspace_count(catalog);
     struct directory_entry *entries = mem_alloc_array(all + 1, sizeof(*entries));
     uint32_t count = 0;
@@ -159,8 +170,8 @@ static void on_catalog_changed(void *ctx) {
 }
 
 // After a start the catalogue may be old: until it is current, requests get UNAVAILABLE instead
-// of NOT_FOUND. Keyspaces are served after some seconds of silence too. Grants are not, since those
-// on the disk may be older than a removal that this node has confirmed.
+// of NOT_FOUND. After some seconds of silence, the stored keyspaces are served, and so are the
+// stored grants if they are trusted.
 static void open_when_current(struct daemon *self) {
     struct node_core *core = node_core_get(self->node);
     if (core == NULL || !node_core_is_current(core)) { return; }
@@ -175,7 +186,8 @@ static void open_when_current(struct daemon *self) {
 static void publish_health(struct daemon *self) {
     const uint64_t now = env_now(node_env(self->node));
     if (now < self->health_due_ns) { return; }
-    const enum node_health health = node_health(node_core_get(self->node));
+    const enum node_health health =
+        refuses_users(self) ? NODE_SERVES_NOTHING : node_health(node_core_get(self->node));
     if (health != self->health) {
         LOG_INFO("node.health.changed", LOG_U64("reads", health >= NODE_SERVES_READS),
                  LOG_U64("writes", health == NODE_SERVES_ALL));
@@ -304,6 +316,7 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     struct daemon *self = daemon_new();
     struct node_options node = options->node;
     self->retained_log = options->retained_log;
+    self->has_tls = options->node.tls != NULL;
     node.locked = on_locked;
     node.ready = on_ready;
     node.catalog_changed = on_catalog_changed;

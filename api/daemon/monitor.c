@@ -34,6 +34,7 @@ struct monitor {
     struct data *data;
     struct node *_Atomic node;  // set last: a thread that sees it sees server and data
     atomic_bool stopping;
+    atomic_bool refuses_users;
     // The loop's, and its copies for the pages.
     struct node_metrics metrics;
     struct node_ready ready;
@@ -62,6 +63,10 @@ static bool write_readiness(void *ctx, struct buf *body) {
     if (self->turned_ns == 0) { return answer(body, false, "the node is opening its stores\n"); }
     if (node_verdict_certificate_s(self->node) < 0) {
         return answer(body, false, "the node's certificate or its CA has expired\n");
+    }
+    if (self->refuses_users) {
+        return answer(body, false,
+                      "the node refuses users until a catalog quorum confirms its grants\n");
     }
     switch (atomic_load(&self->step)) {
     case NODE_READY_IDENTITY:
@@ -219,6 +224,10 @@ void monitor_turn(struct monitor *self) {
     self->awaited_shard = self->ready.shard.v;
     self->step = self->ready.step;
     if (self->ready.step == NODE_READY) { LOG_INFO("node.ready"); }
+}
+
+void monitor_set_refuses_users(struct monitor *self, bool refuses) {
+    self->refuses_users = refuses;
 }
 
 void monitor_stopping(struct monitor *self) {

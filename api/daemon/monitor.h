@@ -24,5 +24,7 @@ void monitor_turn(struct monitor *self);
 bool monitor_write_metrics(void *ctx, struct buf *body);
 // Makes /readyz fail from now on.
 void monitor_stopping(struct monitor *self);
+// Makes /readyz fail while the node has TLS but no grants to enforce.
+void monitor_set_refuses_users(struct monitor *self, bool refuses);
 // After the loop has ended. NULL is allowed.
 void monitor_destroy(struct monitor *self);

@@ -10,6 +10,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_backlog.h"
 #include "controlplane/node/node_detour.h"
+#include "controlplane/node/node_grants.h"
 #include "controlplane/node/node_home_status.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_skew.h"
@@ -46,6 +47,7 @@ static const struct {
     [NODE_CHECK_CLOCK] = {"clock", "node skew"},
     [NODE_CHECK_CLUSTER_TIME] = {"cluster_time", "node skew"},
     [NODE_CHECK_CERTIFICATE] = {"certificate", "cert show ADDRESS"},
+    [NODE_CHECK_GRANTS] = {"grants", "node list"},
     [NODE_CHECK_LOCKS] = {"locks", "txn list"},
     [NODE_CHECK_RESTORE] = {"restore", "keyspace list"},
     [NODE_CHECK_DEAD_LETTERS] = {"dead_letters", "outbox topics list"},
@@ -400,6 +402,13 @@ static void check_certificate(struct node_verdict *self, const struct node *node
            left_s < 0 ? "has expired" : "expires within 14 days");
 }
 
+static void check_grants(struct node_verdict *self, const struct node *node) {
+    if (node->options.tls == NULL || node_grants_are_known(node->core)) { return; }
+    report(self, NODE_CHECK_GRANTS, NODE_CRITICAL,
+           "node %" PRIu32 " refuses all users but root until a catalog quorum confirms its grants",
+           node->self.id.v);
+}
+
 void node_verdict_check(struct node_verdict *self, struct node *node,
                         const struct node_survey *survey) {
     const struct catalog *catalog = node_core_catalog(node->core);
@@ -417,4 +426,5 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     check_homes(self, node->core);
     check_time(self, node);
     check_certificate(self, node);
+    check_grants(self, node);
 }

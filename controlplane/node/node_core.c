@@ -291,6 +291,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     enum status st = node_core__group_load(self, &incarnation, err);
     if (st != STATUS_OK) { goto fail; }
     node_stored_catalog_load(self);
+    node_grants_load(self);
     node_core__operations_init(self);
     create_table(self);
     node_core__disk_init(self);
@@ -533,13 +534,15 @@ uint64_t node_core_support_wanted(struct node_core *self) {
 bool node_core_flush_begin(struct node_core *self) {
     apply_flush_begin(self->apply);
     const bool saved = node_stored_catalog_save(self);
+    const bool grants = node_grants_flush_begin(self);
     const bool repairs = self->corruption.wants_flush;
     self->corruption.wants_flush = false;
-    return replica_table_flush_begin(self->table) || saved || repairs;
+    return replica_table_flush_begin(self->table) || saved || grants || repairs;
 }
 
 void node_core_flush_done(struct node_core *self, bool flushed) {
     apply_flush_done(self->apply, flushed);
+    node_grants_flush_done(self, flushed);
     if (flushed) {
         replica_table_checkpoint(self->table);
         replica_table_repair(self->table);
@@ -555,7 +558,8 @@ void node_core_flush_done(struct node_core *self, bool flushed) {
 }
 
 bool node_core_flush_wanted(const struct node_core *self) {
-    return replica_table_flush_wanted(self->table) || self->corruption.wants_flush;
+    return replica_table_flush_wanted(self->table) || self->corruption.wants_flush ||
+           node_grants_flush_wanted(self);
 }
 
 struct router *node_core_router(struct node_core *self) {

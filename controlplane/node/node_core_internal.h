@@ -8,11 +8,14 @@
 
 #include "controlplane/node/node_core.h"
 #include "controlplane/node/node_corruption.h"
+#include "controlplane/node/node_grants.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/replica/replica_members.h"
 
 #include <stddef.h>
+
+#define NODE_HEARD_NS UINT64_C(1000000000)  // a change waits for the nodes heard this recently
 
 // What another node said it holds of the catalogue.
 struct node_heard {
@@ -22,6 +25,7 @@ struct node_heard {
     uint64_t heard_ns;       // when it last spoke
     uint64_t delta_version;  // that the latest delta for it leads to
     uint64_t delta_due_ns;   // until then that delta is on its way
+    uint64_t grants_synced;  // see struct node_grants
 };
 
 // A shard whose members are changing, and how far its leader, which is here, is.
@@ -156,6 +160,7 @@ struct node_core {
     struct node_recover_call *recoveries;  // that are being planned here
     struct timer recover_timer;
     struct node_rebuild rebuild;
+    struct node_grants grants;
     uint64_t told_version;  // of the catalogue: the latest that this node said it holds
     struct node_heard heard[CATALOG_NODES_MAX];
     uint32_t heard_count;

@@ -11,7 +11,6 @@
 #include "controlplane/node/node_core_internal.h"
 
 #define CURRENT_WAIT_NS UINT64_C(3000000000)
-#define HEARD_NS        UINT64_C(1000000000)
 
 // A member that was restarted holds what its store had flushed, which may be far behind what it
 // helped to commit: until it has caught up with a leader its version is no witness. Nor is that of
@@ -27,6 +26,7 @@ static bool serves_by_catalog(const struct node_core *self) {
 }
 
 // Message: varint version held, u8 whether it is settled, slice delta (empty = only asking).
+// From CLUSTER_VERSION_STORED_GRANTS, a varint follows: the version of its durable grants.
 static void send_catalog(struct node_core *self, struct node_id to, bool with_delta,
                          uint64_t since) {
     struct buf delta;
@@ -47,6 +47,9 @@ static void send_catalog(struct node_core *self, struct node_id to, bool with_de
     codec_put_varint(&w, self->told_version);
     codec_put_u8(&w, serves && is_settled(self));
     codec_put_slice(&w, buf_slice(&delta));
+    if (self->cluster_version >= CLUSTER_VERSION_STORED_GRANTS) {
+        codec_put_varint(&w, self->grants.synced);
+    }
     if (w.status == STATUS_OK) {
         env_send(self->config.env, to, PEER_CATALOG, buf_slice(&self->scratch));
     }
@@ -94,7 +97,7 @@ bool node_core_all_hold(const struct node_core *self, uint64_t version) {
     if (catalog_version(self->catalog) < version) { return false; }
     for (uint32_t i = 0; i < self->heard_count; i++) {
         const struct node_heard *heard = &self->heard[i];
-        if (now - heard->heard_ns <= HEARD_NS && heard->version < version) { return false; }
+        if (now - heard->heard_ns <= NODE_HEARD_NS && heard->version < version) { return false; }
     }
     return true;
 }
@@ -155,6 +158,7 @@ static struct node_heard *note_version(struct node_core *self, const struct node
         heard->settled = heard->settled || news->settled;
         heard->heard_ns = news->heard_ns;
         if (news->version > heard->version) { heard->version = news->version; }
+        heard->grants_synced = news->grants_synced;
         return heard;
     }
     if (self->heard_count == CATALOG_NODES_MAX) { return NULL; }
@@ -177,11 +181,13 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
     uint64_t version = codec_get_varint(&r);
     bool settled = codec_get_u8(&r) != 0;
     struct slice delta = codec_get_slice(&r, 32 << 20);
+    const uint64_t grants_synced = codec_remaining(&r) > 0 ? codec_get_varint(&r) : 0;
     enum status st = codec_finish(&r);
     if (st != STATUS_OK) { return st; }
     struct node_heard news = {.node = from,
                               .version = version,
                               .settled = settled,
+                              .grants_synced = grants_synced,
                               .heard_ns = env_now(self->config.env)};
     node_core__freshness_update(self);
     struct node_heard *heard = note_version(self, &news);

@@ -77,13 +77,14 @@ enum cluster_version {
     CLUSTER_VERSION_HOMES = CLUSTER_VERSION_11,            // active-active keyspaces
     CLUSTER_VERSION_STORED_CATALOG = CLUSTER_VERSION_11,   // every node stores its catalog copy
 
-    CLUSTER_VERSION_PRIVILEGE = CLUSTER_VERSION_12,     // forwarded requests of root are marked
-    CLUSTER_VERSION_RANGE_STAGES = CLUSTER_VERSION_12,  // a stage may be for another range
-    CLUSTER_VERSION_SPLIT_PROOFS = CLUSTER_VERSION_12,  // snapshot offers prove recent splits
-    CLUSTER_VERSION_LOG_REPAIR = CLUSTER_VERSION_12,    // a damaged Raft log is repaired in place
-    CLUSTER_VERSION_DATA_REPAIR = CLUSTER_VERSION_12,   // a corrupt data store is rebuilt
-    CLUSTER_VERSION_LOW_BALLAST = CLUSTER_VERSION_12,   // heartbeats report a low ballast
-    CLUSTER_VERSION_DETOURS = CLUSTER_VERSION_12,       // messages bypass a broken link
-    CLUSTER_VERSION_HOME_QUORUM = CLUSTER_VERSION_12,   // a new home starts with a live quorum
-    CLUSTER_VERSION_ORPHANS = CLUSTER_VERSION_12,       // replicas left by a rollback are removed
+    CLUSTER_VERSION_PRIVILEGE = CLUSTER_VERSION_12,      // forwarded requests of root are marked
+    CLUSTER_VERSION_RANGE_STAGES = CLUSTER_VERSION_12,   // a stage may be for another range
+    CLUSTER_VERSION_SPLIT_PROOFS = CLUSTER_VERSION_12,   // snapshot offers prove recent splits
+    CLUSTER_VERSION_LOG_REPAIR = CLUSTER_VERSION_12,     // a damaged Raft log is repaired in place
+    CLUSTER_VERSION_DATA_REPAIR = CLUSTER_VERSION_12,    // a corrupt data store is rebuilt
+    CLUSTER_VERSION_LOW_BALLAST = CLUSTER_VERSION_12,    // heartbeats report a low ballast
+    CLUSTER_VERSION_STORED_GRANTS = CLUSTER_VERSION_12,  // nodes sync and trust their grants
+    CLUSTER_VERSION_DETOURS = CLUSTER_VERSION_12,        // messages bypass a broken link
+    CLUSTER_VERSION_HOME_QUORUM = CLUSTER_VERSION_12,    // a new home starts with a live quorum
+    CLUSTER_VERSION_ORPHANS = CLUSTER_VERSION_12,        // replicas left by a rollback are removed
 };

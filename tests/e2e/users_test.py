@@ -14,9 +14,9 @@ import grpc
 from google.protobuf import descriptor_pb2
 from grpc_tools import protoc
 
-from cluster import LIGHTCONE, ROOT, Cluster, get, put, put_request, wait
+from cluster import LIGHTCONE, ROOT, Cluster, get, put, put_request, serves, wait
 from log_lines import line, lines, parse
-from scrape import series
+from scrape import is_ready, page, series
 from secure import SecureCluster, tls_dir
 from stubs import pb
 
@@ -611,14 +611,15 @@ class PartitionTest(Case):
         self.assertEqual(stream.end(), (DENIED, []))
         self.assertEqual(far.status(DATA + "Read", stale), DENIED)
 
-    def test_a_node_that_starts_alone_trusts_no_grant_of_its_disk(self):
+    def test_a_node_that_starts_alone_enforces_what_it_confirmed(self):
+        # Regression: it refused all users until the catalog had a quorum.
         app = self.user("former", "reader", "shop")
         self.grant("lasting", "reader", "shop")
         put(self.node, "shop", b"k", b"v")
         self.assertEqual(self.node.stop(), 0)
         self.node.start()
         self.cluster.wait_until_whole()
-        self.remove("former")
+        self.assertEqual(list(self.remove("former").nodes_behind), [])
         for node in self.cluster.nodes:
             node.kill()
         self.node.start()
@@ -631,14 +632,55 @@ class PartitionTest(Case):
             wait(lambda: "catalog may be out of date" in refusal_for_root(), 60, "an answer to root")
             for caller in app, lasting:
                 grpc.channel_ready_future(caller.channel).result(60)
-                stream = Stream(caller, DATA + "Read", stale)
-                self.assertEqual((stream.end()[0], stream.call.details()), ("UNAVAILABLE", "the node does not know the grants yet"))
+            self.assertEqual(app.status(DATA + "Read", stale), DENIED)
+            self.assertEqual(lasting.status(DATA + "Read", stale), "OK")
         finally:
             for node in self.cluster.nodes[1:]:
                 node.start()
             self.cluster.wait_until_whole()
         wait(lambda: lasting.status(DATA + "Read", stale) == "OK", 60, "a read by a user")
         self.assertEqual(app.status(DATA + "Read", stale), DENIED)
+
+    def test_a_node_without_its_store_says_that_it_refuses_users(self):
+        alone, others = self.cluster.nodes[2], self.cluster.nodes[:2]
+        app = self.user("patient", "reader", "shop", node=2)
+        stale = read(b"k", consistency=pb.CONSISTENCY_ANY)
+
+        def findings():
+            request = pb.ClusterStatusRequest(health=pb.HEALTH_SCOPE_NODE)
+            return {it.check: it.severity for it in alone.admin.ClusterStatus(request, timeout=30, wait_for_ready=True).findings}
+        for node in self.cluster.nodes:
+            node.kill()
+        for marker in "REDUNDANT", "CORRUPT":
+            (alone.data / "data" / marker).touch()
+        alone.start()
+        try:
+            wait(lambda: "refuses users" in page(alone, "/readyz")[1], 60, "the cause in /readyz")
+            self.assertEqual((page(alone, "/readyz")[0], findings()["grants"], serves(alone)), (503, "critical", False))
+            grpc.channel_ready_future(app.channel).result(60)
+            stream = Stream(app, DATA + "Read", stale)
+            self.assertEqual((stream.end()[0], stream.call.details()), ("UNAVAILABLE", "the node does not know the grants yet"))
+        finally:
+            for node in others:
+                node.start()
+            self.cluster.wait_until_whole(120)
+        wait(lambda: is_ready(alone) and app.status(DATA + "Read", stale) == "OK", 120, "a read by a user")
+        self.assertNotIn("grants", findings())
+
+    def test_enforcing_grants_names_the_nodes_that_are_down(self):
+        down = self.cluster.nodes[2]
+        number = next(number for number, node in self.cluster.node_ids().items() if node is down)
+
+        def set_auth(value):
+            request = pb.ClusterSettingsRequest(set=[pb.Setting(name="auth", value=value)])
+            return list(self.node.admin.ClusterSettings(request, timeout=30).nodes_behind)
+        self.assertEqual(set_auth("log"), [])
+        down.kill()
+        try:
+            self.assertEqual(set_auth("on"), [number])
+        finally:
+            down.start()
+            self.cluster.wait_until_whole()
 
 
 class BeforeTest(unittest.TestCase):

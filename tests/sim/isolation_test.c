@@ -2,11 +2,13 @@
 // A region restarts behind a partition (docs/internals/protocols/isolated-regions.md). It has no
 // catalog replica and a minority of the clocks. Three of its nodes hold a home and an ordinary
 // keyspace, and the fourth is only a gateway.
+#include "controlplane/catalog/catalog_access_change.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_grants.h"
 #include "controlplane/node/node_ready.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/obs/log.h"
@@ -190,7 +192,7 @@ static void test_an_ordinary_keyspace_serves_after_a_short_outage(void **state) 
     outage(HOUR_US / 60);
     assert_int_equal(fleet_get(fleet, GATEWAY, ORDINARY), 1);
     assert_int_equal(fleet_put(fleet, GATEWAY, ORDINARY, 2), STATUS_OK);
-    assert_false(node_core_was_confirmed(core(GATEWAY)));  // so it trusts no stored grant
+    assert_false(node_core_was_confirmed(core(GATEWAY)));
 }
 
 static void test_only_homes_commit_after_a_long_outage(void **state) {
@@ -373,20 +375,111 @@ static void test_a_home_stays_in_a_region_that_counts_as_dead(void **state) {
     expect_home_in_region();
 }
 
-static void test_a_damaged_copy_is_replaced(void **state) {
-    (void)state;
-    fleet_stop(fleet, GATEWAY);
+static void damage_stored_catalog(void) {
     struct engine *engine = fleet->nodes[GATEWAY].data_engine;
     struct engine_batch *batch = engine_batch_create(engine);
     engine_put(batch, ENGINE_LOCAL, SLICE_LITERAL("\xC4"), SLICE_LITERAL("damaged"));
     assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
     engine_batch_destroy(batch);
+}
+
+static void test_a_damaged_copy_is_replaced(void **state) {
+    (void)state;
+    fleet_stop(fleet, GATEWAY);
+    damage_stored_catalog();
     fleet_start(fleet, GATEWAY);
     assert_int_equal(catalog_version(fleet_catalog(fleet, GATEWAY)), 0);
     fleet_run(fleet, SECOND);
     fleet->nodes[GATEWAY].side = 1;
     outage(0);
     assert_non_null(catalog_keyspace_by_id(fleet_catalog(fleet, GATEWAY), HOME));
+}
+
+// Returns the catalog version of the change.
+static uint64_t change_grant(enum catalog_access_step step) {
+    const struct catalog_access_change change = {
+        .step = step,
+        .nonce = ++fleet->txn_count,
+        .seen = catalog_version(fleet_catalog(fleet, 1)),
+        .grant = {.user = "app", .role = CATALOG_ROLE_READER},
+    };
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_access_change_encode(&w, &change);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    struct catalog_result result;
+    struct catalog_receipt receipt;
+    assert_int_equal(catalog_result_decode(buf_slice(&fleet->answer), &result), STATUS_OK);
+    assert_int_equal(catalog_receipt_decode(result.detail, &receipt), STATUS_OK);
+    return receipt.version;
+}
+
+static bool admits_app(uint32_t node) {
+    return node_grants_are_trusted(core(node)) &&
+           catalog_grant_count(fleet_catalog(fleet, node)) > 0;
+}
+
+static bool has_confirmed(uint32_t node, uint64_t version) {
+    return node_grants_confirmed_by(core(1), (struct node_id){node}, version);
+}
+
+static void restart_alone(uint32_t node) {
+    fleet_stop(fleet, node);
+    fleet->nodes[node].side = node;
+    fleet_start(fleet, node);
+    fleet_run(fleet, SECOND);
+}
+
+// Regression: a restarted node trusted no stored grant, so an isolated region refused its users.
+static void test_a_confirmed_revocation_survives_a_power_cut(void **state) {
+    (void)state;
+    const uint32_t nodes[] = {2, GATEWAY};
+    assert_non_null(fleet_replica(fleet, nodes[0], SHARD_CATALOG.v));
+    for (size_t i = 0; i < sizeof(nodes) / sizeof(nodes[0]); i++) {
+        const uint32_t node = nodes[i];
+        const uint64_t granted = change_grant(CATALOG_GRANT_ADD);
+        AWAIT(node_grants_confirmed_by_all(core(1), granted))
+        fleet->nodes[node].flushes = false;
+        const uint64_t revoked = change_grant(CATALOG_GRANT_REMOVE);
+        fleet_run(fleet, SECOND);
+        assert_false(admits_app(node));
+        assert_false(has_confirmed(node, revoked));
+        assert_false(node_grants_confirmed_by_all(core(1), revoked));
+        restart_alone(node);
+        assert_true(admits_app(node));
+
+        fleet->nodes[node].side = 0;
+        fleet->nodes[node].flushes = true;
+        AWAIT(has_confirmed(node, revoked))
+        restart_alone(node);
+        assert_true(node_grants_are_trusted(core(node)));
+        assert_false(admits_app(node));
+        fleet->nodes[node].side = 0;
+        fleet_run(fleet, 3 * SECOND);
+    }
+}
+
+static void test_a_lagging_peer_brings_back_no_grant(void **state) {
+    (void)state;
+    const uint64_t granted = change_grant(CATALOG_GRANT_ADD);
+    AWAIT(node_grants_confirmed_by_all(core(1), granted))
+    fleet->nodes[FIRST].side = 1;
+    const uint64_t revoked = change_grant(CATALOG_GRANT_REMOVE);
+    AWAIT(node_grants_confirmed_by_all(core(1), revoked))
+    assert_false(has_confirmed(FIRST, revoked));
+    fleet->nodes[GATEWAY].side = 1;
+    fleet_stop(fleet, GATEWAY);
+    fleet_run(fleet, SECOND);
+    damage_stored_catalog();
+    fleet_start(fleet, GATEWAY);
+    for (uint32_t loses_store = 0; loses_store <= 1; loses_store++) {
+        if (loses_store) { fleet_replace_data(fleet, GATEWAY); }
+        fleet_run(fleet, 4 * SECOND);
+        assert_int_equal(catalog_grant_count(fleet_catalog(fleet, GATEWAY)), 1);
+        assert_false(node_grants_are_known(core(GATEWAY)));
+    }
+    heal();
+    assert_true(node_grants_are_trusted(core(GATEWAY)));
+    assert_false(admits_app(GATEWAY));
 }
 
 static enum status missing_keyspace(void) {
@@ -436,6 +529,8 @@ int main(void) {
         TEST(test_an_unreported_merge_survives_a_restart),
         TEST(test_a_home_stays_in_a_region_that_counts_as_dead),
         TEST(test_a_damaged_copy_is_replaced),
+        TEST(test_a_confirmed_revocation_survives_a_power_cut),
+        TEST(test_a_lagging_peer_brings_back_no_grant),
         TEST(test_a_stale_catalog_denies_no_keyspace),
         TEST(test_a_node_that_can_only_receive_denies_no_keyspace),
     };

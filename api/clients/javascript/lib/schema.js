@@ -723,6 +723,7 @@ message ClusterSettingsRequest {
 }
 message ClusterSettingsResponse {
   repeated Setting settings = 1;
+  repeated uint32 nodes_behind = 2;
 }
 enum NodeAction {
   NODE_ACTION_UNSPECIFIED = 0;

@@ -290,10 +290,12 @@ class ClusterSettingsRequest(_message.Message):
     def __init__(self, set: _Optional[_Iterable[_Union[Setting, _Mapping]]] = ...) -> None: ...
 
 class ClusterSettingsResponse(_message.Message):
-    __slots__ = ["settings"]
+    __slots__ = ["nodes_behind", "settings"]
+    NODES_BEHIND_FIELD_NUMBER: _ClassVar[int]
     SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    nodes_behind: _containers.RepeatedScalarFieldContainer[int]
     settings: _containers.RepeatedCompositeFieldContainer[Setting]
-    def __init__(self, settings: _Optional[_Iterable[_Union[Setting, _Mapping]]] = ...) -> None: ...
+    def __init__(self, settings: _Optional[_Iterable[_Union[Setting, _Mapping]]] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ClusterStatusRequest(_message.Message):
     __slots__ = ["health"]
