@@ -34,6 +34,7 @@ lightcone_cc_library(
         "node_orphans.c",
         "node_purge.c",
         "node_readers.c",
+        "node_readers.h",
         "node_ready.c",
         "node_rebuild.c",
         "node_rebuild_plan.c",

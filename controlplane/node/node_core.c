@@ -12,6 +12,7 @@
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_memory.h"
+#include "controlplane/node/node_readers.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -204,6 +205,7 @@ static void create_gateway(struct node_core *self) {
         .homes_of = node_core__homes_of,
         .borrow = node_core__borrow,
         .retention_us = node_core__retention_us,
+        .is_partitioned = node_core__is_partitioned,
         .read_age = node_core__read_age,
         .ctx = self,
         .trace = self->trace,

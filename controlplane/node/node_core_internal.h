@@ -336,14 +336,6 @@ void node_core__retain_on_time(void *ctx);
 // Returns 0 for a keyspace that keeps all, or is unknown here.
 uint64_t node_core__retention_us(void *ctx, struct slice key);
 
-// node_readers.c
-bool node_core__is_local_reader(void *ctx, const struct shard_descriptor *shard,
-                                struct node_id node);
-struct participant_read_age node_core__read_age(void *ctx, struct slice key);
-void node_core__read_age_on_time(void *ctx);
-// Starts the task if a keyspace has a maximum read age.
-void node_core__read_age_check(struct node_core *self);
-
 // node_recover.c
 enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body);
 // Has the replica here go on alone, if the catalogue orders that.

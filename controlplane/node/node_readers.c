@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the policies of keyspaces mean for follower reads on this node.
-//
 // A task keeps the followers of keyspaces with a maximum read age fresh enough to serve reads. It
 // runs only while there is such a keyspace. The limit itself does not depend on it: a follower that
 // is not known to be fresh sends reads to the leader.
+#include "controlplane/node/node_readers.h"
+
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_health.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_age.h"
@@ -30,6 +31,23 @@ static const struct catalog_policy *policy_of(const struct node_core *self, stru
 
 static uint64_t max_age_us(const struct node_core *self, struct slice key) {
     return policy_of(self, key)->max_read_age_ms * 1000;
+}
+
+bool node_core__has_read_replicas(const struct node_core *self, struct slice key) {
+    return policy_of(self, key)->readers[0] != '\0';
+}
+
+bool node_core__is_partitioned(void *ctx, struct shard_id shard) {
+    const struct node_core *self = ctx;
+    const struct shard_descriptor *known = shard_map_by_id(catalog_shard_map(self->catalog), shard);
+    uint32_t voters = 0;
+    uint32_t heard = 0;
+    for (uint32_t i = 0; known != NULL && i < known->replica_count; i++) {
+        if (known->replicas[i].role != SHARD_VOTER) { continue; }
+        voters++;
+        heard += node_health_hears(self, known->replicas[i].node);
+    }
+    return voters > 0 && heard <= voters / 2;
 }
 
 bool node_core__is_local_reader(void *ctx, const struct shard_descriptor *shard,

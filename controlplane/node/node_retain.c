@@ -2,6 +2,7 @@
 // Proposes FRONTIER for the shards that this node leads. It is the one place where a clock decides
 // what is forgotten, so a node whose time is unconfirmed proposes it only for homes.
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_readers.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -13,6 +14,7 @@ enum {
     LOOK_NS = 1000000000,
     LOOKS_MAX = 256,  // at shards, each time; and proposals under way
     PAYLOAD_SIZE_MAX = 64,
+    RENEWALS_PER_RETENTION = 4,
 };
 
 struct node_frontier {
@@ -77,6 +79,16 @@ static uint64_t recent_jump_us(const struct node_core *self, uint64_t retention_
     return since_us < retention_us && !MUTANT(JUMP_AGES_HISTORY) ? self->retain.jump_us : 0;
 }
 
+// A partitioned read replica of an idle shard must have a snapshot in common with busy shards. Only
+// an applied command gives it one that also survives a restart.
+static bool needs_renewal(struct node_core *self, const struct shard_descriptor *shard,
+                          uint64_t wall_us, uint64_t retention_us) {
+    const uint64_t latest_us = hlc_wall_us(apply_latest(self->apply, shard->id));
+    return retention_us != 0 && latest_us + retention_us / RENEWALS_PER_RETENTION < wall_us &&
+           node_core__has_read_replicas(self, bytes_slice(shard->start)) &&
+           !MUTANT(IDLE_READER_EXPIRES);
+}
+
 static void look_at(struct node_core *self, struct replica *replica, uint64_t wall_us) {
     const struct shard_descriptor *shard = replica_descriptor(replica);
     struct hlc_ts want;
@@ -93,6 +105,8 @@ static void look_at(struct node_core *self, struct replica *replica, uint64_t wa
         ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
         ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
         propose(self, replica, want);
+    } else if (needs_renewal(self, shard, wall_us, retention_us) && may_propose(self, shard->id)) {
+        propose(self, replica, HLC_ZERO);
     }
 }
 

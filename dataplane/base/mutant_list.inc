@@ -288,6 +288,8 @@ X(REPAIR_AWAITS_READER, 64, "the order that repairs a voter also adds a read rep
 X(BALANCE_IGNORES_READERS, 64, "rebalancing moves voters in and out of read regions")
 X(LOCAL_READER_UNUSED, 64, "a gateway does not prefer the read replica of its region")
 X(TARGETS_NOT_ROUTED, 64, "a gateway asks only the old voters of a shard that is moving")
+X(PARTITIONED_NEEDS_FLOOR, 61, "a partitioned replica must close half the retention period")
+X(IDLE_READER_EXPIRES, 61, "read replicas of an idle shard fall behind the GC of a busy one")
 X(IDLE_SHARD_AGES, 64, "an idle shard with a maximum read age is not renewed")
 X(AGE_BY_WRONG_CLOCK, 64, "a follower with an unconfirmed clock judges its own age")
 X(AGE_BY_WALL_ONLY, 64, "a follower judges its age by timestamps alone")

@@ -16,7 +16,7 @@
 
 #define MS  UINT64_C(1000000)
 #define ANY ((struct command_snapshot){.consistency = COMMAND_ANY})
-enum { SHARDS = 4, AGE_MS = 2000 };
+enum { SHARDS = 4, AGE_MS = 2000, RETENTION_MS = 10000 };
 
 static struct fleet *fleet;
 static struct slice keys[SHARDS];  // one per shard
@@ -40,7 +40,8 @@ static void on_done(struct router_call *call, const struct router_result *result
     self->names_the_age = slice_equal(result->detail, SLICE_LITERAL(PARTICIPANT_TOO_STALE_TEXT));
     self->present = 0;
     codec_reader_init(&r, result->payload);
-    while (self == &reader && result->status == STATUS_OK && codec_remaining(&r) > 0) {
+    while (self == &reader && call->kind == COMMAND_READ && result->status == STATUS_OK &&
+           codec_remaining(&r) > 0) {
         struct command_row row;
         const bool missing = result->gaps.size > 0 && codec_get_u8(&r) != 0;
         assert_int_equal(command_read_row_decode(&r, &row), STATUS_OK);
@@ -228,9 +229,7 @@ static void test_an_old_session_token_reads_recent_data(void **state) {
     assert_int_equal(reader.value, writer.value);
 }
 
-static void test_a_gateway_uses_the_read_replica_of_its_region(void **state) {
-    (void)state;
-    create(3, 0);
+static void add_read_replica(void) {
     fleet->far_from = 4;
     assert_int_equal(fleet_join(fleet, 1), 4);
     struct codec_writer w = fleet_writer(fleet);
@@ -238,6 +237,12 @@ static void test_a_gateway_uses_the_read_replica_of_its_region(void **state) {
         &w, &(struct catalog_alter_keyspace){1, CATALOG_POLICY_READERS, .policy.readers = "far"});
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
     fleet_run(fleet, 10000);
+}
+
+static void test_a_gateway_uses_the_read_replica_of_its_region(void **state) {
+    (void)state;
+    create(3, 0);
+    add_read_replica();
     assert_int_equal(fleet_join(fleet, 1), 5);
     fleet_run(fleet, 2000);
     assert_null(fleet_replica(fleet, 5, CATALOG_FIRST_DATA_SHARD));
@@ -246,6 +251,82 @@ static void test_a_gateway_uses_the_read_replica_of_its_region(void **state) {
         assert_int_equal(read_keys(5, SHARDS, ANY, 0), STATUS_OK);
         assert_int_equal(reader.value, writer.value);
     }
+}
+
+static void set_retention(void) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_alter_keyspace_encode(
+        &w,
+        &(struct catalog_alter_keyspace){1, CATALOG_ALTER_RETENTION, .retention_ms = RETENTION_MS});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
+// Rewrites the first key with its value, until its shard has dropped the others' last write.
+static void keep_one_shard_busy(void) {
+    for (uint32_t ms = 0; ms < 3 * RETENTION_MS; ms += 500) {
+        assert_int_equal(fleet_put(fleet, 1, keys[0], writer.value), STATUS_OK);
+        fleet_run(fleet, 500);
+    }
+    const struct hlc_ts gc = apply_gc(node_core_apply(fleet->nodes[1].core),
+                                      (struct shard_id){CATALOG_FIRST_DATA_SHARD});
+    assert_true(hlc_before(writer.result.certificate.timestamp, gc));
+}
+
+// Chooses the snapshot of a scan of all keys.
+static enum status pin(uint32_t node) {
+    struct codec_writer w = codec_rewrite(&reader.payload);
+    command_scan_encode(
+        &w, &(struct command_scan){
+                .snapshot = ANY, .start = keys[0], .end = keys[SHARDS - 1], .row_limit = 1});
+    reader.call = (struct router_call){COMMAND_PIN,
+                                       keys[0],
+                                       keys[SHARDS - 1],
+                                       buf_slice(&reader.payload),
+                                       .deadline_ns = fleet->now_ns + 1000 * MS,
+                                       .done = on_done};
+    reader.runs = true;
+    gateway_start(node_core_gateway(fleet->nodes[node].core), &reader.call);
+    fleet->nodes[node].touched = true;
+    return await(&reader);
+}
+
+// Regression: cross-shard reads demanded a snapshot within half the retention period.
+static void test_a_read_replica_serves_throughout_a_long_partition(void **state) {
+    (void)state;
+    create(3, 0);
+    add_read_replica();
+    set_retention();
+    keep_one_shard_busy();
+    const struct command_snapshot session = {COMMAND_SESSION,
+                                             .at_least = writer.result.certificate.timestamp};
+    fleet->nodes[4].side = 1;
+    for (uint32_t restarts = 0; restarts <= 1; restarts++) {
+        fleet_run(fleet, 7 * RETENTION_MS);
+        if (restarts) {
+            fleet_stop(fleet, 4);
+            fleet_start(fleet, 4);
+            fleet_run(fleet, 4000);
+        }
+        assert_int_equal(read_keys(4, SHARDS, ANY, 0), STATUS_OK);
+        assert_int_equal(reader.value, writer.value);
+        assert_int_equal(pin(4), STATUS_OK);
+        if (!restarts) { assert_int_equal(read_keys(4, SHARDS, session, 0), STATUS_OK); }
+    }
+}
+
+static void test_no_scan_begins_at_a_snapshot_that_a_shard_has_dropped(void **state) {
+    (void)state;
+    create(3, 0);
+    set_retention();
+    keep_one_shard_busy();
+    const uint32_t node = find_node(false);
+    fleet->nodes[node].side = 1;
+    fleet_run(fleet, 3000);
+    assert_int_equal(pin(node), STATUS_DEADLINE_EXCEEDED);
+    fleet->nodes[node].side = 0;
+    fleet_run(fleet, 5000);
+    assert_int_equal(pin(node), STATUS_OK);
+    expect_snapshot_after(fleet_true_time_us(fleet) - RETENTION_MS * INT64_C(1000));
 }
 
 // on_done checks that all rows are from the same transaction.
@@ -283,6 +364,9 @@ static void test_partial_reads_are_consistent_under_random_partitions(void **sta
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_a_gateway_uses_the_read_replica_of_its_region, teardown),
+        cmocka_unit_test_teardown(test_a_read_replica_serves_throughout_a_long_partition, teardown),
+        cmocka_unit_test_teardown(test_no_scan_begins_at_a_snapshot_that_a_shard_has_dropped,
+                                  teardown),
         cmocka_unit_test_teardown(test_followers_of_idle_shards_serve_fresh_reads, teardown),
         cmocka_unit_test_teardown(test_a_partitioned_replica_refuses_once_it_is_too_old, teardown),
         cmocka_unit_test_teardown(test_a_wall_clock_that_stops_does_not_hide_a_partition, teardown),

@@ -50,6 +50,8 @@ struct gateway_config {
     enum gateway_verdict (*may_coordinate)(void *ctx, char out_text[GATEWAY_TEXT_SIZE]);
     // Returns the retention of the key's keyspace; 0 = it keeps all (may be NULL: all do).
     uint64_t (*retention_us)(void *ctx, struct slice key);
+    // Returns whether this node hears no quorum of the shard (may be NULL: it always does).
+    bool (*is_partitioned)(void *ctx, struct shard_id shard);
     // As in participant_config.
     struct participant_read_age (*read_age)(void *ctx, struct slice key);
     void *ctx;

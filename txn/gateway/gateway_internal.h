@@ -245,6 +245,7 @@ struct gateway_read {
     struct hlc_ts raise;  // largest uncertain of this round
     bool changed;         // the validation met another version
     bool stale;           // a shard has been split: the read is cut anew after this round
+    struct hlc_ts floor;  // for shards that can still close it; see keep_within_retention
     bool made_strong;     // a shard did not have the snapshot that this gateway chose
     bool starting;        // the round is not complete until all have been asked
     uint32_t rounds;

@@ -283,9 +283,9 @@ static void read_anew(struct gateway_read *read) {
     begin_round(read, GATEWAY_READ_ROWS);
 }
 
-// Goes on at r, which is final.
+// Goes on at r, which is final. Below the floor, a PIN must check that all shards still have r.
 static void pinned(struct gateway_read *read) {
-    if (read->call->kind == COMMAND_PIN) {
+    if (read->call->kind == COMMAND_PIN && !hlc_before(read->r, read->floor)) {
         finish(read);
         return;
     }
@@ -430,6 +430,12 @@ static struct hlc_ts bounded_floor(const struct gateway_read *read) {
     return hlc_from_wall(wall_us > staleness_us ? wall_us - staleness_us : 0);
 }
 
+static bool is_partitioned(const struct gateway_read_part *part) {
+    const struct gateway_config *config = &part->read->gateway->config;
+    return config->is_partitioned != NULL && config->is_partitioned(config->ctx, part->shard) &&
+           !MUTANT(PARTITIONED_NEEDS_FLOOR);
+}
+
 static struct command_snapshot part_snapshot(const struct gateway_read *read,
                                              const struct gateway_read_part *part) {
     struct command_snapshot out = read->snapshot;
@@ -438,6 +444,9 @@ static struct command_snapshot part_snapshot(const struct gateway_read *read,
         // read at that one, where it is the past (decisions/0018).
         if (out.consistency == COMMAND_BOUNDED) {
             out.at_least = hlc_larger(out.at_least, bounded_floor(read));
+        }
+        if (read->floor.v != 0 && !is_partitioned(part)) {
+            out.at_least = hlc_larger(out.at_least, read->floor);
         }
         return out;
     }
@@ -514,20 +523,6 @@ static void ask_all(struct gateway_read *read) {
 
 // --- The beginning ---
 
-// One idle shard, or an old token, would choose a snapshot that a busy shard no longer has.
-static void keep_within_retention(struct gateway_read *read) {
-    const struct gateway_config *config = &read->gateway->config;
-    const uint64_t half_us =
-        config->retention_us != NULL ? config->retention_us(config->ctx, read->call->key) / 2 : 0;
-    const uint64_t wall_us = env_wall_us(config->env);
-    // A shard without writes and without a leader answers at timestamp 1, where all are empty.
-    if (read->snapshot.consistency == COMMAND_ANY) {
-        read->snapshot.at_least = hlc_larger(read->snapshot.at_least, (struct hlc_ts){2});
-    }
-    if (half_us == 0 || half_us > wall_us) { return; }
-    read->snapshot.at_least = hlc_larger(read->snapshot.at_least, hlc_from_wall(wall_us - half_us));
-}
-
 // A count has no key in its call.
 static struct slice some_key(const struct gateway_read *read) {
     struct command_scan scan;
@@ -536,10 +531,30 @@ static struct slice some_key(const struct gateway_read *read) {
     return is_range ? scan.start : read->call->key;
 }
 
-// A session's token may be older than the keyspace allows. The replicas then choose the snapshot.
+// One idle shard, or an old token, would choose a snapshot that a busy shard has dropped or soon
+// will. A partitioned replica is exempt: it can neither close the floor nor drop history.
+static void keep_within_retention(struct gateway_read *read) {
+    const struct gateway_config *config = &read->gateway->config;
+    const uint64_t half_us =
+        config->retention_us != NULL ? config->retention_us(config->ctx, some_key(read)) / 2 : 0;
+    const uint64_t wall_us = env_wall_us(config->env);
+    // A shard without writes and without a leader answers at timestamp 1, where all are empty.
+    if (read->snapshot.consistency == COMMAND_ANY) {
+        read->snapshot.at_least = hlc_larger(read->snapshot.at_least, (struct hlc_ts){2});
+    }
+    if (half_us == 0 || half_us > wall_us) { return; }
+    read->floor = hlc_from_wall(wall_us - half_us);
+}
+
+// A session's token may be older than the keyspace allows, or below a floor that some shard cannot
+// close. The replicas then choose the snapshot.
 static bool reads_at_token(const struct gateway_read *read) {
     const struct gateway_config *config = &read->gateway->config;
     if (read->snapshot.at_least.v == 0) { return false; }
+    const bool is_old = hlc_before(read->snapshot.at_least, read->floor);
+    for (uint32_t i = 0; is_old && i < read->part_count; i++) {
+        if (is_partitioned(&read->parts[i])) { return false; }
+    }
     return config->read_age == NULL || MUTANT(TOKEN_IGNORES_AGE) ||
            config->read_age(config->ctx, some_key(read)).max_us == 0;
 }
@@ -548,6 +563,7 @@ static void begin(struct gateway_read *read) {
     struct gateway *self = read->gateway;
     self->stats.reads_many++;
     read->r = gateway__clock(self);
+    read->floor = HLC_ZERO;
     // A gateway whose time may lag cannot tell how old a snapshot is.
     if (read->snapshot.consistency == COMMAND_BOUNDED && read->snapshot.at.v == 0 &&
         self->config.hlc->lag_us > 0) {
@@ -570,9 +586,9 @@ static void begin(struct gateway_read *read) {
         read->round = GATEWAY_READ_ROWS;
         break;
     case COMMAND_SESSION:
-        read->round = reads_at_token(read) ? GATEWAY_READ_ROWS : GATEWAY_READ_CLOSED;
         keep_within_retention(read);
-        read->r = read->snapshot.at_least;
+        read->round = reads_at_token(read) ? GATEWAY_READ_ROWS : GATEWAY_READ_CLOSED;
+        read->r = hlc_larger(read->snapshot.at_least, read->floor);
         break;
     case COMMAND_BOUNDED:
     case COMMAND_ANY:
