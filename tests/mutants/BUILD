@@ -55,6 +55,7 @@ TABLE = [
     "//tests/sim:rebuild_test",
     "//tests/sim:progress_test",
     "//tests/sim:shard_merge_test",
+    "//tests/sim:swap_test",
     "//tests/sim:topic_deletion_test",
     "//tests/unit/api/cli:backup_format_test",
     "//tests/unit/api/cli:breaker_test",

@@ -195,7 +195,9 @@ lightcone_cc_library(
         "read_policy.c",
         "recording.c",
         "resharding.c",
+        "fence_driver.c",
         "restores.c",
+        "swaps.c",
         "runner.c",
         "scenarios.c",
         "sectors.c",
@@ -252,7 +254,9 @@ lightcone_cc_library(
         "read_policy.h",
         "recording.h",
         "resharding.h",
+        "fence_driver.h",
         "restores.h",
+        "swaps.h",
         "runner.h",
         "scenarios.h",
         "sectors.h",
@@ -521,6 +525,17 @@ lightcone_cc_test(
         "//dataplane/obs",
         "//txn/command",
         "//txn/watch",
+    ],
+)
+
+lightcone_cc_test(
+    name = "swap_test",
+    srcs = ["swap_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
     ],
 )
 

@@ -211,7 +211,7 @@ static void on_compaction(struct sim_world *world, struct sim_event *event) {
 
 void sim_archive_init(struct sim_archive *self, struct sim_world *world) {
     *self = (struct sim_archive){{.fire = on_compaction}, .world = world};
-    if (!sim_plan_collects(&world->plan)) { return; }
+    if (!sim_plan_collects(&world->plan) && world->plan.swap_every_ms == 0) { return; }
     prng_init(&self->prng, hash64(SLICE_LITERAL("archive"), world->plan.seed));
     self->store = sim_engine_create(&(struct sim_engine_options){0});
 }
@@ -242,7 +242,9 @@ static bool is_left_behind(const struct sim_node *node, const struct replica *re
 
 static void count_rest(void *ctx, struct replica *replica) {
     struct counting *self = ctx;
-    if (holds_rows(replica) && !is_left_behind(self->node, replica)) {
+    // The keyspaces of swaps have the default retention.
+    if (holds_rows(replica) && !is_left_behind(self->node, replica) &&
+        !sim_swaps_own(self->node->world, sim_shard_keyspace(replica_descriptor(replica)))) {
         const struct past past = past_of(self->node->data, replica_descriptor(replica), HLC_MAX);
         // Only the dead shares of a removed home stay.
         self->rest += past.rest + (self->node->world->homes.removed == 0 ? past.retained : 0);

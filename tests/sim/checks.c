@@ -21,7 +21,8 @@
 enum { WALK_MAX = 256, CHECK_ONE_OF = 16, SWEEP_ONE_OF = 64, CLOCK_AHEAD_US_MAX = 8000000 };
 
 void sim_checks_init(struct sim_checks *self, struct sim_world *world) {
-    *self = (struct sim_checks){.world = world};
+    memset(self, 0, sizeof(*self));  // unoptimized, a compound literal would overflow the stack
+    self->world = world;
 }
 
 void sim_checks_deinit(struct sim_checks *self) {
@@ -293,8 +294,10 @@ static void check_sum(struct sim_checks *self, struct sim_shard_record *record,
         slice_make(low, mvcc_key_encode(bytes_slice(shard->start), HLC_MAX, low));
     const struct slice to =
         end.size > 0 ? slice_make(high, mvcc_key_encode(end, HLC_MAX, high)) : SLICE_EMPTY;
-    // Replicas collect versions at their own times; the archive compares those.
-    const bool collects = sim_plan_collects(&self->world->plan);
+    // Replicas collect versions at their own times; the archive compares those. A snapshot also
+    // omits what lies below the floor of a swap.
+    const bool collects =
+        sim_plan_collects(&self->world->plan) || sim_swaps_own(self->world, record->keyspace);
     const uint64_t versions =
         (collects ? 0 : sim_data_digest(self->node, ENGINE_VERSION, from, to)) +
         sim_data_digest(self->node, ENGINE_EFFECT, from, to);
@@ -672,8 +675,10 @@ static void compare_applied(void *ctx, struct replica *replica) {
     if (f.applied != *applied || f.applied != f.last) { self->equal = false; }
 }
 
-static bool is_erased(const struct sim_shard_record *record, const struct catalog *catalog) {
-    return shard_is_home(record->keyspace) &&
+static bool is_erased(const struct sim_checks *self, uint32_t position,
+                      const struct catalog *catalog) {
+    const struct sim_shard_record *record = &self->shards[position];
+    return (shard_is_home(record->keyspace) || sim_swaps_own(self->world, record->keyspace)) &&
            catalog_keyspace_by_id(catalog, record->keyspace) == NULL &&
            catalog_absorbed(catalog, record->id) == NULL;
 }
@@ -681,7 +686,7 @@ static bool is_erased(const struct sim_shard_record *record, const struct catalo
 bool sim_checks_match_catalog(const struct sim_checks *self, const struct catalog *catalog) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->shard_count; i++) {
-        count += !is_erased(&self->shards[i], catalog);
+        count += !is_erased(self, i, catalog);
     }
     return count == catalog_shard_count(catalog) + catalog_absorbed_count(catalog);
 }
@@ -699,7 +704,7 @@ static bool all_placed(const struct convergence *self) {
             catalog_shard(self->catalog, self->checks->shards[i].id);
         if (self->replicas[i] == 0 &&
             (catalog_absorbed(self->catalog, self->checks->shards[i].id) != NULL ||
-             is_erased(&self->checks->shards[i], self->catalog))) {
+             is_erased(self->checks, i, self->catalog))) {
             continue;
         }
         if (at == NULL || at->replica_count !=

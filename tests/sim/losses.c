@@ -150,7 +150,8 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
 
 static void strike(struct sim_losses *self, const struct catalog *catalog) {
     struct sim_node *const nodes[] = {some_node(self), some_node(self)};
-    if (nodes[0] == nodes[1] || sim_homes_are_placing(self->world) ||
+    if (nodes[0] == nodes[1] || sim_swaps_are_placing(self->world) ||
+        sim_homes_are_placing(self->world) ||
         !may_lose(self->world, catalog, 1U << nodes[0]->position | 1U << nodes[1]->position)) {
         return;
     }
@@ -277,10 +278,20 @@ static void crash_one(struct sim_losses *self) {
                   self->world->now_ns + prng_below(&self->prng, BUDGET_NS));
 }
 
+static const struct catalog_keyspace *next_to_retire(const struct sim_world *world,
+                                                     const struct catalog *catalog) {
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        if (sim_swaps_own(world, keyspace->id) && !catalog_keyspace_is_deleted(keyspace)) {
+            return keyspace;
+        }
+    }
+    return catalog_keyspace_by_id(catalog, world->keyspace);
+}
+
 // Orders the next step. A deletion is taken back as long as the keyspace is kept for a day.
 static void retire(struct sim_losses *self, const struct catalog *catalog) {
-    const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(catalog, self->world->keyspace);
+    const struct catalog_keyspace *keyspace = next_to_retire(self->world, catalog);
     const bool short_time = catalog_setting(catalog, CATALOG_KEY_KEYSPACES_KEEP_MS) == KEEP_MS;
     struct sim_node *gateway = some_node(self);
     if (keyspace == NULL || self->call.active || !serves(gateway)) { return; }

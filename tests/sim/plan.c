@@ -57,6 +57,7 @@ static const struct {
     [SIM_PLAN_V11_LOAD] = {"v11-load", CLUSTER_VERSION_11},
     [SIM_PLAN_V11_HOMES] = {"v11-homes", CLUSTER_VERSION_11},
     [SIM_PLAN_V12] = {"v12", CLUSTER_VERSION_12},
+    [SIM_PLAN_V12_SWAPS] = {"v12-swaps", CLUSTER_VERSION_12},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -555,6 +556,7 @@ static void print_scenarios(const struct sim_plan *self) {
     if (self->cold_ms != 0) { (void)printf(" auto_merges"); }
     if (self->read_age_ms != 0) { (void)printf(" read_age"); }
     if (self->restore_every_ms != 0) { (void)printf(" restores"); }
+    if (self->swap_every_ms != 0) { (void)printf(" swaps"); }
     if (self->read_regions) { (void)printf(" read_regions"); }
     if (self->partial_reads) { (void)printf(" partial_reads"); }
     if (self->real_schedule) { (void)printf(" real_schedule"); }

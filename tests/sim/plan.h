@@ -18,7 +18,10 @@ enum {
     SIM_SPLITS_MAX = 14,
     SIM_REGIONS_MAX = 4,
     SIM_HOME_SHARDS_MAX = 40,  // that homes are created with, over a run
-    SIM_ALL_SHARDS_MAX = SIM_SHARDS_MAX + SIM_SPLITS_MAX + SIM_NODES_MAX + 1 + SIM_HOME_SHARDS_MAX
+    SIM_SWAPS_MAX = 4,
+    SIM_SWAP_SHARDS_MAX = 4 * SIM_SWAPS_MAX,  // a replayed command may create a keyspace again
+    SIM_ALL_SHARDS_MAX = SIM_SHARDS_MAX + SIM_SPLITS_MAX + SIM_NODES_MAX + 1 + SIM_HOME_SHARDS_MAX +
+                         SIM_SWAP_SHARDS_MAX
 };
 
 enum sim_fault {
@@ -109,6 +112,7 @@ enum sim_plan_id {
     SIM_PLAN_V11_LOAD,
     SIM_PLAN_V11_HOMES,
     SIM_PLAN_V12,
+    SIM_PLAN_V12_SWAPS,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -216,6 +220,7 @@ struct sim_plan {
     uint32_t cold_ms;           // before shards merge automatically; 0 = the default
     uint32_t read_age_ms;       // the keyspace's maximum; 0 = none
     uint32_t restore_every_ms;  // at most; 0 = no restores
+    uint32_t swap_every_ms;     // likewise for swaps
     bool read_regions;          // they change at random; `regions` is set even without homes
     bool partial_reads;
     bool backup_log;

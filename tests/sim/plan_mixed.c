@@ -244,6 +244,9 @@ static void draw_scenarios(struct sim_plan *self) {
     if (!self->disasters && chance(self, "restores", 30)) {
         self->restore_every_ms = (uint32_t)between(self, "restore interval", 2000, 6000);
     }
+    if (self->id >= SIM_PLAN_V12_SWAPS && feature(self, "swaps", 25)) {
+        self->swap_every_ms = (uint32_t)between(self, "swap interval", 500, 3000);
+    }
     self->read_regions =
         self->operates && self->node_count > self->replicas && feature(self, "read regions", 40);
     for (uint32_t i = 0; self->read_regions && self->region_count == 0 && i < SIM_NODES_MAX; i++) {

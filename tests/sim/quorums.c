@@ -70,6 +70,7 @@ static bool logs_survive(const struct loss *self, const struct sim_shard_record 
 
 bool sim_quorums_survive(const struct sim_world *world, const struct catalog *newest,
                          uint32_t lost) {
+    if (sim_swaps_are_placing(world)) { return false; }
     for (uint32_t i = 0; i < catalog_shard_count(newest); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(newest, i);
         struct raft_membership members;

@@ -23,17 +23,6 @@ static bool pause_until_next(struct sim_restores *self) {
 
 // --- Fence jobs ---
 
-static void wake(void *ctx) {
-    ((struct sim_restores *)ctx)->is_job_waiting = false;
-}
-
-// A node that stops itself ends no call, so its job is abandoned along with its memory.
-static void drop_job(struct sim_restores *self) {
-    if (self->job != NULL && !self->is_job_waiting) { fence_destroy(self->job); }
-    self->job = NULL;
-    self->is_job_waiting = false;
-}
-
 // Under faults, some deadlines are short enough to leave the keyspace partly fenced.
 static void create_job(struct sim_restores *self, struct sim_node *node) {
     const struct sim_world *world = node->world;
@@ -42,24 +31,19 @@ static void create_job(struct sim_restores *self, struct sim_node *node) {
     const uint64_t budget_ns = (10000 * MS + 40 * world->plan.far_ns_max) >>
                                (world->clients_stop ? 0 : prng_between(prng, 1, 7));
     if (!lifts) { self->run = (struct command_restore){.id = FIRST_ID + self->count}; }
-    self->node = node;
-    self->node_started_ns = node->started_ns;
-    self->job = fence_create(&(struct fence_config){
-        .router = node_core_router(node->core),
-        .map = catalog_shard_map(node_core_catalog(node->core)),
+    const struct fence_config job = {
         .keyspace = world->keyspace,
         .goal = lifts ? FENCE_LIFT : FENCE_RAISE,
         .order = {.restore = self->run,
                   .decision = lifts ? COMMAND_FENCE_FINISH : COMMAND_FENCE_UNDECIDED},
-        .random = (uint32_t)prng_next(prng),
-        .deadline_ns = sim_node_mono_ns(node) + budget_ns,
-        .wake = wake,
-        .ctx = self});
+        .random = (uint32_t)prng_next(prng)};
+    sim_fence_bind(&self->driver, node);
+    sim_fence_begin(&self->driver, job, budget_ns);
 }
 
 static void take_result(struct sim_restores *self, const struct fence_result *result) {
-    struct sim_world *world = self->node->world;
-    SIM_NOTE(world, self->node, SIM_TRACE_FAULT, "restore", self->run.id, self->phase,
+    struct sim_world *world = self->driver.node->world;
+    SIM_NOTE(world, self->driver.node, SIM_TRACE_FAULT, "restore", self->run.id, self->phase,
              result->err.status);
     if (result->err.status != STATUS_OK) {
         self->phase = SIM_RESTORE_RAISING;
@@ -74,22 +58,6 @@ static void take_result(struct sim_restores *self, const struct fence_result *re
         self->phase = SIM_RESTORE_IDLE;
         world->seen.milestones[SIM_MILESTONE_RESTORE] |= !world->clients_stop;
     }
-}
-
-static void step_job(struct sim_restores *self) {
-    struct sim_node *node = self->node;
-    if (!node->up || node->started_ns != self->node_started_ns) {
-        drop_job(self);
-        return;
-    }
-    if (self->is_job_waiting || sim_node_is_paused(node)) { return; }
-    self->is_job_waiting = true;
-    const struct fence_result *result = fence_step(self->job);
-    sim_node_touch(node);
-    if (result == NULL) { return; }
-    self->is_job_waiting = false;
-    take_result(self, result);
-    drop_job(self);
 }
 
 // --- The client ---
@@ -122,8 +90,9 @@ static bool ask(struct sim_actor *actor) {
         ask_write(self);
         return true;
     }
-    if (self->job == NULL) { create_job(self, actor->gateway); }
-    step_job(self);
+    struct fence_result result;
+    if (self->driver.job == NULL) { create_job(self, actor->gateway); }
+    if (sim_fence_poll(&self->driver, &result)) { take_result(self, &result); }
     return self->phase == SIM_RESTORE_IDLE ? pause_until_next(self)
                                            : sim_actor_wait(actor, POLL_MS * MS);
 }
@@ -147,7 +116,7 @@ void sim_restores_start(struct sim_world *world) {
 }
 
 void sim_restores_deinit(struct sim_world *world) {
-    drop_job(&world->scenarios.restores);
+    sim_fence_drop(&world->scenarios.restores.driver);
     sim_actor_deinit(&world->scenarios.restores.actor);
 }
 

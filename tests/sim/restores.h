@@ -7,7 +7,7 @@
 #pragma once
 
 #include "tests/sim/actor.h"
-#include "txn/fence/fence.h"
+#include "tests/sim/fence_driver.h"
 
 enum { SIM_RESTORES_MAX = 8 };
 
@@ -16,10 +16,7 @@ struct sim_restores {
     enum { SIM_RESTORE_IDLE, SIM_RESTORE_RAISING, SIM_RESTORE_WRITING, SIM_RESTORE_LIFTING } phase;
     struct command_restore run;
     uint32_t written;  // shards
-    struct fence_job *job;
-    bool is_job_waiting;
-    struct sim_node *node;  // of the job
-    uint64_t node_started_ns;
+    struct sim_fence_driver driver;
     uint32_t count;  // finished
     struct command_gap gaps[SIM_RESTORES_MAX];
 };

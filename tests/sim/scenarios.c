@@ -16,6 +16,7 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     sim_read_policy_start(world);
     sim_reads_start(world);
     sim_restores_start(world);
+    sim_swaps_start(world);
     sim_backup_log_start(world);
 }
 
@@ -33,11 +34,13 @@ void sim_scenarios_deinit(struct sim_world *world) {
     sim_actor_deinit(&self->read_policy);
     sim_reads_deinit(world);
     sim_restores_deinit(world);
+    sim_swaps_deinit(world);
     sim_backup_log_deinit(world);
 }
 
 void sim_scenarios_settle(struct sim_world *world) {
     if (!world->scenarios.started) { return; }
+    sim_swaps_settle(world);
     sim_resharding_settle(world);
     sim_read_policy_settle(world);
 }
@@ -46,5 +49,6 @@ void sim_scenarios_audit(struct sim_world *world) {
     if (!world->scenarios.started) { return; }
     sim_reads_audit(world);
     sim_restores_audit(world);
+    sim_swaps_audit(world);
     sim_backup_log_audit(world);
 }

@@ -11,6 +11,7 @@
 #include "tests/sim/read_policy.h"
 #include "tests/sim/resharding.h"
 #include "tests/sim/restores.h"
+#include "tests/sim/swaps.h"
 
 struct sim_scenarios {
     struct sim_event start;
@@ -19,6 +20,7 @@ struct sim_scenarios {
     struct sim_actor read_policy;
     struct sim_reads reads;
     struct sim_restores restores;
+    struct sim_swaps swaps;
     struct sim_backup_log backup_log;
 };
 

@@ -140,8 +140,10 @@ bool sim_splits_are_settled(const struct sim_world *world) {
             if (!world->nodes[n].up || !agrees(&world->nodes[n], at)) { return false; }
         }
         const struct shard_map *map = catalog_shard_map(node_core_catalog(world->nodes[0].core));
-        const bool ends_home = shard_key_is_progress(bytes_slice(at->end));
-        ends += !ends_home && shard_map_find(map, bytes_slice(at->end)) == NULL;
+        const struct slice end = bytes_slice(at->end);
+        const bool ends_keyspace = end.size <= SHARD_KEYSPACE_PREFIX_SIZE;
+        if (!ends_keyspace && shard_map_find(map, end) == NULL) { return false; }
+        ends += ends_keyspace && sim_shard_keyspace(at) == world->keyspace;
     }
     return ends == 1;
 }

@@ -609,7 +609,7 @@ static void settle(struct sim_world *self) {
         return;
     }
     if (self->plan.streams) { sim_deliveries_finish(self); }
-    if (sim_plan_collects(&self->plan) && !self->failed) {
+    if (self->archive.store != NULL && !self->failed) {
         sim_archive_finish(&self->archive);
         if (!await_rest(self)) { return; }
     }

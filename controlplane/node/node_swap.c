@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+//   TOPICS -> SEAL -> FLOOR -> MARK -> RENAME -> DONE
+//                       |                |        ^
+//                       +----> UNDO <----+        |
+//                               +-----------------+
+//
+// The rename applies only while the old keyspace has the version at which it was sealed. UNDO
+// changes that version: this stops a late rename, and has the leaders unseal (node_seal.c). After a
+// crash the seal stays until the swap is run again or the keyspace is altered, as `cluster status`
+// advises.
+#include "controlplane/node/node_swap.h"
+
+#include "controlplane/catalog/catalog_removal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
+
+#include <string.h>
+
+enum {
+    ALL_SETTINGS = CATALOG_SET_PAUSED | CATALOG_SET_REFUSALS_MAX | CATALOG_SET_VISIBILITY |
+                   CATALOG_SET_BYTES_MAX | CATALOG_SET_DELIVERIES_MAX
+};
+
+void node_swap_init(struct node_swap *self, const struct catalog_alter_keyspace *command) {
+    ASSERT((command->sets & CATALOG_ALTER_NAME) != 0);
+    ASSERT(command->replaced != command->keyspace);
+    ASSERT(command->replaced_version == 0);
+    *self = (struct node_swap){command->replaced != 0 ? NODE_SWAP_TOPICS : NODE_SWAP_FLOOR,
+                               .command = *command};
+}
+
+static bool has_fences(const struct catalog *catalog) {
+    return catalog_cluster_version(catalog) >= CLUSTER_VERSION_FENCE;
+}
+
+static void give_up(struct node_swap *self) {
+    ASSERT(self->err.status != STATUS_OK);
+    const bool undoes = self->command.replaced_version != 0 && !MUTANT(SWAP_NOT_UNDONE);
+    self->phase = undoes ? NODE_SWAP_UNDO : NODE_SWAP_DONE;
+}
+
+static void fail(struct node_swap *self, enum status st, const char *message) {
+    (void)err_set(&self->err, st, "%s", message);
+    give_up(self);
+}
+
+// --- Topics
+
+bool node_swap_is_ready(const struct node_swap *self, const struct catalog *catalog) {
+    const struct catalog_keyspace *fresh = catalog_keyspace_shown(catalog, self->command.keyspace);
+    if (self->phase != NODE_SWAP_TOPICS || fresh == NULL) { return true; }
+    return catalog_version(catalog) >= self->version &&
+           (self->new_topic[0] == '\0' ||
+            catalog_topic(fresh, slice_from_string(self->new_topic)) != 0);
+}
+
+static bool has_default_settings(struct command_topic topic) {
+    topic.closed = topic.renewed = 0;
+    return command_topic_equal(&topic, &COMMAND_TOPIC_DEFAULT);
+}
+
+// Returns false if nothing is left to copy. A topic with default settings takes those of the old
+// keyspace, because a swap that was interrupted may have created it.
+static bool write_topic(struct node_swap *self, const struct catalog *catalog,
+                        const struct catalog_keyspace *old, const struct catalog_keyspace *fresh,
+                        struct codec_writer *w) {
+    const bool has_created = self->new_topic[0] != '\0';
+    self->new_topic[0] = '\0';
+    for (uint32_t slot = 0; slot < old->topic_count && !MUTANT(SWAP_DROPS_TOPICS); slot++) {
+        if (catalog_topic_at(old, slot) == 0) { continue; }
+        const struct slice name = slice_from_string(old->topics[slot]);
+        const uint32_t topic = catalog_topic(fresh, name);
+        if (topic == 0) {
+            memcpy(self->new_topic, name.data, name.size + 1);
+            catalog_create_topic_encode(w, &(struct catalog_create_topic){fresh->id, name});
+            return true;
+        }
+        if (!has_default_settings(old->settings[slot]) &&
+            has_default_settings(catalog_topic_settings(catalog, fresh->id, topic)) &&
+            (has_created || !MUTANT(SWAP_DROPS_SETTINGS))) {
+            catalog_alter_topic_encode(w, &(struct catalog_alter_topic){
+                                              fresh->id, topic, ALL_SETTINGS, old->settings[slot]});
+            return true;
+        }
+    }
+    return false;
+}
+
+// The seal takes the version of the catalog that showed no missing topic. So a topic that is
+// created later fails the rename.
+static enum node_swap_request request_topic(struct node_swap *self, const struct catalog *catalog,
+                                            struct codec_writer *w) {
+    const struct catalog_keyspace *old = catalog_keyspace_shown(catalog, self->command.replaced);
+    const struct catalog_keyspace *fresh = catalog_keyspace_shown(catalog, self->command.keyspace);
+    if (old == NULL || fresh == NULL) {
+        fail(self, STATUS_NOT_FOUND, "the keyspace was deleted");
+    } else if (!node_swap_is_ready(self, catalog)) {
+        fail(self, STATUS_UNAVAILABLE, "a copied topic has not reached this node yet");
+    } else if (write_topic(self, catalog, old, fresh, w)) {
+        return NODE_SWAP_PROPOSAL;
+    } else if (has_fences(catalog)) {
+        self->command.replaced_version = old->version;
+        self->phase = MUTANT(SWAP_UNSEALED) ? NODE_SWAP_FLOOR : NODE_SWAP_SEAL;
+    } else {
+        self->lacks_seal = true;
+        self->phase = NODE_SWAP_FLOOR;
+    }
+    return NODE_SWAP_NO_REQUEST;
+}
+
+// --- Requests
+
+static enum node_swap_request request_undo(struct node_swap *self, const struct catalog *catalog,
+                                           struct codec_writer *w) {
+    const struct catalog_keyspace *old = catalog_keyspace_shown(catalog, self->command.replaced);
+    if (old == NULL || old->version != self->command.replaced_version) {
+        self->phase = NODE_SWAP_DONE;
+        return NODE_SWAP_NO_REQUEST;
+    }
+    struct catalog_alter_keyspace touch = {.keyspace = old->id, .sets = CATALOG_ALTER_NAME};
+    memcpy(touch.name, old->name, sizeof(touch.name));
+    catalog_alter_keyspace_encode(w, &touch);
+    return NODE_SWAP_PROPOSAL;
+}
+
+// Returns no request if it has only moved on to another phase.
+static enum node_swap_request request_in_phase(struct node_swap *self,
+                                               const struct catalog *catalog,
+                                               struct codec_writer *w,
+                                               struct fence_config *out_job) {
+    const struct catalog_alter_keyspace *command = &self->command;
+    switch (self->phase) {
+    case NODE_SWAP_TOPICS:
+        return request_topic(self, catalog, w);
+    case NODE_SWAP_SEAL:
+        ASSERT(command->replaced_version != 0);
+        *out_job = (struct fence_config){
+            .keyspace = command->replaced,
+            .goal = FENCE_BROADCAST,
+            .order = {COMMAND_FENCE_SEAL, .version = command->replaced_version}};
+        return NODE_SWAP_JOB;
+    case NODE_SWAP_FLOOR:
+        *out_job = (struct fence_config){.keyspace = command->keyspace,
+                                         .goal = MUTANT(NO_FLOOR) ? FENCE_LOOK : FENCE_FLOOR};
+        return NODE_SWAP_JOB;
+    case NODE_SWAP_MARK:
+        if (!has_fences(catalog) || MUTANT(SWAP_UNMARKED)) {
+            self->phase = NODE_SWAP_RENAME;
+            break;
+        }
+        *out_job = (struct fence_config){.keyspace = command->keyspace,
+                                         .goal = FENCE_BROADCAST,
+                                         .order = {COMMAND_FENCE_CREATED, .at = self->floor}};
+        return NODE_SWAP_JOB;
+    case NODE_SWAP_RENAME:
+        ASSERT_IF(command->replaced != 0, self->lacks_seal == (command->replaced_version == 0));
+        catalog_alter_keyspace_encode(w, command);
+        return NODE_SWAP_PROPOSAL;
+    case NODE_SWAP_UNDO:
+        return request_undo(self, catalog, w);
+    case NODE_SWAP_DONE:
+        break;
+    }
+    return NODE_SWAP_NO_REQUEST;
+}
+
+enum node_swap_request node_swap_request(struct node_swap *self, const struct catalog *catalog,
+                                         struct codec_writer *w, struct fence_config *out_job) {
+    enum node_swap_request request = NODE_SWAP_NO_REQUEST;
+    while (request == NODE_SWAP_NO_REQUEST && self->phase != NODE_SWAP_DONE) {
+        const enum node_swap_phase before = self->phase;
+        request = request_in_phase(self, catalog, w, out_job);
+        ASSERT((request == NODE_SWAP_NO_REQUEST) == (self->phase > before));
+    }
+    ASSERT(w->status == STATUS_OK);
+    return request;
+}
+
+// --- Results
+
+void node_swap_on_proposal(struct node_swap *self, const struct router_result *result) {
+    if (self->phase == NODE_SWAP_UNDO) {
+        // NOT_FOUND: the keyspace is deleted, so a rename with an unknown outcome has applied.
+        self->stays_sealed = result->status != STATUS_OK && result->status != STATUS_NOT_FOUND;
+        self->phase = NODE_SWAP_DONE;
+        return;
+    }
+    const bool renames = self->phase == NODE_SWAP_RENAME;
+    ASSERT(renames || self->phase == NODE_SWAP_TOPICS);
+    struct catalog_result decoded = {0};
+    if (catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
+        decoded.detail = SLICE_EMPTY;
+    }
+    // The router may have sent the creation twice. Its result is not a version.
+    if (self->new_topic[0] != '\0' &&
+        (result->status == STATUS_OK || result->status == STATUS_ALREADY_EXISTS)) {
+        return;
+    }
+    if (result->status == STATUS_OK) {
+        self->version = decoded.id;
+        if (renames) { self->phase = NODE_SWAP_DONE; }
+        return;
+    }
+    struct slice why = decoded.detail.size > 0 ? decoded.detail : result->detail;
+    if (why.size == 0) {
+        why = slice_from_string(renames ? "the rename failed" : "a topic could not be copied");
+    }
+    (void)err_set(&self->err, result->status, "%.*s", (int)why.size, (const char *)why.data);
+    give_up(self);
+}
+
+void node_swap_on_job(struct node_swap *self, const struct fence_result *result) {
+    const enum status st = result->err.status;
+    if (self->phase == NODE_SWAP_SEAL) {
+        self->unsealed = MUTANT(SWAP_HIDES_UNSEALED) ? 0 : result->skipped;
+        self->phase = NODE_SWAP_FLOOR;
+    } else if (self->phase == NODE_SWAP_MARK) {
+        self->unmarked = result->skipped;
+        self->phase = NODE_SWAP_RENAME;
+    } else if (st == STATUS_OK || st == STATUS_NOT_SUPPORTED || MUTANT(SWAP_IGNORES_FLOOR)) {
+        ASSERT(self->phase == NODE_SWAP_FLOOR);
+        self->lacks_floor = st == STATUS_NOT_SUPPORTED;
+        self->floor = result->floor;
+        self->phase = NODE_SWAP_MARK;
+    } else {
+        ASSERT(self->phase == NODE_SWAP_FLOOR);
+        self->err = result->err;
+        give_up(self);
+    }
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_swap.h - the sequence of requests by which a keyspace takes the name of another.
+// Invariants: when the name moves, the old keyspace is sealed unless a warning says otherwise, and
+//             the new one has its topics and no history. The caller may stop after any request,
+//             and run the swap again.
+// Ownership:  the caller owns the struct.
+// Thread:     pure.
+// See:        docs/internals/protocols/restore.md; tests/sim/swap_test.c; tests/sim/swaps.h
+#pragma once
+
+#include "controlplane/catalog/catalog_orders.h"
+#include "txn/fence/fence.h"
+
+enum node_swap_phase {
+    NODE_SWAP_TOPICS,
+    NODE_SWAP_SEAL,
+    NODE_SWAP_FLOOR,
+    NODE_SWAP_MARK,  // the floor is the keyspace's beginning, and not the end of its retention
+    NODE_SWAP_RENAME,
+    NODE_SWAP_UNDO,  // after a failure
+    NODE_SWAP_DONE,
+};
+
+enum node_swap_request {
+    NODE_SWAP_NO_REQUEST,  // the swap is done
+    NODE_SWAP_PROPOSAL,    // for the catalog; pass the result to node_swap_on_proposal
+    NODE_SWAP_JOB,         // of txn/fence; pass the result to node_swap_on_job
+};
+
+struct node_swap {
+    // Read-only.
+    enum node_swap_phase phase;
+    struct catalog_alter_keyspace command;
+    struct err err;     // when done
+    uint64_t version;   // of the catalog, with the latest change of settings and finally the rename
+    uint32_t unsealed;  // shards of the old keyspace that did not respond
+    uint32_t unmarked;  // shards of the new one that refuse a watch from the beginning
+    bool lacks_seal;    // the cluster version is too old
+    bool lacks_floor;   // a leader runs an older release
+    bool stays_sealed;  // perhaps: the undo failed too
+    // Private.
+    char new_topic[CATALOG_NAME_SIZE_MAX];  // that the last proposal created, or empty
+    struct hlc_ts floor;
+};
+
+// Takes a checked rename. If it replaces no keyspace, the swap starts with the floor.
+void node_swap_init(struct node_swap *self, const struct catalog_alter_keyspace *command);
+// Returns whether the node's catalog shows the last proposal. Wait for that before each request,
+// for a limited time: a request that comes earlier fails the swap.
+bool node_swap_is_ready(const struct node_swap *self, const struct catalog *catalog);
+// Writes the payload of a proposal, or sets the keyspace, goal and order of a job.
+enum node_swap_request node_swap_request(struct node_swap *self, const struct catalog *catalog,
+                                         struct codec_writer *w, struct fence_config *out_job);
+void node_swap_on_proposal(struct node_swap *self, const struct router_result *result);
+void node_swap_on_job(struct node_swap *self, const struct fence_result *result);

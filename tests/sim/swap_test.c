@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: Apache-2.0
+// The keyspace swap on simulated nodes, with something happening between its steps.
+#include "controlplane/node/node_swap.h"
+#include "dataplane/obs/log.h"
+#include "tests/sim/fleet.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define OLD_KEY SLICE_LITERAL("\0\0\0\1a")
+#define NEW_KEY SLICE_LITERAL("\0\0\0\2a")
+#define CALL_NS UINT64_C(3000000000)
+enum { NODES = 3, OLD = 1, NEW = 2, SETTLE_MS = 6000, REFUSALS = 7 };
+
+static struct fleet *fleet;
+static struct node_swap swap;
+static bool waiting;
+
+static struct node_core *core(void) {
+    fleet->nodes[1].touched = true;
+    return fleet->nodes[1].core;
+}
+
+static const struct catalog *catalog(void) {
+    fleet_run(fleet, 200);
+    return fleet_catalog(fleet, 1);
+}
+
+static uint32_t holder(void) {
+    return catalog_keyspace_by_name(catalog(), SLICE_LITERAL("shop"))->id;
+}
+
+static uint32_t topic_of(uint32_t keyspace, const char *name) {
+    return catalog_topic(catalog_keyspace_by_id(catalog(), keyspace), slice_from_string(name));
+}
+
+static uint32_t refusals_of(uint32_t keyspace, const char *name) {
+    const uint32_t topic = topic_of(keyspace, name);
+    assert_int_not_equal(topic, 0);
+    return catalog_topic_settings(catalog(), keyspace, topic).refusals_max;
+}
+
+static void add_topic(uint32_t keyspace, const char *name, uint32_t refusals) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_create_topic_encode(&w,
+                                &(struct catalog_create_topic){keyspace, slice_from_string(name)});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    struct catalog_alter_topic command = {keyspace, topic_of(keyspace, name),
+                                          CATALOG_SET_REFUSALS_MAX, COMMAND_TOPIC_DEFAULT};
+    command.settings.refusals_max = refusals;
+    w = fleet_writer(fleet);
+    catalog_alter_topic_encode(&w, &command);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
+// --- Steps
+
+static void wake(void *ctx) {
+    (void)ctx;
+    waiting = false;
+}
+
+static void await(void) {
+    while (waiting) {
+        (void)core();
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    waiting = true;
+}
+
+static void on_proposal(struct router_call *call, const struct router_result *result) {
+    node_swap_on_proposal(&swap, result);
+    wake(call);
+}
+
+static void run_job(struct fence_config config) {
+    config.router = node_core_router(core());
+    config.map = catalog_shard_map(node_core_catalog(core()));
+    config.deadline_ns = fleet->now_ns + CALL_NS;
+    config.wake = wake;
+    struct fence_job *job = fence_create(&config);
+    const struct fence_result *result = fence_step(job);
+    for (; result == NULL; result = fence_step(job)) {
+        await();
+    }
+    node_swap_on_job(&swap, result);
+    fence_destroy(job);
+}
+
+static void step(void) {
+    const struct catalog *current = catalog();
+    struct codec_writer w = fleet_writer(fleet);
+    struct fence_config job;
+    const enum node_swap_request request = node_swap_request(&swap, current, &w, &job);
+    waiting = true;
+    if (request == NODE_SWAP_JOB) { run_job(job); }
+    if (request != NODE_SWAP_PROPOSAL) { return; }
+    struct router_call call = {COMMAND_CATALOG, .payload = buf_slice(&fleet->payload),
+                               .deadline_ns = fleet->now_ns + CALL_NS, .done = on_proposal};
+    router_start(node_core_router(core()), &call);
+    await();
+}
+
+static enum status run_until(enum node_swap_phase phase) {
+    while (swap.phase < phase) {
+        step();
+    }
+    return swap.err.status;
+}
+
+static void begin(void) {
+    node_swap_init(&swap, &(struct catalog_alter_keyspace){NEW, CATALOG_ALTER_NAME, .name = "shop",
+                                                           .replaced = OLD});
+}
+
+static int setup(void **state) {
+    (void)state;
+    fleet = fleet_create(NODES);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        fleet_start(fleet, node);
+    }
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_keyspace(fleet, "shop", 1), STATUS_OK);
+    assert_int_equal(fleet_keyspace(fleet, "restoring-1", 1), STATUS_OK);
+    fleet_run(fleet, 1000);
+    assert_int_equal(fleet_put(fleet, 1, OLD_KEY, 1), STATUS_OK);
+    assert_int_equal(fleet_put(fleet, 1, NEW_KEY, 2), STATUS_OK);
+    begin();
+    return 0;
+}
+
+static int teardown(void **state) {
+    (void)state;
+    fleet_destroy(fleet);
+    return 0;
+}
+
+// --- Cases
+
+static void test_the_old_keyspace_is_sealed_before_the_rename(void **state) {
+    (void)state;
+    assert_int_equal(run_until(NODE_SWAP_RENAME), STATUS_OK);
+    assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_UNAVAILABLE);
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    assert_int_equal(holder(), NEW);
+    assert_int_equal(swap.unsealed, 0);
+    assert_int_equal(fleet_put(fleet, 2, NEW_KEY, 3), STATUS_OK);
+}
+
+static void test_the_new_keyspace_begins_at_its_floor(void **state) {
+    (void)state;
+    const struct hlc_ts filled = hlc_from_wall(fleet_true_time_us(fleet));
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    fleet_run(fleet, 1000);
+    const struct shard_id shard =
+        shard_map_find(catalog_shard_map(node_core_catalog(core())), NEW_KEY)->id;
+    const struct hlc_ts floor = apply_gc(node_core_apply(core()), shard);
+    assert_true(hlc_before(filled, floor));
+    assert_int_equal(apply_fence(node_core_apply(core()), shard)->created.v, floor.v);
+}
+
+static void test_a_silent_shard_is_reported(void **state) {
+    (void)state;
+    fleet->nodes[1].side = 1;
+    step();
+    fleet->nodes[1].side = 0;
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    assert_int_equal(swap.unsealed, 1);
+}
+
+static void pin_new_keyspace(void) {
+    struct codec_writer w = fleet_writer(fleet);
+    command_retain_encode(
+        &w, &(struct command_retain){COMMAND_RETAIN_PIN, HLC_ZERO, 1, .ttl_us = 600000000});
+    assert_int_equal(fleet_call(fleet, 1, COMMAND_RETAIN, NEW_KEY), STATUS_OK);
+}
+
+static void test_a_failed_floor_unseals_the_old_keyspace(void **state) {
+    (void)state;
+    pin_new_keyspace();
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
+    assert_false(swap.stays_sealed);
+    assert_int_equal(holder(), OLD);
+    assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
+}
+
+static void test_a_failed_undo_is_reported(void **state) {
+    (void)state;
+    pin_new_keyspace();
+    (void)run_until(NODE_SWAP_UNDO);
+    fleet->nodes[1].side = 1;
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
+    assert_true(swap.stays_sealed);
+}
+
+static void test_missing_topics_are_copied(void **state) {
+    (void)state;
+    add_topic(OLD, "jobs", REFUSALS);
+    add_topic(OLD, "mail", REFUSALS);
+    add_topic(NEW, "mail", REFUSALS + 1);
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    assert_int_equal(refusals_of(NEW, "jobs"), REFUSALS);
+    assert_int_equal(refusals_of(NEW, "mail"), REFUSALS + 1);
+}
+
+// Regression: the second swap found the topic, and left it with default settings.
+static void test_a_second_swap_completes_a_copied_topic(void **state) {
+    (void)state;
+    add_topic(OLD, "jobs", REFUSALS);
+    step();
+    assert_int_not_equal(refusals_of(NEW, "jobs"), REFUSALS);
+    begin();
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    assert_int_equal(refusals_of(NEW, "jobs"), REFUSALS);
+}
+
+static void test_a_topic_created_after_the_seal_fails_the_rename(void **state) {
+    (void)state;
+    assert_int_equal(run_until(NODE_SWAP_RENAME), STATUS_OK);
+    add_topic(OLD, "jobs", REFUSALS);
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(holder(), OLD);
+    assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
+}
+
+int main(void) {
+#define SWAP_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        SWAP_TEST(test_the_old_keyspace_is_sealed_before_the_rename),
+        SWAP_TEST(test_the_new_keyspace_begins_at_its_floor),
+        SWAP_TEST(test_a_silent_shard_is_reported),
+        SWAP_TEST(test_a_failed_floor_unseals_the_old_keyspace),
+        SWAP_TEST(test_a_failed_undo_is_reported),
+        SWAP_TEST(test_missing_topics_are_copied),
+        SWAP_TEST(test_a_second_swap_completes_a_copied_topic),
+        SWAP_TEST(test_a_topic_created_after_the_seal_fails_the_rename),
+    };
+    log_set_level(LOG_LEVEL_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
