@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// S3 has no locks, so prune and create each write before they read. Prune marks what it wants to
+// S3 has no real locks: prune and create each write before they read. Prune marks what it wants to
 // remove, and then reads the manifests again. Create names its parent in `progress`, and then looks
 // for the mark. At least one of them sees the other. A mark is never taken back, since a second
 // prune may rely on it.

@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-// Without locks, only its age suggests that nobody is writing a backup.
+// With advisory locks, only its age suggests that nobody is writing a backup.
 #define ABANDONED_US (UINT64_C(24) * 3600 * 1000000)
 
 static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest *backup) {
@@ -33,7 +33,7 @@ static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest 
 }
 
 static enum status clean(struct cli *cli, const struct backup_manifest *backup, struct err *err) {
-    if (backup->store->lock == NULL && backup_manifest_age_us(backup) < ABANDONED_US) {
+    if (backup->store->advisory_locks && backup_manifest_age_us(backup) < ABANDONED_US) {
         return STATUS_OK;
     }
     enum status st = backup_folder_lock(backup, err);

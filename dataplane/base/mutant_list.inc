@@ -561,6 +561,7 @@ X(LOG_FENCE_IGNORED, 61, "the log is restored to the middle of an in-place resto
 X(LOG_SPANS_RECOVERY, 61, "the backup log continues across an unsafe recovery")
 X(PRUNE_TAKES_PARENT, 61, "prune removes the parent of a backup that stays")
 X(BUILDS_ON_PRUNED, 61, "a new backup builds on one that is being pruned")
+X(PROGRESS_BEFORE_UPLOAD, 61, "a backup records an object that is still being uploaded")
 X(GONE_LEFT_OUT, 61, "an incremental backup does not say which keys are gone")
 X(EXPIRED_TOO_EARLY, 59, "a filter drops what has expired now, not at the frontier")
 X(BORN_EXPIRED, 26, "a version ends below its own timestamp")

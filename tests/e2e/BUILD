@@ -64,6 +64,7 @@ DATA = {
 }
 
 TAGS = {
+    "backup_minio_test": ["full"],
     "backup_s3_test": ["full"],
     "cold_test": ["full"],
     "stale_catalog_test": ["full"],
@@ -161,6 +162,12 @@ SLOW = {
         "ResumeAllTest",
         "SurvivalTest.test_rows_larger_than_one_read",
     ],
+    "s3_protocol_test": [
+        "CredentialsTest.test_follow_uses_a_renewed_file",
+        "LockTest.test_a_second_follower_is_refused_until_the_first_has_crashed",
+        "TransferTest.test_the_log_is_read_in_parallel",
+        "TransferTest.test_transfers_stay_within_the_buffer",
+    ],
     "send_test": [
         "SendTest.test_a_kafka_partition_without_a_leader_stalls_no_other",
         "SendTest.test_a_lone_rejection_counts_only_if_it_is_trusted",
@@ -216,6 +223,7 @@ exports_files(
         "rebuild_test.py",
         "regions_test.py",
         "replace_test.py",
+        "s3_protocol_test.py",
     ],
     visibility = ["//tests/mutants:__pkg__"],
 )

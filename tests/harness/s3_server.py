@@ -17,6 +17,7 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / "
 
 
 class Proxy(http.server.ThreadingHTTPServer):
+    request_queue_size = 128
     upstream = 0
     # Gets "METHOD PATH". Returns an HTTP status, "drop" or "cut" for the response, or None.
     fault: Callable[[str], Any] = staticmethod(lambda request: None)

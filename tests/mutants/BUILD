@@ -36,6 +36,7 @@ TABLE = [
     "//tests/e2e:rebuild_test.py",
     "//tests/e2e:regions_test.py",
     "//tests/e2e:replace_test.py",
+    "//tests/e2e:s3_protocol_test.py",
     "//tests/harness",
     "//tests/libraries:admin_failover_test.py",
     "//tests/libraries:fixtures",

@@ -98,7 +98,7 @@ static enum status begin_anew(struct creating *self) {
     backup->store = order->shelf->store;
     backup->compressed = order->compress;
     backup->salted =
-        backup->compressed || backup->store->key.size > 0 || backup->store->lock == NULL;
+        backup->compressed || backup->store->key.size > 0 || backup->store->advisory_locks;
     enum status st = choose_parent(self);
     if (st == STATUS_OK) { st = pin(self, backup); }
     backup_id_make(backup->keyspace, backup->timestamp, backup->pin, backup->id);

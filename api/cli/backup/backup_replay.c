@@ -4,7 +4,7 @@
 
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_topics.h"
-#include "api/cli/backup/format/backup_segment.h"
+#include "api/cli/backup/format/backup_log_reader.h"
 #include "api/cli/backup/format/backup_sort.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/mutant.h"
@@ -153,12 +153,15 @@ enum status backup_replay_open(const struct backup_shelf *shelf,
     if (st == STATUS_OK) {
         st = take_saved_records(&self, backup_records_open(shelf, backup), err);
     }
+    struct backup_log_reader reader;
+    backup_log_reader_init(&reader, &log, self.after, out->state.timestamp);
     for (const struct backup_segment *it = NULL;
          st == STATUS_OK && self.after < out->state.timestamp; self.after = it->to) {
         it = backup_log_next(&log, it, self.after);
-        st = backup_segment_read(&log, it, take, &self, err);
+        st = backup_log_reader_read(&reader, it, take, &self, err);
         out->state.state.rows = 0;  // no longer known
     }
+    backup_log_reader_deinit(&reader);
     backup_topics_finish(&self.topics, out->state.definition);
     out->rows = backup_sort_finish(self.rows, saved, out->state.timestamp);
     out->records = backup_sort_finish(self.records, NULL, out->state.timestamp);
@@ -180,11 +183,14 @@ enum status backup_replay_verify(const struct backup_shelf *shelf,
     uint64_t after = backup->timestamp;
     const uint64_t next = backup_next_timestamp(shelf, backup);
     enum status st = backup_log_open(&log, backup, err);
+    struct backup_log_reader reader;
+    backup_log_reader_init(&reader, &log, after, next);
     for (const struct backup_segment *it = NULL;
          st == STATUS_OK && after < next && (it = backup_log_next(&log, it, after)) != NULL;
          after = it->to) {
-        st = backup_segment_read(&log, it, NULL, NULL, err);
+        st = backup_log_reader_read(&reader, it, NULL, NULL, err);
     }
+    backup_log_reader_deinit(&reader);
     for (size_t i = 0; i < log.count && st == STATUS_OK; i++) {
         if (after < log.segments[i].from && log.segments[i].from < next) {
             st = err_set(err, STATUS_CORRUPT, "backup %s: the log has a gap after %s", backup->id,

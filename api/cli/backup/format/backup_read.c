@@ -9,8 +9,14 @@
 
 #include <string.h>
 
-// Large reads save requests to S3. The backups of a chain share a budget for them.
-enum { READ_SIZE_MAX = 4 << 20, CHAIN_READ_SIZE_MAX = 32 << 20 };
+// Large reads save requests to S3. The backups of a chain share a budget for them equally, and one
+// for prefetching in proportion to their sizes.
+enum {
+    READ_SIZE_MAX = 4 << 20,
+    CHAIN_READ_SIZE_MAX = 32 << 20,
+    CHAIN_PREFETCH_SIZE_MAX = 64 << 20,
+    PREFETCHES_MAX = 32,
+};
 
 void backup_row_digest(struct digest *digest, const struct backup_row *row) {
     digest_add(digest, row->key, row->value);
@@ -29,12 +35,22 @@ bool backup_digests_equal(const struct digest *a, const struct digest *b) {
 
 // --- The objects of one backup
 
+// The next range to prefetch. Ranges start at multiples of the read size.
+struct ahead {
+    size_t place;
+    uint64_t offset;
+    uint32_t count;  // of those that are prefetched and unread
+    uint64_t size;
+    uint64_t size_max;
+};
+
 struct reader {
     const struct backup_manifest *manifest;
     size_t place;  // of the object that is open, or the next
     size_t read_size;
     uint64_t offset;  // of the next read from the store
     bool at_end;      // the store has no more of the object
+    struct ahead ahead;
     struct buf window;
     struct slice unread;  // the end of the window
     struct backup_codec codec;
@@ -46,11 +62,13 @@ struct reader {
 };
 
 static void reader_init(struct reader *self, const struct backup_manifest *manifest,
-                        uint32_t chain_length) {
+                        uint32_t chain_length, uint64_t chain_size) {
     const size_t share = CHAIN_READ_SIZE_MAX / chain_length;
     *self = (struct reader){.manifest = manifest,
                             .read_size = share < READ_SIZE_MAX ? share : READ_SIZE_MAX,
                             .used = true};
+    self->ahead.size_max =
+        backup_manifest_size(manifest) / (chain_size / CHAIN_PREFETCH_SIZE_MAX + 1);
     buf_init(&self->window, TEXT_BUF_MAX);
     buf_init(&self->block, TEXT_BUF_MAX);
 }
@@ -64,34 +82,87 @@ static enum status damaged(const struct reader *self, const char *how, struct er
 
 static enum status end_object(struct reader *self, struct err *err) {
     char sum[BACKUP_SHA256_TEXT_SIZE];
+    const struct backup_object *object = &self->manifest->objects[self->place];
+    const uint64_t size = self->offset;
     backup_sum_end(&self->sum, sum);
     self->offset = 0;
     self->at_end = false;
-    if (!slice_equal(slice_from_string(sum),
-                     slice_from_string(self->manifest->objects[self->place].sha256))) {
+    if (size != object->size || strcmp(sum, object->sha256) != 0) {
         return damaged(self, "does not match the manifest", err);
     }
     self->place++;
     return STATUS_OK;
 }
 
+// The last range of an object asks for one byte more than it has, and so finds its end.
+static size_t range_size(const struct reader *self, size_t place, uint64_t offset) {
+    const uint64_t left = self->manifest->objects[place].size - offset;
+    return left < self->read_size ? left + 1 : self->read_size;
+}
+
+static void pass_range(struct reader *self) {
+    struct ahead *ahead = &self->ahead;
+    ahead->offset += self->read_size;
+    if (ahead->offset > self->manifest->objects[ahead->place].size) {
+        ahead->place++;
+        ahead->offset = 0;
+    }
+}
+
+static void read_ahead(struct reader *self) {
+    const struct backup_manifest *manifest = self->manifest;
+    struct ahead *ahead = &self->ahead;
+    char name[BACKUP_NAME_SIZE];
+    while (ahead->place < manifest->object_count && ahead->count < PREFETCHES_MAX &&
+           ahead->size <= ahead->size_max) {
+        const struct backup_path path = {
+            manifest->folder,
+            backup_object_name(&manifest->objects[ahead->place], ahead->place, name)};
+        const struct backup_range range = {ahead->offset,
+                                           range_size(self, ahead->place, ahead->offset)};
+        if (!backup_store_prefetch(manifest->store, path, range)) { return; }
+        ahead->count++;
+        ahead->size += range.size;
+        pass_range(self);
+    }
+}
+
+static enum status read_range(struct reader *self, struct err *err) {
+    const struct backup_manifest *manifest = self->manifest;
+    const struct backup_object *object = &manifest->objects[self->place];
+    if (self->offset > object->size) { return damaged(self, "does not match the manifest", err); }
+    char name[BACKUP_NAME_SIZE];
+    const struct backup_path path = {manifest->folder,
+                                     backup_object_name(object, self->place, name)};
+    const struct backup_range range = {self->offset, self->read_size};
+    const size_t kept = self->window.size;
+    read_ahead(self);
+    if (self->ahead.count == 0) {
+        pass_range(self);
+    } else {
+        self->ahead.count--;
+        self->ahead.size -= range_size(self, self->place, self->offset);
+    }
+    const enum status st = manifest->store->get(manifest->store, path, range, &self->window, err);
+    self->offset += self->window.size - kept;
+    self->at_end = self->window.size - kept < range.size;
+    read_ahead(self);
+    return st == STATUS_NOT_FOUND ? damaged(self, "is missing", err) : st;
+}
+
 // Makes `size` bytes unread, unless the object ends first.
 static enum status fill(struct reader *self, size_t size, struct err *err) {
-    const struct backup_manifest *manifest = self->manifest;
     const size_t kept = self->unread.size;
+    enum status st = STATUS_OK;
     if (kept >= size || self->at_end) { return STATUS_OK; }
-    char name[BACKUP_NAME_SIZE];
-    const struct backup_path path = {
-        manifest->folder, backup_object_name(&manifest->objects[self->place], self->place, name)};
-    const struct backup_range range = {self->offset, size - kept + self->read_size};
     if (kept > 0) { memmove(self->window.data, self->unread.data, kept); }
     buf_reset(&self->window);
     buf_filled(&self->window, kept);
-    const enum status st = manifest->store->get(manifest->store, path, range, &self->window, err);
+    while (st == STATUS_OK && self->window.size < size && !self->at_end) {
+        st = read_range(self, err);
+    }
     self->unread = buf_slice(&self->window);
-    self->offset += self->window.size - kept;
-    self->at_end = self->window.size - kept < range.size;
-    return st == STATUS_NOT_FOUND ? damaged(self, "is missing", err) : st;
+    return st;
 }
 
 static enum status read_block(struct reader *self, struct err *err) {
@@ -137,6 +208,7 @@ static enum status read_row(struct reader *self, struct err *err) {
 struct chain {
     struct backup_source source;  // first
     struct digest state;
+    uint64_t size;  // of all objects
     uint32_t count;
     struct reader readers[];  // the newest first
 };
@@ -178,10 +250,13 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
 static void rewind_chain(struct backup_source *source) {
     struct chain *self = (struct chain *)source;
     for (struct reader *it = self->readers; it != self->readers + self->count; it++) {
+        if (it->ahead.count > 0) {
+            backup_store_cancel_prefetches(it->manifest->store, it->manifest->folder);
+        }
         buf_deinit(&it->window);
         backup_sum_deinit(&it->sum);
         buf_deinit(&it->block);
-        reader_init(it, it->manifest, self->count);
+        reader_init(it, it->manifest, self->count, self->size);
     }
     digest_init(&self->state);
 }
@@ -215,7 +290,11 @@ enum status backup_source_open(const struct backup_shelf *shelf,
     struct chain *self = mem_alloc(sizeof(*self) + count * sizeof(self->readers[0]));
     self->source = (struct backup_source){next, rewind_chain, close_chain};
     for (; self->count < count; backup = backup_shelf_find(shelf, backup->parent)) {
-        reader_init(&self->readers[self->count++], backup, count);
+        self->readers[self->count++].manifest = backup;
+        self->size += backup_manifest_size(backup);
+    }
+    for (struct reader *it = self->readers; it != self->readers + count; it++) {
+        reader_init(it, it->manifest, count, self->size);
     }
     *out = &self->source;
     return STATUS_OK;

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { MANIFEST_PREFETCH_SIZE = 256 << 10 };
+
 static int by_time(const void *a, const void *b) {
     const struct backup_manifest *x = a;
     const struct backup_manifest *y = b;
@@ -24,7 +26,7 @@ static enum status add(struct backup_shelf *self, const char *folder, struct err
         self->count++;
     } else if (st == STATUS_NOT_FOUND) {
         (void)json_array_append_new(self->others, json_string_nocheck(folder));
-    } else if (st == STATUS_UNAVAILABLE) {
+    } else if (st == STATUS_UNAVAILABLE || st == STATUS_UNAUTHENTICATED) {
         return err_set(err, st, "%s", why.message);
     } else if (self->unreadable++ == 0 || st == STATUS_FAILED_PRECONDITION) {
         self->why = why;
@@ -41,20 +43,35 @@ static void reset(struct backup_shelf *self) {
     *self = (struct backup_shelf){.store = self->store};
 }
 
+static bool may_be_backup(void *entry) {
+    const char *name = json_object_iter_key(entry);
+    return json_is_true(json_object_iter_value(entry)) && name[0] != '.' &&
+           strcmp(name, "lost+found") != 0;
+}
+
+// Returns the first entry whose manifest the store has no memory for.
+static void *prefetch_manifests(struct backup_shelf *self, json_t *names, void *it) {
+    const struct backup_range range = {0, MANIFEST_PREFETCH_SIZE};
+    for (; it != NULL; it = json_object_iter_next(names, it)) {
+        const struct backup_path path = {json_object_iter_key(it), BACKUP_MANIFEST_FILE};
+        if (may_be_backup(it) && !backup_store_prefetch(self->store, path, range)) { break; }
+    }
+    return it;
+}
+
 enum status backup_shelf_reload(struct backup_shelf *self, struct err *err) {
     json_t *names = json_object();
     enum status st = self->store->list(self->store, "", names, err);
     reset(self);
     self->others = json_array();
     self->items = mem_alloc_array(json_object_size(names) + 1, sizeof(*self->items));
-    for (void *it = json_object_iter(names); it != NULL && st == STATUS_OK;
-         it = json_object_iter_next(names, it)) {
-        const char *name = json_object_iter_key(it);
-        if (json_is_true(json_object_iter_value(it)) && name[0] != '.' &&
-            strcmp(name, "lost+found") != 0) {
-            st = add(self, name, err);
-        }
+    void *ahead = json_object_iter(names);
+    for (void *it = ahead; it != NULL && st == STATUS_OK; it = json_object_iter_next(names, it)) {
+        ahead = prefetch_manifests(self, names, ahead);
+        if (ahead == it) { ahead = json_object_iter_next(names, it); }
+        if (may_be_backup(it)) { st = add(self, json_object_iter_key(it), err); }
     }
+    backup_store_cancel_prefetches(self->store, "");
     self->inside_backup =
         self->count == 0 && (json_is_false(json_object_get(names, BACKUP_MANIFEST_FILE)) ||
                              json_is_false(json_object_get(names, BACKUP_CLUSTER_FILE)));

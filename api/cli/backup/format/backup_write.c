@@ -5,6 +5,17 @@
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+
+enum { UPLOADS_MAX = 16 };
+
+// The fields of the manifest as they were at the end of an object.
+struct checkpoint {
+    size_t object_count;
+    struct bytes *last_key;
+    struct digest state;
+    uint64_t ending_rows;
+};
 
 struct backup_writer {
     struct backup_manifest *manifest;
@@ -16,6 +27,9 @@ struct backup_writer {
     struct buf block;
     struct buf encoded;
     struct buf last_key;
+    size_t durable_count;                            // of the manifest's objects
+    size_t recorded_count;                           // of those that `progress` need not add
+    struct checkpoint checkpoints[UPLOADS_MAX + 1];  // a ring, by the number of objects
 };
 
 void backup_sum_add(struct backup_sum *self, struct slice bytes) {
@@ -47,19 +61,11 @@ struct backup_writer *backup_writer_create(struct backup_manifest *manifest, uin
     struct backup_writer *self = mem_alloc(sizeof(*self));
     self->manifest = manifest;
     self->object_size = object_size;
+    self->durable_count = self->recorded_count = manifest->object_count;
     buf_init(&self->block, BACKUP_BLOCK_SIZE_MAX);
     buf_init(&self->encoded, TEXT_BUF_MAX);
     buf_init(&self->last_key, TEXT_BUF_MAX);
     return self;
-}
-
-void backup_writer_destroy(struct backup_writer *self) {
-    if (self->open) { self->manifest->store->abort(self->manifest->store); }
-    backup_sum_deinit(&self->sum);
-    buf_deinit(&self->block);
-    buf_deinit(&self->encoded);
-    buf_deinit(&self->last_key);
-    mem_free(self);
 }
 
 // With the salt in the name, two processes that resume one backup cannot overwrite each other.
@@ -88,12 +94,20 @@ static enum status end_block(struct backup_writer *self, struct err *err) {
     return store->append(store, buf_slice(&self->encoded), err);
 }
 
+static struct checkpoint *checkpoint_at(struct backup_writer *self, size_t object_count) {
+    return &self->checkpoints[object_count % (UPLOADS_MAX + 1)];
+}
+
 static enum status end_object(struct backup_writer *self, struct err *err) {
     struct backup_manifest *manifest = self->manifest;
     enum status st = end_block(self, err);
     if (st != STATUS_OK || !self->open) { return st; }
     self->open = false;
-    st = manifest->store->commit(manifest->store, err);
+    if (manifest->store->upload != NULL) {
+        manifest->store->upload(manifest->store);
+    } else {
+        st = manifest->store->commit(manifest->store, err);
+    }
     if (st != STATUS_OK) { return st; }
     backup_sum_end(&self->sum, self->object.sha256);
     manifest->objects =
@@ -102,7 +116,41 @@ static enum status end_object(struct backup_writer *self, struct err *err) {
     bytes_unref(manifest->last_key);
     manifest->last_key = bytes_copy(buf_slice(&self->last_key));
     self->object = (struct backup_object){0};
+    struct checkpoint *checkpoint = checkpoint_at(self, manifest->object_count);
+    bytes_unref(checkpoint->last_key);
+    *checkpoint = (struct checkpoint){manifest->object_count, bytes_ref(manifest->last_key),
+                                      manifest->state, manifest->ending_rows};
     return STATUS_OK;
+}
+
+// Waits until all but the last `pending` objects are durable.
+static enum status await_objects(struct backup_writer *self, size_t pending, struct err *err) {
+    struct backup_store *store = self->manifest->store;
+    enum status st = STATUS_OK;
+    if (store->upload != NULL) {
+        st = store->await_uploads(store, &pending, err);
+        if (MUTANT(PROGRESS_BEFORE_UPLOAD)) { pending = 0; }
+    } else {
+        pending = 0;
+    }
+    ASSERT(pending <= self->manifest->object_count - self->durable_count);
+    self->durable_count = self->manifest->object_count - pending;
+    return st;
+}
+
+static enum status write_progress(struct backup_writer *self, struct err *err) {
+    if (self->manifest->of_records || self->durable_count == self->recorded_count) {
+        return STATUS_OK;
+    }
+    self->recorded_count = self->durable_count;
+    const struct checkpoint *checkpoint = checkpoint_at(self, self->durable_count);
+    struct backup_manifest durable = *self->manifest;
+    ASSERT(checkpoint->object_count == self->durable_count);
+    durable.object_count = checkpoint->object_count;
+    durable.last_key = checkpoint->last_key;
+    durable.state = checkpoint->state;
+    durable.ending_rows = checkpoint->ending_rows;
+    return backup_manifest_write(&durable, err);
 }
 
 enum status backup_writer_add(struct backup_writer *self, const struct backup_row *row,
@@ -114,15 +162,37 @@ enum status backup_writer_add(struct backup_writer *self, const struct backup_ro
     if (self->object.size + self->block.size < self->object_size) {
         return self->block.size < BACKUP_BLOCK_SIZE ? STATUS_OK : end_block(self, err);
     }
-    const enum status st = end_object(self, err);
-    if (self->manifest->of_records) { return st; }
-    return st == STATUS_OK ? backup_manifest_write(self->manifest, err) : st;
+    enum status st = end_object(self, err);
+    if (st == STATUS_OK) { st = await_objects(self, UPLOADS_MAX, err); }
+    return st == STATUS_OK ? write_progress(self, err) : st;
 }
 
 enum status backup_writer_finish(struct backup_writer *self, struct err *err) {
     enum status st = end_object(self, err);
+    if (st == STATUS_OK) { st = await_objects(self, 0, err); }
+    if (st == STATUS_OK) { self->recorded_count = self->durable_count; }
     if (self->manifest->of_records) { return st; }
     if (st == STATUS_OK) { st = backup_folder_check(self->manifest, err); }
     self->manifest->finished = st == STATUS_OK;
     return st == STATUS_OK ? backup_manifest_write(self->manifest, err) : st;
+}
+
+// After a failure, records the uploads that succeeded, so that `--resume` need not repeat them.
+void backup_writer_destroy(struct backup_writer *self) {
+    struct backup_store *store = self->manifest->store;
+    struct err ignored = {0};
+    if (self->open) { store->abort(store); }
+    if (store->upload != NULL) {
+        (void)await_objects(self, 0, &ignored);
+        store->cancel_uploads(store);
+        (void)write_progress(self, &ignored);
+    }
+    for (size_t i = 0; i <= UPLOADS_MAX; i++) {
+        bytes_unref(self->checkpoints[i].last_key);
+    }
+    backup_sum_deinit(&self->sum);
+    buf_deinit(&self->block);
+    buf_deinit(&self->encoded);
+    buf_deinit(&self->last_key);
+    mem_free(self);
 }

@@ -50,3 +50,12 @@ enum status backup_store_has(struct backup_store *self, struct backup_path path,
     json_decref(names);
     return st;
 }
+
+bool backup_store_prefetch(struct backup_store *self, struct backup_path path,
+                           struct backup_range range) {
+    return self->prefetch != NULL && self->prefetch(self, path, range);
+}
+
+void backup_store_cancel_prefetches(struct backup_store *self, const char *folder) {
+    if (self->cancel_prefetches != NULL) { self->cancel_prefetches(self, folder); }
+}

@@ -39,9 +39,20 @@ struct backup_store {
     enum status (*append)(struct backup_store *self, struct slice bytes, struct err *err);
     enum status (*commit)(struct backup_store *self, struct err *err);
     void (*abort)(struct backup_store *self);
+    // Replaces `commit`, and makes the file durable in the background. After the last one, call
+    // `cancel_uploads`. These three are NULL in a store that gains nothing from them.
+    void (*upload)(struct backup_store *self);
+    // Waits until all but the last *pending uploads are durable. Whatever the status, sets *pending
+    // to the number of uploads after those that are known to be durable.
+    enum status (*await_uploads)(struct backup_store *self, size_t *pending, struct err *err);
+    void (*cancel_uploads)(struct backup_store *self);
     // Appends the range to `out`; less of it only at the end of the file. NOT_FOUND.
+    // NOT_SUPPORTED: the file is archived.
     enum status (*get)(struct backup_store *self, struct backup_path path,
                        struct backup_range range, struct buf *out, struct err *err);
+    // See backup_store_prefetch. Both may be NULL.
+    bool (*prefetch)(struct backup_store *self, struct backup_path path, struct backup_range range);
+    void (*cancel_prefetches)(struct backup_store *self, const char *folder);
     // Adds the entries of a folder, or of the store for "", to a JSON object. The value is false
     // for a plain file. A missing folder is empty.
     enum status (*list)(struct backup_store *self, const char *folder, json_t *names,
@@ -49,10 +60,11 @@ struct backup_store {
     // Removes a file if it exists. With the file name "", removes the folder if it is empty.
     enum status (*remove)(struct backup_store *self, struct backup_path path, struct err *err);
     // Creates and locks a folder, until the next call or `close`. FAILED_PRECONDITION: another
-    // process has it. NULL in a store that has no locks, and needs no folders created.
+    // process has it.
     enum status (*lock)(struct backup_store *self, const char *folder, struct err *err);
     void (*close)(struct backup_store *self);
 
+    bool advisory_locks;  // a lock does not prove that nobody else writes the folder
     uint64_t object_size_max;
     struct backup_key key;  // of all its backups; the store itself does not use it
 };
@@ -65,6 +77,13 @@ NODISCARD enum status backup_store_put(struct backup_store *self, struct backup_
                                        struct slice bytes, struct err *err);
 NODISCARD enum status backup_store_has(struct backup_store *self, struct backup_path path,
                                        bool *out, struct err *err);
+// Starts to read a range in the background, for a later `get` at the same offset and of at least
+// that size. That `get` counts as having begun now. Returns false if the store has no memory to
+// spare, or does not read ahead.
+bool backup_store_prefetch(struct backup_store *self, struct backup_path path,
+                           struct backup_range range);
+// Drops the prefetched ranges of a folder, or of all folders for "".
+void backup_store_cancel_prefetches(struct backup_store *self, const char *folder);
 
 // The implementations. `location` is BUCKET/PREFIX, and `config` a file or NULL.
 NODISCARD enum status backup_store_directory(const char *path, bool create,

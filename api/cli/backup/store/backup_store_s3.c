@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// A file is collected in memory and sent in one PUT, which S3 applies atomically.
+// A file is collected in memory and sent in one PUT, which S3 applies atomically. Large backups
+// upload several files at once rather than use multipart uploads, whose parts would stay in the
+// bucket, invisible but billed, after a crash.
 #include "api/cli/backup/store/backup_store.h"
-#include "api/cli/backup/store/s3_client.h"
+#include "api/cli/backup/store/s3_lock.h"
+#include "api/cli/backup/store/s3_pool.h"
 #include "api/cli/backup/store/s3_xml.h"
 #include "api/cli/base/text.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -11,18 +15,41 @@
 
 #define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~"
 
-enum { OBJECT_SIZE_MAX = 128000000 };
+#define LOCK_FILE "LOCK"
+
+enum { OBJECT_SIZE_MAX = 128000000, PREFETCHES_MAX = 512 };
+
+// An upload or a prefetched range.
+struct job {
+    struct s3_transfer transfer;
+    struct buf target;
+    struct buf body;
+    struct job *next;
+};
+
+// The oldest first.
+struct jobs {
+    struct job *first;
+    size_t count;
+    size_t size;  // of their bodies and ranges
+};
 
 struct bucket {
     struct backup_store store;  // first
     struct s3_config config;
     struct s3_client *client;
-    struct buf name;     // with a slash before it
-    struct buf prefix;   // empty, or with a slash after it
-    struct buf target;   // of the current request
+    struct s3_pool *pool;
+    struct s3_lock *lock;  // NULL = none
+    struct jobs uploads;
+    struct jobs prefetches;
+    struct buf prefix;  // empty, or with a slash after it
+    struct buf target;  // of the current request
+    struct buf response;
     struct buf writing;  // the target of `body`
     struct buf body;
 };
+
+// --- Targets
 
 static void add_escaped(struct buf *out, const char *text, const char *plain) {
     for (; *text != '\0'; text++) {
@@ -31,9 +58,9 @@ static void add_escaped(struct buf *out, const char *text, const char *plain) {
 }
 
 static const char *object_target(struct bucket *self, struct backup_path path, struct buf *out) {
-    const char *parts[] = {
-        text_string(&self->name), "/", text_string(&self->prefix), path.folder, "/", path.file};
+    const char *parts[] = {"/", text_string(&self->prefix), path.folder, "/", path.file};
     buf_reset(out);
+    text_add(out, buf_slice(&self->config.path));
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         add_escaped(out, parts[i], UNRESERVED "/");
     }
@@ -43,8 +70,8 @@ static const char *object_target(struct bucket *self, struct backup_path path, s
 static const char *page_target(struct bucket *self, const char *folder, const char *token) {
     struct buf *out = &self->target;
     buf_reset(out);
-    text_add(out, buf_slice(&self->name));
-    text_add_string(out, "?");
+    text_add(out, buf_slice(&self->config.path));
+    text_add_string(out, out->size > 0 ? "?" : "/?");
     if (token[0] != '\0') {
         text_add_string(out, "continuation-token=");
         add_escaped(out, token, UNRESERVED);
@@ -58,15 +85,96 @@ static const char *page_target(struct bucket *self, const char *folder, const ch
     return text_string(out);
 }
 
-static enum status begin(struct backup_store *store, struct backup_path path, struct err *err) {
-    struct bucket *self = (struct bucket *)store;
-    (void)err;
-    (void)object_target(self, path, &self->writing);
+// --- Background transfers
+
+static size_t job_size(const struct job *job) {
+    return job->body.size + job->transfer.request.size;
+}
+
+static struct job *job_create(void) {
+    struct job *job = mem_alloc(sizeof(*job));
+    buf_init(&job->transfer.response, TEXT_BUF_MAX);
+    buf_init(&job->target, TEXT_BUF_MAX);
+    buf_init(&job->body, TEXT_BUF_MAX);
+    return job;
+}
+
+static void job_start(struct bucket *self, struct jobs *jobs, struct job *job) {
+    struct job **link = &jobs->first;
+    while (*link != NULL) {
+        link = &(*link)->next;
+    }
+    *link = job;
+    jobs->count++;
+    jobs->size += job_size(job);
+    s3_pool_start(self->pool, &job->transfer);
+}
+
+static void job_remove(struct bucket *self, struct jobs *jobs, struct job **link) {
+    struct job *job = *link;
+    ASSERT(job != NULL);
+    s3_pool_wait(self->pool, &job->transfer);
+    *link = job->next;
+    jobs->count--;
+    jobs->size -= job_size(job);
+    buf_deinit(&job->transfer.response);
+    buf_deinit(&job->target);
+    buf_deinit(&job->body);
+    mem_free(job);
+}
+
+// Cancels the jobs whose targets have this prefix.
+static void cancel_jobs(struct bucket *self, struct jobs *jobs, const char *prefix) {
+    for (struct job *it = jobs->first; it != NULL; it = it->next) {
+        it->transfer.cancelled = strncmp(it->transfer.request.target, prefix, strlen(prefix)) == 0;
+    }
+    for (struct job **link = &jobs->first; *link != NULL;) {
+        if ((*link)->transfer.cancelled) {
+            job_remove(self, jobs, link);
+        } else {
+            link = &(*link)->next;
+        }
+    }
+}
+
+static bool has_memory_for(const struct bucket *self, size_t size) {
+    return self->uploads.size + self->prefetches.size + self->body.size + size <=
+           self->config.buffer_mb * 1000000;
+}
+
+// --- Writing
+
+static enum status check_lock(const struct bucket *self, struct err *err) {
+    if (self->lock == NULL || !s3_lock_is_lost(self->lock)) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "another process has taken over the lock %.200s", s3_lock_target(self->lock));
+}
+
+// A failed upload stays first, so that those after it never count as durable.
+static enum status await_upload(struct bucket *self, struct err *err) {
+    const struct s3_transfer *oldest = &self->uploads.first->transfer;
+    s3_pool_wait(self->pool, oldest);
+    if (oldest->err.status != STATUS_OK) {
+        return err_set(err, oldest->err.status, "%s", oldest->err.message);
+    }
+    job_remove(self, &self->uploads, &self->uploads.first);
     return STATUS_OK;
 }
 
+static enum status begin(struct backup_store *store, struct backup_path path, struct err *err) {
+    struct bucket *self = (struct bucket *)store;
+    (void)object_target(self, path, &self->writing);
+    return check_lock(self, err);
+}
+
 static enum status append(struct backup_store *store, struct slice bytes, struct err *err) {
-    const enum status st = buf_append(&((struct bucket *)store)->body, bytes);
+    struct bucket *self = (struct bucket *)store;
+    enum status st = STATUS_OK;
+    while (st == STATUS_OK && self->uploads.count > 0 && !has_memory_for(self, bytes.size)) {
+        st = await_upload(self, err);
+    }
+    if (st != STATUS_OK) { return st; }
+    st = buf_append(&self->body, bytes);
     return st == STATUS_OK ? st : err_set(err, st, "out of memory: lower --object-size");
 }
 
@@ -74,8 +182,7 @@ static enum status commit(struct backup_store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     const struct s3_request request = {
         .method = "PUT", .target = text_string(&self->writing), .body = buf_slice(&self->body)};
-    struct slice response;
-    const enum status st = s3_client_call(self->client, &request, &response, err);
+    const enum status st = s3_client_call(self->client, &request, &self->response, err);
     buf_reset(&self->body);
     return st;
 }
@@ -84,18 +191,101 @@ static void abort_file(struct backup_store *store) {
     buf_reset(&((struct bucket *)store)->body);
 }
 
+static void upload(struct backup_store *store) {
+    struct bucket *self = (struct bucket *)store;
+    struct job *job = job_create();
+    text_add(&job->target, buf_slice(&self->writing));
+    job->body = self->body;
+    buf_init(&self->body, TEXT_BUF_MAX);
+    job->transfer.request = (struct s3_request){
+        .method = "PUT", .target = text_string(&job->target), .body = buf_slice(&job->body)};
+    job_start(self, &self->uploads, job);
+}
+
+static enum status await_uploads(struct backup_store *store, size_t *pending, struct err *err) {
+    struct bucket *self = (struct bucket *)store;
+    enum status st = STATUS_OK;
+    while (st == STATUS_OK && self->uploads.count > 0 &&
+           (self->uploads.count > *pending ||
+            s3_pool_is_done(self->pool, &self->uploads.first->transfer))) {
+        st = await_upload(self, err);
+    }
+    *pending = self->uploads.count;
+    return st;
+}
+
+static void cancel_uploads(struct backup_store *store) {
+    struct bucket *self = (struct bucket *)store;
+    cancel_jobs(self, &self->uploads, "");
+}
+
+// --- Reading
+
+static bool prefetch(struct backup_store *store, struct backup_path path,
+                     struct backup_range range) {
+    struct bucket *self = (struct bucket *)store;
+    ASSERT(range.size > 0);
+    if (self->prefetches.count == PREFETCHES_MAX || !has_memory_for(self, range.size)) {
+        return false;
+    }
+    struct job *job = job_create();
+    job->transfer.request = (struct s3_request){.method = "GET",
+                                                .target = object_target(self, path, &job->target),
+                                                .offset = range.offset,
+                                                .size = range.size};
+    job_start(self, &self->prefetches, job);
+    return true;
+}
+
+static void cancel_prefetches(struct backup_store *store, const char *folder) {
+    struct bucket *self = (struct bucket *)store;
+    const struct backup_path path = {folder, ""};
+    cancel_jobs(self, &self->prefetches,
+                folder[0] != '\0' ? object_target(self, path, &self->target) : "");
+}
+
+// Serves the start of a request from a prefetched range, and leaves the rest in `request`.
+static enum status take_prefetched(struct bucket *self, struct s3_request *request, struct buf *out,
+                                   struct err *err) {
+    struct job **link = &self->prefetches.first;
+    while (*link != NULL && ((*link)->transfer.request.offset != request->offset ||
+                             (*link)->transfer.request.size > request->size ||
+                             strcmp((*link)->transfer.request.target, request->target) != 0)) {
+        link = &(*link)->next;
+    }
+    if (*link == NULL) { return STATUS_OK; }
+    const struct s3_transfer *it = &(*link)->transfer;
+    const bool ended_earlier = s3_pool_is_done(self->pool, it);
+    s3_pool_wait(self->pool, it);
+    enum status st = it->err.status;
+    if (st == STATUS_OK) {
+        text_add(out, buf_slice(&it->response));
+        request->offset += it->response.size;
+        request->size = it->response.size < it->request.size ? 0 : request->size - it->request.size;
+    } else if (st == STATUS_NOT_FOUND || (st == STATUS_UNAVAILABLE && !ended_earlier)) {
+        (void)err_set(err, st, "%s", it->err.message);
+    } else {
+        st = STATUS_OK;  // the cause may have passed, so the caller tries again
+    }
+    job_remove(self, &self->prefetches, link);
+    return st;
+}
+
 static enum status get(struct backup_store *store, struct backup_path path,
                        struct backup_range range, struct buf *out, struct err *err) {
     struct bucket *self = (struct bucket *)store;
-    const struct s3_request request = {.method = "GET",
-                                       .target = object_target(self, path, &self->target),
-                                       .offset = range.offset,
-                                       .size = range.size};
-    struct slice response;
-    const enum status st = s3_client_call(self->client, &request, &response, err);
-    if (st == STATUS_OK) { text_add(out, response); }
+    struct s3_request request = {.method = "GET",
+                                 .target = object_target(self, path, &self->target),
+                                 .offset = range.offset,
+                                 .size = range.size};
+    enum status st = take_prefetched(self, &request, out, err);
+    if (st != STATUS_OK || request.size == 0) { return st; }
+    st = s3_client_call(self->client, &request, &self->response, err);
+    if (st == STATUS_OK) { text_add(out, buf_slice(&self->response)); }
     return st;
 }
+
+// --- Folders
 
 static enum status list(struct backup_store *store, const char *folder, json_t *names,
                         struct err *err) {
@@ -107,8 +297,8 @@ static enum status list(struct backup_store *store, const char *folder, json_t *
     do {
         const struct s3_request request = {
             .method = "GET", .target = page_target(self, folder, text_string(&token))};
-        struct slice page;
-        st = s3_client_call(self->client, &request, &page, err);
+        st = s3_client_call(self->client, &request, &self->response, err);
+        const struct slice page = buf_slice(&self->response);
         if (st == STATUS_OK && (s3_xml_listing(page, names, &token) != STATUS_OK ||
                                 json_object_get(seen, text_string(&token)) != NULL)) {
             st = err_set(err, STATUS_IO,
@@ -116,29 +306,58 @@ static enum status list(struct backup_store *store, const char *folder, json_t *
         }
         (void)json_object_set_new(seen, text_string(&token), json_true());
     } while (st == STATUS_OK && token.size > 0);
+    (void)json_object_del(names, folder[0] != '\0' ? LOCK_FILE : "");
     buf_deinit(&token);
     json_decref(seen);
     return st;
 }
 
+static void unlock(struct bucket *self) {
+    if (self->lock != NULL) { s3_lock_release(self->lock); }
+    self->lock = NULL;
+}
+
+static bool holds_lock(const struct bucket *self, const char *target) {
+    return self->lock != NULL && !s3_lock_is_lost(self->lock) &&
+           strcmp(s3_lock_target(self->lock), target) == 0;
+}
+
+static enum status lock(struct backup_store *store, const char *folder, struct err *err) {
+    struct bucket *self = (struct bucket *)store;
+    const char *target =
+        object_target(self, (struct backup_path){folder, LOCK_FILE}, &self->target);
+    if (self->config.lock_s == 0 || holds_lock(self, target)) { return STATUS_OK; }
+    unlock(self);
+    const enum status st = s3_lock_acquire(&self->config, target, &self->lock, err);
+    return st == STATUS_FAILED_PRECONDITION ? err_set(err, st, "backup %s is being written", folder)
+                                            : st;
+}
+
+// All that is left of an empty folder is its lock, if a writer crashed.
 static enum status remove_file(struct backup_store *store, struct backup_path path,
                                struct err *err) {
     struct bucket *self = (struct bucket *)store;
-    if (path.file[0] == '\0') { return STATUS_OK; }
+    if (path.file[0] == '\0') { path.file = LOCK_FILE; }
     const struct s3_request request = {.method = "DELETE",
                                        .target = object_target(self, path, &self->target)};
-    struct slice response;
-    const enum status st = s3_client_call(self->client, &request, &response, err);
+    if (holds_lock(self, request.target)) { unlock(self); }
+    const enum status st = s3_client_call(self->client, &request, &self->response, err);
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }
 
+// --- The store
+
 static void close_store(struct backup_store *store) {
     struct bucket *self = (struct bucket *)store;
-    if (self->client != NULL) { s3_client_destroy(self->client); }
+    cancel_uploads(store);
+    cancel_prefetches(store, "");
+    unlock(self);
+    s3_pool_destroy(self->pool);
+    s3_client_destroy(self->client);
     s3_config_deinit(&self->config);
-    buf_deinit(&self->name);
     buf_deinit(&self->prefix);
     buf_deinit(&self->target);
+    buf_deinit(&self->response);
     buf_deinit(&self->writing);
     buf_deinit(&self->body);
     mem_free(self);
@@ -149,8 +368,6 @@ static enum status parse_location(struct bucket *self, const char *at, struct er
     size_t size = strcspn(at, "/");
     bool valid =
         size > 0 && at[0] != '.' && strspn(at, UNRESERVED) == size && strchr(at, '?') == NULL;
-    text_add_string(&self->name, "/");
-    text_add(&self->name, slice_make(at, size));
     for (at += size; valid && *at != '\0'; at += size) {
         size = strcspn(++at, "/");
         if (size == 0) { continue; }
@@ -170,23 +387,34 @@ enum status backup_store_s3(const char *location, const char *config, struct bac
                                         .append = append,
                                         .commit = commit,
                                         .abort = abort_file,
+                                        .upload = upload,
+                                        .await_uploads = await_uploads,
+                                        .cancel_uploads = cancel_uploads,
                                         .get = get,
+                                        .prefetch = prefetch,
+                                        .cancel_prefetches = cancel_prefetches,
                                         .list = list,
                                         .remove = remove_file,
+                                        .lock = lock,
                                         .close = close_store,
+                                        .advisory_locks = true,
                                         .object_size_max = OBJECT_SIZE_MAX};
-    buf_init(&self->name, TEXT_BUF_MAX);
+    buf_init(&self->response, TEXT_BUF_MAX);
     buf_init(&self->prefix, TEXT_BUF_MAX);
     buf_init(&self->target, TEXT_BUF_MAX);
     buf_init(&self->writing, TEXT_BUF_MAX);
     buf_init(&self->body, TEXT_BUF_MAX);
+    self->client = s3_client_create(&self->config);
+    self->pool = s3_pool_create(&self->config);
     enum status st = parse_location(self, location, err);
-    if (st == STATUS_OK) { st = s3_config_read(config, &self->config, err); }
+    if (st == STATUS_OK) {
+        st = s3_config_read(config, slice_make(location, strcspn(location, "/")), &self->config,
+                            err);
+    }
     if (st != STATUS_OK) {
         close_store(&self->store);
         return st;
     }
-    self->client = s3_client_create(&self->config);
     *out = &self->store;
     return STATUS_OK;
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// An error shows the code of a response but not its text, which may quote the credentials.
+// Every attempt reads the credentials and is signed again, so a renewal takes effect at once.
 #include "api/cli/backup/store/s3_client.h"
 
-#include "api/cli/backup/store/s3_xml.h"
+#include "api/cli/backup/store/s3_error.h"
+#include "api/cli/backup/store/s3_sign.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -17,27 +18,37 @@
 enum {
     CONNECT_TIMEOUT_S = 10,
     STALL_TIMEOUT_S = 60,
+    OPTIONAL_TIMEOUT_S = 5,
+    OPTIONAL_ATTEMPTS = 3,
+    CORRECTIONS_MAX = 3,
     BACKOFF_MS_MIN = 100,
     BACKOFF_MS_MAX = 12800,
+    ERROR_SIZE_MAX = 64 << 10,
     XML_SIZE_MAX = 16 << 20,
+    PATH_SHOWN_MAX = 140,
 };
 
 struct s3_client {
-    const struct s3_config *config;
+    struct s3_config *config;
     CURL *easy;
     struct curl_slist *headers;
     struct buf text;  // of the header or option that is being built
-    struct buf response;
+    // Of the current request.
+    const struct s3_request *request;
+    struct buf *response;
+    char sha256[S3_SHA256_TEXT_SIZE];
+    char md5[TEXT_SIZE];  // in base64; empty = none
+    uint64_t generation;  // of the config that signed the last attempt
+    bool corrected;       // that attempt failed, and the config has changed since
 };
 
-struct s3_client *s3_client_create(const struct s3_config *config) {
+struct s3_client *s3_client_create(struct s3_config *config) {
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) { FATAL("cannot initialize libcurl"); }
     struct s3_client *self = mem_alloc(sizeof(*self));
     self->config = config;
     self->easy = curl_easy_init();
     if (self->easy == NULL) { FATAL("out of memory"); }
     buf_init(&self->text, TEXT_BUF_MAX);
-    buf_init(&self->response, XML_SIZE_MAX);
     return self;
 }
 
@@ -46,42 +57,74 @@ void s3_client_destroy(struct s3_client *self) {
     curl_slist_free_all(self->headers);
     curl_global_cleanup();
     buf_deinit(&self->text);
-    buf_deinit(&self->response);
     mem_free(self);
 }
 
 // --- The request
 
-static void add_header(struct s3_client *self, const char *name, struct slice value,
-                       void (*encode)(struct buf *, struct slice)) {
-    text_addf(&self->text, "%s: ", name);
-    encode(&self->text, value);
+static bool is_put(const struct s3_client *self) {
+    return strcmp(self->request->method, "PUT") == 0;
+}
+
+static bool is_cancelled(const struct s3_client *self) {
+    return self->request->cancelled != NULL && *self->request->cancelled;
+}
+
+static void end_header(struct s3_client *self) {
     self->headers = curl_slist_append(self->headers, text_string(&self->text));
     if (self->headers == NULL) { FATAL("out of memory"); }
     buf_reset(&self->text);
 }
 
-static void set_headers(struct s3_client *self, struct slice body, bool put) {
-    const char *token = self->config->values[S3_SESSION_TOKEN];
-    uint8_t sum[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
+// The caller holds the config's mutex.
+static void set_headers(struct s3_client *self) {
+    const struct s3_config *config = self->config;
+    char now[TEXT_SIZE];
+    struct tm parts;
+    (void)strftime(now, sizeof(now), "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){time(NULL)}, &parts));
+    const struct s3_header headers[] = {
+        {"content-md5", self->md5[0] != '\0' ? self->md5 : NULL},
+        {"content-type", is_put(self) ? "application/octet-stream" : NULL},
+        {"host", (const char *)config->host.data},
+        {"if-none-match", self->request->if_absent ? "*" : NULL},
+        {"x-amz-content-sha256", self->sha256},
+        {"x-amz-date", now},
+        {"x-amz-security-token", config->values[S3_SESSION_TOKEN]},
+    };
+    const struct s3_signing signing = {.method = self->request->method,
+                                       .target = self->request->target,
+                                       .headers = headers,
+                                       .header_count = sizeof(headers) / sizeof(headers[0]),
+                                       .body_sha256 = self->sha256,
+                                       .time = now,
+                                       .region = s3_config_region(config),
+                                       .access_key = config->values[S3_ACCESS_KEY],
+                                       .secret_key = config->values[S3_SECRET_KEY]};
     curl_slist_free_all(self->headers);
     self->headers = NULL;
-    if (EVP_Digest(body.data, body.size, sum, &size, EVP_sha256(), NULL) != 1) {
-        FATAL("OpenSSL cannot compute SHA-256");
+    for (size_t i = 0; i < signing.header_count; i++) {
+        if (headers[i].value == NULL) { continue; }
+        text_addf(&self->text, "%s: ", headers[i].name);
+        text_add_string(&self->text, headers[i].value);
+        end_header(self);
     }
-    add_header(self, "x-amz-content-sha256", slice_make(sum, size), text_hex);
-    // Some servers check an upload only against its MD5.
-    if (put && EVP_Digest(body.data, body.size, sum, &size, EVP_md5(), NULL) == 1) {
-        add_header(self, "content-md5", slice_make(sum, size), text_base64);
-    }
-    if (put) {
-        add_header(self, "content-type", SLICE_LITERAL("application/octet-stream"), text_add);
-    }
-    if (token != NULL) {
-        add_header(self, "x-amz-security-token", slice_from_string(token), text_add);
-    }
+    text_add_string(&self->text, "authorization: ");
+    s3_sign(&signing, &self->text);
+    end_header(self);
     (void)curl_easy_setopt(self->easy, CURLOPT_HTTPHEADER, self->headers);
+    self->generation = config->generation;
+}
+
+static void hash_body(struct s3_client *self) {
+    const struct slice body = self->request->body;
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned size = 0;
+    s3_sha256(body, self->sha256);
+    self->md5[0] = '\0';
+    // Some servers check an upload only against its MD5.
+    if (is_put(self) && EVP_Digest(body.data, body.size, sum, &size, EVP_md5(), NULL) == 1) {
+        (void)EVP_EncodeBlock((uint8_t *)self->md5, sum, (int)size);
+    }
 }
 
 static void set_text(struct s3_client *self, CURLoption option) {
@@ -93,40 +136,45 @@ static size_t receive(char *data, size_t size, size_t count, void *ctx) {
     return buf_append(ctx, slice_make(data, size * count)) == STATUS_OK ? size * count : 0;
 }
 
-static void prepare(struct s3_client *self, const struct s3_request *request) {
-    char *const *values = self->config->values;
-    const bool put = strcmp(request->method, "PUT") == 0;
+static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
+                       curl_off_t sent) {
+    (void)to_get, (void)got, (void)to_send, (void)sent;
+    return is_cancelled(ctx);
+}
+
+static void prepare(struct s3_client *self) {
+    const struct s3_request *request = self->request;
+    const struct s3_config *config = self->config;
     CURL *easy = self->easy;
     curl_easy_reset(easy);
-    buf_deinit(&self->response);
-    buf_init(&self->response, request->size + XML_SIZE_MAX);
-    set_headers(self, request->body, put);
-    text_add_string(&self->text, values[S3_ENDPOINT]);
+    hash_body(self);
+    text_add_string(&self->text, config->scheme);
+    text_add(&self->text, buf_slice(&config->host));
     text_add_string(&self->text, request->target);
     set_text(self, CURLOPT_URL);
-    text_addf(&self->text, "aws:amz:%s:s3", values[S3_REGION]);
-    set_text(self, CURLOPT_AWS_SIGV4);
     if (request->size > 0) {
         text_addf(&self->text, "%" PRIu64 "-%" PRIu64, request->offset,
                   request->offset + request->size - 1);
         set_text(self, CURLOPT_RANGE);
     }
-    if (put) {
+    if (is_put(self)) {
         (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE, (long)request->body.size);
         (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS,
                                request->body.size > 0 ? (const char *)request->body.data : "");
     }
-    if (values[S3_CA_BUNDLE] != NULL) {
-        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, values[S3_CA_BUNDLE]);
+    if (config->values[S3_CA_BUNDLE] != NULL) {
+        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, config->values[S3_CA_BUNDLE]);
         (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);  // or the system's CAs stay trusted
     }
     (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
-    (void)curl_easy_setopt(easy, CURLOPT_USERNAME, values[S3_ACCESS_KEY]);
-    (void)curl_easy_setopt(easy, CURLOPT_PASSWORD, values[S3_SECRET_KEY]);
     (void)curl_easy_setopt(easy, CURLOPT_USERAGENT, "lightcone");
     (void)curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, receive);
-    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, &self->response);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, self->response);
+    (void)curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_progress);
+    (void)curl_easy_setopt(easy, CURLOPT_XFERINFODATA, self);
+    (void)curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
+    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT, request->optional ? OPTIONAL_TIMEOUT_S : 0L);
     (void)curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_TIMEOUT_S);
     (void)curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
     (void)curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long)STALL_TIMEOUT_S);
@@ -135,68 +183,120 @@ static void prepare(struct s3_client *self, const struct s3_request *request) {
 
 // --- The response
 
-static enum status http_error(const struct s3_client *self, long http, struct err *err) {
-    char code[S3_CODE_SIZE];
-    s3_xml_error(buf_slice(&self->response), code);
-    enum status st = STATUS_IO;
-    if (http == 404 && strcmp(code, "NoSuchKey") == 0) { st = STATUS_NOT_FOUND; }
-    if (http == 408 || http == 429 || (http >= 500 && http != 501) ||
-        strcmp(code, "RequestTimeout") == 0 || strcmp(code, "BadDigest") == 0) {
-        st = STATUS_UNAVAILABLE;
-    }
-    return err_set(err, st, "HTTP %ld%s%s%s", http, code[0] != '\0' ? " " : "", code,
-                   http / 100 == 3 ? "; redirects are not followed: check AWS_ENDPOINT_URL"
-                   : http == 403   ? "; check the credentials, their permissions and AWS_REGION"
-                                   : "");
+static const char *get_header(const struct s3_client *self, const char *name) {
+    struct curl_header *header = NULL;
+    const CURLHcode result = curl_easy_header(self->easy, name, 0, CURLH_HEADER, -1, &header);
+    return result == CURLHE_OK ? header->value : "";
 }
 
-static enum status attempt(struct s3_client *self, const struct s3_request *request,
-                           struct err *err) {
+uint64_t s3_client_object_age_s(const struct s3_client *self) {
+    const time_t now = curl_getdate(get_header(self, "date"), NULL);
+    const time_t modified = curl_getdate(get_header(self, "last-modified"), NULL);
+    return modified > 0 && now > modified ? (uint64_t)(now - modified) : 0;
+}
+
+static enum status http_error(struct s3_client *self, long http, struct err *err) {
+    struct s3_config *config = self->config;
+    struct s3_error error = {.http = http,
+                             .of_listing = strchr(self->request->target, '?') != NULL,
+                             .renewable = config->file != NULL};
+    struct err stale = {0};
+    s3_xml_error(buf_slice(self->response), error.code);
+    // Other errors may name a region too, although the server accepts the request's.
+    if (http / 100 == 3 || strcmp(error.code, "AuthorizationHeaderMalformed") == 0) {
+        s3_xml_region(buf_slice(self->response), get_header(self, "x-amz-bucket-region"),
+                      error.region);
+    }
+    const bool refused = s3_error_blames_credentials(&error);
+    (void)pthread_mutex_lock(&config->mutex);
+    if (refused) { (void)!s3_config_renew(config, &stale); }
+    if (http == 400 && error.region[0] != '\0') { s3_config_suggest_region(config, error.region); }
+    if (http == 400 && strcmp(error.region, s3_config_region(config)) == 0) {
+        error.region[0] = '\0';
+    }
+    self->corrected = http / 100 == 4 && http != 404 && self->generation != config->generation;
+    (void)pthread_mutex_unlock(&config->mutex);
+    if (stale.status == STATUS_OK) { return s3_error_explain(&error, err); }
+    const bool needs_restart = stale.status == STATUS_FAILED_PRECONDITION;
+    return err_set(err, needs_restart ? STATUS_UNAUTHENTICATED : STATUS_IO,
+                   "HTTP %ld %s; cannot renew the credentials: %s", http, error.code,
+                   stale.message);
+}
+
+static enum status transport_error(CURLcode result, struct err *err) {
+    const bool untrusted =
+        result == CURLE_PEER_FAILED_VERIFICATION || result == CURLE_SSL_CACERT_BADFILE;
+    const bool permanent = untrusted || result == CURLE_URL_MALFORMAT;
+    return err_set(err, permanent ? STATUS_IO : STATUS_UNAVAILABLE, "%s%s",
+                   curl_easy_strerror(result),
+                   untrusted ? "; for a private CA, set AWS_CA_BUNDLE to its file" : "");
+}
+
+static enum status attempt(struct s3_client *self, struct err *err) {
+    const struct s3_request *request = self->request;
     long http = 0;
-    struct curl_header *header = NULL;
-    buf_reset(&self->response);
+    self->corrected = false;
+    if (is_cancelled(self)) { return err_set(err, STATUS_CANCELLED, "canceled"); }
+    (void)pthread_mutex_lock(&self->config->mutex);
+    (void)!s3_config_renew(self->config, NULL);  // the file may be half written
+    set_headers(self);
+    (void)pthread_mutex_unlock(&self->config->mutex);
+    buf_reset(self->response);
     const CURLcode result = curl_easy_perform(self->easy);
-    if (result == CURLE_WRITE_ERROR) {
-        return err_set(err, STATUS_IO, "the response is too large");
-    }
-    if (result != CURLE_OK) {
-        const bool untrusted =
-            result == CURLE_PEER_FAILED_VERIFICATION || result == CURLE_SSL_CACERT_BADFILE;
-        const bool permanent = untrusted || result == CURLE_URL_MALFORMAT;
-        return err_set(err, permanent ? STATUS_IO : STATUS_UNAVAILABLE, "%s%s",
-                       curl_easy_strerror(result),
-                       untrusted ? "; for a private CA, set AWS_CA_BUNDLE to its file" : "");
-    }
+    const bool too_large = result == CURLE_WRITE_ERROR;
+    if (result != CURLE_OK && !too_large) { return transport_error(result, err); }
     (void)curl_easy_getinfo(self->easy, CURLINFO_RESPONSE_CODE, &http);
     if (http == 416 && request->size > 0) {  // the range begins at or after the object's end
-        buf_reset(&self->response);
+        buf_reset(self->response);
         return STATUS_OK;
     }
     if (http / 100 != 2) { return http_error(self, http, err); }
     // Some servers answer a range with 200, so the header decides.
-    const bool ranged =
-        curl_easy_header(self->easy, "content-range", 0, CURLH_HEADER, -1, &header) == CURLHE_OK;
+    const bool ranged = get_header(self, "content-range")[0] != '\0';
     if (request->size > 0 &&
-        (self->response.size > request->size || (request->offset > 0 && !ranged))) {
+        (self->response->size > request->size || ((request->offset > 0 || too_large) && !ranged))) {
         return err_set(err, STATUS_IO, "the server does not support range requests");
     }
-    return STATUS_OK;
+    return too_large ? err_set(err, STATUS_IO, "the response is too large") : STATUS_OK;
+}
+
+static void back_off(const struct s3_client *self, long ms) {
+    for (; ms > 0 && !is_cancelled(self); ms -= BACKOFF_MS_MIN) {
+        (void)nanosleep(&(struct timespec){0, BACKOFF_MS_MIN * 1000000L}, NULL);
+    }
+}
+
+// The advice at the end of a message matters more than the start of a long path.
+static void name_request(const struct s3_request *request, struct err *err) {
+    if (err == NULL) { return; }
+    const size_t used = strlen(err->message) + sizeof("S3 DELETE ...: ");
+    const size_t left = used < ERR_MESSAGE_SIZE ? ERR_MESSAGE_SIZE - used : 0;
+    const size_t size_max = left < PATH_SHOWN_MAX ? left : PATH_SHOWN_MAX;
+    const size_t size = strcspn(request->target, "?");
+    const size_t cut = size > size_max ? size - size_max : 0;
+    err_wrap(err, "S3 %s %s%.*s", request->method, cut > 0 ? "..." : "", (int)(size - cut),
+             request->target + cut);
 }
 
 enum status s3_client_call(struct s3_client *self, const struct s3_request *request,
-                           struct slice *out, struct err *err) {
+                           struct buf *out, struct err *err) {
+    uint64_t attempts = request->optional ? OPTIONAL_ATTEMPTS : self->config->attempts;
+    uint32_t corrections = 0;
     long backoff_ms = BACKOFF_MS_MIN;
-    prepare(self, request);
-    enum status st = attempt(self, request, err);
-    for (uint64_t i = 1; i < self->config->attempts && st == STATUS_UNAVAILABLE; i++) {
-        (void)nanosleep(&(struct timespec){backoff_ms / 1000, backoff_ms % 1000 * 1000000}, NULL);
+    self->request = request;
+    self->response = out;
+    buf_deinit(out);
+    buf_init(out, request->size > 0 ? request->size + ERROR_SIZE_MAX : XML_SIZE_MAX);
+    prepare(self);
+    enum status st = STATUS_OK;
+    while ((st = attempt(self, err)) != STATUS_OK) {
+        if (self->corrected && corrections++ < CORRECTIONS_MAX) { continue; }
+        if (st != STATUS_UNAVAILABLE || --attempts == 0) {
+            name_request(request, err);
+            break;
+        }
+        back_off(self, backoff_ms);
         if (backoff_ms < BACKOFF_MS_MAX) { backoff_ms *= 2; }
-        st = attempt(self, request, err);
     }
-    if (st != STATUS_OK) {
-        const size_t size = strcspn(request->target, "?");
-        err_wrap(err, "S3 %s %.*s", request->method, size < 140 ? (int)size : 140, request->target);
-    }
-    *out = buf_slice(&self->response);
     return st;
 }

@@ -1,26 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
-// s3_client.h - signed requests to an S3 service, with retries.
-// Invariants: requests go only to the configured endpoint; redirects are errors.
-// Ownership:  a client borrows its config. A response lives until the next request.
-// Thread:     one; a request blocks.
-// See:        docs/how-to/backup.md "S3"; tests/e2e/backup_s3_test.py
+// s3_client.h - signed requests to an S3 bucket over one connection, with retries.
+// Invariants: requests go only to the configured address; redirects are errors.
+// Ownership:  a client borrows its config, which it may share with others.
+// Thread:     one at a time; a request blocks.
+// See:        docs/how-to/s3.md; tests/e2e/s3_protocol_test.py
 #pragma once
 
 #include "api/cli/backup/store/s3_config.h"
 #include "dataplane/base/bytes.h"
 
+#include <stdatomic.h>
+
 struct s3_request {
     const char *method;  // GET, PUT or DELETE, which are all safe to retry
-    // /BUCKET/KEY?QUERY. libcurl signs it as it is, so it must be escaped, and the query sorted.
-    const char *target;
+    const char *target;  // /PATH?QUERY, escaped, with the query sorted
     struct slice body;
     uint64_t offset;
-    size_t size;  // of the range to get; 0 = no range
+    size_t size;                   // of the range to get; 0 = no range
+    bool if_absent;                // asks the server not to overwrite an object
+    bool optional;                 // gives up within seconds
+    const atomic_bool *cancelled;  // another thread may set it; may be NULL
 };
 
 struct s3_client;
-struct s3_client *s3_client_create(const struct s3_config *config);
+struct s3_client *s3_client_create(struct s3_config *config);
 void s3_client_destroy(struct s3_client *self);
-// NOT_FOUND: no such key. UNAVAILABLE: all attempts failed. IO: retrying would not help.
+// Replaces the initialized buffer `out` with the response. The errors are those of s3_error.h, and
+// UNAVAILABLE means that all attempts failed.
 NODISCARD enum status s3_client_call(struct s3_client *self, const struct s3_request *request,
-                                     struct slice *out, struct err *err);
+                                     struct buf *out, struct err *err);
+// Returns the age of the object in the last response, by the server's clock; 0 if it is unknown.
+uint64_t s3_client_object_age_s(const struct s3_client *self);

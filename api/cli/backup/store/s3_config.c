@@ -4,12 +4,15 @@
 #include "api/cli/backup/store/s3_config.h"
 
 #include "api/cli/base/args.h"
+#include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
 #include "dataplane/base/mem.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 
 enum { NUMBER_MAX = 1000, REGION_SIZE_MAX = 64 };
 
@@ -21,47 +24,69 @@ static const struct {
     [S3_ENDPOINT] = {"AWS_ENDPOINT_URL", NULL, true},
     [S3_ACCESS_KEY] = {"AWS_ACCESS_KEY_ID", NULL, true},
     [S3_SECRET_KEY] = {"AWS_SECRET_ACCESS_KEY", NULL, true},
-    [S3_REGION] = {"AWS_REGION", "us-east-1", true},
     [S3_SESSION_TOKEN] = {"AWS_SESSION_TOKEN", NULL, false},
+    [S3_REGION] = {"AWS_REGION", NULL, false},
+    [S3_DEFAULT_REGION] = {"AWS_DEFAULT_REGION", "us-east-1", true},
     [S3_CA_BUNDLE] = {"AWS_CA_BUNDLE", NULL, false},
     [S3_MAX_ATTEMPTS] = {"AWS_MAX_ATTEMPTS", "10", true},
     [S3_PAGE_SIZE] = {"LIGHTCONE_S3_PAGE_SIZE", "1000", true},
+    [S3_ADDRESSING] = {"LIGHTCONE_S3_ADDRESSING", "auto", true},
+    [S3_BUFFER_MB] = {"LIGHTCONE_S3_BUFFER_MB", "200", true},
+    [S3_LOCK_SECONDS] = {"LIGHTCONE_S3_LOCK_SECONDS", "30", true},
 };
 
+// --- The values
+
 // Stops at a line break, which secrets often have at their end.
-static void set(struct s3_config *self, size_t setting, const char *value) {
+static void set(char **values, size_t setting, const char *value) {
     if (value == NULL || value[0] == '\0') { return; }
-    mem_free(self->values[setting]);
-    self->values[setting] = mem_strdup(value);
-    self->values[setting][strcspn(value, "\r\n")] = '\0';
+    mem_free(values[setting]);
+    values[setting] = mem_strdup(value);
+    values[setting][strcspn(value, "\r\n")] = '\0';
 }
 
+static void free_values(char **values) {
+    for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
+        mem_free(values[i]);
+    }
+}
+
+static char *unquote(char *value) {
+    const size_t size = strlen(value);
+    if (size < 2 || strchr("\"'", value[0]) == NULL || value[size - 1] != value[0]) {
+        return value;
+    }
+    value[size - 1] = '\0';
+    return value + 1;
+}
+
+// Accepts the lines of a shell script too, so that one file can serve both purposes.
 static const char *take_line(void *ctx, char *line) {
+    if (strncmp(line, "export ", strlen("export ")) == 0) { line += strlen("export "); }
     char *equals = strchr(line, '=');
     if (equals == NULL) { return "expected NAME=VALUE"; }
     *equals = '\0';
     for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
         if (strcasecmp(secrets_trim(line), settings[i].name) == 0) {
-            set(ctx, i, secrets_trim(equals + 1));
+            set(ctx, i, unquote(secrets_trim(equals + 1)));
             return NULL;
         }
     }
     return "unknown setting";
 }
 
-static enum status get_number(const struct s3_config *self, enum s3_setting setting, uint64_t *out,
-                              struct err *err) {
-    if (args_parse_number(self->values[setting], out) == STATUS_OK && *out >= 1 &&
-        *out <= NUMBER_MAX) {
-        return STATUS_OK;
-    }
-    return err_set(err, STATUS_INVALID_ARGUMENT, "%s: expected 1 to %d", settings[setting].name,
-                   NUMBER_MAX);
-}
-
-static enum status check(struct s3_config *self, struct err *err) {
+static enum status read_values(const char *file, char **values, struct err *err) {
     for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
-        if (settings[i].required && self->values[i] == NULL) {
+        set(values, i, settings[i].fallback);
+        if (file == NULL) { set(values, i, getenv(settings[i].name)); }
+    }
+    const enum status st = file != NULL ? secrets_read(file, take_line, values, err) : STATUS_OK;
+    if (st != STATUS_OK) {
+        err_wrap(err, "--s3-config");
+        return st;
+    }
+    for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
+        if (settings[i].required && values[i] == NULL) {
             return err_set(
                 err, STATUS_INVALID_ARGUMENT,
                 "s3:// requires %s, in the --s3-config file or, without that option, in the "
@@ -69,37 +94,145 @@ static enum status check(struct s3_config *self, struct err *err) {
                 settings[i].name);
         }
     }
-    char *url = self->values[S3_ENDPOINT];
+    char *url = values[S3_ENDPOINT];
     for (size_t size = strlen(url); size > 0 && url[size - 1] == '/'; size--) {
         url[size - 1] = '\0';
     }
-    if ((strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) ||
-        strpbrk(url, "@?# ") != NULL) {
+    return STATUS_OK;
+}
+
+static enum status get_number(const struct s3_config *self, enum s3_setting setting, int min,
+                              uint64_t *out, struct err *err) {
+    if (args_parse_number(self->values[setting], out) == STATUS_OK && *out >= (uint64_t)min &&
+        *out <= NUMBER_MAX) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "%s: expected %d to %d", settings[setting].name,
+                   min, NUMBER_MAX);
+}
+
+static enum status check_values(struct s3_config *self, struct err *err) {
+    const char *region = s3_config_region(self);
+    if (strlen(region) > REGION_SIZE_MAX || strpbrk(region, ":/ ") != NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "%s: expected a name like eu-west-1",
+                       settings[self->values[S3_REGION] ? S3_REGION : S3_DEFAULT_REGION].name);
+    }
+    enum status st = get_number(self, S3_MAX_ATTEMPTS, 1, &self->attempts, err);
+    if (st == STATUS_OK) { st = get_number(self, S3_PAGE_SIZE, 1, &self->page_size, err); }
+    if (st == STATUS_OK) { st = get_number(self, S3_BUFFER_MB, 1, &self->buffer_mb, err); }
+    return st == STATUS_OK ? get_number(self, S3_LOCK_SECONDS, 0, &self->lock_s, err) : st;
+}
+
+// --- The address
+
+// Path style needs no wildcard in DNS, certificates or firewalls, so it is the default wherever the
+// service allows it.
+static bool needs_virtual_host(const char *host) {
+    static const char *const patterns[] = {"oss-*.aliyuncs.com", "s3.oss-*.aliyuncs.com",
+                                           "cos.*.myqcloud.com", "s3-fips.*.amazonaws.com",
+                                           "s3-accelerate.*amazonaws.com"};
+    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++) {
+        if (fnmatch(patterns[i], host, FNM_CASEFOLD) == 0) { return true; }
+    }
+    return false;
+}
+
+static enum status choose_addressing(const char *style, const char *host, bool *out_virtual,
+                                     struct err *err) {
+    const bool automatic = strcmp(style, "auto") == 0;
+    *out_virtual = automatic ? needs_virtual_host(host) : strcmp(style, "virtual") == 0;
+    if (!automatic && !*out_virtual && strcmp(style, "path") != 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "LIGHTCONE_S3_ADDRESSING: expected auto, path or virtual");
+    }
+    if (*out_virtual && (host[0] == '[' || host[strspn(host, "0123456789.:")] == '\0')) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "LIGHTCONE_S3_ADDRESSING=virtual requires a host name in AWS_ENDPOINT_URL, "
+                       "not an IP address");
+    }
+    return STATUS_OK;
+}
+
+static enum status set_address(struct s3_config *self, struct slice bucket, struct err *err) {
+    const char *url = self->values[S3_ENDPOINT];
+    const bool secure = strncmp(url, "https://", strlen("https://")) == 0;
+    self->scheme = secure ? "https://" : "http://";
+    if (strncmp(url, self->scheme, strlen(self->scheme)) != 0 || strpbrk(url, "@?# ") != NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "AWS_ENDPOINT_URL: expected https://HOST[:PORT] or http://HOST[:PORT]");
     }
-    const char *region = self->values[S3_REGION];
-    if (strlen(region) > REGION_SIZE_MAX || strpbrk(region, ":/ ") != NULL) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "AWS_REGION: expected a name like eu-west-1");
+    char *host = mem_strdup(url + strlen(self->scheme));
+    text_add_string(&self->path, host + strcspn(host, "/"));
+    host[strcspn(host, "/")] = '\0';
+    char *port = strrchr(host, ':');  // proxies drop a default port, which would break signatures
+    if (port != NULL && strcmp(port, secure ? ":443" : ":80") == 0) { *port = '\0'; }
+    bool virtual = false;
+    const enum status st = choose_addressing(self->values[S3_ADDRESSING], host, &virtual, err);
+    if (virtual) {
+        text_add(&self->host, bucket);
+        text_add_string(&self->host, ".");
+    } else {
+        text_add_string(&self->path, "/");
+        text_add(&self->path, bucket);
     }
-    const enum status st = get_number(self, S3_MAX_ATTEMPTS, &self->attempts, err);
-    return st == STATUS_OK ? get_number(self, S3_PAGE_SIZE, &self->page_size, err) : st;
-}
-
-enum status s3_config_read(const char *path, struct s3_config *out, struct err *err) {
-    *out = (struct s3_config){0};
-    for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
-        set(out, i, settings[i].fallback);
-        if (path == NULL) { set(out, i, getenv(settings[i].name)); }
-    }
-    const enum status st = path != NULL ? secrets_read(path, take_line, out, err) : STATUS_OK;
-    if (st == STATUS_OK) { return check(out, err); }
-    err_wrap(err, "--s3-config");
+    text_add_string(&self->host, host);
+    (void)text_string(&self->host);  // other threads read it as a string
+    mem_free(host);
     return st;
 }
 
-void s3_config_deinit(struct s3_config *self) {
-    for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
-        mem_free(self->values[i]);
+// --- The whole
+
+enum status s3_config_read(const char *file, struct slice bucket, struct s3_config *out,
+                           struct err *err) {
+    struct stat info;
+    *out = (struct s3_config){.mutex = PTHREAD_MUTEX_INITIALIZER};
+    buf_init(&out->host, TEXT_BUF_MAX);
+    buf_init(&out->path, TEXT_BUF_MAX);
+    // A pipe can be read only once.
+    if (file != NULL && stat(file, &info) == 0 && S_ISREG(info.st_mode)) {
+        out->file = mem_strdup(file);
     }
+    enum status st = read_values(file, out->values, err);
+    if (st == STATUS_OK) { st = set_address(out, bucket, err); }
+    return st == STATUS_OK ? check_values(out, err) : st;
+}
+
+void s3_config_deinit(struct s3_config *self) {
+    free_values(self->values);
+    buf_deinit(&self->host);
+    buf_deinit(&self->path);
+    mem_free(self->file);
+}
+
+static bool is_same(const char *a, const char *b) {
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+enum status s3_config_renew(struct s3_config *self, struct err *err) {
+    char *values[S3_SETTING_COUNT] = {0};
+    if (self->file == NULL) { return STATUS_OK; }
+    enum status st = read_values(self->file, values, err);
+    if (st == STATUS_OK && !is_same(values[S3_ENDPOINT], self->values[S3_ENDPOINT])) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "--s3-config now names another endpoint: restart the command");
+    }
+    for (size_t i = S3_ACCESS_KEY; i <= S3_SESSION_TOKEN && st == STATUS_OK; i++) {
+        char *old = self->values[i];
+        self->generation += !is_same(old, values[i]);
+        self->values[i] = values[i];
+        values[i] = old;
+    }
+    free_values(values);
+    return st;
+}
+
+const char *s3_config_region(const struct s3_config *self) {
+    return self->values[self->values[S3_REGION] != NULL ? S3_REGION : S3_DEFAULT_REGION];
+}
+
+void s3_config_suggest_region(struct s3_config *self, const char *region) {
+    if (self->values[S3_REGION] != NULL || is_same(region, s3_config_region(self))) { return; }
+    set(self->values, S3_DEFAULT_REGION, region);
+    self->generation++;
 }

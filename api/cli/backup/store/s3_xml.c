@@ -113,3 +113,19 @@ void s3_xml_error(struct slice xml, char out[S3_CODE_SIZE]) {
     out[0] = '\0';
     (void)walk(xml, visit_error, out);
 }
+
+static void copy_region(const char *text, char *out) {
+    (void)snprintf(out, S3_CODE_SIZE, "%.*s",
+                   (int)strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                                     "0123456789-_"),
+                   text);
+}
+
+static void visit_region(void *ctx, const char *path, const char *text) {
+    if (strcmp(path, "/Error/Region") == 0) { copy_region(text, ctx); }
+}
+
+void s3_xml_region(struct slice xml, const char *fallback, char out[S3_CODE_SIZE]) {
+    copy_region(fallback, out);
+    (void)walk(xml, visit_region, out);
+}

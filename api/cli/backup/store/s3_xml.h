@@ -17,3 +17,5 @@ enum { S3_CODE_SIZE = 64 };
 NODISCARD enum status s3_xml_listing(struct slice xml, json_t *names, struct buf *token);
 // Returns an error's code, such as NoSuchBucket, or "". It has only letters and digits.
 void s3_xml_error(struct slice xml, char out[S3_CODE_SIZE]);
+// Returns the region that an error names, or else `fallback`, up to its first invalid character.
+void s3_xml_region(struct slice xml, const char *fallback, char out[S3_CODE_SIZE]);

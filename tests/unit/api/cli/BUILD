@@ -52,6 +52,7 @@ lightcone_cc_test(
     "findings_test",
     "pipeline_test",
     "range_test",
+    "s3_test",
     "session_test",
     "shard_order_test",
     "statement_test",
