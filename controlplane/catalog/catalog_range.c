@@ -2,7 +2,7 @@
 // A shard's own log decides its splits; the catalogue gives out ids and indexes what happened.
 //
 //   TAKE_ID       u8 kind
-//   REPORT_SPLIT  u8 kind | varint epoch | the right half as in the entry SPLIT
+//   REPORT_SPLIT  u8 kind | [0 | origin] | varint epoch | the right half as in the entry SPLIT
 #include "controlplane/catalog/catalog_range.h"
 
 #include "controlplane/catalog/catalog_internal.h"
@@ -16,15 +16,25 @@ void catalog_take_id_encode(struct codec_writer *w) {
 void catalog_report_split_encode(struct codec_writer *w, const struct shard_split *split,
                                  uint64_t epoch) {
     codec_put_u8(w, CATALOG_REPORT_SPLIT);
+    if (split->origin.term != 0) {
+        codec_put_varint(w, 0);
+        shard_origin_encode(w, split->origin);
+    }
     codec_put_varint(w, epoch);
     shard_split_encode(w, split);
 }
 
 void catalog__report_split_decode(struct codec_reader *r, struct catalog__report_split *out) {
+    struct shard_origin origin = {0};
     out->epoch = codec_get_varint(r);
+    if (out->epoch == 0) {
+        origin = shard_origin_decode(r);
+        out->epoch = codec_get_varint(r);
+    }
     if (shard_split_decode(codec_get_raw(r, codec_remaining(r)), &out->split) != STATUS_OK) {
         codec_fail(r);
     }
+    out->split.origin = origin;
 }
 
 enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id, struct err *err) {

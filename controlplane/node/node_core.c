@@ -113,6 +113,7 @@ static void create_table(struct node_core *self) {
         .wanted = node_core__wanted,
         .fitness = node_core__fitness,
         .split = node_core__on_split,
+        .split_outcome = node_core__split_outcome,
         .ceded = node_core__on_ceded,
         .absorbed = node_core__on_absorbed,
         .ctx = self,

@@ -279,6 +279,12 @@ static void report(struct node_splits *self, const struct shard_descriptor *righ
                                 .first_leader = right->leader};
     if (right->config_epoch != 1 || !shard_split_take_members(&split, right)) { return; }
     if (split.first_leader.v == 0) { split.first_leader = split.members[0].node; }
+    const struct shard_descriptor *left = catalog_shard_holding(self->core->catalog, split.key);
+    if (env_has_version(self->core->config.env, CLUSTER_VERSION_SPLIT_PROOFS) &&
+        !MUTANT(ORIGIN_NOT_REPORTED)) {
+        split.origin =
+            replica_table_origin(self->core->table, left != NULL ? left->id : right->id, right->id);
+    }
     struct codec_writer w = codec_rewrite(&self->payload);
     catalog_report_split_encode(&w, &split, right->epoch);
     self->report =
@@ -321,6 +327,22 @@ void node_core__on_split(void *ctx, const struct shard_descriptor *left,
     // The catalogue may have removed the right half while this node was away.
     if (catalog_shard(self->catalog, right->id) != NULL) { node_core__place_again(self); }
     if (catalog_absorbed_count(self->catalog) > 0) { node_core__advance_merges_soon(self); }
+}
+
+enum replica_split_outcome node_core__split_outcome(void *ctx, const struct shard_split *split,
+                                                    uint64_t epoch) {
+    const struct node_core *self = ctx;
+    const struct shard_descriptor *right = catalog_shard(self->catalog, split->right);
+    if (right == NULL) { right = catalog_absorbed(self->catalog, split->right); }
+    if (right != NULL && right->origin.term == split->origin.term &&
+        hlc_equal(right->origin.timestamp, split->origin.timestamp)) {
+        return REPLICA_SPLIT_COMMITTED;
+    }
+    // The epoch of a key only grows.
+    const struct shard_descriptor *holder = catalog_shard_holding(self->catalog, split->key);
+    return holder != NULL && holder->epoch > epoch && !catalog_has_gap(self->catalog)
+               ? REPLICA_SPLIT_OBSOLETE
+               : REPLICA_SPLIT_UNKNOWN;
 }
 
 // --- Life ---

@@ -2,12 +2,15 @@
 // A snapshot of a left half erases the receiver's keys of the right half. A receiver that helped to
 // commit the SPLIT may hold the only other copy of them, without having heard of the commit. The
 // sender's log no longer has the entry, so its offer has a proof, and the receiver splits first.
+// An offer has only the latest proofs. The catalog has the others, since a shard splits or merges
+// again only after the catalog has recorded its last split.
 #include "dataplane/replica/replica_proofs.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
+#include "dataplane/replica/replica_split.h"
 
 enum { ENCODED_SIZE_MAX = 2 * sizeof(struct replica_proofs) };
 
@@ -45,37 +48,22 @@ void replica__proofs_load(const struct state_machine *machine, struct shard_id s
     buf_deinit(&stored);
 }
 
-// Returns whether the right half may still depend on a voter that has not applied the SPLIT.
-static bool is_needed(struct replica_table *table, const struct replica_proof *proof) {
-    const struct replica *right = replica_table_find(table, proof->right);
-    if (right == NULL || MUTANT(NEEDED_PROOF_DROPPED)) { return false; }
-    if (right->hollow || raft_leader(right->raft).v == 0) { return true; }
-    return raft_is_leader(right->raft) && !replica__quorum_can_apply(right, 1);
+static uint32_t oldest_of(const struct replica_proofs *list) {
+    uint32_t oldest = 0;
+    for (uint32_t i = 1; i < list->count; i++) {
+        if (hlc_before(list->items[i].timestamp, list->items[oldest].timestamp)) { oldest = i; }
+    }
+    return oldest;
 }
 
-// Returns the proof that a full list drops, which may be `added`. Needed proofs are spared up to
-// half of the list, because the right halves of the latest splits may not be open here yet.
-static const struct replica_proof *choose_victim(struct replica_table *table,
-                                                 const struct replica_proofs *list,
-                                                 const struct replica_proof *added) {
-    const struct replica_proof *oldest = added;
-    const struct replica_proof *unneeded = NULL;
-    uint32_t needed_count = 0;
-    for (uint32_t i = 0; i <= list->count; i++) {
-        const struct replica_proof *it = i < list->count ? &list->items[i] : added;
-        if (hlc_before(it->timestamp, oldest->timestamp)) { oldest = it; }
-        if (is_needed(table, it)) {
-            needed_count++;
-        } else if (unneeded == NULL || hlc_before(it->timestamp, unneeded->timestamp)) {
-            unneeded = it;
-        }
-    }
-    return unneeded == NULL || needed_count > REPLICA_PROOFS_MAX / 2 ? oldest : unneeded;
+// Returns whether the list has a proof for each committed split with that timestamp.
+static bool covers(const struct replica_proofs *list, struct hlc_ts timestamp) {
+    return list->count < REPLICA_PROOFS_MAX ||
+           hlc_before(list->items[oldest_of(list)].timestamp, timestamp);
 }
 
 // Returns whether the list has changed.
-static bool add(struct replica_table *table, struct replica_proofs *list,
-                const struct replica_proof *proof) {
+static bool add(struct replica_proofs *list, const struct replica_proof *proof) {
     for (const struct replica_proof *it = list->items; it < list->items + list->count; it++) {
         if (shard_id_equal(it->shard, proof->shard) && hlc_equal(it->timestamp, proof->timestamp)) {
             return false;
@@ -85,9 +73,8 @@ static bool add(struct replica_table *table, struct replica_proofs *list,
         list->items[list->count++] = *proof;
         return true;
     }
-    const struct replica_proof *victim = choose_victim(table, list, proof);
-    if (victim == proof || MUTANT(PROOFS_KEEP_OLDEST)) { return false; }
-    list->items[victim - list->items] = *proof;
+    if (!covers(list, proof->timestamp) || MUTANT(PROOFS_KEEP_OLDEST)) { return false; }
+    list->items[oldest_of(list)] = *proof;
     return true;
 }
 
@@ -99,7 +86,7 @@ static void store(const struct replica *self, struct shard_id shard,
     replica__proofs_load(machine, shard, &all);
     bool changed = false;
     for (uint32_t i = 0; i < count; i++) {
-        changed |= add(self->table, &all, &added[i]);
+        changed |= add(&all, &added[i]);
     }
     if (!changed) { return; }
     struct buf encoded;
@@ -126,28 +113,96 @@ void replica__proofs_inherit(const struct replica *self, struct shard_id from, s
     store(self, to, proofs.items, proofs.count);
 }
 
-static void commit(struct replica *self, const struct replica_proof *proof) {
-    if (self->hollow || proof->index <= raft_commit_index(self->raft) ||
-        proof->index > raft_last_index(self->raft) ||
-        replica__collect(self, proof->index, 1) != 1) {
-        return;
+struct shard_origin replica_table_origin(const struct replica_table *table, struct shard_id left,
+                                         struct shard_id right) {
+    const struct shard_id holders[] = {right, left};  // a crash may have cut the inheritance short
+    struct shard_origin origin = {0};
+    for (size_t i = 0; i < 2 && origin.term == 0; i++) {
+        const struct replica *holder = replica_table_find(table, holders[i]);
+        struct replica_proofs proofs = {0};
+        if (holder != NULL) { replica__proofs_load(holder->machine, holders[i], &proofs); }
+        for (const struct replica_proof *it = proofs.items; it < proofs.items + proofs.count;
+             it++) {
+            // Earlier attempts may have committed without taking effect.
+            if (shard_id_equal(it->right, right) && hlc_before(origin.timestamp, it->timestamp)) {
+                origin = (struct shard_origin){it->term, it->timestamp};
+            }
+        }
     }
-    const bool same = hlc_equal(self->table->collect[0].timestamp, proof->timestamp);
-    replica__collect_release(self, 1);
-    if (!same || MUTANT(SPLIT_NOT_PROVEN)) { return; }
-    MARK("replica.split.proven");
-    struct raft_event event = {.type = RAFT_EVENT_COMMITTED,
-                               .u.committed = {proof->index, proof->term}};
-    const enum status st = replica__step(self, &event);
-    ASSERT(st == STATUS_OK);
+    return origin;
 }
 
-void replica__proofs_receive(struct replica *self, const struct replica_proofs *proofs) {
+static enum replica_split_outcome outcome_of(const struct replica *self,
+                                             const struct log_entry *entry,
+                                             const struct replica_proofs *offered) {
+    const struct replica_table_config *config = &self->table->config;
+    struct shard_split split;
+    if (entry->kind != LOG_ENTRY_COMMAND ||
+        shard_split_decode(entry->payload, &split) != STATUS_OK) {
+        return REPLICA_SPLIT_OBSOLETE;
+    }
+    split.origin = (struct shard_origin){entry->term, entry->timestamp};
+    for (uint32_t i = 0; offered != NULL && i < offered->count; i++) {
+        const struct replica_proof *it = &offered->items[i];
+        if (shard_id_equal(it->shard, self->descriptor.id) && it->index == entry->index &&
+            it->term == entry->term && hlc_equal(it->timestamp, entry->timestamp) &&
+            !MUTANT(SPLIT_NOT_PROVEN)) {
+            return REPLICA_SPLIT_COMMITTED;
+        }
+    }
+    if (offered != NULL && covers(offered, entry->timestamp)) { return REPLICA_SPLIT_OBSOLETE; }
+    return config->split_outcome != NULL
+               ? config->split_outcome(config->ctx, &split, entry->shard_epoch)
+               : REPLICA_SPLIT_OBSOLETE;
+}
+
+// Commits the SPLIT entries of this log that are proven. Returns false if the outcome of one is
+// unknown, and a snapshot of `epoch` would skip it.
+static bool settle(struct replica *self, const struct replica_proofs *offered, uint64_t epoch) {
+    const struct log_store *log = self->table->config.log;
+    bool known = true;
+    if (self->hollow) { return true; }
+    for (uint64_t index = raft_commit_index(self->raft) + 1; index <= raft_last_index(self->raft);
+         index++) {
+        struct log_entry entry = {0};
+        uint32_t count = 0;
+        // An entry that is not stored yet has not helped to commit anything.
+        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
+                      &count) != STATUS_OK ||
+            count == 0) {
+            continue;
+        }
+        const enum replica_split_outcome outcome = outcome_of(self, &entry, offered);
+        struct raft_event event = {.type = RAFT_EVENT_COMMITTED,
+                                   .u.committed = {index, entry.term}};
+        known &= outcome != REPLICA_SPLIT_UNKNOWN || entry.shard_epoch >= epoch;
+        log_entry_unref(&entry);
+        if (outcome == REPLICA_SPLIT_COMMITTED) {
+            MARK("replica.split.proven");
+            const enum status st = replica__step(self, &event);
+            ASSERT(st == STATUS_OK);
+        }
+    }
+    return known;
+}
+
+void replica__proofs_recall(struct replica *self) {
+    if (!MUTANT(REMOVAL_SKIPS_SPLIT)) { (void)settle(self, NULL, 0); }
+}
+
+bool replica__proofs_receive(struct replica *self, const struct shard_range *range,
+                             const struct replica_proofs *proofs) {
     if (!MUTANT(PROOFS_NOT_PASSED_ON)) {
         store(self, self->descriptor.id, proofs->items, proofs->count);
     }
-    for (uint32_t i = 0; i < proofs->count; i++) {
-        struct replica *replica = replica_table_find(self->table, proofs->items[i].shard);
-        if (replica != NULL) { commit(replica, &proofs->items[i]); }
+    bool known = true;
+    for (uint32_t i = 0; proofs->count > 0 && i < self->table->count; i++) {
+        struct replica *replica = self->table->replicas[i];
+        const struct shard_range held = shard_range_of(&replica->descriptor);
+        if (held.epoch < range->epoch && !shard_descriptor_is_empty(&replica->descriptor) &&
+            shard_range_overlaps(&held, range)) {
+            known &= settle(replica, proofs, range->epoch);
+        }
     }
+    return known || MUTANT(SNAPSHOT_BEFORE_CATALOG);
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/shard/shard_split.h"
 
 enum { REPLICA_PROOFS_MAX = 64 };
 
@@ -18,8 +19,7 @@ struct replica_proof {
     struct hlc_ts timestamp;  // an unsafe recovery may reuse the index and the term
 };
 
-// The latest splits of a shard and of those that it came from, and older ones whose right half
-// may lack copies.
+// The latest splits of a shard and of those that it came from.
 struct replica_proofs {
     uint32_t count;
     struct replica_proof items[REPLICA_PROOFS_MAX];
@@ -36,5 +36,9 @@ void replica__proofs_note(struct replica *self, const struct log_entry *split,
                           struct shard_id right);
 // Adds the proofs of a shard to those of one that takes over its keys. `self` is either one.
 void replica__proofs_inherit(const struct replica *self, struct shard_id from, struct shard_id to);
-// Stores the proofs of a snapshot offer, and commits their entries in this node's logs.
-void replica__proofs_receive(struct replica *self, const struct replica_proofs *proofs);
+// Stores the proofs of an offer for `range`, and commits the proven splits of the replicas that
+// hold its keys. Returns false if the snapshot must wait until the catalog has caught up.
+bool replica__proofs_receive(struct replica *self, const struct shard_range *range,
+                             const struct replica_proofs *proofs);
+// Commits the splits in this replica's log that the catalog proves.
+void replica__proofs_recall(struct replica *self);

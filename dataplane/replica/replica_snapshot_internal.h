@@ -219,5 +219,3 @@ void replica__snapshots_forget(struct replica *self);
 const struct replica_incoming *replica__incoming_of(const struct replica *self);
 // Like replica__term_at, but always reads the log store (replica_trim.c).
 uint64_t replica__stored_term(const struct replica *self, uint64_t index);
-// Returns whether a quorum has its state, and the log up to `index`. For leaders (replica_trim.c).
-bool replica__quorum_can_apply(const struct replica *self, uint64_t index);

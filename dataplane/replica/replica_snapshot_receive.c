@@ -265,8 +265,8 @@ static void on_header(struct replica *self, struct node_id from,
     if (in == NULL) { in = free_place(self->table); }
     const struct shard_range range = {message->header.shard_epoch,
                                       bytes_slice(self->descriptor.start), message->end};
-    replica__proofs_receive(self, &message->proofs);
-    if (late || in == NULL || !may_take_range(self, &range)) {
+    const bool splits_known = replica__proofs_receive(self, &range, &message->proofs);
+    if (late || !splits_known || in == NULL || !may_take_range(self, &range)) {
         answer(self, &to, REPLICA_SNAPSHOT_BUSY, 0);
         return;
     }

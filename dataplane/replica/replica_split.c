@@ -301,6 +301,7 @@ bool replica__may_go(struct replica *self) {
         return true;
     }
     announce_splits(self);
+    replica__proofs_recall(self);
     replica__apply(self, true);
     replica__tell_outcomes(table);
     replica__open_halves(table);

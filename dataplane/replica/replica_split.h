@@ -11,6 +11,8 @@
 #include "dataplane/base/err.h"
 #include "dataplane/replica/replica.h"
 
+struct replica_table;
+
 // Checks the members of a shard that this replica leads. FAILED_PRECONDITION while they change.
 // ABORTED_RETRY while a voter that is alive lags: it would need a snapshot of each half.
 NODISCARD enum status replica_may_split(const struct replica *self, struct err *err);
@@ -18,3 +20,6 @@ NODISCARD enum status replica_may_split(const struct replica *self, struct err *
 // replica_propose.
 NODISCARD enum status replica_propose_split(struct replica *self, struct shard_id right,
                                             struct slice key, struct replica_proposal *proposal);
+// Returns the SPLIT that made `right` out of `left`, or zeros if this node has no proof of it.
+struct shard_origin replica_table_origin(const struct replica_table *table, struct shard_id left,
+                                         struct shard_id right);

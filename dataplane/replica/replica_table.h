@@ -19,6 +19,13 @@ enum replica_fitness {
     REPLICA_IMPAIRED,       // nor does it add to a safety margin: its disk is full, slow or failing
 };
 
+struct shard_split;
+enum replica_split_outcome {
+    REPLICA_SPLIT_UNKNOWN,
+    REPLICA_SPLIT_COMMITTED,
+    REPLICA_SPLIT_OBSOLETE,  // the range has changed, and no right half came from this entry
+};
+
 struct replica_table_config {
     struct node_id self;
     const struct env *env;
@@ -70,6 +77,9 @@ struct replica_table_config {
     // Likewise: a shard is known to have ceded; a replica has absorbed `right`.
     void (*ceded)(void *ctx, struct shard_id shard);
     void (*absorbed)(void *ctx, const struct shard_descriptor *left, struct shard_id right);
+    // Returns what the catalog knows about a SPLIT entry of that epoch (may be NULL: nothing).
+    enum replica_split_outcome (*split_outcome)(void *ctx, const struct shard_split *split,
+                                                uint64_t epoch);
 };
 
 enum {

@@ -51,7 +51,7 @@ static bool can_apply(const void *ctx, struct node_id node) {
            raft_match_index(at->replica->raft, node) >= at->index;
 }
 
-bool replica__quorum_can_apply(const struct replica *self, uint64_t index) {
+static bool quorum_can_apply(const struct replica *self, uint64_t index) {
     return replica_members_majority(raft_members(self->raft), can_apply,
                                     &(struct log_position){self, index});
 }
@@ -69,7 +69,7 @@ static uint64_t bound_by_copies(const struct replica *self) {
     uint64_t bound = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         const uint64_t match = raft_match_index(self->raft, members->members[i].node);
-        if (replica__quorum_can_apply(self, match)) { bound = max_u64(bound, match); }
+        if (quorum_can_apply(self, match)) { bound = max_u64(bound, match); }
     }
     return bound;
 }

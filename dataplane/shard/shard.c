@@ -173,7 +173,11 @@ bool shard_descriptor_newer(const struct shard_descriptor *a, const struct shard
 
 // Format 1 began with the id, which is never 0; so a 0 there tells that a format follows.
 enum { FORMAT_FIRST = 1, FORMAT_MEMBERS = 2, ROLE_OUTGOING = 0x80 };
-enum { FORMAT_SPLIT_OFF = 0x80, FORMAT_RECOVERED = 0x40 };  // added to the format
+enum {
+    FORMAT_SPLIT_OFF = 0x80,
+    FORMAT_RECOVERED = 0x40,
+    FORMAT_ORIGIN = 0x08
+};  // added to the format
 enum { FORMAT_MERGE_SHIFT = 4, FORMAT_MERGE = 3 << FORMAT_MERGE_SHIFT };
 static_assert(SHARD_MERGE_STATE_COUNT == 4, "the merge state takes two bits of the format");
 
@@ -193,11 +197,24 @@ static void put_members(struct codec_writer *w, const struct shard_descriptor *s
     if (self->target_count > 0) { codec_put_varint(w, self->targets_epoch); }
 }
 
+void shard_origin_encode(struct codec_writer *w, struct shard_origin origin) {
+    ASSERT(origin.term != 0);
+    codec_put_varint(w, origin.term);
+    codec_put_u64(w, origin.timestamp.v);
+}
+
+struct shard_origin shard_origin_decode(struct codec_reader *r) {
+    const uint64_t term = codec_get_varint(r);
+    if (term == 0) { codec_fail(r); }
+    return (struct shard_origin){term, {codec_get_u64(r)}};
+}
+
 void shard_descriptor_encode(struct codec_writer *w, const struct shard_descriptor *self) {
     ASSERT(shard_descriptor_check(self));
     codec_put_varint(w, 0);
     codec_put_u8(w, FORMAT_MEMBERS | (self->split_off ? FORMAT_SPLIT_OFF : 0) |
                         (self->recovery != NULL ? FORMAT_RECOVERED : 0) |
+                        (self->origin.term != 0 ? FORMAT_ORIGIN : 0) |
                         (uint8_t)(self->merge << FORMAT_MERGE_SHIFT));
     codec_put_varint(w, self->id.v);
     codec_put_slice(w, start_of(self));
@@ -209,6 +226,7 @@ void shard_descriptor_encode(struct codec_writer *w, const struct shard_descript
     codec_put_varint(w, self->map_version);
     put_members(w, self);
     if (self->recovery != NULL) { codec_put_slice(w, bytes_slice(self->recovery)); }
+    if (self->origin.term != 0) { shard_origin_encode(w, self->origin); }
 }
 
 static struct node_id get_node(struct codec_reader *r) {
@@ -257,13 +275,15 @@ enum status shard_descriptor_decode(struct codec_reader *r, struct shard_descrip
     struct shard_descriptor read = {0};
     uint8_t format = FORMAT_FIRST;
     bool recovered = false;
+    bool has_origin = false;
     read.id.v = codec_get_varint(r);
     if (r->status == STATUS_OK && read.id.v == 0) {
         format = codec_get_u8(r);
         read.split_off = (format & FORMAT_SPLIT_OFF) != 0;
         recovered = (format & FORMAT_RECOVERED) != 0;
+        has_origin = (format & FORMAT_ORIGIN) != 0;
         read.merge = (enum shard_merge_state)((format & FORMAT_MERGE) >> FORMAT_MERGE_SHIFT);
-        format &= (uint8_t) ~(FORMAT_SPLIT_OFF | FORMAT_RECOVERED | FORMAT_MERGE);
+        format &= (uint8_t) ~(FORMAT_SPLIT_OFF | FORMAT_RECOVERED | FORMAT_MERGE | FORMAT_ORIGIN);
         if (format != FORMAT_MEMBERS) { codec_fail(r); }
         read.id.v = codec_get_varint(r);
     }
@@ -278,6 +298,7 @@ enum status shard_descriptor_decode(struct codec_reader *r, struct shard_descrip
     if (format != FORMAT_FIRST) { get_targets(r, &read); }
     const struct slice recovery =
         recovered ? codec_get_slice(r, SHARD_RECOVERY_SIZE_MAX) : SLICE_EMPTY;
+    if (has_origin) { read.origin = shard_origin_decode(r); }
     if (r->status != STATUS_OK) { return r->status; }
     if (recovered) { read.recovery = bytes_copy(recovery); }
     read.start = bytes_copy(start);

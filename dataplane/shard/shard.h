@@ -114,6 +114,12 @@ enum shard_merge_state {
     SHARD_MERGE_STATE_COUNT
 };
 
+// Identifies the SPLIT entry that created a right half. A retried split keeps the half's id.
+struct shard_origin {
+    uint64_t term;  // in the left half's log; 0 = unknown
+    struct hlc_ts timestamp;
+};
+
 struct shard_descriptor {
     struct shard_id id;
     struct bytes *start;  // full key, never NULL
@@ -134,6 +140,7 @@ struct shard_descriptor {
     bool split_off;          // it began as the right half of a split, not with its keyspace
     struct bytes *recovery;  // the latest unsafe recovery, encoded (shard_recovery.h); NULL = none
     enum shard_merge_state merge;
+    struct shard_origin origin;  // needs CLUSTER_VERSION_SPLIT_PROOFS
 };
 
 // Start equals end, and is not empty: such a range holds no key (the catalogue's).
@@ -165,6 +172,8 @@ bool shard_descriptor_is_joint(const struct shard_descriptor *self);
 bool shard_descriptor_is_reached(const struct shard_descriptor *self);
 // (epoch, config_epoch, term) larger: only then may a replace b.
 bool shard_descriptor_newer(const struct shard_descriptor *a, const struct shard_descriptor *b);
+void shard_origin_encode(struct codec_writer *w, struct shard_origin origin);
+struct shard_origin shard_origin_decode(struct codec_reader *r);
 // Encoded in format 2. Format 1, which knew neither incarnations nor overlapping configurations nor
 // targets, is still decoded: its replicas are first members.
 void shard_descriptor_encode(struct codec_writer *w, const struct shard_descriptor *self);

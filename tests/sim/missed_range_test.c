@@ -233,8 +233,8 @@ static bool is_snapshot_of_third(enum peer_message_type type, struct slice body)
     return type == PEER_SNAPSHOT && body.data[2] == THIRD;  // after the version and the kind
 }
 
-// Node 2 never hears that THIRD split off, and node 3 waits for it while LEFT keeps splitting.
-static void overflow_the_proofs(void) {
+// Node 2 never hears that THIRD split off, and no node gets a snapshot of THIRD.
+static void miss_the_commit_of_a_split(void) {
     trim_eagerly();
     merge();
     fleet_stop(fleet, 3);
@@ -250,28 +250,79 @@ static void overflow_the_proofs(void) {
     fleet_start(fleet, 3);
     AWAIT(left_epoch(3) == 3 && is_boundary(BOUNDARY))
     truncate_log_of(LOW);
+}
+
+static void overflow_the_proofs(void) {
     for (int i = 0; i < 65; i++) {
         split_at(MIDDLE);
         merge_at(MIDDLE);
     }
     truncate_log_of(LOW);
-    assert_int_equal(frontiers(3, THIRD).applied, 0);
 }
 
-static void test_a_node_without_the_right_half_keeps_its_proof(void **state) {
+static void test_an_old_split_is_proven_without_the_right_half(void **state) {
     (void)state;
+    miss_the_commit_of_a_split();
     overflow_the_proofs();
+    assert_int_equal(frontiers(3, THIRD).applied, 0);
     fleet_stop(fleet, 1);
     fleet_start(fleet, 2);
     expect_both_without_node_1(2);
 }
 
-static void test_the_only_node_with_the_right_half_keeps_its_proof(void **state) {
+static void test_an_old_split_is_proven_by_the_only_node_with_the_right_half(void **state) {
     (void)state;
+    miss_the_commit_of_a_split();
     overflow_the_proofs();
     fleet_start(fleet, 2);
     AWAIT(left_epoch(2) == left_epoch(1))
     fleet_stop(fleet, 1);
+    expect_both_without_node_1(2);
+}
+
+static bool is_catalog_or_third(enum peer_message_type type, struct slice body) {
+    return type == PEER_CATALOG || is_snapshot_of_third(type, body) ||
+           (type == PEER_SNAPSHOT && body.data[2] == SHARD_CATALOG.v);
+}
+
+// Regression: a node dropped an old proof if the right half looked healthy to it, although that
+// half could still depend on the voter that had missed the commit.
+static void test_a_snapshot_waits_until_the_catalog_proves_an_old_split(void **state) {
+    (void)state;
+    miss_the_commit_of_a_split();
+    fleet->drops = NULL;
+    AWAIT(frontiers(3, THIRD).applied > 0)
+    overflow_the_proofs();
+    fleet->drops = is_catalog_or_third;
+    fleet->nodes[2].deaf_to_shard = SHARD_CATALOG.v;
+    fleet_start(fleet, 2);
+    fleet_run(fleet, 5 * SECOND);
+    assert_int_equal(left_epoch(2), 2);
+    fleet->drops = is_snapshot_of_third;
+    fleet->nodes[2].deaf_to_shard = 0;
+    AWAIT(left_epoch(2) == left_epoch(1))
+    assert_true(frontiers(2, THIRD).applied > 0);
+}
+
+// Regression: the left half moved away from a voter that had missed the commit. No snapshot offer
+// reached it, and it erased the second copy of the right half along with its left replica.
+static void test_a_removed_replica_first_applies_a_split_that_the_catalog_proves(void **state) {
+    (void)state;
+    miss_the_commit_of_a_split();
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    fleet_run(fleet, 3 * SECOND);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(
+        &w, &(struct catalog_place_shard){
+                .shard = {LEFT},
+                .config_epoch = holder_of(LOW)->config_epoch,
+                .target_count = 3,
+                .targets = {{{1}, SHARD_VOTER}, {{3}, SHARD_VOTER}, {{4}, SHARD_VOTER}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    AWAIT(!shard_descriptor_has_node(holder_of(LOW), (struct node_id){2}))
+    assert_int_equal(frontiers(3, THIRD).applied, 0);
+    fleet_stop(fleet, 1);
+    fleet_start(fleet, 2);
     expect_both_without_node_1(2);
 }
 
@@ -331,10 +382,14 @@ int main(void) {
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_union_proves_the_latest_splits_of_both_shards, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_a_node_without_the_right_half_keeps_its_proof, setup,
+        cmocka_unit_test_setup_teardown(test_an_old_split_is_proven_without_the_right_half, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_the_only_node_with_the_right_half_keeps_its_proof,
+        cmocka_unit_test_setup_teardown(test_a_snapshot_waits_until_the_catalog_proves_an_old_split,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_removed_replica_first_applies_a_split_that_the_catalog_proves, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_an_old_split_is_proven_by_the_only_node_with_the_right_half, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_reelected_leader_commits_no_split_alone, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_new_leader_commits_no_split_alone, setup, teardown),

@@ -112,7 +112,8 @@ static enum status split(uint64_t right, struct slice key, uint64_t epoch) {
     catalog_take_id_encode(writer());
     OK(apply());
     catalog_report_split_encode(
-        writer(), &(struct shard_split){{right}, key, {1}, 1, {{{1}, SHARD_VOTER}}}, epoch);
+        writer(), &(struct shard_split){{right}, key, {1}, 1, .members = {{{1}, SHARD_VOTER}}},
+        epoch);
     return apply();
 }
 
