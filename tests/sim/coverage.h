@@ -50,6 +50,7 @@ enum {
 
 // Events that a swarm must reach, but not together with each feature and fault.
 enum sim_milestone {
+    SIM_MILESTONE_STORE_REBUILD,
     SIM_MILESTONE_SIZE_SPLIT,
     SIM_MILESTONE_AUTO_MERGE,
     SIM_MILESTONE_PARTIAL_READ,  // with both rows and gaps

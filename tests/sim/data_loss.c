@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// In a quarter of the runs, any fault may come with the loss of a data store.
+// Replaces a node's data store with an empty one, as after corruption.
 #include "tests/sim/data_loss.h"
 
 #include "controlplane/node/node_data_repair.h"
@@ -10,11 +10,7 @@
 
 struct sim_node *sim_data_loss_draw(struct sim_world *world, struct prng *prng) {
     const struct sim_plan *plan = &world->plan;
-    // Only the controller's heartbeats tell a node that its peers are healthy.
-    if (plan->id < SIM_PLAN_V12 || plan->seed % 4 != 1 || !plan->operates ||
-        (plan->faults >> SIM_FAULT_CRASH & 1) == 0 || !prng_chance(prng, 1, 2)) {
-        return NULL;
-    }
+    if (!plan->store_rebuilds || !prng_chance(prng, 1, 2)) { return NULL; }
     struct sim_node *node = &world->nodes[prng_below(prng, plan->node_count)];
     if (!node->up || node_data_repair_obstacle(node->core) != NULL ||
         !sim_damage_allowed(world, node)) {
@@ -29,6 +25,7 @@ struct sim_node *sim_data_loss_draw(struct sim_world *world, struct prng *prng) 
 void sim_data_loss_boot(struct sim_node *node) {
     if (!node->lost_data) { return; }
     node->lost_data = false;
+    node->world->seen.milestones[SIM_MILESTONE_STORE_REBUILD] = true;
     engine_close(node->data_engine);
     node->data_engine = sim_engine_create(&(struct sim_engine_options){.deferred = true});
     node->data = node->data_engine;

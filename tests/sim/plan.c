@@ -560,6 +560,7 @@ static void print_scenarios(const struct sim_plan *self) {
     if (self->read_regions) { (void)printf(" read_regions"); }
     if (self->partial_reads) { (void)printf(" partial_reads"); }
     if (self->real_schedule) { (void)printf(" real_schedule"); }
+    if (self->store_rebuilds) { (void)printf(" store_rebuilds"); }
     if (self->backup_log) { (void)printf(" backup_log"); }
     if (self->kept_us != 0) { (void)printf(" expiring_outcomes"); }
 }

@@ -224,7 +224,8 @@ struct sim_plan {
     bool read_regions;          // they change at random; `regions` is set even without homes
     bool partial_reads;
     bool backup_log;
-    bool real_schedule;  // background writes follow the daemon's policy instead of chance
+    bool store_rebuilds;  // any fault may come with the loss of a data store
+    bool real_schedule;   // background writes follow the daemon's policy instead of chance
 
     // An active-active keyspace (homes.h).
     uint32_t region_count;            // 0 = there is none

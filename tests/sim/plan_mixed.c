@@ -237,6 +237,9 @@ static void draw_scenarios(struct sim_plan *self) {
     self->real_schedule = self->buffer_table_size != 0 && chance(self, "real schedule", 60);
     self->partial_reads = feature(self, "partial reads", 30);
     self->backup_log = feature(self, "backup log", 30);
+    // Only the controller's heartbeats tell a node that its peers are healthy.
+    self->store_rebuilds = self->operates && (self->faults >> SIM_FAULT_CRASH & 1) != 0 &&
+                           feature(self, "store rebuilds", 25);
     if (feature(self, "read age", 30)) {
         self->read_age_ms = (uint32_t)between(self, "maximum age", 1000, 1500);
     }
