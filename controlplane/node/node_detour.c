@@ -100,13 +100,15 @@ static void update(const struct node_detours *self, struct link *link) {
     }
 }
 
-static bool can_forward(const struct link *link, struct node_id target) {
+static bool reports_broken(const struct link *link, struct node_id target) {
     for (uint32_t i = 0; link->report != NULL && i < link->report->count; i++) {
-        if (node_id_equal(link->report->nodes[i], target) && !MUTANT(DETOUR_DEAD_END)) {
-            return false;
-        }
+        if (node_id_equal(link->report->nodes[i], target)) { return true; }
     }
-    return link->broken_since_ns == 0;
+    return false;
+}
+
+static bool can_forward(const struct link *link, struct node_id target) {
+    return link->broken_since_ns == 0 && (!reports_broken(link, target) || MUTANT(DETOUR_DEAD_END));
 }
 
 // The steady estimate ignores late replies, so that one stall does not move a detour.
@@ -229,6 +231,17 @@ struct node_link_status node_core_link_status(const struct node_core *self, stru
         }
     }
     return status;
+}
+
+static bool is_broken_to(const struct node_core *self, struct node_id from, struct node_id to) {
+    const struct link *link = find(self->detours, to);
+    if (link == NULL) { return false; }
+    return node_id_equal(from, self->config.self.id) ? link->broken_since_ns != 0
+                                                     : reports_broken(link, from);
+}
+
+bool node_core__is_link_broken(void *ctx, struct node_id a, struct node_id b) {
+    return is_broken_to(ctx, a, b) || is_broken_to(ctx, b, a);
 }
 
 // --- Envelopes ---

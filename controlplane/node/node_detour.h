@@ -16,6 +16,8 @@ struct node_link_status {
     struct node_id partitioned_from;  // a node that this one reaches but the peer does not, or 0
 };
 struct node_link_status node_core_link_status(const struct node_core *self, struct node_id peer);
+// Returns whether this node sees, or either end has reported, that the link between them is broken.
+bool node_core__is_link_broken(void *ctx, struct node_id a, struct node_id b);
 
 void node_core__detours_create(struct node_core *self);
 void node_core__detours_destroy(struct node_core *self);

@@ -68,7 +68,8 @@ void node_core__operations_init(struct node_core *self) {
     struct node_operations *made = mem_alloc(sizeof(*made));
     made->core = self;
     made->operations = operations_create(self->config.self.id, self->catalog, self->started_ns);
-    made->replicas = (struct operations_replicas){self, leader_of, hand_over};
+    made->replicas =
+        (struct operations_replicas){self, leader_of, hand_over, node_core__is_link_broken};
     made->free_percent = PERCENT_MAX;
     buf_init(&made->payload, PAYLOAD_SIZE_MAX);
     self->operations = made;

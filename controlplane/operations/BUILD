@@ -15,6 +15,7 @@ lightcone_cc_library(
         "operations_history.c",
         "operations_internal.h",
         "operations_leaders.c",
+        "operations_links.c",
         "operations_load.c",
         "operations_merge.c",
         "operations_plan.c",

@@ -236,6 +236,7 @@ void operations_look(struct operations *self, const struct operations_replicas *
         if (known == NULL) { continue; }
         if (!operations__is_alive(self, node->id)) { known->broken_ns = self->now_ns; }
         if (!operations__may_lead(self, node)) { known->unfit_ns = self->now_ns; }
+        operations__find_bypass(self, replicas, node, known->bypasses);
     }
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);

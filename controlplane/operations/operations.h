@@ -34,6 +34,8 @@ struct operations_replicas {
     struct node_id (*leader)(void *ctx, struct shard_id shard, uint64_t *out_term);
     // Begins to hand a leadership over; false when that node cannot take it now.
     bool (*hand_over)(void *ctx, struct shard_id shard, struct node_id to);
+    // Returns whether the direct link between two nodes is known to be broken (may be NULL).
+    bool (*is_link_broken)(void *ctx, struct node_id a, struct node_id b);
 };
 
 // Notes what has changed. Every node calls it at least once a second, and before each of the rest.

@@ -46,7 +46,9 @@ static enum catalog_node_state next_state(const struct operations *self,
     const int64_t silence = operations__silence_ns(self, node->id);
     if (catalog_node_departs(node)) {
         // A leader that goes by an order which was taken back may have made the node a member.
-        const bool keeps = place->alive && operations__node(self, node->id)->health.replicas > 0;
+        const struct operations_node *known = operations__node(self, node->id);
+        const bool keeps =
+            place->alive && (known->health.replicas > 0 || known->bypasses[0].v != 0);
         return place->holds == 0 && !keeps ? CATALOG_NODE_DECOMMISSIONED : node->state;
     }
     if (place->alive) {

@@ -31,7 +31,8 @@ struct operations_node {
     uint32_t step_count;
     struct operations_step steps[OPERATIONS_STEPS_MAX];
     struct operations_load load;
-    double cost_us;  // loop time per request
+    double cost_us;              // loop time per request
+    struct node_id bypasses[2];  // the broken link for which this leaving node is needed; 0 = none
 };
 
 struct operations_average {
@@ -118,6 +119,12 @@ struct operations {
     struct operations_deleted *deleted;  // in the order of ids
     uint32_t cursor;                     // where the window of the next round begins
 };
+
+// --- operations_links.c ---
+// Sets `ends` to a broken link that the leaving node bypasses and no remaining node can, or to 0.
+void operations__find_bypass(const struct operations *self,
+                             const struct operations_replicas *replicas,
+                             const struct catalog_node *node, struct node_id ends[2]);
 
 // --- operations.c ---
 // Both return a blank record for what no look has seen yet.

@@ -276,6 +276,7 @@ static bool judge_node(struct operations_survey *survey, const struct operations
     const struct operations *self = survey->operations;
     const struct catalog_node *node = place->node;
     const struct operations_health *health = &operations__node(self, node->id)->health;
+    const struct node_id *ends = operations__node(self, node->id)->bypasses;
     const bool drained = node->state == CATALOG_NODE_DRAINED;
     *out = (struct operations_difference){OPERATIONS_NODE, node->id.v,
                                           catalog_node_state_name(node->state), why, false};
@@ -286,6 +287,11 @@ static bool judge_node(struct operations_survey *survey, const struct operations
     if (node->state == CATALOG_NODE_DEAD && place->holds == 0) {
         (void)snprintf(why, LINE_SIZE, "it holds no replicas; restart or decommission it");
         out->done = true;
+    } else if (place->holds == 0 && ends[0].v != 0) {
+        (void)snprintf(why, LINE_SIZE,
+                       "it is the last node that bypasses the broken link between nodes %" PRIu32
+                       " and %" PRIu32 "; repair the link or add a node",
+                       ends[0].v, ends[1].v);
     } else if (node->state == CATALOG_NODE_LEAVING && place->holds == 0 && health->replicas > 0) {
         (void)snprintf(why, LINE_SIZE, "%" PRIu32 " %s to be notified of removal", health->replicas,
                        health->replicas == 1 ? "replica has yet" : "replicas have yet");

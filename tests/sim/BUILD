@@ -575,6 +575,7 @@ lightcone_cc_test(
         ":fleet",
         "//controlplane/catalog",
         "//controlplane/node:node_core",
+        "//controlplane/operations",
         "//dataplane/obs",
     ],
 )

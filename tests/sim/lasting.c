@@ -8,6 +8,9 @@
 
 // A blocked merge is canceled after 60 s.
 enum { OPERATIONS_S = 90 };
+// A decommission that was proposed before the failure was detected may commit only after a detour
+// and an election (seed 822047).
+#define DETECTION_NS UINT64_C(4000000000)
 
 static bool has_detours(const struct sim_world *world) {
     return world->plan.id >= SIM_PLAN_V12 &&
@@ -36,6 +39,7 @@ bool sim_lasting_break_link(struct sim_world *world) {
     SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "link broken", from + 1, to + 1, both_ways);
     world->net.blocked[from][to]++;
     world->net.blocked[to][from] += both_ways;
+    world->link_broken_ns = world->now_ns;
     world->link_ends = 1U << from | 1U << to;
     return true;
 }
@@ -54,7 +58,10 @@ bool sim_lasting_stay_connected(const struct sim_world *world, const struct cata
 }
 
 void sim_lasting_reconnect(struct sim_world *world, const struct catalog *catalog) {
-    if (sim_lasting_stay_connected(world, catalog, world->broken)) { return; }
+    if (world->now_ns - world->link_broken_ns > DETECTION_NS ||
+        sim_lasting_stay_connected(world, catalog, world->broken)) {
+        return;
+    }
     const int low = __builtin_ctz(world->link_ends);
     const int high = __builtin_ctz(world->link_ends & (world->link_ends - 1));
     SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "link repaired", 0, 0, 0);

@@ -6,6 +6,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_operations.h"
+#include "controlplane/operations/operations_why.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_merge.h"
@@ -16,6 +17,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -66,12 +68,21 @@ static void place(uint64_t id, const char *voters) {
     order();
 }
 
-static void decommission(uint32_t node) {
+static void start_decommissioning(uint32_t node) {
     const struct catalog_state_item item = {{node}, CATALOG_NODE_LIVE, CATALOG_NODE_LEAVING, 0};
     struct codec_writer w = fleet_writer(fleet);
     catalog_set_state_encode(&w, &(struct catalog_set_state){.count = 1, .items = {item}});
     order();
-    AWAIT(catalog_node(fleet_catalog(fleet, 3), item.node)->state == CATALOG_NODE_DECOMMISSIONED)
+}
+
+static bool is_decommissioned(uint32_t node) {
+    return catalog_node(fleet_catalog(fleet, 3), (struct node_id){node})->state ==
+           CATALOG_NODE_DECOMMISSIONED;
+}
+
+static void decommission(uint32_t node) {
+    start_decommissioning(node);
+    AWAIT(is_decommissioned(node))
 }
 
 static void join(void) {
@@ -133,6 +144,38 @@ static void test_decommissioning_finishes_across_a_broken_link(void **state) {
     join();
     break_link(1, 4);
     decommission(2);
+}
+
+static void ignore_fact(void *ctx, const char *text) {
+    (void)ctx;
+    (void)text;
+}
+
+static bool names_the_link(void *ctx, const struct operations_difference *difference) {
+    *(bool *)ctx |= strstr(difference->why, "link between nodes 1 and 2") != NULL;
+    return true;
+}
+
+// Regression: the node left, and its peers were partitioned (v12 seed 821556).
+static void test_decommissioning_waits_for_a_link_that_only_this_node_bypasses(void **state) {
+    (void)state;
+    join();
+    break_link(1, 2);
+    break_link(1, 3);
+    fleet_run(fleet, 3 * SECOND);
+    start_decommissioning(1);  // never ends, because no node can take its replicas
+    start_decommissioning(4);
+    fleet_run(fleet, 15 * SECOND);
+    assert_false(is_decommissioned(4));
+    bool named = false;
+    operations_explain(node_core_operations(fleet->nodes[3].core), OPERATIONS_NODE, 4,
+                       &(struct operations_listener){&named, names_the_link, .fact = ignore_fact});
+    assert_true(named);
+    expect_service();
+    fleet->nodes[1].broken_links = 1U << 2;
+    fleet->nodes[3].broken_links = 0;
+    AWAIT(is_decommissioned(4))
+    expect_service();
 }
 
 static void test_a_one_way_failure_is_bypassed_until_it_heals(void **state) {
@@ -480,6 +523,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_a_merge_finishes_across_a_broken_link),
         TEST(test_decommissioning_finishes_across_a_broken_link),
+        TEST(test_decommissioning_waits_for_a_link_that_only_this_node_bypasses),
         TEST(test_a_one_way_failure_is_bypassed_until_it_heals),
         TEST(test_a_detour_survives_failures_and_restarts),
         TEST(test_a_detour_moves_to_a_much_nearer_node),

@@ -93,8 +93,9 @@ struct sim_world {
     bool actors_go_on;     // in spite of clients_stop
     bool newer_workloads;  // those that the first release lacks have started
     uint32_t link_ends;    // of the link that stays broken; bit = position
-    uint32_t broken;       // nodes that stay broken while the others must do
-    uint32_t touched;      // nodes whose turn is due at the end of this event
+    uint64_t link_broken_ns;
+    uint32_t broken;   // nodes that stay broken while the others must do
+    uint32_t touched;  // nodes whose turn is due at the end of this event
     uint64_t restarts;
     struct sim_node *acting;  // whose code runs; it may stop itself
     jmp_buf stopped;

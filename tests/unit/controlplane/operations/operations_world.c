@@ -310,7 +310,7 @@ static void second(struct world *self) {
         if (is_up(self, id)) { beat(self, id); }
     }
     for (uint32_t id = 1; id <= WORLD_NODES_MAX; id++) {
-        const struct operations_replicas replicas = {&self->nodes[id], leader_of, hand_over};
+        const struct operations_replicas replicas = {&self->nodes[id], leader_of, hand_over, NULL};
         if (!is_up(self, id)) { continue; }
         operations_look(self->nodes[id].operations, &replicas, self->now_ns);
         measure(self, id);
