@@ -2,19 +2,38 @@
 // A broken link needs no check of its own: all later phases must pass as if it worked.
 #include "tests/sim/lasting.h"
 
+#include "controlplane/catalog/catalog_orders.h"
 #include "dataplane/base/checksum.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
 
 // A blocked merge is canceled after 60 s.
 enum { OPERATIONS_S = 90 };
-// A decommission that was proposed before the failure was detected may commit only after a detour
-// and an election (seed 822047).
-#define DETECTION_NS UINT64_C(4000000000)
+#define DETECTION_NS UINT64_C(1200000000)
 
 static bool has_detours(const struct sim_world *world) {
     return world->plan.id >= SIM_PLAN_V12 &&
            sim_upgrade_has_reached(world, CLUSTER_VERSION_DETOURS);
+}
+
+static bool has_failed(struct sim_world *world) {
+    return world->failed;
+}
+
+// Returns the nodes whose decommissioning may have been proposed already. That can commit much
+// later, if the catalog needs the detour (seed 822047).
+static uint32_t find_leavers(struct sim_world *world) {
+    const struct catalog *catalog = sim_newest_catalog(world);
+    uint32_t leavers = 0;
+    for (uint32_t i = 0; catalog != NULL && i < world->plan.node_count; i++) {
+        const struct catalog_node *node = catalog_node(catalog, world->nodes[i].id);
+        bool leaves = node == NULL || catalog_node_departs(node);
+        for (uint32_t k = 0; leaves && k < catalog_shard_count(catalog); k++) {
+            leaves = !shard_descriptor_has_node(catalog_shard_at(catalog, k), world->nodes[i].id);
+        }
+        if (leaves) { leavers |= 1U << i; }
+    }
+    return leavers;
 }
 
 bool sim_lasting_break_link(struct sim_world *world) {
@@ -39,8 +58,9 @@ bool sim_lasting_break_link(struct sim_world *world) {
     SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "link broken", from + 1, to + 1, both_ways);
     world->net.blocked[from][to]++;
     world->net.blocked[to][from] += both_ways;
-    world->link_broken_ns = world->now_ns;
     world->link_ends = 1U << from | 1U << to;
+    (void)sim_world_until(world, DETECTION_NS, has_failed);
+    world->early_leavers = find_leavers(world);
     return true;
 }
 
@@ -57,8 +77,9 @@ bool sim_lasting_stay_connected(const struct sim_world *world, const struct cata
     return false;
 }
 
-void sim_lasting_reconnect(struct sim_world *world, const struct catalog *catalog) {
-    if (world->now_ns - world->link_broken_ns > DETECTION_NS ||
+void sim_lasting_reconnect(struct sim_world *world, const struct catalog *catalog,
+                           uint32_t leaver) {
+    if ((world->early_leavers >> leaver & 1) == 0 ||
         sim_lasting_stay_connected(world, catalog, world->broken)) {
         return;
     }

@@ -21,4 +21,4 @@ bool sim_lasting_stay_connected(const struct sim_world *world, const struct cata
 // Fails the run unless moves and merges finish or roll back while the broken nodes stay broken.
 bool sim_lasting_await_operations(struct sim_world *world);
 // Repairs the broken link if its last detour left before the failure could be detected.
-void sim_lasting_reconnect(struct sim_world *world, const struct catalog *catalog);
+void sim_lasting_reconnect(struct sim_world *world, const struct catalog *catalog, uint32_t leaver);

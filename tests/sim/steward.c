@@ -104,7 +104,7 @@ static void retire(struct sim_world *world, const struct catalog *catalog) {
         const bool former = known != NULL ? known->state == CATALOG_NODE_DECOMMISSIONED
                                           : catalog_node_is_removed(catalog, node->id);
         if (!node->up || !former) { continue; }
-        sim_lasting_reconnect(world, catalog);
+        sim_lasting_reconnect(world, catalog, i);
         sim_node_crash(node);  // the catalogue may have been its own
         sim_damage_wipe(world, node);
         return;

@@ -461,7 +461,7 @@ static void load(struct sim_world *self) {
         (void)sim_world_until(self, self->plan.fault_ns, never);
     }
     if (!self->failed && sim_lasting_break_link(self)) {
-        (void)sim_world_until(self, SECOND + self->plan.degraded_ns, never);
+        (void)sim_world_until(self, self->plan.degraded_ns, never);
     }
 }
 

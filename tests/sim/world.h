@@ -90,12 +90,12 @@ struct sim_world {
     struct sim_client_stats stats;
     uint32_t keyspace;
     bool clients_stop;
-    bool actors_go_on;     // in spite of clients_stop
-    bool newer_workloads;  // those that the first release lacks have started
-    uint32_t link_ends;    // of the link that stays broken; bit = position
-    uint64_t link_broken_ns;
-    uint32_t broken;   // nodes that stay broken while the others must do
-    uint32_t touched;  // nodes whose turn is due at the end of this event
+    bool actors_go_on;       // in spite of clients_stop
+    bool newer_workloads;    // those that the first release lacks have started
+    uint32_t link_ends;      // of the link that stays broken; bit = position
+    uint32_t early_leavers;  // left before the link's failure could be detected
+    uint32_t broken;         // nodes that stay broken while the others must do
+    uint32_t touched;        // nodes whose turn is due at the end of this event
     uint64_t restarts;
     struct sim_node *acting;  // whose code runs; it may stop itself
     jmp_buf stopped;
