@@ -67,8 +67,18 @@ void node_corruption_poll(struct node_core *core) {
     poll_data(core, now_ns);
 }
 
+static bool has_closed_replica(const struct node_core *core) {
+    for (uint32_t i = 0; i < core->refused_count; i++) {
+        const struct shard_descriptor *shard = catalog_shard(core->catalog, core->refused[i]);
+        if (shard != NULL && shard_descriptor_has_node(shard, core->config.self.id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool node_corruption_is_present(const struct node_core *core) {
-    return core->corruption.in_log || core->corruption.is_rebuilding ||
+    return core->corruption.in_log || core->corruption.is_rebuilding || has_closed_replica(core) ||
            env_now(core->config.env) < core->corruption.data_until_ns;
 }
 

@@ -143,6 +143,35 @@ static void test_a_running_node_repairs_an_entry_only_after_its_flush(void **sta
     assert_int_equal(fleet_get(fleet, 1, KEY), 2);
 }
 
+// Regression: the replica stayed closed, and the node still called itself healthy.
+static void test_a_replica_that_cannot_open_makes_its_node_unhealthy(void **state) {
+    (void)state;
+    create(3);
+    fleet_stop(fleet, 3);
+    const uint8_t hard_state[9] = {[7] = SHARD, 1};
+    assert_int_equal(sim_engine_overwrite(fleet->nodes[3].log_engine, ENGINE_LOG,
+                                          slice_make(hard_state, sizeof(hard_state)),
+                                          SLICE_LITERAL("")),
+                     STATUS_OK);
+    fleet_start(fleet, 3);
+    fleet_run(fleet, SETTLE_MS);
+    assert_null(fleet_replica(fleet, 3, SHARD));
+    const struct node_id node = {3};
+    assert_int_equal(node_core_health_of(fleet->nodes[1].core, node).sickness,
+                     OPERATIONS_SICK_CORRUPT);
+
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    fleet_run(fleet, SETTLE_MS);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(
+        &w, &(struct catalog_place_shard){
+                {SHARD}, 1, 3, {{{1}, SHARD_VOTER}, {{2}, SHARD_VOTER}, {{4}, SHARD_VOTER}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 2 * SETTLE_MS);
+    assert_int_equal(node_core_health_of(fleet->nodes[1].core, node).sickness, OPERATIONS_WELL);
+    assert_int_equal(fleet_get(fleet, 3, KEY), 1);
+}
+
 static bool take_corruption(struct engine *engine, struct engine_fault *out) {
     (void)engine;
     out->status = STATUS_CORRUPT;
@@ -319,6 +348,8 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_leader_sends_a_snapshot_in_place_of_a_corrupt_entry,
                                   teardown),
         cmocka_unit_test_teardown(test_a_running_node_repairs_an_entry_only_after_its_flush,
+                                  teardown),
+        cmocka_unit_test_teardown(test_a_replica_that_cannot_open_makes_its_node_unhealthy,
                                   teardown),
         cmocka_unit_test_teardown(
             test_a_node_with_a_corrupt_data_store_reports_it_and_stops_leading, teardown),
