@@ -217,9 +217,7 @@ static void set_defaults(struct transport_config *config) {
 static void free_self(struct transport *self) {
     ASSERT(self->is_closing && self->handles == 0 && self->connections_alive == 0);
     for (uint32_t i = 0; i < self->peers_count; i++) {
-        heap_remove(&self->timers, &self->peers[i]->redial.node);
-        transport_queue_deinit(&self->peers[i]->queue);
-        mem_free(self->peers[i]);
+        transport__peer_free(self->peers[i]);
     }
     transport__secure_deinit(self);
     transport_resolver_destroy(self->resolver);
@@ -331,7 +329,8 @@ static bool is_over_budget(const struct transport *self, const struct transport_
                            bool is_up, size_t size) {
     enum { SMALL_SIZE = 512 };
     const size_t budget = self->config.all_queues_bytes_max;
-    if (budget == 0 || peer->queue.bytes <= budget / self->peers_count) { return false; }
+    const uint32_t sharers = self->peers_count - self->peers_removed;
+    if (budget == 0 || peer->queue.bytes <= budget / sharers) { return false; }
     return !is_up || (size > SMALL_SIZE && transport_queued_bytes(self) >= budget);
 }
 

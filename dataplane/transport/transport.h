@@ -220,6 +220,6 @@ void transport_stats(const struct transport *self, struct transport_stats *out);
 NODISCARD enum status transport_peer_stats(const struct transport *self, struct node_id node,
                                            struct transport_peer_stats *out);
 
-enum { TRANSPORT_PEERS_MAX = 1024 };
+enum { TRANSPORT_PEERS_MAX = 1024 };  // not counting removed ones
 // Returns the bytes that wait to be sent, over all peers.
 size_t transport_queued_bytes(const struct transport *self);

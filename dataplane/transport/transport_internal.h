@@ -143,6 +143,7 @@ struct transport {
     uint64_t armed_ns;  // what the timer is set to, UINT64_MAX = nothing
     struct transport_peer *peers[TRANSPORT_PEERS_MAX];  // by node id
     uint32_t peers_count;
+    uint32_t peers_removed;  // among them
     struct transport_connection **connections;
     uint32_t connections_count;
     uint32_t connections_capacity;
@@ -172,6 +173,7 @@ void transport__timer_unset(struct transport *self, struct transport_timer *time
 struct transport_peer *transport__peer_find(const struct transport *self, struct node_id node);
 // Finds or adds; NULL at the maximum.
 struct transport_peer *transport__peer_get(struct transport *self, struct node_id node);
+void transport__peer_free(struct transport_peer *peer);
 void transport__peer_dial(struct transport_peer *peer);
 void transport__peer_redial_now(struct transport_peer *peer);
 // A stranger's hello proved who lives where it came from: it is a peer, if it is of this cluster.

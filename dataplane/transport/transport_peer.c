@@ -38,10 +38,34 @@ static void redial_fire(struct transport_timer *timer) {
     transport__peer_dial((struct transport_peer *)(void *)timer);
 }
 
+void transport__peer_free(struct transport_peer *peer) {
+    heap_remove(&peer->transport->timers, &peer->redial.node);
+    transport_queue_deinit(&peer->queue);
+    mem_free(peer);
+}
+
+// Forgets the oldest removed peer. From then on, only the `is_removed` handler refuses it.
+static bool make_room(struct transport *self) {
+    if (self->peers_count < TRANSPORT_PEERS_MAX) { return true; }
+    if (self->peers_removed == 0) { return false; }
+    uint32_t at = 0;
+    while (!self->peers[at]->removed) {
+        at++;
+    }
+    ASSERT(self->peers[at]->in == NULL);
+    ASSERT(self->peers[at]->out == NULL);
+    transport__peer_free(self->peers[at]);
+    self->peers_removed--;
+    self->peers_count--;
+    memmove(&self->peers[at], &self->peers[at + 1],
+            (self->peers_count - at) * sizeof(struct transport_peer *));
+    return true;
+}
+
 struct transport_peer *transport__peer_get(struct transport *self, struct node_id node) {
     ASSERT(node.v != 0);
     struct transport_peer *peer = transport__peer_find(self, node);
-    if (peer != NULL || self->peers_count == TRANSPORT_PEERS_MAX) { return peer; }
+    if (peer != NULL || !make_room(self)) { return peer; }
     peer = mem_alloc(sizeof(*peer));
     peer->transport = self;
     peer->node = node;
@@ -199,6 +223,7 @@ enum status transport_set_peer(struct transport *self, struct node_id node, cons
     if (peer == NULL) { return STATUS_RESOURCE_EXHAUSTED; }
     bool moved = strcmp(peer->given, address) != 0;
     (void)snprintf(peer->given, sizeof(peer->given), "%s", address);
+    self->peers_removed -= peer->removed;
     peer->removed = false;
     // Not when this is where the peer said to be, and is.
     bool is_there = peer->out != NULL && peer->out->state == TRANSPORT_OPEN &&
@@ -218,6 +243,10 @@ void transport_note_address(struct transport *self, const struct transport_where
     struct transport_address parsed;
     if (heard->node.v == 0 || node_id_equal(heard->node, self->hello.node) ||
         transport_address_parse(heard->address, &parsed) != STATUS_OK || parsed.port == 0) {
+        return;
+    }
+    const struct transport_handlers *handlers = &self->config.handlers;
+    if (handlers->is_removed != NULL && handlers->is_removed(handlers->ctx, heard->node)) {
         return;
     }
     struct transport_peer *peer = transport__peer_get(self, heard->node);
@@ -289,6 +318,7 @@ void transport_remove_peer(struct transport *self, struct node_id node) {
     ASSERT(loop_is_here(self->loop));
     struct transport_peer *peer = transport__peer_find(self, node);
     if (peer == NULL) { return; }
+    self->peers_removed += !peer->removed;
     peer->removed = true;
     peer->given[0] = '\0';
     peer->announced[0] = '\0';

@@ -330,6 +330,27 @@ static void test_transport_removed_peer_is_refused(void **state) {
     mesh_deinit(&mesh);
 }
 
+// Regression: removed peers kept their places, so a node refused new ones after 1,024 replacements.
+static void test_transport_removed_peers_make_room(void **state) {
+    (void)state;
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh_start_all(&mesh, 1);
+    struct transport *transport = mesh.nodes[0].transport;
+    for (struct node_id node = {10}; node.v < 10 + 2 * TRANSPORT_PEERS_MAX; node.v++) {
+        assert_int_equal(transport_set_peer_incarnation(transport, node, 1), STATUS_OK);
+        transport_remove_peer(transport, node);
+    }
+    const struct transport_config config = mesh_config(&mesh, 1);
+    mesh_start(&mesh, 1, &config);
+    mesh_introduce(&mesh, 1, 0);
+    mesh_introduce(&mesh, 0, 1);
+    mesh_run(&mesh, is_up_0_1, NULL);
+    mesh_send(&mesh, 0, 1, "welcome");
+    await_received(&mesh, 1, 1);
+    mesh_deinit(&mesh);
+}
+
 // ------------------------------------------------------------------------ identities
 
 struct refusal_wanted {
@@ -692,6 +713,7 @@ int main(void) {
         cmocka_unit_test(test_transport_reconnects_after_restart),
         cmocka_unit_test(test_transport_redials_the_same_address),
         cmocka_unit_test(test_transport_removed_peer_is_refused),
+        cmocka_unit_test(test_transport_removed_peers_make_room),
         cmocka_unit_test(test_transport_wrong_cluster_is_refused),
         cmocka_unit_test(test_transport_own_node_id_is_refused),
         cmocka_unit_test(test_transport_dialling_oneself_is_refused),
