@@ -145,6 +145,7 @@ struct lc_node {
     struct lc_liveness liveness;
     uint64_t probed_ns;  // when the liveness probe in flight was sent; 0 = there is none
     uint64_t left_ns;    // when it was last declared frozen
+    uint64_t listed_in;  // the latest map with this address, as map_count; 0 = the caller named it
 };
 
 enum { LC_NEAR, LC_IN_REGION, LC_FAR, LC_PLACE_SIZE = 128 };
@@ -185,6 +186,7 @@ struct lc_client {
     struct lc_unary *unaries;
     struct prng prng;
     struct shard_map *map;
+    uint64_t map_count;  // taken so far
     struct lc_keyspace_entry *keyspaces;
     uint32_t keyspace_count;
     struct lc_home *homes;
@@ -231,6 +233,8 @@ void lc__wake_for(struct lc_client *self, uint64_t at_ns);
 // --- node.c ---
 // Found by address, or made; id 0 leaves the id as it is. NULL when there are too many.
 struct lc_node *lc__node(struct lc_client *self, const char *address, uint32_t id);
+// The latest map has this address, so lc__node does not reuse its node.
+void lc__node_listed(struct lc_client *self, const char *address);
 void lc__node_destroy(struct lc_node *self);
 void lc__node_failed(struct lc_node *self, uint64_t now_ns);
 // Whether new calls should go to the node, which may be NULL. Mutex held.

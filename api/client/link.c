@@ -13,6 +13,7 @@
 #include <grpc/grpc_security.h>
 
 #include <stdio.h>
+#include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -32,9 +33,9 @@ static const uint64_t LC_FINDING_LIFE_NS = UINT64_C(2000000000);
 static const uint64_t LC_SLOW_FAILURE_NS = UINT64_C(2500000000);  // nearly LC_CONNECT_MS
 
 struct lc_link {
-    char address[LC_ADDRESS_SIZE];
     struct lc_credentials *credentials;
     pthread_mutex_t mu;  // guards what follows
+    char address[LC_ADDRESS_SIZE];
     grpc_channel *channel;
     void *handles[LC_ROUTE_COUNT];
     struct tls_set *set;  // the latest; NULL without a folder
@@ -158,12 +159,16 @@ static void *lc_probe_run(void *arg) {
     struct lc_link *self = arg;
     (void)pthread_mutex_lock(&self->mu);
     struct tls_set *set = self->set != NULL ? tls_set_ref(self->set) : NULL;
-    const struct lc_probe probe = {.address = self->address, .set = set, .stop_fd = self->stop_fd};
+    char address[LC_ADDRESS_SIZE];
+    memcpy(address, self->address, sizeof(address));
+    const struct lc_probe probe = {.address = address, .set = set, .stop_fd = self->stop_fd};
     (void)pthread_mutex_unlock(&self->mu);
     struct err why = {0};
     const enum lc_finding finding = lc__probe(&probe, &why);
     (void)pthread_mutex_lock(&self->mu);
-    if (set == self->set) { lc_take_finding(self, finding, &why); }
+    if (set == self->set && strcmp(address, self->address) == 0) {
+        lc_take_finding(self, finding, &why);
+    }
     self->probing = false;
     (void)pthread_mutex_unlock(&self->mu);
     tls_set_unref(set);
@@ -235,6 +240,15 @@ void lc__link_destroy(struct lc_link *self) {
     tls_set_unref(self->set);
     (void)pthread_mutex_destroy(&self->mu);
     mem_free(self);
+}
+
+void lc__link_move(struct lc_link *self, const char *address) {
+    (void)pthread_mutex_lock(&self->mu);
+    (void)snprintf(self->address, sizeof(self->address), "%s", address);
+    self->plain = self->set == NULL;
+    self->silent = false;
+    lc_renew(self);
+    (void)pthread_mutex_unlock(&self->mu);
 }
 
 grpc_connectivity_state lc__link_state(struct lc_link *self, bool connect) {

@@ -32,6 +32,8 @@ enum lc_reach {
 
 struct lc_link *lc__link_create(const char *address, struct lc_credentials *credentials);
 void lc__link_destroy(struct lc_link *self);
+// Sends future calls to another address.
+void lc__link_move(struct lc_link *self, const char *address);
 
 // Returns the state of the channel; with `connect`, an idle one begins to connect.
 grpc_connectivity_state lc__link_state(struct lc_link *self, bool connect);

@@ -67,6 +67,10 @@ static uint8_t lc_distance(const struct lc_client *self, const Lightcone__V1__No
 
 static void lc_map_take_nodes(struct lc_client *self,
                               const Lightcone__V1__MapGetResponse *response) {
+    self->map_count++;
+    for (size_t i = 0; i < response->n_nodes; i++) {
+        lc__node_listed(self, response->nodes[i]->rpc_address);
+    }
     for (size_t i = 0; i < response->n_nodes; i++) {
         const Lightcone__V1__Node *item = response->nodes[i];
         struct lc_node *node =

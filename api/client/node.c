@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Nodes: a link each, made when the node is first heard of. Nodes are never forgotten: there are
-// few, and a link without calls costs nothing but its memory.
+// Nodes: a link each, made when the node is first heard of. Other threads use nodes without the
+// client's mutex, so none is freed. In a full table, a new address takes over the node of the one
+// that left the map first.
 #include "api/client/client_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -27,12 +28,43 @@ static struct lc_node *lc_node_at(const struct lc_client *self, const char *addr
     return NULL;
 }
 
+void lc__node_listed(struct lc_client *self, const char *address) {
+    struct lc_node *node = lc_node_at(self, address);
+    if (node != NULL && node->listed_in != 0) { node->listed_in = self->map_count; }
+}
+
+// The caller's own addresses stay, since they may be names that outlive every node.
+static struct lc_node *lc_node_reuse(struct lc_client *self, const char *address) {
+    struct lc_node *oldest = NULL;
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        struct lc_node *node = self->nodes[i];
+        const uint64_t before = oldest != NULL ? oldest->listed_in : self->map_count;
+        if (node->listed_in != 0 && node->listed_in < before && node->stream == NULL &&
+            node->sent == NULL) {
+            oldest = node;
+        }
+    }
+    if (oldest == NULL) { return NULL; }
+    (void)snprintf(oldest->address, sizeof(oldest->address), "%s", address);
+    lc__link_move(oldest->link, address);
+    oldest->id = oldest->failures = 0;
+    oldest->usable_at_ns = 0;
+    oldest->liveness = (struct lc_liveness){0};
+    return oldest;
+}
+
+static struct lc_node *lc_node_add(struct lc_client *self, const char *address) {
+    if (strlen(address) >= LC_ADDRESS_SIZE) { return NULL; }
+    if (self->node_count == LC_NODES_MAX) { return lc_node_reuse(self, address); }
+    return self->nodes[self->node_count++] = lc_node_make(self, address);
+}
+
 struct lc_node *lc__node(struct lc_client *self, const char *address, uint32_t id) {
     struct lc_node *node = lc_node_at(self, address);
     if (node == NULL) {
-        if (self->node_count == LC_NODES_MAX || strlen(address) >= LC_ADDRESS_SIZE) { return NULL; }
-        node = lc_node_make(self, address);
-        self->nodes[self->node_count++] = node;
+        node = lc_node_add(self, address);
+        if (node == NULL) { return NULL; }
+        node->listed_in = self->map_count;
     }
     if (id == 0) { return node; }
     // A node that has moved lives no longer where it was.

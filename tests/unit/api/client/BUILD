@@ -35,6 +35,17 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "client_nodes_test",
+    srcs = ["client_nodes_test.c"],
+    tags = ["net"],
+    deps = [
+        ":world",
+        "//api/client",
+        "//api/proto:lightcone",
+    ],
+)
+
+lightcone_cc_test(
     name = "client_place_test",
     srcs = ["client_place_test.c"],
     tags = ["net"],
