@@ -29,6 +29,7 @@ static struct fleet *fleet;
 static struct client sharers[SHARERS];
 static struct client writer;
 static uint32_t steps;
+static bool is_bounded;  // the sharers' counter must not be negative
 
 static int setup(void **state) {
     (void)state;
@@ -41,6 +42,7 @@ static int setup(void **state) {
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
     fleet_run(fleet, 4000);
     memset(sharers, 0, sizeof(sharers));
+    is_bounded = false;
     return 0;
 }
 
@@ -73,7 +75,8 @@ static void start(struct client *self, uint32_t node, struct command_commit comm
 // Takes a read lock on "a", and a merge lock on `counter`.
 static void start_sharer(struct client *self, uint32_t node, struct slice counter) {
     struct codec_writer w = fleet_writer(fleet);
-    command_merge_encode(&w, &(struct command_merge){COMMAND_MERGE_COUNTER, .amount = 1});
+    command_merge_encode(
+        &w, &(struct command_merge){COMMAND_MERGE_COUNTER, .has_min = is_bounded, .amount = 1});
     const struct command_mutation add = {COMMAND_MERGE, counter,
                                          .value = buf_slice(&fleet->payload)};
     const struct command_condition always = {COMMAND_TIMESTAMP_AT_MOST, KEY("a"), .ts = HLC_MAX};
@@ -87,7 +90,8 @@ static bool step(void) {
     struct client *sharer = &sharers[++steps % SHARERS];
     const bool is_idle = !sharer->is_running;
     if (is_idle) {
-        assert_int_equal(sharer->status, STATUS_OK);
+        assert_true(sharer->status == STATUS_OK ||
+                    (is_bounded && sharer->status == STATUS_CONDITION_FAILED));
         start_sharer(sharer, 1 + steps % NODES, KEY("b"));
     }
     fleet_run(fleet, FLEET_STEP_MS);
@@ -101,14 +105,18 @@ static void start_writer(uint32_t node, const struct command_mutation *writes, u
     start(&writer, node, (struct command_commit){.mutation_count = count, .mutations = writes});
 }
 
+static void write_through(uint32_t node, const struct command_mutation *writes, uint32_t count) {
+    start_writer(node, writes, count);
+    while (writer.is_running) {
+        (void)step();
+    }
+    assert_int_equal(writer.status, STATUS_OK);
+}
+
 // The leader's own request keeps waiting, while those of other gateways return and are retried.
 static void write_through_each_node(const struct command_mutation *writes, uint32_t count) {
     for (uint32_t node = 1; node <= NODES; node++) {
-        start_writer(node, writes, count);
-        while (writer.is_running) {
-            (void)step();
-        }
-        assert_int_equal(writer.status, STATUS_OK);
+        write_through(node, writes, count);
     }
 }
 
@@ -128,6 +136,33 @@ static void test_shared_locks_do_not_starve_a_cross_shard_commit(void **state) {
     const struct command_mutation writes[] = {{COMMAND_PUT, .key = KEY("a")},
                                               {COMMAND_DELETE, .key = KEY("b")}};
     write_through_each_node(writes, 2);
+}
+
+// The withdrawal would break the bound of any prepared deposit, so it waits for all of them.
+static void withdraw_through_each_node(uint32_t write_count) {
+    struct buf merge;
+    buf_init(&merge, COMMAND_ADDITION_SIZE_MAX);
+    struct codec_writer w = codec_rewrite(&merge);
+    command_merge_encode(&w, &(struct command_merge){COMMAND_MERGE_COUNTER, .amount = -1000000});
+    const struct command_mutation writes[] = {{COMMAND_MERGE, KEY("b"), .value = buf_slice(&merge)},
+                                              {COMMAND_PUT, .key = KEY("c")}};
+    is_bounded = true;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        write_through(node, writes, write_count);
+        write_through(node, &(struct command_mutation){COMMAND_DELETE, .key = KEY("b")}, 1);
+    }
+    buf_deinit(&merge);
+}
+
+// Regression: merges share their locks, so later ones overtook a waiting merge until its deadline.
+static void test_merges_do_not_starve_a_merge(void **state) {
+    (void)state;
+    withdraw_through_each_node(1);
+}
+
+static void test_merges_do_not_starve_a_cross_shard_merge(void **state) {
+    (void)state;
+    withdraw_through_each_node(2);
 }
 
 // The shard of "c" is unavailable, so one read lock on "a" stays. Yielding would help nobody.
@@ -153,6 +188,8 @@ int main(void) {
         TEST(test_read_locks_do_not_starve_a_put),
         TEST(test_merge_locks_do_not_starve_a_range_deletion),
         TEST(test_shared_locks_do_not_starve_a_cross_shard_commit),
+        TEST(test_merges_do_not_starve_a_merge),
+        TEST(test_merges_do_not_starve_a_cross_shard_merge),
         TEST(test_a_writer_behind_a_stuck_lock_blocks_nobody),
     };
     log_set_level(LOG_LEVEL_ERROR);

@@ -207,8 +207,8 @@ enum participant_yield participant__yield_to_starving(struct participant_exec *s
 
 // --- participant_reserve.c: keys that a join or a starving commit waits for ---
 
-// Call it before a request waits for a lock.
-void participant__reserve(struct participant_exec *self, struct slice commit);
+// Call it before a request waits for a lock. `depends`: it waits for other merges of its keys.
+void participant__reserve(struct participant_exec *self, struct slice commit, bool depends);
 void participant__unreserve(struct participant_exec *self, struct txn_id txn);
 void participant__expire_reservations(struct participant *self, uint64_t now_ns);
 // As participant__yield_to_starving, for the keys that an older commit has reserved.

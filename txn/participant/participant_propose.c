@@ -418,7 +418,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
         self->waiter.txn = reader.txn;
-        participant__reserve(self, self->payload);
+        participant__reserve(self, self->payload, false);
         return participant__park(self, conflict.holder->txn, out);
     }
     const struct slice commit = self->payload;
@@ -426,6 +426,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     const enum participant_merges merges = participant__check_merges(self, commit, &blocker);
     if (merges == PARTICIPANT_MERGES_DEPEND) {
         self->waiter.txn = reader.txn;
+        participant__reserve(self, commit, true);
         return participant__park(self, blocker.txn, out);
     }
     bool ended = false;
@@ -515,7 +516,7 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
         self->waiter.txn = prepare->txn;
         self->waiter.attempt = prepare->attempt;
         self->begin = prepare->begin;
-        participant__reserve(self, prepare->part);
+        participant__reserve(self, prepare->part, depends);
         return participant__park(self, blocker.txn, out);
     }
     enum participant_yield yield =

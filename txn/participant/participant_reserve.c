@@ -24,6 +24,7 @@ struct participant_reservation {
     struct txn_id txn;
     struct lock_table *locks;  // those that the commit will take
     uint64_t until_ns;
+    bool excludes_merges;  // its own merges wait for other ones, so it shares no merge lock
     UT_hash_handle hh;
 };
 
@@ -123,7 +124,7 @@ static struct lock_table *locks_of(const struct participant_exec *self, struct s
     return locks;
 }
 
-void participant__reserve(struct participant_exec *self, struct slice commit) {
+void participant__reserve(struct participant_exec *self, struct slice commit, bool depends) {
     struct participant *participant = self->participant;
     const uint64_t lease_ns = request_lease_ns(self, commit);
     if (lease_ns == 0) { return; }
@@ -138,6 +139,7 @@ void participant__reserve(struct participant_exec *self, struct slice commit) {
     }
     if (txn_id_equal(reservation->txn, self->waiter.txn)) {
         reservation->until_ns = now_ns + lease_ns;
+        reservation->excludes_merges |= depends && !MUTANT(MERGE_OVERTAKEN);
     }
 }
 
@@ -150,6 +152,25 @@ void participant__unreserve(struct participant_exec *self, struct txn_id txn) {
     waitroom_pass(self->participant->room, self->shard, line_of(txn));
 }
 
+static void note_holder(void *ctx, const struct lock_holder *holder, struct slice merge) {
+    (void)merge;
+    ((struct lock_conflict *)ctx)->holder = holder;
+}
+
+static bool conflicts(const struct participant_reservation *reserved,
+                      const struct command_prepare_view *prepare, struct lock_conflict *out) {
+    if (lock_table_conflicts(reserved->locks, prepare->txn, prepare->part, out)) { return true; }
+    if (!reserved->excludes_merges || txn_id_equal(reserved->txn, prepare->txn)) { return false; }
+    struct command_commit_reader reader = command_commit_mutations(prepare->part);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind != COMMAND_MERGE) { continue; }
+        *out = (struct lock_conflict){.key = mutation.key};
+        lock_table_each_merge(reserved->locks, mutation.key, note_holder, out);
+        if (out->holder != NULL) { return true; }
+    }
+    return false;
+}
+
 enum participant_yield participant__yield_to_reservation(struct participant_exec *self,
                                                          const struct command_prepare_view *prepare,
                                                          struct participant_blocker *out) {
@@ -157,7 +178,7 @@ enum participant_yield participant__yield_to_reservation(struct participant_exec
     struct lock_conflict conflict;
     if (reserved == NULL || reserved->until_ns <= participant__now(self->participant) ||
         lock_table_find(participant__locks(self), prepare->txn) != NULL ||
-        !lock_table_conflicts(reserved->locks, prepare->txn, prepare->part, &conflict) ||
+        !conflicts(reserved, prepare, &conflict) ||
         !txn_is_older(conflict.holder->begin, reserved->txn, prepare->begin, prepare->txn)) {
         return PARTICIPANT_PROCEEDS;
     }
