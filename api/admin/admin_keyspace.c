@@ -68,6 +68,14 @@ struct admin_call *admin__proposed(struct router_call *router, const struct rout
         struct rpc_error error = {.status = result->status,
                                   .message =
                                       decoded.detail.size > 0 ? decoded.detail : result->detail};
+        struct err err;
+        if (result->status == STATUS_UNKNOWN_OUTCOME && decoded.detail.size > 0) {
+            (void)err_set(&err, result->status,
+                          "the first attempt got no response and may have succeeded; the retry "
+                          "was refused: %.*s",
+                          (int)decoded.detail.size, (const char *)decoded.detail.data);
+            error.message = slice_from_string(err.message);
+        }
         if (result->status == STATUS_INVALID_ARGUMENT) { error.field = "keyspace"; }
         rpc_fail(call->call, &error);
         return NULL;
@@ -174,8 +182,6 @@ static enum status take_policy(const Lightcone__V1__Policy *given,
     return st;
 }
 
-// LIMIT: protobuf-c ends a text at its first NUL byte, so a name with one in it is taken up to
-// there.
 static void create(struct admin_call *call) {
     const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
     struct catalog_create_keyspace command = {.replicas = request->replicas,

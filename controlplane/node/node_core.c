@@ -20,6 +20,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_repair.h"
 #include "dataplane/replica/replica_room.h"
+#include "txn/apply/apply_sweep.h"
 
 #include <assert.h>
 #include <string.h>
@@ -141,6 +142,14 @@ static void on_recover(void *ctx, struct shard_id shard, const struct lock_holde
     if (self->gateway != NULL) { gateway_recover(self->gateway, shard, holder); }
 }
 
+static void on_unforgotten(void *ctx, const struct apply_unforgotten *found) {
+    struct node_core *self = ctx;
+    const struct replica *replica = replica_table_find(self->table, found->shard);
+    if (self->gateway != NULL && replica != NULL && replica_is_leader(replica)) {
+        gateway_forget(self->gateway, found->shard, found->txn, found->attempt, found->commit);
+    }
+}
+
 static enum gateway_verdict may_coordinate(void *ctx, char out_text[GATEWAY_TEXT_SIZE]) {
     static_assert(NODE_SKEW_TEXT_SIZE <= (int)GATEWAY_TEXT_SIZE, "a refusal fits");
     const struct node_core *self = ctx;
@@ -212,6 +221,7 @@ static void create_gateway(struct node_core *self) {
         .trace = self->trace,
     };
     self->gateway = gateway_create(&gateway);
+    apply_on_unforgotten(self->apply, (struct apply_unforgotten_sink){on_unforgotten, self});
 }
 
 static void init_support(struct node_core *self) {

@@ -657,6 +657,18 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "forget_test",
+    srcs = ["forget_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//dataplane/obs",
+        "//txn/apply",
+    ],
+)
+
+lightcone_cc_test(
     name = "starvation_test",
     srcs = ["starvation_test.c"],
     visibility = ["//tests/mutants:__pkg__"],

@@ -62,6 +62,21 @@ static bool needs(struct apply *self, const struct apply_shard *shard, const str
     return found->kind != APPLY_LOCAL_TXN || place_of(self, shard, found, 0) == place;
 }
 
+// Such a record would keep its closed space, and with it all later records of the shard.
+static void report_unforgotten(struct apply *self, const struct apply_shard *shard,
+                               const struct found *found) {
+    if (found->kind != APPLY_LOCAL_TXN || self->unforgotten.report == NULL ||
+        shard->lineage != NULL) {
+        return;
+    }
+    const struct apply__age age =
+        apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
+    struct apply_unforgotten record = {shard->id, .txn = found->txn};
+    if (apply__is_unforgotten(&age, found->value, &record)) {
+        self->unforgotten.report(self->unforgotten.ctx, &record);
+    }
+}
+
 static bool is_needed(struct apply *self, const struct found *found) {
     bool needed = false;
     for (uint32_t i = 0; i < self->ranged_count; i++) {
@@ -69,6 +84,7 @@ static bool is_needed(struct apply *self, const struct found *found) {
         for (uint32_t k = 0; k < shard->closed_count; k++) {
             if (shard->closed[k].name == found->space && needs(self, shard, found, k + 1)) {
                 needed = shard->closed[k].needed = true;
+                report_unforgotten(self, shard, found);
             }
         }
     }

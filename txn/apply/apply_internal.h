@@ -42,7 +42,6 @@ enum {
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
     APPLY_JOURNAL_BOUND_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(uint64_t),
 };
-
 enum { LOCAL_VALUE_SIZE_MAX = 256 + COMMAND_COUNTERS_SIZE_MAX };
 
 struct apply {
@@ -72,6 +71,7 @@ struct apply {
     struct buf resolved;        // shard and id of each whose locks went in this turn
     void (*on_resolved)(void *ctx, struct shard_id shard, struct txn_id txn);
     void *on_resolved_ctx;
+    struct apply_unforgotten_sink unforgotten;
     apply_effect_fn on_effect;
     void *on_effect_ctx;
     struct apply_observer observer;

@@ -103,6 +103,17 @@ bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slic
     return apply__record_is_dead(age->kept_us, &record, age->now);
 }
 
+bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
+                           struct apply_unforgotten *out) {
+    struct apply_record record;
+    if (apply__record_decode(value, &record) != STATUS_OK) { return false; }
+    place(age->start, age->end, &record);
+    out->attempt = record.attempt;
+    out->commit = record.commit;
+    return record.state == COMMAND_TXN_COMMITTED && !record.forgotten &&
+           apply__is_old(age->kept_us, record.ended, age->now);
+}
+
 bool apply__record_touched(const struct apply *self, struct shard_id shard, struct txn_id txn) {
     return apply_touched_has(&self->touched, hash64_u64(shard.v) + SPACE_RECORD,
                              slice_make(txn.v, sizeof(txn.v)));

@@ -6,7 +6,7 @@
 // See:        docs/internals/protocols/transactions.md
 #pragma once
 
-#include "txn/apply/apply.h"
+#include "txn/apply/apply_sweep.h"
 
 struct apply_shard;
 
@@ -59,6 +59,9 @@ struct apply__age apply__age_of(const struct apply *self, const struct apply_sha
                                 struct hlc_ts now);
 // Tells whether a stored outcome or record counts for no entry after `now`.
 bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value);
+// Tells whether only a missing FORGET keeps the stored record. Sets out->attempt and out->commit.
+bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
+                           struct apply_unforgotten *out);
 // Returns the timestamp at which the stored record shows the attempt committed, or zero.
 struct hlc_ts apply__record_commit_of(struct apply *self, const struct apply_shard *shard,
                                       struct txn_id txn, struct txn_attempt attempt);

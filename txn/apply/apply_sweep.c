@@ -6,11 +6,14 @@
 // seldom, and keep the frontier of a silent shard moving (apply_frontier_due).
 #include "txn/apply/apply_sweep.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_home.h"
+
+#include <string.h>
 
 enum {
     SWEEPS_PER_PERIOD = 4,
@@ -20,6 +23,7 @@ enum {
     DEAD_SIZE_MIN = 1 << 20,
     DEAD_SHARE = 8,
     BEHIND_SHARE = 2,
+    UNFORGOTTEN_MAX = 16384,  // the next sweep finds the rest
 };
 
 struct apply_sweep {
@@ -40,6 +44,9 @@ struct apply_sweep {
     bool failed;    // a compaction, usually for lack of space
     uint64_t life;  // of the shard; 0 = it had no state
     struct command_census census;
+    struct apply_unforgotten *unforgotten;
+    uint32_t unforgotten_count;
+    uint32_t unforgotten_capacity;
 };
 
 // --- Which shard is due ---
@@ -160,6 +167,10 @@ static void schedule_retry(struct apply *self, const struct apply_sweep *sweep,
     self->flushed_since = true;
 }
 
+void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink) {
+    self->unforgotten = sink;
+}
+
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     struct apply_shard *shard = apply__shard(self, sweep->shard);
     if (sweep->failed && !MUTANT(FAILED_GC_FORGOTTEN)) {
@@ -178,6 +189,10 @@ void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
         shard->has_shares |= sweep->has_shares && !MUTANT(HOME_SWEEP_MISSES_SHARES);
         shard->expiry_bound_known = true;
     }
+    for (uint32_t i = 0; i < sweep->unforgotten_count && self->unforgotten.report != NULL; i++) {
+        self->unforgotten.report(self->unforgotten.ctx, &sweep->unforgotten[i]);
+    }
+    mem_free(sweep->unforgotten);
     bytes_unref(sweep->age.start);
     bytes_unref(sweep->age.end);
     bytes_unref(sweep->next);
@@ -232,6 +247,19 @@ static bool version_counts(struct apply_sweep *self, struct stretch *stretch, st
     return true;
 }
 
+static bool record_counts(struct apply_sweep *self, struct slice key, struct slice value) {
+    if (apply__is_forgotten(&self->age, key.data[0], value)) { return false; }
+    struct apply_unforgotten found = {.shard = self->shard};
+    if (key.data[0] == APPLY_LOCAL_TXN && key.size == APPLY_OUTCOME_KEY_SIZE &&
+        self->unforgotten_count < UNFORGOTTEN_MAX &&
+        apply__is_unforgotten(&self->age, value, &found)) {
+        memcpy(found.txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(found.txn.v));
+        ARRAY_RESERVE(self->unforgotten, self->unforgotten_count, self->unforgotten_capacity, 1);
+        self->unforgotten[self->unforgotten_count++] = found;
+    }
+    return true;
+}
+
 static void walk(struct apply_sweep *self, const struct snapshot_span *span, struct stretch *out) {
     ASSERT(span->family != ENGINE_EFFECT);  // outbox messages never age out
     struct engine_cursor *cursor =
@@ -250,7 +278,7 @@ static void walk(struct apply_sweep *self, const struct snapshot_span *span, str
         }
         out->size += key.size + value.size;
         if (span->family == ENGINE_VERSION ? version_counts(self, out, key, value)
-                                           : !apply__is_forgotten(&self->age, key.data[0], value)) {
+                                           : record_counts(self, key, value)) {
             continue;
         }
         if (out->dead_count++ == 0) { keep_key(&out->first, key); }

@@ -12,6 +12,20 @@
 
 struct apply_sweep;
 
+// A committed transaction whose record is old enough to go, but never got its FORGET.
+struct apply_unforgotten {
+    struct shard_id shard;
+    struct txn_id txn;
+    struct txn_attempt attempt;
+    struct hlc_ts commit;
+};
+struct apply_unforgotten_sink {
+    void (*report)(void *ctx, const struct apply_unforgotten *found);  // may be NULL
+    void *ctx;
+};
+// apply_sweep_end and apply_collect report those that they find. `report` must not use `self`.
+void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink);
+
 struct apply_sweep_stretch {
     uint64_t size;   // bytes that were walked
     bool is_behind;  // so much of it was dead that sweeps are not keeping up

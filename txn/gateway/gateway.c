@@ -11,6 +11,7 @@
 //   gateway_queue.c  commits that take turns on the same keys
 //   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
+//   gateway_forget.c records that never got their FORGET
 //   gateway_home.c   what an active-active keyspace refuses
 //   gateway_stock.c  commits that may have to borrow stock rights
 #include "txn/gateway/gateway.h"
@@ -20,6 +21,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/timers.h"
+#include "txn/gateway/gateway_forget.h"
 #include "txn/gateway/gateway_full.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_route.h"
@@ -61,6 +63,7 @@ void gateway_destroy(struct gateway *self) {
     gateway__queue_close(self);
     gateway__admit_close(self);
     gateway__settle_close(self);
+    gateway__forget_close(self);
     for (uint32_t i = 0; i < self->txn_count; i++) {
         gateway__txn_close(self->txns[i]);
     }
@@ -232,7 +235,7 @@ uint64_t gateway_deadline_ns(const struct gateway *self) {
         min_u64(self->admit.deadline_ns, timers_deadline_ns(&self->claim_timers));
     const uint64_t sends =
         min_u64(gateway__batch_deadline(self), timers_deadline_ns(&self->queue.timers));
-    return min_u64(min_u64(sends, waits), timers);
+    return min_u64(min_u64(sends, waits), min_u64(timers, gateway__forget_deadline(self)));
 }
 
 static void fire_txns(struct gateway *self, uint64_t now_ns) {
@@ -265,6 +268,7 @@ void gateway_on_time(struct gateway *self) {
     // After the batches, so that a holder's COMMIT reaches a shard before the next PREPARE.
     (void)timers_fire(&self->queue.timers, now);
     gateway__claims_on_time(self, now);
+    gateway__forget_on_time(self);
     self->may_start = before;
 }
 

@@ -78,6 +78,10 @@ void gateway_cancel(struct gateway *self, struct router_call *call);
 // A participant on this node found a prepared transaction that is silent or in somebody's way.
 // Takes what it needs of the holder; repeated calls for one attempt are one recovery.
 void gateway_recover(struct gateway *self, struct shard_id shard, const struct lock_holder *holder);
+// A shard has a committed record that never got its FORGET. Sends it, unless a participant may
+// still be prepared or too many such records are waiting.
+void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id txn,
+                    struct txn_attempt attempt, struct hlc_ts commit);
 
 uint64_t gateway_deadline_ns(const struct gateway *self);
 void gateway_on_time(struct gateway *self);

@@ -74,6 +74,7 @@ struct gateway_txn {
     struct txn_id txn;
     struct txn_attempt attempt;
     struct hlc_ts begin;
+    struct hlc_ts first_attempt;  // when it began here; `begin` may be the client's
     uint64_t request_hash;
     uint64_t sent_hash;
     bool known_everywhere;  // by each participant: command_prepare
@@ -329,8 +330,6 @@ void gateway__claims_release(struct gateway *self, struct txn_id txn);
 
 // --- Ids that are to be settled: gateway_settle.c ---
 
-struct gateway_settling;
-
 void gateway__settle_start(struct gateway *self, struct router_call *call);
 void gateway__settle_cancel(struct gateway *self, const struct router_call *call);
 void gateway__settle_close(struct gateway *self);
@@ -361,6 +360,7 @@ struct gateway {
     struct gateway_admit admit;
     struct gateway_settling *settling;
     struct gateway_sale *sales;
+    struct gateway_forget *forget;  // NULL = no record is waiting
     struct gateway_full_shard *full_shards;
     struct buf scratch;  // a command being encoded
     struct buf told;     // payload of a result

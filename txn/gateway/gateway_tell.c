@@ -4,6 +4,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply.h"
 #include "txn/command/command_merge.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_count.h"
@@ -15,6 +16,8 @@ static const char text_reused[] = "transaction id: already used for a different 
 static const char text_settled[] = "transaction id: a status check settled it as aborted before "
                                    "the commit arrived; retry with a new id";
 static const char text_horizon[] = "the transaction began too long ago";
+static const char text_forgotten[] = "the commit was delayed for so long that its outcome may have "
+                                     "expired; read its keys to find out whether it applied";
 #define TEXT_STALE "key \"%s\" was changed after it was read"
 
 void gateway__key_text(struct slice key, char out[GATEWAY_KEY_TEXT_SIZE]) {
@@ -163,12 +166,24 @@ static const char *conflict_text(const struct gateway_txn *txn, char out[GATEWAY
     return out;
 }
 
+// A shard that has dropped the record of a committed transaction reports it as aborted. The margin
+// covers any difference between this node's clock and the shard's.
+static bool may_be_forgotten(const struct gateway_txn *txn) {
+    const struct coordinator *coordinator = &txn->coordinator;
+    const bool has_committed = coordinator->has_outcome && coordinator->outcome.status == STATUS_OK;
+    return !has_committed && !MUTANT(TOLD_TOO_LATE) &&
+           hlc_before(hlc_add_us(txn->first_attempt, APPLY_OUTCOME_KEPT_US / 2),
+                      txn->home.timestamp);
+}
+
 bool gateway__tell_result(struct gateway_txn *txn) {
     const struct coordinator *coordinator = &txn->coordinator;
     ASSERT(txn->call != NULL && coordinator_may_tell(coordinator));
     char text[GATEWAY_TEXT_SIZE];
     if (coordinator->result == COORDINATOR_COMMITTED) {
         tell_committed(txn);
+    } else if (may_be_forgotten(txn)) {
+        end_text(txn, STATUS_UNKNOWN_OUTCOME, false, text_forgotten);
     } else if (coordinator->has_outcome) {
         tell_kept(txn);
     } else if (coordinator->why.reason == COMMAND_REASON_OTHER_REQUEST) {

@@ -301,6 +301,7 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     struct gateway *self = txn->gateway;
     const struct hlc_ts now = gateway__clock(self);
     self->stats.attempts += txn->attempts > 0 ? 1 : 0;
+    if (txn->attempts == 0) { txn->first_attempt = now; }
     txn->attempts++;
     txn->txn = split->txn;
     txn->attempt = (struct txn_attempt){now.v, (uint32_t)env_random(self->config.env)};

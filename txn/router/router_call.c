@@ -315,6 +315,7 @@ static struct router_verdict judge(struct router_slot *slot, struct node_id from
         .maybe_applied = slot->maybe_applied,
         .locked = met_lock(slot, response),
         .hops = slot->hops,
+        .is_once_only = slot->call->is_once_only,
     };
     if (is_leaders(&response->certificate) && !node_id_equal(from, slot->router->config.self)) {
         // Who decides for a shard leads it: the next call goes straight there.

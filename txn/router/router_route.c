@@ -15,6 +15,7 @@
 #include "txn/router/router_route.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 
 #define BACKOFF_NS_MIN UINT64_C(2000000)
 #define BACKOFF_NS_MAX UINT64_C(100000000)
@@ -70,6 +71,13 @@ static enum router_step retry_now_if(const struct router_judgement *self, bool i
     return informed && self->hops < ROUTER_HOPS_MAX ? ROUTER_RETRY_NOW : ROUTER_RETRY_LATER;
 }
 
+// Catalog commands have no ID, so the catalog cannot recognize a retry.
+static bool may_be_own_doing(const struct router_judgement *self) {
+    return self->is_once_only && self->maybe_applied && !MUTANT(OWN_CHANGE_REFUSED) &&
+           (self->status == STATUS_ALREADY_EXISTS || self->status == STATUS_NOT_FOUND ||
+            self->status == STATUS_FAILED_PRECONDITION);
+}
+
 struct router_verdict router_route_judge(const struct router_judgement *self) {
     ASSERT_IF(self->maybe_applied, command_traits(self->kind).mutates);
     struct router_verdict verdict = {
@@ -80,6 +88,7 @@ struct router_verdict router_route_judge(const struct router_judgement *self) {
         verdict.step = ROUTER_RETRY_LATER;
         return verdict;
     }
+    if (self->certified && may_be_own_doing(self)) { verdict.status = STATUS_UNKNOWN_OUTCOME; }
     if (self->certified || self->status == STATUS_OK) { return verdict; }
     if (self->status == STATUS_NOT_LEADER) {
         verdict.step = retry_now_if(self, self->new_leader);

@@ -56,6 +56,7 @@ struct router_judgement {
     bool locked;         // certified, but nothing happened or is decided yet: a lock is in the way
                          // of the commit, or is the very one whose outcome is asked for
     uint32_t hops;       // immediate retries since the last wait
+    bool is_once_only;   // see router_call
 };
 struct router_verdict {
     enum router_step step;

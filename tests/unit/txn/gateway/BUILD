@@ -32,6 +32,7 @@ lightcone_cc_library(
     "gateway_batch_test",
     "gateway_claim_test",
     "gateway_expiry_test",
+    "gateway_forget_test",
     "gateway_full_test",
     "gateway_memory_test",
     "gateway_partial_test",

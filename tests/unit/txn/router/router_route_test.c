@@ -111,6 +111,19 @@ static void test_router_route_never_ends_a_lost_commit_as_a_failure(void **state
     }
 }
 
+// Regression: `keyspace create` got ALREADY_EXISTS from its own unanswered first attempt.
+static void test_router_route_doubts_the_refusal_of_a_catalog_retry(void **state) {
+    (void)state;
+    struct router_judgement answer = {COMMAND_CATALOG, STATUS_ALREADY_EXISTS, .certified = true,
+                                      .is_once_only = true};
+    assert_int_equal(router_route_judge(&answer).status, STATUS_ALREADY_EXISTS);
+    answer.maybe_applied = true;
+    assert_int_equal(router_route_judge(&answer).step, FINISH);
+    assert_int_equal(router_route_judge(&answer).status, STATUS_UNKNOWN_OUTCOME);
+    answer.status = STATUS_OK;
+    assert_int_equal(router_route_judge(&answer).status, STATUS_OK);
+}
+
 static void test_router_route_gives_up_honestly(void **state) {
     (void)state;
     assert_int_equal(router_route_give_up(COMMIT, false, STATUS_DEADLINE_EXCEEDED),
@@ -230,6 +243,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_router_route_judges_as_the_table_says),
         cmocka_unit_test(test_router_route_never_ends_a_lost_commit_as_a_failure),
+        cmocka_unit_test(test_router_route_doubts_the_refusal_of_a_catalog_retry),
         cmocka_unit_test(test_router_route_gives_up_honestly),
         cmocka_unit_test(test_router_route_chooses_as_the_table_says),
         cmocka_unit_test(test_router_route_asks_the_nearest_for_what_is_closed),
