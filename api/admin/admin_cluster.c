@@ -47,12 +47,23 @@ static void reply_founded(struct admin_call *call) {
 static void found(struct admin_call *call) {
     const Lightcone__V1__ClusterInitRequest *request = (const void *)call->request;
     struct err err;
-    enum status st = node_init_cluster(call->admin->node, request->replicas, &err);
+    const enum status st = node_init_cluster(call->admin->node, request->replicas, &err);
+    if (!admin__failed(call, st, &err)) { admin__wait(call, is_founded, reply_founded); }
+}
+
+static bool has_consent(struct admin_call *call) {
+    return !node_init_awaits_consent(call->admin->node);
+}
+
+static void propose_founding(struct admin_call *call) {
+    const Lightcone__V1__ClusterInitRequest *request = (const void *)call->request;
+    struct err err;
+    const enum status st = node_init_propose(call->admin->node, request->replicas, &err);
     if (st != STATUS_OK) {
         admin__fail(call, st, st == STATUS_INVALID_ARGUMENT ? "replicas" : NULL, err.message);
         return;
     }
-    admin__wait(call, is_founded, reply_founded);
+    admin__wait_before(call, has_consent, found);
 }
 
 static bool has_heard_seeds(struct admin_call *call) {
@@ -61,7 +72,7 @@ static bool has_heard_seeds(struct admin_call *call) {
 }
 
 void admin__cluster_init(struct admin_call *call) {
-    admin__wait_before(call, has_heard_seeds, found);
+    admin__wait_before(call, has_heard_seeds, propose_founding);
 }
 
 static bool is_alive(const struct admin_call *call, struct node_id id) {

@@ -100,6 +100,7 @@ lightcone_cc_library(
         "node.c",
         "node_bootstrap.c",
         "node_buffer.c",
+        "node_consent.c",
         "node_events.c",
         "node_events.h",
         "node_flush.c",

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+// enum join_vote_kind continues these.
 enum join_kind { JOIN_REQUEST = 1, JOIN_WELCOME = 2, JOIN_WELCOME_VERSIONED = 3 };
 
 static void put_text(struct codec_writer *w, const char *text) {
@@ -107,6 +108,22 @@ enum status join_welcome_decode(struct slice body, struct join_cluster *out) {
     catalog_rebuild_get(&r, &cluster.rebuild);
     enum status st = codec_finish(&r);
     if (st == STATUS_OK) { *out = cluster; }
+    return st;
+}
+
+void join_vote_encode(struct codec_writer *w, const struct join_vote *vote) {
+    codec_put_u8(w, (uint8_t)vote->kind);
+    codec_put_u64(w, vote->round);
+}
+
+enum status join_vote_decode(struct slice body, struct join_vote *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, body);
+    const uint8_t kind = codec_get_u8(&r);
+    const uint64_t round = codec_get_u64(&r);
+    if (kind < JOIN_VOTE_ASK || kind > JOIN_VOTE_NO || round == 0) { codec_fail(&r); }
+    const enum status st = codec_finish(&r);
+    if (st == STATUS_OK) { *out = (struct join_vote){(enum join_vote_kind)kind, round}; }
     return st;
 }
 

@@ -44,6 +44,16 @@ NODISCARD enum status join_welcome_decode(struct slice body, struct join_cluster
 void join_put_versions(struct codec_writer *w, const struct join_cluster *cluster);
 NODISCARD bool join_get_versions(struct codec_reader *r, struct join_cluster *out);
 
+// Asks for consent to bootstrap a cluster, or answers (node_consent.c).
+enum join_vote_kind { JOIN_VOTE_ASK = 4, JOIN_VOTE_YES, JOIN_VOTE_NO };
+struct join_vote {
+    enum join_vote_kind kind;
+    uint64_t round;  // an answer repeats it
+};
+void join_vote_encode(struct codec_writer *w, const struct join_vote *vote);
+// STATUS_CORRUPT for any other message.
+NODISCARD enum status join_vote_decode(struct slice body, struct join_vote *out);
+
 // True when body is a JOIN, false when it is a WELCOME (or garbage, which does not decode as
 // either).
 bool join_is_request(struct slice body);

@@ -92,6 +92,9 @@ uint64_t node_uptime_ms(const struct node *self);
 
 // Loop: returns whether founding would be refused, or done without a node, for lack of an answer.
 bool node_init_waits(const struct node *self, uint32_t replicas);
+// Loop: asks the connected nodes for their consent, unless node_init_cluster would fail anyway.
+NODISCARD enum status node_init_propose(struct node *self, uint32_t replicas, struct err *err);
+bool node_init_awaits_consent(const struct node *self);
 // Loop: returns how many nodes the founders, the join list and the requests to join suggest.
 uint32_t node_expected_count(const struct node *self);
 // Loop: founds a cluster with `replicas` members of the catalogue's group; 0 = 3, or 1 with fewer

@@ -181,6 +181,11 @@ void node__on_join(void *ctx, struct transport_connection_id from, struct bytes 
                    struct slice body) {
     struct node *self = ctx;
     (void)owner;
+    struct join_vote vote;
+    if (join_vote_decode(body, &vote) == STATUS_OK) {
+        node__on_vote(self, from, vote);
+        return;
+    }
     if (!join_is_request(body)) {
         on_welcome(self, body);
         return;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Founds a cluster: fixes its id and its members in this node's durable identity, then welcomes
 // them. A seed that is late is not left out unasked: the group would begin smaller than meant.
-// LIMIT: two nodes that are asked at the same moment found two clusters, which refuse each other.
 #include "api/node/node_internal.h"
 
 #include <string.h>
@@ -94,13 +93,24 @@ static enum status check(const struct node *self, uint32_t replicas, struct err 
             replicas, count_heard(self), silent != NULL ? "; unreachable: " : "",
             silent != NULL ? silent : "");
     }
-    return STATUS_OK;
+    return node__check_not_yielding(self, err);
 }
 
 bool node_init_waits(const struct node *self, uint32_t replicas) {
     const enum status st = check(self, replicas, NULL);
     return st == STATUS_FAILED_PRECONDITION ||
            (st == STATUS_OK && find_seed(self, NODE_SEED_SILENT) != NULL);
+}
+
+enum status node_init_propose(struct node *self, uint32_t replicas, struct err *err) {
+    const enum status st = check(self, replicas, err);
+    if (st == STATUS_OK) { node__consent_ask(self); }
+    return st;
+}
+
+bool node_init_awaits_consent(const struct node *self) {
+    return self->cluster.self.v == 0 && (node__check_not_yielding(self, NULL) != STATUS_OK ||
+                                         node__check_consent(self, NULL) != STATUS_OK);
 }
 
 // --- Members
@@ -136,6 +146,7 @@ static void consider(struct join_cluster *cluster, uint32_t replicas,
 
 enum status node_init_cluster(struct node *self, uint32_t replicas, struct err *err) {
     enum status st = check(self, replicas, err);
+    if (st == STATUS_OK) { st = node__check_consent(self, err); }
     if (st != STATUS_OK) { return st; }
     if (replicas == 0) { replicas = count_heard(self) >= MEMBERS_DEFAULT ? MEMBERS_DEFAULT : 1; }
     struct join_cluster cluster = {.self = {1}, .founded_version = common_version(self)};

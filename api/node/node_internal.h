@@ -44,6 +44,13 @@ enum node_seed {
     NODE_SEED_TAKEN,  // belongs to a cluster
 };
 
+struct node_consent {
+    uint64_t asked_ns;         // also names the round; 0 = this node has not asked
+    uint64_t yields_until_ns;  // to another node
+    struct transport_connection_id awaited[NODE_JOIN_MAX + NODE_JOINERS_MAX];  // 0 = it consented
+    uint32_t awaited_count;
+};
+
 struct node_log_job {
     struct worker_job job;
     struct node *node;
@@ -249,9 +256,18 @@ struct node {
     struct node_events events;
     struct node_joiner joiners[NODE_JOINERS_MAX];
     uint32_t joiner_count;
+    struct node_consent consent;
     bool loop_started;
     bool stopping;  // no group goes to the log writer any more
 };
+
+// node_consent.c
+void node__consent_ask(struct node *self);
+void node__on_vote(struct node *self, struct transport_connection_id from, struct join_vote vote);
+// FAILED_PRECONDITION while another node may be bootstrapping.
+NODISCARD enum status node__check_not_yielding(const struct node *self, struct err *err);
+// FAILED_PRECONDITION unless all nodes that were asked have consented, and recently.
+NODISCARD enum status node__check_consent(const struct node *self, struct err *err);
 
 // node_bootstrap.c
 void node__on_join(void *ctx, struct transport_connection_id from, struct bytes *owner,

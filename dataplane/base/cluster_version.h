@@ -78,6 +78,7 @@ enum cluster_version {
     CLUSTER_VERSION_STORED_CATALOG = CLUSTER_VERSION_11,   // every node stores its catalog copy
 
     CLUSTER_VERSION_PRIVILEGE = CLUSTER_VERSION_12,      // forwarded requests of root are marked
+    CLUSTER_VERSION_INIT_CONSENT = CLUSTER_VERSION_12,   // nodes agree on who bootstraps
     CLUSTER_VERSION_RANGE_STAGES = CLUSTER_VERSION_12,   // a stage may be for another range
     CLUSTER_VERSION_SPLIT_PROOFS = CLUSTER_VERSION_12,   // snapshot offers prove recent splits
     CLUSTER_VERSION_LOG_REPAIR = CLUSTER_VERSION_12,     // a damaged Raft log is repaired in place

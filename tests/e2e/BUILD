@@ -216,6 +216,7 @@ exports_files(
         "backup_store_test.py",
         "backup_test.py",
         "fence_test.py",
+        "found_test.py",
         "homes_data_test.py",
         "homes_admin_test.py",
         "partial_test.py",

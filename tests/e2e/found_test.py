@@ -10,7 +10,10 @@ import tempfile
 import threading
 import unittest
 
-from cluster import LIGHTCONE, LIGHTCONED, ROOT, Cluster, cli, free_ports
+import grpc
+
+from cluster import LIGHTCONE, LIGHTCONED, ROOT, Cluster, cli, free_ports, wait
+from stubs import pb
 
 
 class FoundTest(unittest.TestCase):
@@ -64,6 +67,21 @@ class FoundTest(unittest.TestCase):
                 done = cli("cluster", "init", *options, address=three.rpc, check=False)
                 self.assertEqual(done.returncode, 1)
                 self.assertRegex(done.stderr, f"{one.peer}.*belongs to a cluster already")
+
+    # Regression: each node bootstrapped its own cluster, and the clusters refused each other.
+    def test_init_on_every_node_at_once_creates_one_cluster(self):
+        with Cluster() as cluster:
+            request = pb.ClusterInitRequest(replicas=9)
+            for node in cluster.nodes:
+                wait(lambda: "only 3 of" in node.admin.ClusterInit.future(request, timeout=0.5).details(), 60, "all join requests")
+            for node in cluster.nodes:
+                node.pause()
+            request = pb.ClusterInitRequest(replicas=3)
+            calls = [node.admin.ClusterInit.future(request, timeout=60) for node in cluster.nodes]
+            for node in cluster.nodes:
+                node.resume()
+            self.assertCountEqual([call.code() for call in calls], [grpc.StatusCode.OK] + 2 * [grpc.StatusCode.ALREADY_EXISTS])
+            cluster.wait_until_whole()
 
     def test_the_manual_can_be_pasted(self):
         page = "".join((ROOT / f"docs/how-to/{name}.md").read_text() for name in ("deploy", "troubleshooting", "placement"))

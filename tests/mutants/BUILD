@@ -28,6 +28,7 @@ TABLE = [
     "//tests/e2e:backup_store_test.py",
     "//tests/e2e:backup_test.py",
     "//tests/e2e:fence_test.py",
+    "//tests/e2e:found_test.py",
     "//tests/e2e:homes_client",
     "//tests/e2e:homes_data_test.py",
     "//tests/e2e:homes_admin_test.py",
