@@ -37,6 +37,7 @@ lightcone_cc_library(
         "admin_shard.c",
         "admin_skew.c",
         "admin_split.c",
+        "admin_strings.c",
         "admin_swap.c",
         "admin_tally.c",
         "admin_token.c",

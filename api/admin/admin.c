@@ -177,7 +177,10 @@ void admin__propose(struct admin_call *call,
                     void (*done)(struct router_call *, const struct router_result *)) {
     uint64_t deadline = rpc_call_deadline_ns(call->call);
     uint64_t latest = loop_monotonic_ns() + ADMIN_CATALOG_NS;
-    admin__propose_with(call, &call->router, deadline < latest ? deadline : latest, done);
+    call->router = (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&call->payload),
+                                        .deadline_ns = deadline < latest ? deadline : latest,
+                                        .done = done, .is_once_only = true};
+    router_start(node_core_router(admin__core(call)), &call->router);
 }
 
 void admin__propose_with(struct admin_call *call, struct router_call *router, uint64_t deadline_ns,
@@ -330,6 +333,11 @@ static void on_start(void *ctx, struct rpc_call *rpc, struct slice request) {
     if (call->request == NULL) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "request",
                     "the request is not a valid protobuf message of the expected type");
+        return;
+    }
+    const char *field = admin__field_with_nul(call->method->request, request);
+    if (field != NULL) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, field, "must not contain a NUL byte");
         return;
     }
     call->task.run = on_loop;

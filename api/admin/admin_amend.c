@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox.Amend: effects that follow one another in one shard go in one entry, entry after entry.
 #include "api/admin/admin_permit.h"
+#include "api/rpc/admission.h"
 #include "api/stream/effect_wire.h"
 
 #include <string.h>
@@ -20,6 +21,12 @@ struct amend {
 static void ask(struct admin_call *call);
 
 static void told(struct router_call *router, const struct router_result *result) {
+    if (result->status == STATUS_STALE_SHARD_MAP) {  // the messages are grouped again
+        admin__go_on(
+            (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router)),
+            ask);
+        return;
+    }
     struct admin_call *call = admin__told(router, result);
     if (call == NULL) { return; }
     struct amend *self = call->progress;
@@ -46,19 +53,27 @@ static void ask(struct admin_call *call) {
     }
     const struct shard_map *map = catalog_shard_map(node_core_catalog(admin__core(call)));
     const struct command_effect *first = &self->effects[self->next];
+    const struct shard_descriptor *shard = shard_map_find(map, first->key);
     const struct command_effect *it = first;
     struct codec_writer w = codec_rewrite(&call->payload);
     do {
         command_act_encode(
             &w, &(struct command_act){self->kind, .effect = *it++, .reason = self->reason});
     } while (it < self->effects + self->count && it - first < COMMAND_BACKS_MAX &&
-             command_effect_before(it - 1, it) &&
-             shard_map_find(map, it->key) == shard_map_find(map, first->key));
-    if (w.status == STATUS_OK) {
-        admin__read(call, COMMAND_ACTS, first->key, told);
-    } else {
+             command_effect_before(it - 1, it) && shard != NULL &&
+             shard_map_find(map, it->key) == shard);
+    if (w.status != STATUS_OK) {
         admin__fail(call, w.status, NULL, "out of memory for the request");
+        return;
     }
+    call->router = (struct router_call){COMMAND_ACTS,
+                                        first->key,
+                                        .payload = buf_slice(&call->payload),
+                                        .deadline_ns = admin__deadline_ns(call),
+                                        .done = told,
+                                        .epoch = shard != NULL ? shard->epoch : 0,
+                                        .privileged = rpc_call_is_privileged(call->call)};
+    gateway_start(node_core_gateway(admin__core(call)), &call->router);
 }
 
 // False: the call has failed.

@@ -73,7 +73,7 @@ void admin__not_found(struct admin_call *call, const char *field, const char *wh
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
                     void (*done)(struct router_call *, const struct router_result *));
-// The same, with the caller's own router call and deadline.
+// The same, with the caller's own router call and deadline. It also gets the refusal of a retry.
 void admin__propose_with(struct admin_call *call, struct router_call *router, uint64_t deadline_ns,
                          void (*done)(struct router_call *, const struct router_result *));
 // Sets call->version from the catalog's answer. After a failure, returns false and sets `err` to
@@ -241,6 +241,9 @@ void admin__node_skew(struct admin_call *call);
 void admin__node_trust_clock(struct admin_call *call);
 void admin__dev_clock(struct admin_call *call);
 Lightcone__V1__SkewState admin__skew_state(const struct node_core *core);
+// admin_strings.c
+// Returns the name of a string field that contains a NUL byte, or NULL.
+const char *admin__field_with_nul(const ProtobufCMessageDescriptor *type, struct slice encoded);
 // admin_traffic.c
 Lightcone__V1__NodeTraffic *admin__traffic(struct admin_call *call);
 // admin_txn.c

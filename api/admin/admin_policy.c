@@ -100,6 +100,36 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
                                               CATALOG_KEYSPACE_NAME_SIZE_MAX + 1, err);
 }
 
+// Each node applies these settings from its own copy of the catalog. Only the placement controller
+// reads the other ones.
+static const char *stale_behavior(const Lightcone__V1__KeyspaceAlterRequest *request) {
+    const Lightcone__V1__Policy *policy = request->policy;
+    if (request->ttl_ms != 0 || request->no_ttl) { return "give puts the previous default TTL"; }
+    if (request->retention_ms != 0 || request->keep_all) { return "use the previous retention"; }
+    if (request->name[0] != '\0') { return "use the previous name"; }
+    const bool sets_age =
+        policy != NULL && (policy->max_read_age_ms != 0 || policy->no_max_read_age);
+    return sets_age ? "use the previous maximum read age" : NULL;
+}
+
+static void warn_of_nodes_behind(struct admin_call *call,
+                                 Lightcone__V1__KeyspaceAlterResponse *response) {
+    const char *behavior = stale_behavior((const void *)call->request);
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    for (uint32_t i = 0; behavior != NULL && i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(catalog, i);
+        if (node->state == CATALOG_NODE_DECOMMISSIONED ||
+            node_core_holds(admin__core(call), node->id, call->version)) {
+            continue;
+        }
+        char text[ERR_MESSAGE_SIZE];
+        (void)snprintf(text, sizeof(text),
+                       "node %u has not confirmed the change, and may %s until it reconnects",
+                       node->id.v, behavior);
+        admin__add_warning(call, &response->warnings, &response->n_warnings, text);
+    }
+}
+
 static void reply(struct admin_call *call) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
     if (catalog_version(node_core_catalog(admin__core(call))) < call->version) {
@@ -119,6 +149,7 @@ static void reply(struct admin_call *call) {
         response.warnings = admin__keyspace_warnings(call, keyspace, true, &response.n_warnings);
     }
     admin__add_swap_warnings(call, &response);
+    warn_of_nodes_behind(call, &response);
     admin__reply(call, &response.base);
 }
 

@@ -92,6 +92,7 @@ TAGS = {
 
 # The cases of the other files that only --full runs.
 SLOW = {
+    "admin_faults_test": ["FaultTest"],
     "debug_bundle_test": [
         "OutageTest",
         "PrivacyTest",
