@@ -6,6 +6,7 @@ lightcone_cc_library(
         "admin.c",
         "admin_access.c",
         "admin_access.h",
+        "admin_actions.c",
         "admin_amend.c",
         "admin_cluster.c",
         "admin_convert.c",

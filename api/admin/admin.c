@@ -164,6 +164,7 @@ void admin__not_found(struct admin_call *call, const char *field, const char *wh
 }
 
 void admin__reply(struct admin_call *call, const ProtobufCMessage *response) {
+    admin__log_action(call, response);
     size_t size = protobuf_c_message_get_packed_size(response);
     if (!access_is_change(call->call) && rpc_refuse_reply(call->call, size)) { return; }
     uint8_t *bytes = mem_alloc(size + 1);

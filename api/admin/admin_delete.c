@@ -85,7 +85,7 @@ static void reply(struct admin_call *call) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct catalog_keyspace *now = catalog_keyspace_by_id(catalog, self->command.keyspace);
     LOG_INFO(self->event, LOG_U64("keyspace", self->command.keyspace),
-             LOG_STR("by", self->command.deletion.by));
+             LOG_STR("by", self->command.deletion.by), LOG_STR("name", self->before->name));
     if (catalog_version(catalog) < call->version) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL,
                     "the change was committed, but has not reached this node yet");

@@ -167,6 +167,8 @@ bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinary
 struct admin_call *admin__proposed(struct router_call *router, const struct router_result *result);
 // Returns whether every node has call->version of the catalog.
 bool admin__all_hold(struct admin_call *call);
+// admin_actions.c: logs a successful call if it was destructive.
+void admin__log_action(const struct admin_call *call, const void *response);
 // Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
 // admin__wait does until all nodes hold that version, then calls reply.
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));

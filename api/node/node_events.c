@@ -24,6 +24,7 @@
 #define DISPUTED_NS   (3000 * MS_NS)
 #define ALIVE_NS      (60000 * MS_NS)
 #define REMINDER_NS   (600000 * MS_NS)
+#define NAMES_NS      (3600000 * MS_NS)
 #define WITNESS_NS    (10000 * MS_NS)  // after longer isolation, this node may have drifted
 #define ADOPT_NS      (60000 * MS_NS)
 #define CLOCK_READ_NS (10 * MS_NS)
@@ -67,6 +68,7 @@ static void log_alive(struct node_events *self, struct node *node, int64_t corre
     LOG_INFO("node.alive", LOG_NODE(node), LOG_STR("peers", peers),
              LOG_U64("lines", log_sequence()),
              LOG_HEX("cluster", slice_make(cluster->v, sizeof(cluster->v))),
+             LOG_STR("region", node_self(node)->region),
              correction_ms != 0 ? LOG_I64("correction_ms", correction_ms) : LOG__END);
     self->alive_ns = self->now_ns + ALIVE_NS;
 }
@@ -110,8 +112,10 @@ static bool check_peer(const struct node_events *self, struct node *node,
                              : restarted       ? "restarted"
                              : peer->boot == 0 ? "never_heard"
                                                : "no_messages";
+        const struct catalog_node *record = catalog_node(node_core_catalog(core), peer->node);
         LOG_INFO("peer.silent", LOG_CHANGE(node, change), LOG_U64("peer", peer->node.v),
-                 LOG_STR("reason", reason));
+                 LOG_STR("reason", reason),
+                 LOG_STR("region", record != NULL ? record->region : ""));
     }
     peer->boot = boot;
     peer->heard_ns = self->now_ns - silence_ns;
@@ -230,6 +234,30 @@ static void check_replicas(struct node_events *self, struct node *node, bool any
              LOG_U64("leaderless_ms", self->leaderless_ns / MS_NS));
 }
 
+// --- Keyspaces
+
+// Other events give only a keyspace's id. One line per check stays below the log's rate limit.
+static void log_next_name(struct node_events_names *self, const struct catalog *catalog,
+                          uint64_t now_ns) {
+    if (self->pass_version == 0) {
+        if (now_ns >= self->repeat_ns) {
+            *self = (struct node_events_names){.repeat_ns = now_ns + NAMES_NS};
+        }
+        if (self->logged_version == catalog_version(catalog)) { return; }
+        self->pass_version = catalog_version(catalog);
+        self->position = 0;
+    }
+    while (self->position < catalog_keyspace_count(catalog)) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, self->position++);
+        if (keyspace->version <= self->logged_version) { continue; }
+        LOG_INFO("keyspace.named", LOG_U64("keyspace", keyspace->id),
+                 LOG_STR("name", keyspace->name), LOG_U64("version", keyspace->version));
+        return;
+    }
+    self->logged_version = self->pass_version;
+    self->pass_version = 0;
+}
+
 void node_events_turn(struct node_events *self, struct node *node, uint64_t now_ns) {
     const uint64_t gap_ns = now_ns - self->now_ns;
     if (gap_ns < CHECK_NS) { return; }
@@ -241,6 +269,7 @@ void node_events_turn(struct node_events *self, struct node *node, uint64_t now_
         LOG_INFO("node.paused", LOG_NODE(node), LOG_U64("for_ms", gap_ns / MS_NS));
     }
     check_replicas(self, node, check_peers(self, node));
+    log_next_name(&self->names, node_core_catalog(node_core_get(node)), now_ns);
     if (now_ns >= self->alive_ns) { log_alive(self, node, 0); }
 }
 

@@ -22,6 +22,14 @@ struct node_events_peer {
     struct node_condition silent;
 };
 
+// Passes over the catalog that log the names of keyspaces.
+struct node_events_names {
+    uint64_t logged_version;  // of the catalog when the last complete pass began
+    uint64_t pass_version;    // likewise for the current pass; 0 = there is none
+    uint32_t position;
+    uint64_t repeat_ns;  // when all are logged again
+};
+
 struct node_events {
     uint64_t now_ns;           // of the latest check
     uint64_t awake_ns;         // the start, or the end of the latest pause
@@ -37,6 +45,7 @@ struct node_events {
     uint64_t leaderless_ns;     // how long a shard had no reachable leader during `degraded`
     uint64_t leaderless_at_ns;  // the latest pass, if it found such a shard
     struct node_convergence convergence;
+    struct node_events_names names;
     uint32_t peer_count;
     struct node_events_peer peers[CATALOG_NODES_MAX];
 };

@@ -45,6 +45,12 @@ static void election_ended(const struct replica *self, enum replica_election res
               LOG_SHARD(self, self->events.term, replica_election_name(result)));
 }
 
+// Returns 0 for the catalog.
+static uint32_t keyspace_of(const struct replica *self) {
+    const struct slice start = bytes_slice(self->descriptor.start);
+    return start.size >= SHARD_KEYSPACE_PREFIX_SIZE ? shard_keyspace_of(start) : 0;
+}
+
 static void leader_won(struct replica *self, uint64_t term) {
     const struct raft_reasons *reasons = raft_reasons(self->raft);
     uint64_t index = 0;
@@ -55,7 +61,7 @@ static void leader_won(struct replica *self, uint64_t term) {
                                            .config_epoch = members->config_epoch,
                                            .joint = raft_membership_is_joint(members)};
     LOG_INFO("raft.leader.won", LOG_SHARD(self, term, raft_reason_name(reasons->campaign)),
-             LOG_U64("previous", reasons->previous.v));
+             LOG_U64("previous", reasons->previous.v), LOG_U64("keyspace", keyspace_of(self)));
 }
 
 static void leader_lost(const struct replica *self, enum raft_reason reason,

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """`lightcone report` on constructed logs: ambiguous evidence, missing logs, and files as people save them."""
+import csv
 import datetime
 import gzip
+import io
 import json
 import pathlib
 import random
@@ -108,6 +110,84 @@ class LogsCase(unittest.TestCase):
 
     def faults(self, *arguments, **more):
         return periods(self.report(*arguments, **more)["faults"])
+
+
+class NamesTest(LogsCase):
+    def in_regions(self, *regions):
+        logs = self.logs = Logs(len(regions))
+        for node, region in enumerate(regions, 1):
+            logs.events[node] = [(at, text.replace(" lines=", f" region={region} lines=")) for at, text in logs.events[node]]
+        return logs
+
+    def test_a_lost_region_is_one_fault(self):
+        # Regression: it read as a crash of each node, and no region or keyspace was named.
+        logs = self.in_regions("eu", "eu", "us", "us", "ap")
+        logs.add(3, 5, "keyspace.named", keyspace=7, name="old", version=3)
+        logs.add(4, 9, "keyspace.named", keyspace=7, name="shop", version=4)
+        for node, start in (1, 100), (2, 102):
+            logs.crash(node, start, 200 + node)
+            for other in 3, 4, 5:
+                logs.silent(other, node, start, 200.2 + node, "restarted")
+        logs.add(3, 103.5, "raft.leader.won", shard=16, term=5, reason="leader_silent", previous=2, keyspace=7)
+        logs.kill(3, 400, 410)
+        report = self.report()
+        self.assertEqual(periods(report["faults"]), [("down", [1, 2], 100, 202), ("down", [3], 400, 410)])
+        self.assertEqual(periods(report["faults"][0]["parts"]), [("down", [1], 100, 201), ("down", [2], 102, 202)])
+        self.assertEqual([fault["regions"] for fault in report["faults"]], [["eu"], ["us"]])
+        text = self.command(*self.save([logs.text(node) for node in logs.events]))
+        self.assertRegex(text, r"F1 .* Region eu was down: nodes 1 and 2.\n +F2 .* Node 3 was down.* Region us.\n")
+        self.assertIn("Shard 16. Keyspace shop. [cause: F1]", text)
+
+    def test_a_rolling_restart_is_no_regional_outage(self):
+        logs = self.in_regions("eu", "eu", "us")
+        logs.kill(1, 100, 110)
+        logs.kill(2, 115, 125)
+        self.assertEqual(self.faults(), [("down", [1], 100, 110), ("down", [2], 115, 125)])
+
+    def test_peers_name_the_region_of_nodes_without_logs(self):
+        logs = self.in_regions("eu", "eu", "us")
+        for node in 1, 2:
+            logs.condition(3, "peer.silent", 100, None, peer=node, reason="no_messages", region="eu")
+        self.assertEqual([fault["text"] for fault in self.report(nodes=[3])["faults"]], ["Region eu was unreachable: nodes 1 and 2."])
+
+    def test_actions_are_listed_once_and_within_the_period(self):
+        logs = self.logs
+        logs.add(2, 5, "keyspace.named", keyspace=7, name="shop", version=3)
+        logs.add(1, 100, "keyspace.homes_changed", keyspace="carts", homes="eu,us", forced=1)
+        logs.add(1, 200, "keyspace.deleted", keyspace=7, by="ana")
+        logs.add(1, 300, "keyspace.erased", keyspace=8, by='""')
+        logs.add(1, 310, "operations.node", subject=4, to="dead")
+        logs.add(2, 400, "shard.unsafe_recovery", shard=16, survivor=2, last=9, by="ana", reason="fire")
+        report = self.report(contents=[logs.text(node) for node in (1, 2, 3, 1)])
+        self.assertIn("4 operator actions", report["summary"])
+        for action, text in zip(report["actions"], ["carts were set to eu,us by force", "Keyspace shop was deleted. Requested by ana.",
+                                                    "keyspace #8 (id 8) was erased", "Shard 16 was recovered unsafely from node 2"], strict=True):
+            self.assertIn(text, action["text"])
+        self.assertEqual([action["event"] for action in self.report("--from", str(EPOCH + 350))["actions"]], ["shard.unsafe_recovery"])
+
+
+class CsvTest(LogsCase):
+    def download(self, header, order=1, **options):
+        rows = sorted((line[3:30], f"db{node}", line.rstrip()) for node in self.logs.events for line in self.logs.lines(node))
+        columns = [{"time": time, "host": host, "message": line, "id": f"x{number}"} for number, (time, host, line) in enumerate(rows[::order])]
+        text = io.StringIO()
+        writer = csv.DictWriter(text, header, extrasaction="ignore", **options)
+        writer.writeheader()
+        writer.writerows(columns)
+        return text.getvalue()
+
+    def test_a_download_gives_the_same_report(self):
+        # Regression: quoted lines were skipped, and the others had no node.
+        self.logs.kill(1, 100, 110)
+        self.logs.partition([3], [1, 2], 300, 330)
+        downloads = [self.download(["time", "host", "message"]), self.download(["message", "id", "host"]),
+                     self.download(["host", "message"], quoting=csv.QUOTE_ALL), self.download(["time", "host", "message"]).partition("\n")[2]]
+        expected = self.report()
+        for download in downloads:
+            self.assertEqual(self.report(contents=[download]), expected, download[:300])
+
+    def test_newest_first_is_noted(self):
+        self.assertIn("newest lines first", " ".join(self.report(contents=[self.download(["host", "message"], order=-1)])["notes"]))
 
 
 class FaultTest(LogsCase):

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import pathlib
+import re
 import threading
 import time
 import unittest
@@ -268,6 +269,26 @@ class RegionsTest(ReportCase):
         self.inject("stopped", [world.ids[far]], far.stop, lambda: self.restart(far))
         self.inject("down", [world.ids[far]], far.kill, lambda: self.restart(far))
         self.assertIn("F1", self.check_live_and_saved()["recoveries"][0]["faults"])
+
+
+class ActionsTest(ReportCase):
+    def test_destructive_actions_are_listed(self):
+        # Regression: the report said nothing of what operators had done.
+        self.cluster = self.enterContext(Cluster(1)).found()
+        backups = pathlib.Path(self.cluster.directory.name) / "backups"
+
+        def run(words):
+            return cli(*words.split(), address=self.cluster.addresses).stdout
+        for words in ("keyspace create shop --shards 1", "keyspace create next --shards 1", "outbox topics create shop mail", "kv put shop k 1",
+                      f"backup create shop --to {backups}", "kv put shop k 2", f"backup restore {backups} --into shop --replace",
+                      "outbox topics delete shop mail --force", "keyspace alter shop --retention 1h", "keyspace alter next --name shop --replace",
+                      "keyspace delete shop"):
+            run(words)
+        expected = ("Operator actions.*shop was fenced.*shop was restored in place.*mail of keyspace shop was deleted by force"
+                    ".*retention of keyspace shop was set to 1 h.*next was swapped in as shop.*Keyspace shop was deleted")
+        wait(lambda: re.search(expected, run("report"), re.DOTALL), 30, run("report"))
+        texts = [action["text"] for action in self.report()["actions"]]
+        self.assertEqual([sum(text.startswith(f"Keyspace shop was {what}") for text in texts) for what in ("restored", "deleted")], [1, 1])
 
 
 if __name__ == "__main__":

@@ -21,16 +21,16 @@ static const char LOG_NUMBERS[] =
     "damaged_from days digest epoch files files_limit forced from inbound incarnation index "
     "keeps_state keyspace lagging_homes last leaderless limit line majority may_be_open needed "
     "outbound own reads replicas right set signal size sockets source spoken stores subject "
-    "survivor to type used writes";
+    "replaces survivor to type used version writes";
 
 static const struct rule LOG_TEXTS[] = {
     {"raft.election.* raft.leader.*", "reason"},
     {"members.changed", "reason voters learners leaving"},
     {"rpc.pool_full", "pool"},
     {"rpc.slow", "method keyspace status waited holder txn"},
-    {"peer.silent", "state reason"},
+    {"peer.silent", "state reason region"},
     {"node.clock.* replicas.degraded", "state"},
-    {"node.alive", "peers cluster"},
+    {"node.alive", "peers cluster region"},
     {"node.* replica.* cluster.* transport.*", "status"},
     {"node.joined node.address", "reason peer rpc"},
     {"node.disk.changed node.skew.changed operations.node", "from to"},
@@ -45,7 +45,8 @@ static const struct rule LOG_TEXTS[] = {
      "transport.accept_failed transport.not_listening tls.peer.refused",
      "remote direction reason text cluster"},
     {"operations.shard apply.contradiction", "order cause"},
-    {"keyspace.homes_changed", "keyspace homes"},
+    {"keyspace.*", "keyspace homes name step"},
+    {"topic.deleted outbox.discarded", "keyspace topic"},
     {"daemon.peer.listening daemon.rpc.listening daemon.http.listening node.address.doubtful",
      "address"},
     {"daemon.reloaded", "log_level"},

@@ -16,6 +16,7 @@ struct report *report_create(uint64_t from_us, uint64_t to_us) {
     self->logs_start = self->known_until = REPORT_NEVER;
     self->nodes.count = 1;  // the unidentified node
     self->notes = json_array();
+    self->keyspaces = json_object();
     for (enum report_fact_kind kind = 0; kind < REPORT_FACT_KIND_COUNT; kind++) {
         self->facts[kind].rank_limit = INT64_MAX;
     }
@@ -32,6 +33,7 @@ void report_destroy(struct report *self) {
     }
     REPORT_EACH (node, self->nodes) {
         mem_free(node->absent);
+        json_decref(node->region);
     }
     REPORT_EACH (fault, self->faults) {
         json_decref(fault->text);
@@ -39,6 +41,7 @@ void report_destroy(struct report *self) {
     mem_free(self->faults.items);
     mem_free(self->seen);
     json_decref(self->notes);
+    json_decref(self->keyspaces);
     mem_free(self);
 }
 
@@ -66,6 +69,7 @@ static json_t *list_logs(const struct report *self) {
         if (node->id == 0) { continue; }
         json_t *log =
             json_pack("{s:I, s:I}", "node", (json_int_t)node->id, "lines", (json_int_t)node->lines);
+        if (node->region != NULL) { (void)json_object_set(log, "region", node->region); }
         if (node->log_to != 0) {
             report__set_time(log, "from", node->log_from);
             report__set_time(log, "to", node->log_to);
@@ -137,6 +141,11 @@ static json_t *summarize(const struct report *self, const json_t *result) {
               self->known_until > self->to, "fault");
     add_count(&text, self->leader_changes, self->elections_suppressed == 0, "leader change");
     add_count(&text, self->calls.logged + self->calls.suppressed, true, "slow call");
+    const size_t actions = json_array_size(json_object_get(result, "actions"));
+    if (actions > 0) {
+        add_count(&text, (int64_t)actions, self->facts[REPORT_ACTION].rank_limit > self->to,
+                  "operator action");
+    }
     if (errors > 0) {
         add_count(&text, (int64_t)errors, self->facts[REPORT_ERROR].rank_limit > self->to, "error");
     }
@@ -164,6 +173,7 @@ json_t *report_finish(struct report *self) {
                 "logs are listed only until %s. Use --from to see the rest.",
                 REPORT_TIME(self->known_until)));
     }
+    (void)json_object_set_new(result, "actions", report__actions(self));
     (void)json_object_set_new(result, "leader_changes", report__leader_changes(self));
     (void)json_object_set_new(result, "slow_calls", report__slow_calls(self));
     json_t *missing_logs = report__missing_logs(self);

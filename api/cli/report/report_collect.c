@@ -185,6 +185,7 @@ static void on_alive(struct report *self, struct report_stream *stream,
     (void)list_member(self, stream->node, line->time_us);
     list_peers(self, stream, line);
     check_cluster(self, line);
+    report__locate(self, stream->node, line);
     const int64_t written = report_line_number(line->fields, "lines");
     // A longer gap is reported as such. Another thread can log one line after the count is taken.
     if (stream->alive_at != 0 && written > stream->sequence + 1 &&
@@ -305,12 +306,20 @@ static void on_event(struct report *self, const struct report_stream *stream,
     if (rule->kind == REPORT_SILENCE || rule->kind == REPORT_DISCONNECTED) {
         fact.peer = report__node(self, (uint32_t)report_line_number(line->fields, "peer"))->id;
         if (fact.peer == 0) { return; }
+        report__locate(self, fact.peer, line);
     }
     fact.open = (rule->flags & BEGINS) != 0;
     if ((rule->flags & DETAILED) != 0 ? read_condition(self, stream, line, &fact)
                                       : read_event(self, rule->kind, line->fields, &fact)) {
         add_fact(self, rule->kind, fact, line);
     }
+}
+
+static void on_action(struct report *self, struct report_fact fact,
+                      const struct report_line *line) {
+    fact.count = (uint32_t)report_line_number(line->fields, "suppressed");
+    if (fact.count > 0) { fact.from -= REPORT_SECOND; }
+    add_fact(self, fact.count > 0 ? REPORT_DROPPED : REPORT_ACTION, fact, line);
 }
 
 void report__collect(struct report *self, struct report_stream *stream,
@@ -326,6 +335,11 @@ void report__collect(struct report *self, struct report_stream *stream,
         on_event(self, stream, rule, line, fact);
     } else if (slice_equal(line->event, SLICE_LITERAL("replica.split"))) {
         (void)mark_split(self, report_line_number(line->fields, "right"));
+    } else if (slice_equal(line->event, SLICE_LITERAL("keyspace.named"))) {
+        report__name_keyspace(self, line);
+    } else if (report__is_action(line)) {
+        widen_log(self, node, time);
+        if (is_new_line(self, line, fact.node)) { on_action(self, fact, line); }
     } else if (slice_equal(line->event, SLICE_LITERAL("log.lines_lost"))) {
         fact.count = (uint32_t)report_line_number(line->fields, "count");
         fact.from = node->run.at != 0 ? MIN(node->run.to, time) : time;

@@ -58,7 +58,7 @@ bool report__may_overlap(const struct report *self, const struct report_fact *pe
     return report__in_window(self, period->from, period->to + (ends_with_log ? REPORT_QUIET : 0));
 }
 
-static void add_entry(json_t *list, struct report_fault *fault) {
+static json_t *add_entry(const struct report *self, json_t *list, struct report_fault *fault) {
     static const char *const kinds[REPORT_FAULT_KIND_COUNT] = {
         [REPORT_DOWN] = "down",           [REPORT_STOPPED] = "stopped",
         [REPORT_FROZEN] = "frozen",       [REPORT_UNREACHABLE] = "unreachable",
@@ -71,6 +71,7 @@ static void add_entry(json_t *list, struct report_fault *fault) {
     (void)json_object_set(entry, "text", fault->text);
     (void)json_object_set_new(entry, "nodes", report__set_json(&fault->nodes));
     (void)json_object_set_new(entry, "peers", report__set_json(&fault->peers));
+    (void)json_object_set_new(entry, "regions", report__regions(self, &fault->nodes));
     cli_json_bool(entry, "uncertain", fault->uncertain);
     if (fault->offset_ms != 0) {
         (void)json_object_set_new(entry, "offset_ms", json_integer(fault->offset_ms));
@@ -79,6 +80,41 @@ static void add_entry(json_t *list, struct report_fault *fault) {
         (void)json_array_append_new(json_object_get(entry, "evidence"),
                                     json_string(fault->evidence[i]));
     }
+    return entry;
+}
+
+static void widen(struct report_fault *whole, const struct report_fault *part) {
+    if (part->kind != whole->kind) { whole->kind = REPORT_UNREACHABLE; }
+    whole->to = MAX(whole->to, part->to);
+    whole->open |= part->open;
+    whole->uncertain |= part->uncertain;
+    report__set_add(&whole->nodes, part->nodes.nodes[0]);
+    for (uint32_t i = 0; i < part->peers.count; i++) {
+        report__set_add(&whole->peers, part->peers.nodes[i]);
+    }
+    report__add_evidence(whole, part->evidence[0]);
+}
+
+// The parts share the entry's number, so causes and recoveries refer to the region's outage.
+static void add_region_entry(const struct report *self, json_t *list,
+                             const struct report_region_outage *outage, int64_t from) {
+    static const char *const verbs[] = {[REPORT_DOWN] = "down",
+                                        [REPORT_STOPPED] = "shut down",
+                                        [REPORT_FROZEN] = "frozen",
+                                        [REPORT_UNREACHABLE] = "unreachable"};
+    struct report_fault whole = {.kind = outage->parts[0]->kind, .from = from};
+    json_t *parts = json_array();
+    for (uint32_t i = 0; i < outage->count; i++) {
+        struct report_fault *part = outage->parts[i];
+        widen(&whole, part);
+        (void)json_object_del(add_entry(self, parts, part), "id");
+        part->number = (uint32_t)json_array_size(list) + 1;
+    }
+    whole.text = report__sentence("region %s was %s%s: %s.", outage->region,
+                                  whole.uncertain && whole.kind == REPORT_DOWN ? "probably " : "",
+                                  verbs[whole.kind], REPORT_NODES(&whole.nodes));
+    (void)json_object_set_new(add_entry(self, list, &whole), "parts", parts);
+    json_decref(whole.text);
 }
 
 json_t *report__faults(struct report *self) {
@@ -91,7 +127,7 @@ json_t *report__faults(struct report *self) {
     REPORT_EACH (fault, self->faults) {
         const struct report_fact period = {
             .from = fault->from, .to = fault->to, .open = fault->open};
-        if (!report__may_overlap(self, &period, &fault->nodes) ||
+        if (fault->number != 0 || !report__may_overlap(self, &period, &fault->nodes) ||
             (fault->nodes.count == 1 &&
              fault->from >= report__removed_at(self, fault->nodes.nodes[0]))) {
             continue;
@@ -99,7 +135,13 @@ json_t *report__faults(struct report *self) {
         if (json_array_size(list) == LISTED_MAX) {
             self->known_until = MIN(self->known_until, fault->from);
         }
-        if (fault->from < self->known_until) { add_entry(list, fault); }
+        struct report_region_outage outage;
+        if (fault->from >= self->known_until) { continue; }
+        if (report__find_region_outage(self, fault, &outage)) {
+            add_region_entry(self, list, &outage, fault->from);
+        } else {
+            (void)add_entry(self, list, fault);
+        }
     }
     return list;
 }

@@ -18,7 +18,9 @@ static json_t *label_of(const json_t *entry) {
         return json_sprintf("%s waited: %s", report__string(entry, "method"),
                             report__string(entry, "waited"));
     }
-    if (strcmp(kind, "error") == 0) { return json_string(report__string(entry, "event")); }
+    if (json_object_get(entry, "event") != NULL) {
+        return json_string(report__string(entry, "event"));
+    }
     if (strcmp(kind, "degraded") == 0) { return json_string("replicas lag"); }
     if (strcmp(kind, "missing") == 0) { return json_string("log incomplete"); }
     if (strcmp(kind, "disk") == 0) { return json_string("disk fault"); }
@@ -66,14 +68,17 @@ static void add_item(json_t *items, json_t *arrows, const json_t *entry) {
 }
 
 enum status report_write_html(const json_t *report, FILE *out) {
-    static const char *const sections[] = {"faults",     "leader_changes", "slow_calls",
-                                           "recoveries", "errors",         "missing_logs"};
+    static const char *const sections[] = {"faults",     "actions", "leader_changes", "slow_calls",
+                                           "recoveries", "errors",  "missing_logs"};
     json_t *lanes = json_pack("[{s:i, s:s}]", "id", 0, "label", "cluster");
     const json_t *logs = json_object_get(report, "logs");
     for (size_t i = 0; i < json_array_size(logs); i++) {
-        const uint32_t node = (uint32_t)report__integer(json_array_get(logs, i), "node");
-        (void)json_array_append_new(
-            lanes, json_pack("{s:I, s:s}", "id", (json_int_t)node, "label", REPORT_NODE(node)));
+        const json_t *log = json_array_get(logs, i);
+        const uint32_t node = (uint32_t)report__integer(log, "node");
+        const char *region = report__string(log, "region");
+        (void)json_array_append_new(lanes, json_pack("{s:I, s:s++}", "id", (json_int_t)node,
+                                                     "label", REPORT_NODE(node),
+                                                     region[0] != '\0' ? ", " : "", region));
     }
     json_t *items = json_array();
     json_t *arrows = json_array();

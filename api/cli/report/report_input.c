@@ -3,6 +3,7 @@
 // line, so each prefix is a channel. A channel holds lines back until the next line that names its
 // node and, after a start, until it is known whether that node's clock was wrong.
 #include "api/cli/formats/input.h"
+#include "api/cli/report/report_csv.h"
 #include "api/cli/report/report_internal.h"
 #include "dataplane/base/checksum.h"
 
@@ -33,6 +34,11 @@ struct reader {
     uint64_t parsed;
     uint64_t skipped;
     uint64_t anonymous;
+    uint64_t backward;  // lines older than the previous one of their channel
+    struct report_csv row;
+    uint32_t column_count;  // of a CSV header; 0 = there is none
+    bool has_origins;
+    bool is_origin[REPORT_CSV_FIELDS_MAX];  // the column tells writers apart
     struct {
         struct channel items[CHANNELS_MAX];
         size_t count;
@@ -104,6 +110,7 @@ static void add_line(struct reader *self, struct channel *channel, const struct 
         restart_stream(self, channel, channel->stream.node);
         channel->identified = false;
     }
+    self->backward += line->time_us < channel->time;
     channel->time = line->time_us;
     channel->starting |= starts;
     if (author != 0) {
@@ -130,10 +137,9 @@ static bool varies(struct slice word) {
     return dots != 3;
 }
 
-static uint64_t key_of(struct slice prefix) {
-    uint64_t key = 0;
+static uint64_t key_of(struct slice prefix, uint64_t key) {
     for (size_t start = 0, end = 0; start < prefix.size; start = ++end) {
-        while (end < prefix.size && strchr(" \t:[]<>", prefix.data[end]) == NULL) {
+        while (end < prefix.size && strchr(" \t:,[]<>", prefix.data[end]) == NULL) {
             end++;
         }
         const struct slice word = slice_make(prefix.data + start, end - start);
@@ -150,7 +156,7 @@ static bool add_text(struct reader *self, struct slice text, uint64_t key) {
     self->parsed++;
     if (slice_equal(line.level, SLICE_LITERAL("debug"))) { return true; }
     const struct report_source *source = self->source;
-    key ^= key_of(line.prefix);
+    key = key_of(line.prefix, key);
     if (source->filter != NULL && !source->filter(source->filter_ctx, key, &line)) { return true; }
     add_line(self, find_channel(self, key), &line);
     return true;
@@ -176,6 +182,61 @@ static bool add_json(struct reader *self, struct slice text) {
     return found;
 }
 
+static bool has_word(struct slice title, const char *const *words) {
+    char text[TEXT_SIZE];
+    (void)snprintf(text, sizeof(text), "%.*s", (int)title.size, (const char *)title.data);
+    while (*words != NULL && strcasestr(text, *words) == NULL) {
+        words++;
+    }
+    return *words != NULL;
+}
+
+static void read_header(struct reader *self, struct slice text) {
+    static const char *const messages[] = {"message", "msg", "log",  "line", "text",
+                                           "content", "raw", "body", NULL};
+    static const char *const origins[] = {"host",   "pod",    "node", "instance", "container",
+                                          "stream", "source", "file", "unit",     NULL};
+    // journalctl's first line has a comma too, between two times.
+    if (memchr(text.data, ':', text.size) != NULL || !report_csv_split(&self->row, text) ||
+        self->row.count < 2) {
+        return;
+    }
+    for (uint32_t i = 0; i < self->row.count; i++) {
+        if (has_word(self->row.fields[i], messages)) { self->column_count = self->row.count; }
+        self->is_origin[i] = has_word(self->row.fields[i], origins);
+        self->has_origins |= self->is_origin[i];
+    }
+}
+
+// Returns false unless one column is a log line. Without a header, that column must be quoted,
+// since plain log lines have commas too.
+static bool add_csv(struct reader *self, struct slice text) {
+    const bool is_quoted = slice_has_prefix(text, SLICE_LITERAL("\"ts=")) ||
+                           memmem(text.data, text.size, ",\"ts=", strlen(",\"ts=")) != NULL;
+    if ((self->column_count == 0 && !is_quoted) || !report_csv_split(&self->row, text) ||
+        (!is_quoted && self->row.count != self->column_count)) {
+        return false;
+    }
+    struct slice message = SLICE_EMPTY;
+    uint64_t key = 0;
+    for (uint32_t i = 0; i < self->row.count; i++) {
+        struct report_line line;
+        if (message.size == 0 && report_line_parse(self->row.fields[i], &line)) {
+            message = self->row.fields[i];
+        } else if (self->is_origin[i] || !self->has_origins) {
+            key = key_of(self->row.fields[i], key);
+        }
+    }
+    return add_text(self, message, key);
+}
+
+static bool add_any(struct reader *self, struct slice text) {
+    const bool found =
+        text.data[0] == '{' ? add_json(self, text) : add_csv(self, text) || add_text(self, text, 0);
+    if (!found && self->parsed + self->skipped == 0) { read_header(self, text); }
+    return found;
+}
+
 // Unlike lines.h, skips overlong lines: a crash or `copytruncate` can leave megabytes of zeros.
 static void read_lines(struct reader *self, struct input *input) {
     for (bool more = true; more;) {
@@ -190,7 +251,7 @@ static void read_lines(struct reader *self, struct input *input) {
             text.size = (size_t)(end - text.data);
         }
         if (text.size > 0) {
-            const bool found = text.data[0] == '{' ? add_json(self, text) : add_text(self, text, 0);
+            const bool found = add_any(self, text);
             self->skipped += !found && text_trim(text).size > 0;
         }
         input_take(input, text.size + more);
@@ -218,6 +279,13 @@ static void add_notes(const struct reader *self, const struct input *input) {
                                       " lines of %s that are not Lightcone log lines.",
                                       self->skipped, name));
     }
+    if (self->backward > self->parsed / 2) {
+        report__note(
+            self->report,
+            report__sentence("%s has its newest lines first, so this report is unreliable. "
+                             "Sort it by time, oldest first.",
+                             name));
+    }
     if (self->anonymous > 0) {
         report__note(
             self->report,
@@ -235,7 +303,9 @@ enum status report_read(struct report *self, const struct report_source *source,
     if (is_tar(&input)) {
         st = err_set(err, STATUS_INVALID_ARGUMENT, "the file is a tar archive; extract it first");
     } else {
+        buf_init(&reader.row.text, TEXT_BUF_MAX);
         read_lines(&reader, &input);
+        buf_deinit(&reader.row.text);
         close_channels(&reader);
         report__close_runs(self, source->live);
         self->line_count += reader.parsed;

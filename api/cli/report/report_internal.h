@@ -57,6 +57,7 @@ enum report_fact_kind {
     REPORT_LOST,
     REPORT_CALL,
     REPORT_ERROR,
+    REPORT_ACTION,
     REPORT_DROPPED,
     REPORT_FACT_KIND_COUNT
 };
@@ -154,6 +155,8 @@ struct report_node {
     int64_t named_at;    // the last one from a peer
     int64_t removed_at;  // when a peer stopped naming it; 0 = never
     char *absent;        // why its log could not be fetched
+    json_t *region;      // NULL = unknown
+    int64_t located_at;  // the line that gave it
 };
 
 struct report_totals {
@@ -189,6 +192,7 @@ struct report {
     struct report_totals calls;    // by what they waited for
     struct report_faults faults;
     json_t *notes;
+    json_t *keyspaces;  // by id: the latest `name`, and its `version`
 };
 
 // Consecutive lines of one node in one file.
@@ -237,6 +241,27 @@ bool report__involves(const struct report_fault *fault, uint32_t node);
 bool report__may_overlap(const struct report *self, const struct report_fact *period,
                          const struct report_set *nodes);
 json_t *report__faults(struct report *self);
+
+// report_names.c
+void report__name_keyspace(struct report *self, const struct report_line *line);
+// Sets `keyspace` to the name, or to "#ID" if no line gave it.
+void report__set_keyspace(const struct report *self, json_t *entry, int64_t id);
+// Notes that the node is in the line's `region`.
+void report__locate(struct report *self, uint32_t id, const struct report_line *line);
+// Returns an empty array unless the logs show several regions.
+json_t *report__regions(const struct report *self, const struct report_set *nodes);
+struct report_region_outage {
+    const char *region;
+    uint32_t count;
+    struct report_fault *parts[REPORT_SET_MAX];
+};
+// Returns whether all known nodes of a region were out together, beginning with that fault.
+bool report__find_region_outage(const struct report *self, struct report_fault *first,
+                                struct report_region_outage *out);
+
+// report_actions.c
+bool report__is_action(const struct report_line *line);
+json_t *report__actions(struct report *self);
 
 // report_outages.c
 void report__find_outages(struct report *self);

@@ -174,6 +174,9 @@ static void add_change(const struct report *self, json_t *list, const struct cha
     }
     (void)json_object_set_new(entry, "text", describe(change, reason, previous));
     cli_json_u64(entry, "shard", (uint64_t)change->shard);
+    const int64_t keyspace =
+        change->won != NULL ? report__number(change->won->line, "keyspace") : 0;
+    if (keyspace != 0) { report__set_keyspace(self, entry, keyspace); }
     cli_json_u64(entry, "term", (uint64_t)change->term);
     cli_json_u64(entry, "previous", previous);
     if (change->won != NULL && change->lost != NULL) {

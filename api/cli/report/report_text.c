@@ -44,6 +44,10 @@ static bool is_alike(const json_t *first, const json_t *other) {
     if (!json_equal(json_object_get(first, "text"), json_object_get(other, "text"))) {
         return false;
     }
+    if (strcmp(report__string(first, "kind"), "action") == 0) {
+        return report__integer(other, "from_us") <=
+               report__integer(first, "from_us") + REPORT_JITTER;
+    }
     if (json_object_get(first, "event") != NULL) { return true; }
     return json_object_get(first, "term") != NULL &&
            report__integer(other, "from_us") <=
@@ -52,16 +56,38 @@ static bool is_alike(const json_t *first, const json_t *other) {
                   report__string(json_object_get(other, "cause"), "id")) == 0;
 }
 
+// Prints " Noun a." or " Nouns a, b." for an array of strings.
+static void print_names(FILE *out, const char *noun, const json_t *names) {
+    const size_t count = json_array_size(names);
+    if (count == 0) { return; }
+    (void)fprintf(out, " %s%s", noun, count > 1 ? "s" : "");
+    for (size_t i = 0; i < MIN(count, (size_t)SHARDS_MAX); i++) {
+        (void)fprintf(out, "%s %s", i > 0 ? "," : "", json_string_value(json_array_get(names, i)));
+    }
+    (void)fputs(count > SHARDS_MAX ? " and more." : ".", out);
+}
+
+static void add_name(json_t *names, json_t *name) {
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        if (json_equal(json_array_get(names, i), name)) { return; }
+    }
+    if (name != NULL && json_array_size(names) <= SHARDS_MAX) {
+        (void)json_array_append(names, name);
+    }
+}
+
 // Prints an entry together with the later ones like it, and returns their number.
 static size_t print_group(struct printer *self, const json_t *list, size_t start, bool *printed) {
     const json_t *first = json_array_get(list, start);
     struct buf shards;
     buf_init(&shards, TEXT_BUF_MAX);
+    json_t *keyspaces = json_array();
     size_t count = 0;
     for (size_t i = start; i < json_array_size(list); i++) {
         const json_t *entry = json_array_get(list, i);
         if (i > start && (printed[i] || !is_alike(first, entry))) { continue; }
         printed[i] = true;
+        add_name(keyspaces, json_object_get(entry, "keyspace"));
         if (count++ < SHARDS_MAX) {
             text_addf(&shards, "%s%" PRId64, i > start ? ", " : "",
                       report__integer(entry, "shard"));
@@ -75,7 +101,12 @@ static size_t print_group(struct printer *self, const json_t *list, size_t start
     } else if (count > 1) {
         (void)fprintf(self->out, " (%zu times)", count);
     }
+    if (json_object_get(first, "event") == NULL) { print_names(self->out, "Keyspace", keyspaces); }
+    if (json_object_get(first, "parts") == NULL) {
+        print_names(self->out, "Region", json_object_get(first, "regions"));
+    }
     print_end(self, first);
+    json_decref(keyspaces);
     buf_deinit(&shards);
     return count;
 }
@@ -140,6 +171,7 @@ void report_write_text(const json_t *report, FILE *out) {
         (void)fprintf(out, "Note: %s\n", json_string_value(json_array_get(notes, i)));
     }
     print_section(&self, "Faults", json_object_get(report, "faults"), ROWS_MAX);
+    print_section(&self, "Operator actions", json_object_get(report, "actions"), SIZE_MAX);
     print_section(&self, "Errors", json_object_get(report, "errors"), ROWS_MAX);
     print_section(&self, "Leader changes", json_object_get(report, "leader_changes"), ROWS_MAX);
     print_waits(out, json_object_get(report, "totals"));

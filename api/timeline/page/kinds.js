@@ -12,6 +12,7 @@ const KINDS = new Map([
   ['disk', { name: 'Disk', color: 'brown' }],
   ['delay', { name: 'Slow link', color: 'amber' }],
   ['error', { name: 'Error', color: 'red', shape: 'diamond' }],
+  ['action', { name: 'Operator action', color: 'purple', shape: 'diamond' }],
   ['nemesis', { name: 'Other fault', color: 'orange', shape: 'diamond' }],
   ['leader', { name: 'New leader', color: 'blue', shape: 'up' }],
   ['stepdown', { name: 'Step-down', color: 'gray', shape: 'down' }],

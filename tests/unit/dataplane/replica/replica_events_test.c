@@ -66,7 +66,7 @@ static void expect_won(const struct scene *self, const char *reason) {
     (void)replica_leader(cluster_replica(self->cluster, node, 0), &term);
     char text[128];
     (void)snprintf(text, sizeof(text),
-                   "raft.leader.won shard=16 term=%u reason=%s node=%u previous=1\n",
+                   "raft.leader.won shard=16 term=%u reason=%s node=%u previous=1 keyspace=0\n",
                    (unsigned)term, reason, node);
     expect(self, text);
 }
@@ -74,7 +74,8 @@ static void expect_won(const struct scene *self, const char *reason) {
 static void test_replica_events_first_leader_is_of_a_new_shard(void **state) {
     expect(*state, "raft.election.started shard=16 term=1 reason=new_shard node=1 previous=0\n");
     expect(*state, "raft.election.ended shard=16 term=1 reason=won node=1\n");
-    expect(*state, "raft.leader.won shard=16 term=1 reason=new_shard node=1 previous=0\n");
+    expect(*state,
+           "raft.leader.won shard=16 term=1 reason=new_shard node=1 previous=0 keyspace=0\n");
     assert_int_equal(count(*state, "raft.leader."), 1);
 }
 
