@@ -80,7 +80,9 @@ class FoundTest(unittest.TestCase):
             calls = [node.admin.ClusterInit.future(request, timeout=60) for node in cluster.nodes]
             for node in cluster.nodes:
                 node.resume()
-            self.assertCountEqual([call.code() for call in calls], [grpc.StatusCode.OK] + 2 * [grpc.StatusCode.ALREADY_EXISTS])
+            codes = [call.code() for call in calls]
+            self.assertEqual(codes.count(grpc.StatusCode.OK), 1)
+            self.assertEqual(codes.count(grpc.StatusCode.ALREADY_EXISTS), 2)
             cluster.wait_until_whole()
 
     def test_the_manual_can_be_pasted(self):
