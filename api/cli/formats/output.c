@@ -7,13 +7,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 static const int signals[OUTPUT_SIGNAL_COUNT] = {SIGINT, SIGTERM, SIGHUP};
-static char unfinished[PATH_MAX + 16];
+static struct output *_Atomic guarded;  // the output that has the signal handlers
 
 bool output_sync_folder(const char *path) {
     char *copy = mem_strdup(path);
@@ -25,17 +26,30 @@ bool output_sync_folder(const char *path) {
 }
 
 static void on_signal(int number) {
-    (void)unlink(unfinished);
+    const struct output *output = guarded;
+    if (output != NULL) { (void)unlink(output->unfinished); }
     (void)raise(number);
 }
 
 // Leaves a signal alone that is ignored (nohup) or has a handler (the shell).
 static void catch_signals(struct output *self) {
     const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
+    struct output *none = NULL;
+    if (!atomic_compare_exchange_strong(&guarded, &none, self)) { return; }
     for (size_t i = 0; i < OUTPUT_SIGNAL_COUNT; i++) {
         (void)sigaction(signals[i], NULL, &self->before[i]);
         if (self->before[i].sa_handler == SIG_DFL) { (void)sigaction(signals[i], &action, NULL); }
     }
+}
+
+static void release_signals(struct output *self) {
+    if (guarded != self) { return; }
+    for (size_t i = 0; i < OUTPUT_SIGNAL_COUNT; i++) {
+        if (self->before[i].sa_handler == SIG_DFL) {
+            (void)sigaction(signals[i], &self->before[i], NULL);
+        }
+    }
+    guarded = NULL;
 }
 
 // Such a name may lead to a regular file, which the caller's shell holds open.
@@ -45,8 +59,8 @@ static bool names_descriptor(const char *path) {
 }
 
 static int open_unfinished(struct output *self) {
-    (void)snprintf(unfinished, sizeof(unfinished), "%s.part-XXXXXX", self->target);
-    const int fd = mkostemp(unfinished, O_CLOEXEC);
+    (void)snprintf(self->unfinished, sizeof(self->unfinished), "%s.part-XXXXXX", self->target);
+    const int fd = mkostemp(self->unfinished, O_CLOEXEC);
     if (fd < 0) { return errno; }
     self->file = fdopen(fd, "w");
     if (self->file == NULL) { FATAL("out of memory opening a stream"); }
@@ -85,12 +99,13 @@ int output_create(struct output *self, const char *path) {
 }
 
 static bool publish(const struct output *self) {
-    if (!self->exclusive) { return rename(unfinished, self->target) == 0; }
-    if (renameat2(AT_FDCWD, unfinished, AT_FDCWD, self->target, RENAME_NOREPLACE) == 0) {
+    if (!self->exclusive) { return rename(self->unfinished, self->target) == 0; }
+    if (renameat2(AT_FDCWD, self->unfinished, AT_FDCWD, self->target, RENAME_NOREPLACE) == 0) {
         return true;
     }
     // NFS does not support the flag.
-    return errno == EINVAL && link(unfinished, self->target) == 0 && unlink(unfinished) == 0;
+    return errno == EINVAL && link(self->unfinished, self->target) == 0 &&
+           unlink(self->unfinished) == 0;
 }
 
 int output_close(struct output *self, bool keep) {
@@ -100,9 +115,7 @@ int output_close(struct output *self, bool keep) {
     if (keep && error == 0 && (!publish(self) || !output_sync_folder(self->target))) {
         error = errno;
     }
-    if (!keep || error != 0) { (void)unlink(unfinished); }
-    for (size_t i = 0; i < OUTPUT_SIGNAL_COUNT; i++) {
-        (void)sigaction(signals[i], &self->before[i], NULL);
-    }
+    if (!keep || error != 0) { (void)unlink(self->unfinished); }
+    release_signals(self);
     return error;
 }

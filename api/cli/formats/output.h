@@ -2,8 +2,8 @@
 // output.h - a file that takes the place of its target only when it is whole and durable.
 // Invariants: until then the target is untouched. A device or pipe is written directly.
 //             A new file has mode 0600; a replaced file keeps its mode.
-// Ownership:  owns the stream; one output is open at a time.
-// Thread:     the main thread. SIGINT, SIGTERM and SIGHUP remove the unfinished file.
+// Ownership:  owns the stream. An open output must not be moved.
+// Thread:     one per output. SIGINT, SIGTERM and SIGHUP remove the unfinished file of one of them.
 // See:        docs/how-to/import-export.md "Export"; tests/e2e/files_test.py
 #pragma once
 
@@ -17,6 +17,7 @@ enum { OUTPUT_SIGNAL_COUNT = 3 };
 struct output {
     FILE *file;
     char target[PATH_MAX];                         // private: empty = written directly
+    char unfinished[PATH_MAX + 16];                // private
     bool exclusive;                                // private
     struct sigaction before[OUTPUT_SIGNAL_COUNT];  // private
 };
