@@ -33,7 +33,7 @@ static bool plans_rebuild(const void *request) {
 
 static bool lists_pins(const void *request) {
     const Lightcone__V1__ShardRetainRequest *retain = request;
-    return retain->pin == NULL && retain->release == 0;
+    return retain->pin == NULL && retain->release == 0 && retain->backup == NULL;
 }
 
 #define DATA          "/lightcone.v1.Data/"

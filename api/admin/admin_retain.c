@@ -18,6 +18,18 @@ static void add_pins(struct admin_call *call, const struct command_held *held,
     }
 }
 
+static void add_backups(struct admin_call *call, const struct command_held *held,
+                        Lightcone__V1__ShardRetainResponse *out) {
+    out->backups = admin__alloc(call, held->backup_count * sizeof(Lightcone__V1__BackupStatus *));
+    for (uint32_t i = 0; i < held->backup_count; i++) {
+        Lightcone__V1__BackupStatus *backup = ADMIN_NEW(call, backup_status);
+        backup->id = held->backups[i].id;
+        backup->saved = held->backups[i].saved.v;
+        backup->due = held->backups[i].due.v;
+        out->backups[out->n_backups++] = backup;
+    }
+}
+
 static void add_fences(struct admin_call *call, const struct command_fence *fence,
                        Lightcone__V1__ShardRetainResponse *out) {
     const struct command_gap open = {.after = command_fence_read_limit(fence)};
@@ -51,6 +63,7 @@ static void reply(struct admin_call *call, const struct command_space *space,
     }
     response.gc = space->held.gc.v;
     add_pins(call, &space->held, &response);
+    add_backups(call, &space->held, &response);
     add_fences(call, &space->held.fence, &response);
     response.timestamp = timestamp.v;
     response.versions_size = space->versions_size;
@@ -76,6 +89,29 @@ static void on_answer(struct router_call *router, const struct router_result *re
     command_held_deinit(&space.held);
 }
 
+static enum status take_backup(struct admin_call *call, struct command_retain *out,
+                               struct err *err) {
+    const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
+    if (request->backup->id == 0 || request->key.len > 0 || request->pin != NULL ||
+        request->release != 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "backup: requires an id and cannot be combined with key, pin or release");
+    }
+    if (request->ttl_ms > COMMAND_BACKUP_AGE_US_MAX / 1000) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "ttl_ms: must be at most 366 days");
+    }
+    if (catalog_cluster_version(node_core_catalog(admin__core(call))) <
+        CLUSTER_VERSION_BACKUP_ALERT) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "backup: requires cluster version 12: run `lightcone cluster upgrade`");
+    }
+    *out = (struct command_retain){COMMAND_RETAIN_BACKUP,
+                                   {request->backup->saved},
+                                   request->backup->id,
+                                   .ttl_us = request->ttl_ms * 1000};
+    return STATUS_OK;
+}
+
 static enum status take_order(const Lightcone__V1__ShardRetainRequest *request,
                               struct command_retain *out, struct err *err) {
     *out = (struct command_retain){
@@ -96,14 +132,15 @@ static enum status take_order(const Lightcone__V1__ShardRetainRequest *request,
 
 void admin__shard_retain(struct admin_call *call) {
     const Lightcone__V1__ShardRetainRequest *request = (const void *)call->request;
-    struct command_retain order;
+    struct command_retain order = {0};
     struct slice key;
     struct err err;
     if (keyspace_of(call) == NULL ||
         !admin__full_key(call, request->keyspace_id, request->key, "key", &key)) {
         return;
     }
-    const enum status st = take_order(request, &order, &err);
+    const enum status st = request->backup != NULL ? take_backup(call, &order, &err)
+                                                   : take_order(request, &order, &err);
     if (admin__failed(call, st, &err)) { return; }
     if (order.effects && catalog_cluster_version(node_core_catalog(admin__core(call))) <
                              CLUSTER_VERSION_BACKUP_RECORDS) {

@@ -237,6 +237,17 @@ static void catalog_insert_keyspace(struct catalog *self, uint32_t at) {
     self->keyspace_count++;
 }
 
+// Point-in-time recovery needs to know which keyspace had a name at a given time.
+static struct hlc_ts named_at(const struct catalog *self, const struct catalog_keyspace *keyspace) {
+    if (self->applying.v == 0 || self->cluster_version < CLUSTER_VERSION_NAME_TIMES) {
+        return keyspace->named_at;
+    }
+    const struct catalog_keyspace *held = catalog_keyspace_by_id(self, keyspace->id);
+    const bool same = held != NULL && strcmp(held->name, keyspace->name) == 0 &&
+                      catalog_keyspace_is_deleted(held) == catalog_keyspace_is_deleted(keyspace);
+    return same ? held->named_at : self->applying;
+}
+
 enum status catalog__put_keyspace(struct catalog *self, const struct catalog_keyspace *keyspace) {
     ASSERT(keyspace->id != 0);
     const struct catalog_keyspace *named =
@@ -244,6 +255,7 @@ enum status catalog__put_keyspace(struct catalog *self, const struct catalog_key
     if (named != NULL && named->id != keyspace->id && !catalog_keyspace_is_deleted(keyspace)) {
         return STATUS_CORRUPT;
     }
+    const struct hlc_ts since = named_at(self, keyspace);
     uint32_t at = catalog__keyspace_position(self, keyspace->id);
     if (at < self->keyspace_count && self->keyspaces[at].id == keyspace->id) {
         catalog_unname(self, at);
@@ -253,6 +265,7 @@ enum status catalog__put_keyspace(struct catalog *self, const struct catalog_key
         catalog_insert_keyspace(self, at);
     }
     self->keyspaces[at] = *keyspace;
+    self->keyspaces[at].named_at = since;
     catalog_name(self, at);
     return STATUS_OK;
 }

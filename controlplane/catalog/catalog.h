@@ -127,6 +127,7 @@ struct catalog_keyspace {
     uint32_t generations[CATALOG_TOPICS_MAX];  // topics deleted from each slot
     bool restored;                             // its first shard boundaries came from a backup
     struct catalog_home_history homes;
+    struct hlc_ts named_at;  // of its last creation, rename, deletion or undeletion; zero = unknown
 };
 // Returns the id of a topic of the outbox; 0 = there is none of this name.
 uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name);

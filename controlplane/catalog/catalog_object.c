@@ -108,6 +108,7 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
 }
 
 enum {
+    HAS_NAMED_AT = 1 << 7,
     IS_RESTORED = 1 << 9,
     HAS_GENERATIONS = 1 << 10,
     HAS_TTL = 1 << 11,
@@ -162,9 +163,11 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     const uint32_t ttl = keyspace->ttl_ms != 0 ? HAS_TTL : 0;
     const uint32_t generations = catalog_has_deleted_topics(keyspace) ? HAS_GENERATIONS : 0;
     const uint32_t restored = keyspace->restored ? IS_RESTORED : 0;
-    codec_put_u32(w, keyspace->replicas | restored | generations | ttl | retention | deletion |
-                         policy | settings | keyspace->topic_count << 16);
+    const uint32_t named = keyspace->named_at.v != 0 ? HAS_NAMED_AT : 0;
+    codec_put_u32(w, keyspace->replicas | named | restored | generations | ttl | retention |
+                         deletion | policy | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
+    if (named != 0) { codec_put_u64(w, keyspace->named_at.v); }
     if (shard_is_home(keyspace->id)) { put_history(w, &keyspace->homes); }
     if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
     if (ttl != 0) { codec_put_varint(w, keyspace->ttl_ms); }
@@ -190,10 +193,14 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % IS_RESTORED;
+    keyspace.replicas = counts % IS_RESTORED & ~(uint32_t)HAS_NAMED_AT;
     keyspace.restored = (counts & IS_RESTORED) != 0;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
+    if ((counts & HAS_NAMED_AT) != 0) {
+        keyspace.named_at.v = codec_get_u64(r);
+        if (keyspace.named_at.v == 0) { codec_fail(r); }
+    }
     if (shard_is_home(keyspace.id)) { get_history(r, &keyspace); }
     if ((counts & HAS_RETENTION) != 0) {
         keyspace.retention_ms = get_duration(r, CATALOG_RETENTION_MS_MAX);

@@ -149,9 +149,14 @@ static void add_fence(struct node_survey *self, struct node_core *core,
     }
 }
 
-static uint64_t backup_lag_us(struct node_core *core, struct shard_id shard) {
-    const struct hlc_ts saved = apply_followed_from(core->apply, shard);
-    return saved.v != 0 ? excess(node_core_wall_us(core), hlc_wall_us(saved)) : 0;
+static uint64_t age_us(struct node_core *core, struct hlc_ts time) {
+    return time.v != 0 ? excess(node_core_wall_us(core), hlc_wall_us(time)) : 0;
+}
+
+static void add_backups(struct node_survey *self, struct node_core *core, struct shard_id shard) {
+    const struct command_backup status = apply_backup_status(core->apply, shard);
+    self->backup_lag_us = max_u64(self->backup_lag_us, age_us(core, status.saved));
+    self->backup_overdue_us = max_u64(self->backup_overdue_us, age_us(core, status.due));
 }
 
 static bool is_unabsorbed(struct node_core *core, const struct replica *replica) {
@@ -162,6 +167,7 @@ static bool is_unabsorbed(struct node_core *core, const struct replica *replica)
 
 static void publish(const struct node_survey *self) {
     metrics_set(METRIC_backup_lag_seconds, NULL, (int64_t)self->backup_lag_us * 1000);
+    metrics_set(METRIC_backup_overdue_seconds, NULL, (int64_t)self->backup_overdue_us * 1000);
     metrics_set(METRIC_replicas, "leader", self->leaders);
     metrics_set(METRIC_replicas, "follower", self->followers);
     metrics_set(METRIC_shards_without_leader, NULL,
@@ -198,7 +204,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         }
         if (wanted > 0 && replica != NULL && replica_is_leader(replica)) {
             add_fence(self, core, shard);
-            self->backup_lag_us = max_u64(self->backup_lag_us, backup_lag_us(core, shard->id));
+            add_backups(self, core, shard->id);
         }
         if (wanted > 0 && is_unabsorbed(core, replica)) { note(&self->unabsorbed, shard->id); }
         add(self, replica, &trouble);

@@ -47,7 +47,8 @@ struct node_survey {
     uint32_t sealed_keyspace;  // likewise, one that waits to be replaced
     struct operations_audit placement;
     struct node_trouble worst;
-    uint64_t backup_lag_us;  // of the shards led here
+    uint64_t backup_lag_us;      // of the shards led here
+    uint64_t backup_overdue_us;  // likewise
 };
 
 // Goes on with the pass, and sets the gauges at its end. One begins each second, or less often

@@ -80,6 +80,8 @@ enum cluster_version {
     CLUSTER_VERSION_PRIVILEGE = CLUSTER_VERSION_12,      // forwarded requests of root are marked
     CLUSTER_VERSION_INIT_CONSENT = CLUSTER_VERSION_12,   // nodes agree on who bootstraps
     CLUSTER_VERSION_RANGE_STAGES = CLUSTER_VERSION_12,   // a stage may be for another range
+    CLUSTER_VERSION_NAME_TIMES = CLUSTER_VERSION_12,     // keyspaces record when they were named
+    CLUSTER_VERSION_BACKUP_ALERT = CLUSTER_VERSION_12,   // shards record the time of backups
     CLUSTER_VERSION_SPLIT_PROOFS = CLUSTER_VERSION_12,   // snapshot offers prove recent splits
     CLUSTER_VERSION_LOG_REPAIR = CLUSTER_VERSION_12,     // a damaged Raft log is repaired in place
     CLUSTER_VERSION_DATA_REPAIR = CLUSTER_VERSION_12,    // a corrupt data store is rebuilt

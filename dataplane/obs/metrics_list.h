@@ -84,6 +84,7 @@ X(GAUGE, certificate_expiry_timestamp_seconds, "Expiry, as Unix time.", "certifi
 X(GAUGE, certificate_lifetime_seconds, "Length of the validity period.", "certificate")            \
 X(GAUGE, process_start_time_seconds, "Process start, as Unix time.", NULL)                         \
 X(GAUGE, backup_lag_seconds, "Continuous backup lag on shards this node leads.", NULL)             \
+X(GAUGE, backup_overdue_seconds, "Time by which a scheduled backup is overdue.", NULL)             \
 X(GAUGE, home_lag_seconds, "Replication lag of a home behind another.", "home", "source")          \
 X(GAUGE, home_catching_up, "1 while a home is copying another.", "home")                           \
 X(COUNTER, home_transactions_total, "Transactions that applied other homes' commits.", NULL)       \

@@ -45,7 +45,7 @@ void apply__held_store(struct apply *self, const struct apply_shard *shard,
 void apply__held_put(struct apply *self, const struct apply_shard *shard) {
     if (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.journal.imported.v != 0 ||
         shard->held.ceded || shard->held.merged.v != 0 || shard->held.gaps.older_us != 0 ||
-        command_fence_is_used(&shard->held.fence)) {
+        shard->held.backup_count > 0 || command_fence_is_used(&shard->held.fence)) {
         apply__held_store(self, shard, HLC_ZERO);
     }
 }
@@ -190,6 +190,32 @@ void apply__pins_absorb(struct command_held *held, const struct command_held *ri
     }
 }
 
+static uint32_t find_backup(const struct command_held *held, uint64_t id) {
+    uint32_t at = 0;
+    while (at < held->backup_count && held->backups[at].id != id) {
+        at++;
+    }
+    return at;
+}
+
+// A run that has saved nothing yet starts the clock, but must not postpone the deadline.
+static enum status set_backup(struct command_held *held, const struct command_retain *order,
+                              struct hlc_ts now) {
+    const uint32_t at = find_backup(held, order->id);
+    if (at == COMMAND_BACKUPS_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
+    if (at < held->backup_count && order->at.v == 0) { return STATUS_OK; }
+    const struct hlc_ts since = order->at.v != 0 ? hlc_smaller(order->at, now) : now;
+    held->backup_count += at == held->backup_count;
+    held->backups[at] = (struct command_backup){
+        order->id, order->at, order->ttl_us != 0 ? hlc_add_us(since, order->ttl_us) : HLC_ZERO};
+    return STATUS_OK;
+}
+
+static void remove_backup(struct command_held *held, uint64_t id) {
+    const uint32_t at = find_backup(held, id);
+    if (at < held->backup_count) { held->backups[at] = held->backups[--held->backup_count]; }
+}
+
 // An entry never lowers the frontier, nor raises it past its closed timestamp or a pin.
 static void check_frontier(const struct command_held *held, struct hlc_ts before,
                            const struct log_entry *entry) {
@@ -226,6 +252,10 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
     if (order.action == COMMAND_RETAIN_PIN) {
         out->status = set_pin(held, &order, entry->timestamp);
     }
+    if (order.action == COMMAND_RETAIN_BACKUP) {
+        out->status = set_backup(held, &order, entry->timestamp);
+    }
+    if (order.action == COMMAND_RETAIN_UNPIN) { remove_backup(held, order.id); }
     check_frontier(held, before, entry);
     apply__journal_follow_pins(self, shard, entry->timestamp);
     apply__held_store(self, shard, entry->timestamp);
@@ -247,6 +277,18 @@ struct hlc_ts apply_followed_from(struct apply *self, struct shard_id id) {
         }
     }
     return hlc_equal(oldest, HLC_MAX) ? HLC_ZERO : oldest;
+}
+
+struct command_backup apply_backup_status(struct apply *self, struct shard_id id) {
+    const struct command_held *held = &apply__shard(self, id)->held;
+    struct command_backup worst = {.saved = apply_followed_from(self, id)};
+    for (uint32_t i = 0; i < held->backup_count; i++) {
+        const struct command_backup *it = &held->backups[i];
+        struct hlc_ts *earliest = it->due.v != 0 ? &worst.due : &worst.saved;
+        const struct hlc_ts time = it->due.v != 0 ? it->due : it->saved;
+        if (time.v != 0 && (earliest->v == 0 || hlc_before(time, *earliest))) { *earliest = time; }
+    }
+    return worst;
 }
 
 static uint64_t space_size(const struct apply *self, uint64_t name) {

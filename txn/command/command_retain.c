@@ -3,6 +3,7 @@
 //   held:  u64 gc | [fence] | varint count | (u64 id | u64 at | u64 until | slice owner)*
 //          | if the count has HAS_JOURNAL: u64 mask of `effects` | u64 after | u64 imported
 //          | if it has MERGED: u64 merged
+//          | if it has HAS_BACKUPS, last: varint count | (u64 id | u64 saved | u64 due)*
 #include "txn/command/command_retain.h"
 
 #include "dataplane/base/mem.h"
@@ -12,7 +13,7 @@
 
 enum { RETAIN_FORMAT = 0x28 };
 enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000, CEDED = 0x2000, MERGED = 0x4000 };
-enum { HAS_GAPS = 0x8000 };
+enum { HAS_GAPS = 0x8000, HAS_BACKUPS = 0x800 };
 
 static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) {
     const struct slice text = codec_get_slice(r, COMMAND_PIN_OWNER_SIZE - 1);
@@ -45,7 +46,8 @@ enum status command_retain_decode(struct slice encoded, struct command_retain *o
     out->id = codec_get_varint(&r);
     out->ttl_us = codec_get_varint(&r);
     get_owner(&r, out->owner);
-    if (out->ttl_us > COMMAND_PIN_TTL_US_MAX ||
+    const bool is_backup = out->action == COMMAND_RETAIN_BACKUP;
+    if (out->ttl_us > (is_backup ? COMMAND_BACKUP_AGE_US_MAX : COMMAND_PIN_TTL_US_MAX) ||
         (out->action >= COMMAND_RETAIN_PIN && out->id == 0)) {
         codec_fail(&r);
     }
@@ -79,6 +81,26 @@ static void get_journal(struct codec_reader *r, struct command_held *out) {
     out->journal.imported.v = codec_get_u64(r);
 }
 
+static void put_backups(struct codec_writer *w, const struct command_held *self) {
+    codec_put_varint(w, self->backup_count);
+    for (uint32_t i = 0; i < self->backup_count; i++) {
+        codec_put_u64(w, self->backups[i].id);
+        codec_put_u64(w, self->backups[i].saved.v);
+        codec_put_u64(w, self->backups[i].due.v);
+    }
+}
+
+static void get_backups(struct codec_reader *r, struct command_held *out) {
+    const uint64_t count = codec_get_varint(r);
+    if (count == 0 || count > COMMAND_BACKUPS_MAX) { codec_fail(r); }
+    while (r->status == STATUS_OK && out->backup_count < count) {
+        struct command_backup *backup = &out->backups[out->backup_count++];
+        backup->id = codec_get_u64(r);
+        backup->saved.v = codec_get_u64(r);
+        backup->due.v = codec_get_u64(r);
+    }
+}
+
 bool command_pin_follows(const struct command_pin *self) {
     return slice_has_prefix(slice_from_string(self->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
 }
@@ -88,7 +110,8 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
     command_fence_encode(w, &self->fence);
     codec_put_varint(w, self->pin_count | (has_journal(self) ? HAS_JOURNAL : 0) |
                             (self->ceded ? CEDED : 0) | (self->merged.v != 0 ? MERGED : 0) |
-                            (self->gaps.older_us != 0 ? HAS_GAPS : 0));
+                            (self->gaps.older_us != 0 ? HAS_GAPS : 0) |
+                            (self->backup_count > 0 ? HAS_BACKUPS : 0));
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
         codec_put_u64(w, self->pins[i].at.v);
@@ -105,13 +128,15 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
         codec_put_varint(w, self->gaps.newer_us);
         codec_put_u64(w, self->gaps.due.v);
     }
+    if (self->backup_count > 0) { put_backups(w, self); }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
     *out = (struct command_held){.gc = {codec_get_u64(r)}};
     command_fence_decode(r, &out->fence);
     const uint64_t head = codec_get_varint(r);
-    const uint64_t count = head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS);
+    const uint64_t count =
+        head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS | HAS_BACKUPS);
     out->ceded = (head & CEDED) != 0;
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK) { return; }
@@ -134,6 +159,7 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
         out->gaps.due.v = codec_get_u64(r);
         if (out->gaps.older_us == 0) { codec_fail(r); }
     }
+    if ((head & HAS_BACKUPS) != 0) { get_backups(r, out); }
 }
 
 void command_held_deinit(struct command_held *self) {

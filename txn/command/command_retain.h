@@ -10,15 +10,18 @@
 #include "dataplane/hlc/hlc.h"
 #include "txn/command/command_fence.h"
 
-enum { COMMAND_PINS_MAX = 64, COMMAND_PIN_OWNER_SIZE = 96 };
-#define COMMAND_PIN_TTL_US_MAX (UINT64_C(7) * 24 * 3600 * 1000 * 1000)
+enum { COMMAND_PINS_MAX = 64, COMMAND_PIN_OWNER_SIZE = 96, COMMAND_BACKUPS_MAX = 4 };
+#define COMMAND_PIN_TTL_US_MAX    (UINT64_C(7) * 24 * 3600 * 1000 * 1000)
+#define COMMAND_BACKUP_AGE_US_MAX (UINT64_C(366) * 24 * 3600 * 1000 * 1000)
 
 // By value in logs: append only.
 enum command_retain_action {
     COMMAND_RETAIN_LOOK,
     COMMAND_RETAIN_FRONTIER,
-    COMMAND_RETAIN_PIN,  // an id that is there gets the new timestamp and time
-    COMMAND_RETAIN_UNPIN,
+    COMMAND_RETAIN_PIN,    // an id that is there gets the new timestamp and time
+    COMMAND_RETAIN_UNPIN,  // also removes the command_backup with that id
+    // Sets a command_backup: saved up to `at`, due `ttl_us` later. CLUSTER_VERSION_BACKUP_ALERT.
+    COMMAND_RETAIN_BACKUP,
     COMMAND_RETAIN_ACTION_COUNT
 };
 
@@ -45,6 +48,14 @@ struct command_pin {
 // Returns whether the pin belongs to `backup follow`.
 bool command_pin_follows(const struct command_pin *self);
 
+// How recent a keyspace's backups are, for the alert. Its first shard keeps this until it is
+// removed, since a pin expires while backups are stopped.
+struct command_backup {
+    uint64_t id;
+    struct hlc_ts saved;  // zero = nothing yet
+    struct hlc_ts due;    // of the next scheduled backup; zero = the backup is continuous
+};
+
 // See docs/internals/protocols/backup.md.
 struct command_journal {
     struct hlc_ts after;     // it has all later changes; zero = the shard keeps none
@@ -70,6 +81,8 @@ struct command_held {
     struct hlc_ts merged;  // of the latest ABSORB that involved its keys
     bool ceded;            // the shard waits for its left neighbor to absorb it
     struct command_gaps gaps;
+    uint32_t backup_count;
+    struct command_backup backups[COMMAND_BACKUPS_MAX];
 };
 void command_held_encode(struct codec_writer *w, const struct command_held *self);
 // Allocates the pins; the caller frees them, also after an error of the reader.

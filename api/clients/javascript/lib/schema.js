@@ -606,6 +606,7 @@ message Keyspace {
   uint64 retention_ms = 7;
   uint64 ttl_ms = 8;
   Home home = 9;
+  fixed64 named_at = 10;
 }
 message Home {
   string keyspace = 1;
@@ -1461,12 +1462,18 @@ message Pin {
   string owner = 4;
   bool effects = 5;
 }
+message BackupStatus {
+  fixed64 id = 1;
+  fixed64 saved = 2;
+  fixed64 due = 3;
+}
 message ShardRetainRequest {
   uint32 keyspace_id = 1;
   bytes key = 2;
   Pin pin = 3;
   uint64 ttl_ms = 4;
   fixed64 release = 5;
+  BackupStatus backup = 6;
 }
 message ShardRetainResponse {
   bytes next = 1;
@@ -1482,6 +1489,7 @@ message ShardRetainResponse {
   uint64 dead_size = 11;
   uint64 retention_ms = 12;
   repeated FenceInterval fences = 13;
+  repeated BackupStatus backups = 14;
 }
 message ShardSplitRequest {
   uint64 shard = 1;

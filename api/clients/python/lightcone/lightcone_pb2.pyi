@@ -183,6 +183,16 @@ class AssignExpiring(_message.Message):
     value: bytes
     def __init__(self, key: _Optional[bytes] = ..., type: _Optional[_Union[MergeType, str]] = ..., ttl_ms: _Optional[int] = ..., expires_at: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
 
+class BackupStatus(_message.Message):
+    __slots__ = ["due", "id", "saved"]
+    DUE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    SAVED_FIELD_NUMBER: _ClassVar[int]
+    due: int
+    id: int
+    saved: int
+    def __init__(self, id: _Optional[int] = ..., saved: _Optional[int] = ..., due: _Optional[int] = ...) -> None: ...
+
 class BatchItem(_message.Message):
     __slots__ = ["commit", "read", "tag", "timeout_ms", "txn_status"]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
@@ -871,10 +881,11 @@ class KeyVersion(_message.Message):
     def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ..., homes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["deletion", "home", "id", "name", "policy", "replicas", "retention_ms", "ttl_ms", "version"]
+    __slots__ = ["deletion", "home", "id", "name", "named_at", "policy", "replicas", "retention_ms", "ttl_ms", "version"]
     DELETION_FIELD_NUMBER: _ClassVar[int]
     HOME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    NAMED_AT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
@@ -885,12 +896,13 @@ class Keyspace(_message.Message):
     home: Home
     id: int
     name: str
+    named_at: int
     policy: Policy
     replicas: int
     retention_ms: int
     ttl_ms: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
     __slots__ = ["by", "force", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "retention_ms", "ttl_ms"]
@@ -2037,22 +2049,25 @@ class ShardReplica(_message.Message):
     def __init__(self, node: _Optional[int] = ..., role: _Optional[_Union[ReplicaRole, str]] = ..., incarnation: _Optional[int] = ..., outgoing: bool = ...) -> None: ...
 
 class ShardRetainRequest(_message.Message):
-    __slots__ = ["key", "keyspace_id", "pin", "release", "ttl_ms"]
+    __slots__ = ["backup", "key", "keyspace_id", "pin", "release", "ttl_ms"]
+    BACKUP_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     PIN_FIELD_NUMBER: _ClassVar[int]
     RELEASE_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    backup: BackupStatus
     key: bytes
     keyspace_id: int
     pin: Pin
     release: int
     ttl_ms: int
-    def __init__(self, keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., release: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., release: _Optional[int] = ..., backup: _Optional[_Union[BackupStatus, _Mapping]] = ...) -> None: ...
 
 class ShardRetainResponse(_message.Message):
-    __slots__ = ["alive_size", "dead_size", "effects_size", "fences", "gc", "history_size", "next", "outcomes_size", "pins", "retention_ms", "swept_gc", "timestamp", "versions_size"]
+    __slots__ = ["alive_size", "backups", "dead_size", "effects_size", "fences", "gc", "history_size", "next", "outcomes_size", "pins", "retention_ms", "swept_gc", "timestamp", "versions_size"]
     ALIVE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    BACKUPS_FIELD_NUMBER: _ClassVar[int]
     DEAD_SIZE_FIELD_NUMBER: _ClassVar[int]
     EFFECTS_SIZE_FIELD_NUMBER: _ClassVar[int]
     FENCES_FIELD_NUMBER: _ClassVar[int]
@@ -2066,6 +2081,7 @@ class ShardRetainResponse(_message.Message):
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     VERSIONS_SIZE_FIELD_NUMBER: _ClassVar[int]
     alive_size: int
+    backups: _containers.RepeatedCompositeFieldContainer[BackupStatus]
     dead_size: int
     effects_size: int
     fences: _containers.RepeatedCompositeFieldContainer[FenceInterval]
@@ -2078,7 +2094,7 @@ class ShardRetainResponse(_message.Message):
     swept_gc: int
     timestamp: int
     versions_size: int
-    def __init__(self, next: _Optional[bytes] = ..., gc: _Optional[int] = ..., pins: _Optional[_Iterable[_Union[Pin, _Mapping]]] = ..., timestamp: _Optional[int] = ..., versions_size: _Optional[int] = ..., effects_size: _Optional[int] = ..., outcomes_size: _Optional[int] = ..., swept_gc: _Optional[int] = ..., alive_size: _Optional[int] = ..., history_size: _Optional[int] = ..., dead_size: _Optional[int] = ..., retention_ms: _Optional[int] = ..., fences: _Optional[_Iterable[_Union[FenceInterval, _Mapping]]] = ...) -> None: ...
+    def __init__(self, next: _Optional[bytes] = ..., gc: _Optional[int] = ..., pins: _Optional[_Iterable[_Union[Pin, _Mapping]]] = ..., timestamp: _Optional[int] = ..., versions_size: _Optional[int] = ..., effects_size: _Optional[int] = ..., outcomes_size: _Optional[int] = ..., swept_gc: _Optional[int] = ..., alive_size: _Optional[int] = ..., history_size: _Optional[int] = ..., dead_size: _Optional[int] = ..., retention_ms: _Optional[int] = ..., fences: _Optional[_Iterable[_Union[FenceInterval, _Mapping]]] = ..., backups: _Optional[_Iterable[_Union[BackupStatus, _Mapping]]] = ...) -> None: ...
 
 class ShardShowRequest(_message.Message):
     __slots__ = ["shard"]

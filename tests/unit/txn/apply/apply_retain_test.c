@@ -337,6 +337,34 @@ static void test_a_snapshot_has_what_counts_and_the_frontier(void **state) {
     assert_int_equal(digest(&other), digest(&f));
 }
 
+static enum status backup(uint64_t id, uint64_t saved, uint64_t ttl_us) {
+    return order(&f, (struct command_retain){COMMAND_RETAIN_BACKUP, {saved}, id, .ttl_us = ttl_us});
+}
+
+// Regression: the backup alert depended on a pin, and cleared when that expired.
+static void test_a_backup_status_stays_until_it_is_removed(void **state) {
+    (void)state;
+    const uint64_t saved = run(&f, OPS(PUT("a", "1")));
+    assert_int_equal(backup(1, saved, HOUR_US), STATUS_OK);
+    for (uint64_t id = 2; id <= COMMAND_BACKUPS_MAX; id++) {
+        assert_int_equal(backup(id, saved + id, 0), STATUS_OK);
+    }
+    assert_int_equal(backup(9, saved, 0), STATUS_RESOURCE_EXHAUSTED);
+    f.clock = hlc_add_us(f.clock, 2 * COMMAND_PIN_TTL_US_MAX);
+    assert_int_equal(backup(1, 0, HOUR_US), STATUS_OK);  // a run that fails
+    send_in_place();
+    fixture_flush(&other);
+    crash(&other);
+    const struct command_backup status = apply_backup_status(other.apply, ONE);
+    assert_int_equal(status.saved.v, saved + 2);
+    assert_int_equal(status.due.v, hlc_add_us((struct hlc_ts){saved}, HOUR_US).v);
+    assert_int_equal(digest(&other), digest(&f));
+    assert_int_equal(order(&f, (struct command_retain){COMMAND_RETAIN_UNPIN, .id = 2}), STATUS_OK);
+    split_at_m();
+    assert_int_equal(apply_backup_status(f.apply, ONE).saved.v, saved + 3);
+    assert_int_equal(apply_backup_status(f.apply, (struct shard_id){17}).saved.v, 0);
+}
+
 // Both stores get a = 1 and a frontier; in `other`, a version that nobody wrote hides it.
 static void rot(void) {
     const uint64_t ts = run(&f, OPS(PUT("a", "1")));
@@ -701,6 +729,7 @@ int main(void) {
         TEST(test_a_compaction_drops_nothing_that_a_crash_needs_again),
         TEST(test_a_delete_goes_behind_the_versions_that_it_hides),
         TEST(test_a_snapshot_has_what_counts_and_the_frontier),
+        TEST(test_a_backup_status_stays_until_it_is_removed),
         TEST(test_a_compaction_under_way_takes_nothing_from_a_rebuilt_replica),
         TEST(test_filters_keep_off_a_replica_that_is_replaced),
         TEST(test_a_snapshot_behind_the_filters_does_not_rely_on_their_material),
