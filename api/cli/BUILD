@@ -65,6 +65,7 @@ lightcone_cc_library(
         "command_backup_list.c",
         "command_backup_prune.c",
         "command_backup_restore.c",
+        "command_backup_status.c",
         "command_backup_verify.c",
         "command_bench.c",
         "command_cert.c",

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_alert.h"
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_cluster.h"
 #include "api/cli/commands.h"
@@ -27,7 +28,7 @@ static enum cli_exit run(struct cli *cli) {
     const struct args *args = &cli->args;
     const bool all = args_flag(args, "all");
     struct session session;
-    struct backup_shelf shelf;
+    struct backup_shelf shelf = {0};
     struct err err = {0};
     const struct backup_create order = {.session = &session,
                                         .shelf = &shelf,
@@ -50,10 +51,12 @@ static enum cli_exit run(struct cli *cli) {
     if (exit != CLI_OK) { return exit; }
     struct session_notice notice = {cli, .keyspace = args_operand(args, 0)};
     if (!all) { session.notice = &notice; }
-    if (backup_create_open(cli, &shelf, &err) != STATUS_OK) {
+    if (backup_alert_expect(cli, &session, &err) != STATUS_OK ||
+        backup_create_open(cli, &shelf, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else {
         exit = all ? backup_cluster_create(cli, &order) : create_one(cli, &order);
+        backup_alert_confirm(cli, &session, &shelf);
     }
     backup_shelf_deinit(&shelf);
     session_close(&session);
@@ -71,6 +74,14 @@ static const struct args_option options[] = {
      .placeholder = "last|ID",
      .help = "take an incremental backup of the changes since this backup"},
     {.name = "resume", .kind = ARGS_FLAG, .help = "resume the latest backup if it is unfinished"},
+    {.name = "alert-after",
+     .kind = ARGS_NUMBER,
+     .placeholder = "DURATION",
+     .unit = UNITS_US,
+     .number_min = ARGS_SECOND_US,
+     .number_max = 366 * ARGS_DAY_US,
+     .help = "for scheduled backups: raise the BackupStalled alert once the last backup taken with "
+             "this option is this old, such as 26h"},
     BACKUP_RATE_OPTION,
     {.name = "object-size",
      .kind = ARGS_NUMBER,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads only manifests and file names, and needs no cluster.
+// Reads only manifests, the catalog history and file names, and needs no cluster.
 #include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_until.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
 #include "api/cli/base/text.h"
@@ -8,6 +9,7 @@
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 static void print_table(struct cli *cli, const struct backup_shelf *shelf, const uint64_t *reaches,
                         const json_t *clusters) {
@@ -42,8 +44,24 @@ static void print_table(struct cli *cli, const struct backup_shelf *shelf, const
     }
 }
 
+static void print_changes(struct cli *cli, const json_t *changes) {
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        const json_t *it = json_array_get(changes, i);
+        const char *change = backup_json_text(it, "change");
+        const char *since = backup_json_text(it, "since_text");
+        (void)fprintf(cli->out, "keyspace %s ", backup_json_text(it, "keyspace"));
+        if (strcmp(change, "created") == 0) {
+            (void)fprintf(cli->out, "has no backup\n");
+            continue;
+        }
+        (void)fprintf(cli->out, "was %s%s%s%s%s\n", change,
+                      strcmp(change, "renamed") == 0 ? " to " : "", backup_json_text(it, "name"),
+                      since[0] != '\0' ? " at " : "", since);
+    }
+}
+
 static void print_json(struct cli *cli, const struct backup_shelf *shelf, const uint64_t *reaches,
-                       const json_t *clusters) {
+                       const json_t *clusters, json_t *changes) {
     json_t *list = json_array();
     for (size_t i = 0; i < shelf->count; i++) {
         (void)json_array_append_new(list, backup_manifest_json(&shelf->items[i]));
@@ -57,7 +75,8 @@ static void print_json(struct cli *cli, const struct backup_shelf *shelf, const 
         cli_json_timestamp(item, "timestamp", backup_json_number(it, "timestamp"));
         (void)json_array_append_new(cluster_list, item);
     }
-    json_t *object = json_pack("{s:o,s:o}", "backups", list, "cluster_backups", cluster_list);
+    json_t *object = json_pack("{s:o,s:o,s:O}", "backups", list, "cluster_backups", cluster_list,
+                               "keyspace_changes", changes);
     cli_json_u64(object, "unreadable", shelf->unreadable);
     cli_print_json(cli, object);
 }
@@ -67,20 +86,28 @@ static enum cli_exit run(struct cli *cli) {
     struct err err = {0};
     uint64_t *reaches = NULL;
     json_t *clusters = json_array();
+    json_t *changes = json_array();
     enum status st =
         backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err);
     if (st == STATUS_OK && shelf.count == 0 && shelf.why.status == STATUS_FAILED_PRECONDITION) {
         st = err_set(&err, shelf.why.status, "%s", shelf.why.message);  // the key fits none
     }
     if (st == STATUS_OK) { st = backup_log_reaches(&shelf, &reaches, &err); }
+    if (st == STATUS_OK) { st = backup_until_changes(cli, &shelf, changes, &err); }
     if (st == STATUS_OK) {
         if (backup_cluster_list(&shelf, clusters, &err) != STATUS_OK && shelf.unreadable++ == 0) {
             shelf.why = err;
         }
-        (cli->format == CLI_JSON ? print_json : print_table)(cli, &shelf, reaches, clusters);
+        if (cli->format == CLI_JSON) {
+            print_json(cli, &shelf, reaches, clusters, changes);
+        } else {
+            print_table(cli, &shelf, reaches, clusters);
+            print_changes(cli, changes);
+        }
         if (shelf.unreadable > 0) { cli_warn(cli, "%s", shelf.why.message); }
     }
     json_decref(clusters);
+    json_decref(changes);
     mem_free(reaches);
     backup_shelf_deinit(&shelf);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);

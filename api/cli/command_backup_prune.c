@@ -5,6 +5,7 @@
 // prune may rely on it.
 #include "api/cli/backup/backup_cluster.h"
 #include "api/cli/backup/format/backup_folder.h"
+#include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_log.h"
 #include "api/cli/backup/format/backup_rows.h"
 #include "api/cli/base/text.h"
@@ -17,9 +18,10 @@
 struct pruning {
     struct cli *cli;
     struct backup_shelf shelf;
-    uint64_t age_us;  // 0 = any age
-    json_t *victims;  // an object: folder -> the length of its chain
-    json_t *removed;  // an array, for the report
+    uint64_t age_us;            // 0 = any age
+    json_t *victims;            // an object: folder -> the length of its chain
+    json_t *removed;            // an array, for the report
+    uint64_t unreadable_until;  // the backups up to here have been spared
     struct err err;
 };
 
@@ -46,6 +48,16 @@ static enum status is_complete(struct pruning *self, const struct backup_manifes
     return STATUS_OK;
 }
 
+// A renamed keyspace counts under its latest name. Otherwise the last backups under its former name
+// would stay forever, and all the log after them.
+static const char *latest_name(const struct backup_shelf *shelf,
+                               const struct backup_manifest *backup) {
+    return backup->cluster_id[0] == '\0'
+               ? backup->keyspace
+               : backup_shelf_newest(shelf, backup->cluster_id, backup->keyspace_id, UINT64_MAX)
+                     ->keyspace;
+}
+
 static enum status choose(struct pruning *self) {
     const char *keyspace = args_text(&self->cli->args, "keyspace");
     json_t *counts = json_object();
@@ -54,11 +66,11 @@ static enum status choose(struct pruning *self) {
     for (size_t i = self->shelf.count; i > 0 && st == STATUS_OK; i--) {
         const struct backup_manifest *it = &self->shelf.items[i - 1];
         char series[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE + TEXT_SIZE];
-        if (!it->finished || (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0)) {
-            continue;
-        }
+        if (!it->finished) { continue; }
+        const char *name = latest_name(&self->shelf, it);
+        if (keyspace != NULL && strcmp(name, keyspace) != 0) { continue; }
         // Only age lets a keyspace that was created again displace the backups of its predecessor.
-        (void)snprintf(series, sizeof(series), "%s/%s/%u", it->cluster_id, it->keyspace,
+        (void)snprintf(series, sizeof(series), "%s/%s/%u", it->cluster_id, name,
                        self->age_us == 0 ? it->keyspace_id : 0);
         const json_int_t kept = json_integer_value(json_object_get(counts, series));
         if ((uint64_t)kept < args_number(&self->cli->args, "keep")) {
@@ -108,12 +120,36 @@ static enum status trim_log(struct pruning *self, const struct backup_manifest *
     return st;
 }
 
+// Trims the catalog history of each cluster up to its oldest backup that stays.
+static enum status trim_history(struct pruning *self) {
+    static const char *const kinds[] = {BACKUP_HISTORY_NAMES, BACKUP_HISTORY_ACCESS};
+    json_t *trimmed = json_object();
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < self->shelf.count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &self->shelf.items[i];
+        if (is_victim(self, it) || json_object_get(trimmed, it->cluster_id) != NULL) { continue; }
+        (void)json_object_set_new_nocheck(trimmed, it->cluster_id, json_true());
+        for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]) && st == STATUS_OK; k++) {
+            const struct backup_history history = {it->store, it->cluster_id, kinds[k]};
+            st = backup_history_trim(&history, it->timestamp, &self->err);
+        }
+    }
+    json_decref(trimmed);
+    return st;
+}
+
+// An unreadable backup can depend only on older ones, and its folder's name has its time.
 static enum status spare_ancestors(struct pruning *self) {
     const struct backup_shelf *shelf = &self->shelf;
-    if (shelf->unreadable > 0) {
+    if (shelf->unreadable_until == UINT64_MAX) {
         return err_set(&self->err, shelf->why.status,
                        "%.190s; it may depend on other backups, so nothing was removed",
                        shelf->why.message);
+    }
+    if (shelf->unreadable_until > self->unreadable_until) {
+        self->unreadable_until = shelf->unreadable_until;
+        backup_cluster_spare_older(self->cli, shelf, shelf->unreadable_until, &shelf->why,
+                                   self->victims);
     }
     for (size_t i = 0; i < shelf->count && !MUTANT(PRUNE_TAKES_PARENT); i++) {
         const struct backup_manifest *it = &shelf->items[i];
@@ -166,6 +202,7 @@ static enum status prune(struct pruning *self, bool dry_run) {
     for (size_t i = 0; i < self->shelf.count && st == STATUS_OK && !dry_run; i++) {
         if (is_victim(self, &self->shelf.items[i])) { st = trim_log(self, &self->shelf.items[i]); }
     }
+    if (st == STATUS_OK && !dry_run) { st = trim_history(self); }
     for (size_t i = 0; i < json_array_size(self->shelf.others) && st == STATUS_OK && !dry_run;
          i++) {
         const char *leftover = json_string_value(json_array_get(self->shelf.others, i));
@@ -180,8 +217,9 @@ static void report(const struct pruning *self, bool dry_run) {
         (void)fprintf(self->cli->out, "backups kept: %zu\n", kept);
         return;
     }
-    cli_print_json(self->cli, json_pack("{s:O,s:I,s:b}", "removed", self->removed, "kept",
-                                        (json_int_t)kept, "dry_run", dry_run));
+    cli_print_json(self->cli, json_pack("{s:O,s:I,s:b,s:I}", "removed", self->removed, "kept",
+                                        (json_int_t)kept, "dry_run", dry_run, "unreadable",
+                                        (json_int_t)self->shelf.unreadable));
 }
 
 static enum cli_exit run(struct cli *cli) {

@@ -8,6 +8,7 @@
 #include "api/cli/backup/backup_replace.h"
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/backup_until.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/read_options.h"
 
@@ -108,17 +109,13 @@ struct wanted {
     char origin[BACKUP_CLUSTER_ID_SIZE];
 };
 
-// Takes the newest that fits. A manifest that cannot be read may be that one, so it is an error.
-static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
-                          const struct wanted *wanted, const struct backup_manifest **out,
-                          struct err *err) {
+// Takes the newest that fits, by the name in its manifest.
+static enum status choose_by_name(struct cli *cli, const struct backup_shelf *shelf,
+                                  const struct wanted *wanted, const struct backup_manifest **out,
+                                  struct err *err) {
     const char *id = args_text(&cli->args, "backup");
     const char *keyspace = args_text(&cli->args, "keyspace");
     const struct backup_manifest *any = NULL;  // of whichever cluster
-    if (shelf->unreadable > 0 && (id == NULL || backup_shelf_find(shelf, id) == NULL)) {
-        return err_set(err, shelf->why.status, "%.220s%s", shelf->why.message,
-                       shelf->count > 0 ? "; choose another with --backup" : "");
-    }
     for (size_t n = 0; n < shelf->count; n++) {
         const struct backup_manifest *it = &shelf->items[n];
         if (!it->finished || (id != NULL && strcmp(it->id, id) != 0) ||
@@ -143,6 +140,23 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
                                                                         : "");
 }
 
+// A manifest that cannot be read is an error if it may be a better choice.
+static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
+                          const struct wanted *wanted, const struct backup_manifest **out,
+                          struct err *err) {
+    const struct backup_until until = {cli, shelf, wanted->origin, wanted->at};
+    *out = NULL;
+    enum status st = choose_by_name(cli, shelf, wanted, out, err);
+    if (args_has(&cli->args, "until") && (st == STATUS_OK || st == STATUS_NOT_FOUND)) {
+        st = backup_until_choose(&until, out, err);
+    }
+    const bool is_settled = st == STATUS_OK && (args_has(&cli->args, "backup") ||
+                                                (*out)->timestamp > shelf->unreadable_until);
+    if (shelf->unreadable == 0 || is_settled) { return st; }
+    return err_set(err, shelf->why.status, "%.220s%s", shelf->why.message,
+                   shelf->count > 0 ? "; choose another with --backup" : "");
+}
+
 static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shelf, uint64_t at) {
     if (args_flag(&cli->args, "all")) {
         return backup_cluster_restore(cli, shelf, at, restore_backup);
@@ -157,9 +171,13 @@ static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shel
         exit = adopt_time(cli, shelf, backup, &wanted.at);
     }
     if (exit != CLI_OK) { return exit; }
-    return choose(cli, shelf, &wanted, &backup, &err) == STATUS_OK && backup != NULL
-               ? restore_backup(cli, shelf, backup, at)
-               : cli_fail_err(cli, &err, "lightcone backup list DIR");
+    if (choose(cli, shelf, &wanted, &backup, &err) != STATUS_OK || backup == NULL) {
+        return cli_fail_err(cli, &err, "lightcone backup list DIR");
+    }
+    if (!args_has(&cli->args, "until")) {
+        backup_until_advise(&(struct backup_until){cli, shelf, wanted.origin, at}, backup);
+    }
+    return restore_backup(cli, shelf, backup, at);
 }
 
 static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
@@ -238,6 +256,9 @@ static enum cli_exit run(struct cli *cli) {
     if (!all && args_flag(&cli->args, "tokens")) {
         return cli_usage(cli, "--tokens requires --all");
     }
+    if (args_flag(&cli->args, "partial") && !(all && args_has(&cli->args, "until"))) {
+        return cli_usage(cli, "--partial requires --all and --until");
+    }
     if (!all && !args_has(&cli->args, "into")) {
         return cli_usage(cli, "specify the target keyspace with --into NAME");
     }
@@ -315,7 +336,12 @@ static const struct args_option options[] = {
      .help = "omit outbox messages and transaction outcomes"},
     {.name = "all",
      .kind = ARGS_FLAG,
-     .help = "restore the keyspaces, settings and grants saved by `backup create --all`"},
+     .help = "restore the keyspaces, settings and grants saved by `backup create --all` or `backup "
+             "follow --all`"},
+    {.name = "partial",
+     .kind = ARGS_FLAG,
+     .help = "with --all --until: restore a keyspace whose log ends earlier to the end of its log, "
+             "and exit with code 4"},
     {.name = "tokens",
      .kind = ARGS_FLAG,
      .help = "with --all: also restore access tokens, including those revoked since the backup"},

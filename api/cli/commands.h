@@ -89,6 +89,8 @@ bool commands_stands_alone(const char *noun);
     X(shard_unsafe_recover)  \
     X(backup_create)         \
     X(backup_follow)         \
+    X(backup_status)         \
+    X(backup_stop)           \
     X(backup_list)           \
     X(backup_verify)         \
     X(backup_prune)          \

@@ -60,11 +60,11 @@ groups:
           summary: "A stuck transaction is holding locks on {{ $labels.instance }}"
           runbook: docs/OPERATIONS.md#stucklock
       - alert: BackupStalled
-        expr: max(lightcone_backup_lag_seconds) > 300
+        expr: max(lightcone_backup_lag_seconds) > 300 or max(lightcone_backup_overdue_seconds) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A continuous backup is {{ $value | humanizeDuration }} behind"
+          summary: "A backup is {{ $value | humanizeDuration }} behind"
           runbook: docs/OPERATIONS.md#backupstalled
       - alert: HomeBehind
         expr: max by (home, source) (lightcone_home_lag_seconds) > 30

@@ -170,7 +170,7 @@ class IncidentTest(unittest.TestCase):
         for node in self.nodes:
             node.admin.DevClock(pb.DevClockRequest(offset_ms=400000), timeout=10)
         self.fires("BackupStalled")
-        self.shows("BackupStalled", "backup follow by")
+        self.shows("BackupStalled", r"^bench\s+continuous", "backup follow by")
         follower = self.enterContext(subprocess.Popen(words, stdout=subprocess.DEVNULL))
         self.addCleanup(follower.kill)
         self.ends("BackupStalled")

@@ -79,6 +79,14 @@ tests:
     promql_expr_test:
       - {expr: &BackupStalled 'count(ALERTS{alertname="BackupStalled",alertstate="firing"})', eval_time: 6m, exp_samples: []}
       - {expr: *BackupStalled, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
+  - name: BackupStalled for a scheduled backup
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_backup_lag_seconds{instance="a"}', values: '0x40'}
+      - {series: 'lightcone_backup_overdue_seconds{instance="a"}', values: '0x10 1+30x30'}
+    promql_expr_test:
+      - {expr: *BackupStalled, eval_time: 6m, exp_samples: []}
+      - {expr: *BackupStalled, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
   - name: HomeBehind
     interval: 30s
     input_series:

@@ -32,6 +32,7 @@ lightcone_cc_binary(
 
 # What a test reads besides the harness.
 DATA = {
+    "backup_catalog_test": ["//tests/upgrade:clock_shim.so"],
     "backup_s3_test": ["backup_store_test.py"],
     "boot_clock_test": ["//tests/upgrade:clock_shim.so"],
     "corruption_test": ["//:docs/how-to/corruption.md"],
@@ -98,6 +99,11 @@ SLOW = {
         "PrivacyTest",
     ],
     "node_log_test": ["FaultTest"],
+    "backup_catalog_test": [
+        "ExpiryTest",
+        "FollowerTest",
+        "RegionTest",
+    ],
     "backup_follow_test": [
         "ChainTest",
         "ClockTest",
@@ -212,6 +218,7 @@ SLOW = {
 
 exports_files(
     [
+        "backup_catalog_test.py",
         "backup_contents_test.py",
         "backup_follow_test.py",
         "backup_store_test.py",

@@ -8,8 +8,9 @@ import random
 import socket
 import ssl
 import threading
+import time
 
-from cluster import Cluster, get, put
+from cluster import Cluster, get, put, wait
 from command_case import CommandCase
 
 
@@ -86,6 +87,19 @@ class StoreCase(CommandCase):
         self.assertEqual({path.parent.name for path in self.saved.glob("*/*")}, set(ids[2:]))
         self.replace(next((self.saved / self.create()["id"]).glob("*.rows")), None)
         self.assertEqual(self.ask('prune "$TO" --keep 1')["removed"], [])
+
+    # Regression: one archived or damaged manifest stopped every prune, and every restore without --backup.
+    def test_an_unreadable_manifest_protects_only_older_backups(self):
+        parent, child = self.create()["id"], self.create("--since last")["id"]
+        wait(lambda: time.strftime("%Y%m%d-%H%M%S", time.gmtime()) > child[-20:-5], 10, "the next second")
+        newer, _ = self.create()["id"], self.create()
+        manifest = (self.saved / child / "MANIFEST").read_bytes()
+        self.replace(self.saved / child / "MANIFEST", b"{")
+        self.check_restore()
+        removed = self.sh('lightcone backup prune "$TO" --keep 1', says="keeping 1 older backup that an unreadable one may depend on")
+        self.assertEqual(removed.decode(), f"removed {newer}\nbackups kept: 2\n")
+        self.replace(self.saved / child / "MANIFEST", manifest)
+        self.assertEqual([item["id"] for item in self.ask('verify "$TO"')["sound"]][:2], [parent, child])
 
     def test_no_backup_builds_on_one_that_is_being_pruned(self):
         self.replace(self.saved / self.create()["id"] / "REMOVING", b"")

@@ -23,6 +23,7 @@ TABLE = [
     "table.txt",
     "//dataplane/base:mutant_list.inc",
     "//tests/data/raft:scripts",
+    "//tests/e2e:backup_catalog_test.py",
     "//tests/e2e:backup_contents_test.py",
     "//tests/e2e:backup_follow_test.py",
     "//tests/e2e:backup_store_test.py",

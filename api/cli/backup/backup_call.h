@@ -8,6 +8,8 @@
 
 #include "api/cli/session/session.h"
 
+#include <fnmatch.h>
+
 // Returns the response, or NULL and the error.
 void *backup_call(const struct session *session, const char *method,
                   const ProtobufCMessage *request, struct err *err);
@@ -24,4 +26,9 @@ static inline bool backup_is_unavailable(enum status st) {
 // A session that does not know its cluster's version leaves the check to the nodes.
 static inline bool backup_has_version(const struct session *session, uint32_t version) {
     return session->cluster_version == 0 || session->cluster_version >= version;
+}
+
+// The staging keyspace of a restore is not backed up.
+static inline bool backup_is_staging(const char *keyspace) {
+    return fnmatch("restoring-*-????????", keyspace, 0) == 0;
 }

@@ -6,7 +6,9 @@
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/plural.h"
 
 #include <string.h>
 
@@ -44,7 +46,8 @@ static enum status read_file(struct backup_store *store, const char *folder, jso
 }
 
 // One damaged file must not hide the others.
-enum status backup_cluster_list(const struct backup_shelf *shelf, json_t *list, struct err *err) {
+enum status backup_cluster_list_some(const struct backup_shelf *shelf, json_t *list,
+                                     uint64_t *unreadable_until, struct err *err) {
     enum status st = STATUS_OK;
     for (size_t i = 0; i < json_array_size(shelf->others) && st != STATUS_UNAVAILABLE; i++) {
         const char *folder = json_string_value(json_array_get(shelf->others, i));
@@ -53,9 +56,16 @@ enum status backup_cluster_list(const struct backup_shelf *shelf, json_t *list, 
             read_file(shelf->store, folder, list, &why) != STATUS_OK) {
             *err = why;
             st = why.status;
+            const uint64_t time =
+                st != STATUS_UNAVAILABLE ? backup_folder_time(folder, st) : UINT64_MAX;
+            *unreadable_until = max_u64(*unreadable_until, time);
         }
     }
     return st;
+}
+
+enum status backup_cluster_list(const struct backup_shelf *shelf, json_t *list, struct err *err) {
+    return backup_cluster_list_some(shelf, list, &(uint64_t){0}, err);
 }
 
 enum status backup_cluster_write(struct backup_store *store, const json_t *cluster,
@@ -123,6 +133,23 @@ static void spare_members(const struct backup_shelf *shelf, const json_t *cluste
     }
 }
 
+void backup_cluster_spare_older(struct cli *cli, const struct backup_shelf *shelf, uint64_t until,
+                                const struct err *why, json_t *victims) {
+    size_t spared = 0;
+    for (size_t i = 0; i < shelf->count && !MUTANT(PRUNE_PAST_UNREADABLE); i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        spared += it->timestamp <= until && json_object_del(victims, it->folder) == 0;
+    }
+    if (spared == 0) {
+        cli_warn(cli, "warning: skipping an unreadable backup: %s", why->message);
+        return;
+    }
+    cli_warn(cli,
+             "warning: keeping %zu older backup%s that an unreadable one may depend on, until that "
+             "is readable or you delete its directory: %s",
+             spared, plural(spared), why->message);
+}
+
 static bool is_older(const json_t *cluster, uint64_t age_us) {
     const struct backup_manifest moment = {.timestamp = backup_json_number(cluster, "timestamp")};
     const uint64_t own_us = backup_manifest_age_us(&moment);
@@ -145,10 +172,15 @@ static enum status remove_file(struct cli *cli, struct backup_store *store, cons
 
 enum status backup_cluster_prune(struct cli *cli, const struct backup_shelf *shelf, uint64_t age_us,
                                  json_t *victims, struct err *err) {
-    const bool removes = !args_has(&cli->args, "keyspace") && shelf->unreadable == 0;
+    const bool removes = !args_has(&cli->args, "keyspace") && shelf->unreadable_until != UINT64_MAX;
     json_t *list = json_array();
     json_t *counts = json_object();  // of the complete ones that stay, by cluster id
-    enum status st = backup_cluster_list(shelf, list, err);
+    uint64_t unreadable_until = 0;
+    enum status st = backup_cluster_list_some(shelf, list, &unreadable_until, err);
+    if (st != STATUS_OK && unreadable_until != UINT64_MAX) {
+        backup_cluster_spare_older(cli, shelf, unreadable_until, err, victims);
+        st = STATUS_OK;
+    }
     for (size_t i = 0; i < json_array_size(list) && st == STATUS_OK; i++) {
         const json_t *it = json_array_get(list, i);
         const char *series = backup_json_text(it, "cluster_id");

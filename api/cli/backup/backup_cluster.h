@@ -15,6 +15,9 @@
 // Appends the store's cluster backups to an array, the newest first.
 NODISCARD enum status backup_cluster_list(const struct backup_shelf *shelf, json_t *list,
                                           struct err *err);
+// Likewise. If some cannot be read, none of those is later than *unreadable_until.
+NODISCARD enum status backup_cluster_list_some(const struct backup_shelf *shelf, json_t *list,
+                                               uint64_t *unreadable_until, struct err *err);
 NODISCARD enum status backup_cluster_write(struct backup_store *store, const json_t *cluster,
                                            struct err *err);
 bool backup_cluster_is_finished(const json_t *cluster);
@@ -26,9 +29,14 @@ NODISCARD enum status backup_cluster_check(const struct backup_shelf *shelf, con
                                            struct err *err);
 
 // Removes the cluster backups that the options of `backup prune` let go, and deletes the members of
-// all others from `victims`, an object whose keys are folders.
+// all others from `victims`, an object whose keys are folders. It also spares the backups that
+// an unreadable one may consist of.
 NODISCARD enum status backup_cluster_prune(struct cli *cli, const struct backup_shelf *shelf,
                                            uint64_t age_us, json_t *victims, struct err *err);
+
+// Deletes the backups up to a timestamp from `victims`, since an unreadable one may need them.
+void backup_cluster_spare_older(struct cli *cli, const struct backup_shelf *shelf, uint64_t until,
+                                const struct err *why, json_t *victims);
 
 // `backup create --all`. The order's session has no keyspace. Reports the result or the failure.
 enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order);

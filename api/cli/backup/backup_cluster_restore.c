@@ -8,7 +8,9 @@
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/backup_until.h"
 #include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
@@ -26,15 +28,24 @@ struct restoring {
     json_t *cluster;
     const struct backup_manifest **members;  // ends with NULL
     size_t replaced;                         // members that an earlier run has finished
+    struct backup_names names;               // with --until
+    json_t *missing;                         // the names of the keyspaces that are not restored
+    json_t *incomplete;                      // and of those that are restored to an earlier time
+    bool falls_short;                        // the error is that a log does not reach the time
     json_t *report;
     struct err err;
 };
 
-// Takes the newest that fits. A file that cannot be read may be that one, so it is an error.
+static struct backup_until until_of(const struct restoring *self) {
+    return (struct backup_until){self->cli, self->shelf, self->origin, self->at};
+}
+
+// Takes the newest that fits. A file that cannot be read is an error if it may be that one.
 static enum status choose(struct restoring *self, uint64_t at) {
     const char *id = args_text(&self->cli->args, "backup");
     json_t *list = json_array();
-    const enum status st = backup_cluster_list(self->shelf, list, &self->err);
+    uint64_t unreadable_until = 0;
+    enum status st = backup_cluster_list_some(self->shelf, list, &unreadable_until, &self->err);
     bool any = false;
     for (size_t i = 0; i < json_array_size(list) && self->cluster == NULL; i++) {
         json_t *it = json_array_get(list, i);
@@ -50,39 +61,47 @@ static enum status choose(struct restoring *self, uint64_t at) {
         }
     }
     json_decref(list);
-    if (st != STATUS_OK && (id == NULL || self->cluster == NULL)) { return st; }
-    if (self->cluster != NULL) {
-        return backup_cluster_check(self->shelf, self->cluster, &self->err);
+    if (st != STATUS_OK && (self->cluster == NULL || id == NULL) &&
+        backup_json_number(self->cluster, "timestamp") <= unreadable_until) {
+        return st;
     }
-    return any ? backup_origin_ambiguous(&self->err)
-               : err_set(&self->err, STATUS_NOT_FOUND,
-                         "no matching finished backup from `backup create --all`");
+    if (any && self->cluster == NULL) { return backup_origin_ambiguous(&self->err); }
+    const struct backup_until until = until_of(self);
+    st = args_has(&self->cli->args, "until")
+             ? backup_until_access(&until, &self->cluster, &self->err)
+             : STATUS_OK;
+    if (st != STATUS_OK || self->cluster != NULL) { return st; }
+    return err_set(
+        &self->err, STATUS_NOT_FOUND,
+        "no matching finished backup from `backup create --all`; that of `backup follow --all` "
+        "needs --until");
 }
 
-// With --until, later backups count too: a keyspace may have been created or swapped since, or
-// its log may begin later.
-static void find_members(struct restoring *self) {
-    const struct backup_shelf *shelf = self->shelf;
+// With --until, the keyspaces are those of that time, and each has its newest backup.
+static enum status find_members(struct restoring *self) {
+    if (args_has(&self->cli->args, "until")) {
+        const struct backup_until until = until_of(self);
+        struct backup_until_plan plan;
+        const enum status st = backup_until_plan(&until, self->cluster, &plan, &self->err);
+        self->names = plan.names;
+        self->members = plan.members;
+        self->missing = plan.missing;
+        return st;
+    }
     const json_t *keyspaces = json_object_get(self->cluster, "keyspaces");
-    self->members = mem_alloc_array(json_array_size(keyspaces) + shelf->count + 1,
-                                    sizeof(struct backup_manifest *));
+    self->members =
+        mem_alloc_array(json_array_size(keyspaces) + 1, sizeof(struct backup_manifest *));
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         self->members[i] =
-            backup_cluster_member(shelf, self->cluster, json_array_get(keyspaces, i));
+            backup_cluster_member(self->shelf, self->cluster, json_array_get(keyspaces, i));
     }
-    for (size_t i = 0; i < shelf->count && args_has(&self->cli->args, "until"); i++) {
-        const struct backup_manifest *it = &shelf->items[i];
-        const struct backup_manifest **slot = self->members;
-        if (!it->finished || it->timestamp > self->at ||
-            it->timestamp <= backup_json_number(self->cluster, "timestamp") ||
-            strcmp(it->cluster_id, backup_json_text(self->cluster, "cluster_id")) != 0) {
-            continue;
-        }
-        while (*slot != NULL && strcmp((*slot)->keyspace, it->keyspace) != 0) {
-            slot++;
-        }
-        *slot = it;
-    }
+    self->missing = json_array();
+    return backup_cluster_check(self->shelf, self->cluster, &self->err);
+}
+
+static uint64_t time_of(const struct restoring *self, const struct backup_manifest *member) {
+    const struct backup_until until = until_of(self);
+    return backup_until_time(&until, &self->names, member);
 }
 
 static bool is_in_the_way(const struct restoring *self, const struct backup_manifest *backup) {
@@ -156,7 +175,10 @@ static enum status check_target(struct restoring *self) {
     }
     for (size_t i = self->replaced;
          st == STATUS_OK && args_has(args, "until") && (it = self->members[i]) != NULL; i++) {
-        if (!is_in_the_way(self, it)) { st = backup_replay_check(it, self->at, &self->err); }
+        if (!is_in_the_way(self, it)) {
+            st = backup_replay_check(it, time_of(self, it), &self->err);
+        }
+        self->falls_short = st == STATUS_FAILED_PRECONDITION;
     }
     return st;
 }
@@ -175,13 +197,20 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
                                     json_string(backup->keyspace));
         return CLI_OK;
     }
-    if (cli->format == CLI_TABLE) { return restore(cli, self->shelf, backup, self->at); }
+    const uint64_t at = time_of(self, backup);
+    if (at != self->at) {
+        const char *name = backup_home_target(backup, (char[BACKUP_NAME_SIZE]){0});
+        cli_warn(cli, "warning: the log of keyspace %s ends at %s; later commits are not restored",
+                 name, text_format_timestamp(at, (char[TEXT_SIZE]){0}));
+        (void)json_array_append_new(self->incomplete, json_string(name));
+    }
+    if (cli->format == CLI_TABLE) { return restore(cli, self->shelf, backup, at); }
     char *text = NULL;
     size_t size = 0;
     FILE *out = cli->out;
     cli->out = open_memstream(&text, &size);
     if (cli->out == NULL) { FATAL("out of memory"); }
-    const enum cli_exit exit = restore(cli, self->shelf, backup, self->at);
+    const enum cli_exit exit = restore(cli, self->shelf, backup, at);
     (void)fclose(cli->out);
     cli->out = out;
     (void)json_array_append_new(json_object_get(self->report, "keyspaces"),
@@ -233,8 +262,9 @@ static enum status restore_tokens(struct restoring *self) {
 static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_fn restore) {
     struct cli *cli = self->cli;
     const char *id = backup_json_text(self->cluster, "id");
-    self->report = json_pack("{s:s,s:[],s:[],s:[]}", "backup", id, "keyspaces", "keyspaces_skipped",
-                             "tokens_skipped");
+    self->report = json_pack("{s:s,s:[],s:[],s:[],s:O,s:O}", "backup", id, "keyspaces",
+                             "keyspaces_skipped", "tokens_skipped", "keyspaces_missing",
+                             self->missing, "keyspaces_incomplete", self->incomplete);
     for (size_t i = 0; self->members[i] != NULL; i++) {
         const enum cli_exit exit = restore_member(self, i, restore);
         cli_flush(cli);  // a kill must not lose the undo timestamp
@@ -250,7 +280,8 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
     } else {
         cli_print_json(cli, json_incref(self->report));
     }
-    return CLI_OK;
+    const size_t lacking = json_array_size(self->missing) + json_array_size(self->incomplete);
+    return lacking > 0 ? CLI_PARTIAL : CLI_OK;
 }
 
 enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf *shelf, uint64_t at,
@@ -260,12 +291,20 @@ enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf 
     if (exit == CLI_OK) { exit = session_open(cli, &(struct session_options){0}, &self.session); }
     if (exit != CLI_OK) { return exit; }
     enum status st = choose(&self, at);
+    self.incomplete = json_array();
+    if (st == STATUS_OK) { st = find_members(&self); }
     if (st == STATUS_OK) {
-        find_members(&self);
         st = backup_home_check_all(self.members, args_flag(&cli->args, "replace"), &self.err);
     }
     if (st == STATUS_OK) { st = check_target(&self); }
-    exit = st == STATUS_OK ? restore_all(&self, restore) : cli_fail_err(cli, &self.err, NULL);
+    const char *hint =
+        self.falls_short && !args_flag(&cli->args, "partial") && at != BACKUP_LATEST
+            ? "--partial restores a keyspace whose log ends earlier as far as it goes"
+            : NULL;
+    exit = st == STATUS_OK ? restore_all(&self, restore) : cli_fail_err(cli, &self.err, hint);
+    backup_names_deinit(&self.names);
+    json_decref(self.missing);
+    json_decref(self.incomplete);
     mem_free(self.members);
     json_decref(self.cluster);
     json_decref(self.report);

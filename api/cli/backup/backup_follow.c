@@ -2,10 +2,10 @@
 // Rows come from a watch. Effects, outcomes, fences and settings are read when a segment ends.
 #include "api/cli/backup/backup_follow.h"
 
+#include "api/cli/backup/backup_alert.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/format/backup_segment.h"
-#include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
@@ -57,7 +57,10 @@ static enum status add_changes(struct segment *self, struct lc_watch *watch, str
                                                 MUTANT(LOG_UNTYPED) ? 0 : row->type, !row->found,
                                                 lc_row_expires_at(row)});
     }
-    if (changes.resolved > self->resolved) { self->resolved = changes.resolved; }
+    if (changes.resolved > self->resolved) {
+        self->resolved = changes.resolved;
+        self->follow->advanced_ns = progress_now_ns();
+    }
     return STATUS_OK;
 }
 
@@ -91,12 +94,10 @@ static void add_fences(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
 
 // An unsafe recovery may have lost commits that the log has. Later ones must not be added to those.
 static enum status add_settings(struct segment *self, struct err *err) {
-    const struct backup_follow *follow = self->follow;
+    struct backup_follow *follow = self->follow;
     struct backup_manifest now = {0};
     enum status st = backup_describe(follow->session, &now, err);
-    if (st == STATUS_OK && strcmp(now.keyspace, follow->keyspace) != 0) {
-        st = err_set(err, STATUS_NOT_FOUND, "the keyspace was renamed to %s", now.keyspace);
-    }
+    if (st == STATUS_OK) { memcpy(follow->keyspace, now.keyspace, sizeof(now.keyspace)); }
     if (st == STATUS_OK && now.recovered_at > follow->base && !MUTANT(LOG_SPANS_RECOVERY)) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "an unsafe recovery may have lost commits");
     }
@@ -115,13 +116,15 @@ static enum status add_settings(struct segment *self, struct err *err) {
     return st;
 }
 
-static void report(const struct backup_follow *self) {
+void backup_follow_report(const struct backup_follow *self) {
     if (self->cli->format != CLI_JSON) { return; }
     json_t *line = json_pack("{s:s}", "keyspace", self->keyspace);
     cli_json_timestamp(line, "saved_until", self->saved);
+    flockfile(self->cli->out);
     (void)json_dumpf(line, self->cli->out, JSON_COMPACT);
     (void)fputc('\n', self->cli->out);
     (void)fflush(self->cli->out);
+    funlockfile(self->cli->out);
     json_decref(line);
 }
 
@@ -132,10 +135,13 @@ static enum status finish(struct segment *self, struct err *err) {
     // Renewing the pin goes through each shard's log, so the answers miss no fence.
     if (st == STATUS_OK) { st = set_pin(follow, kept, add_fences, self, err); }
     if (st == STATUS_OK) { st = add_settings(self, err); }
+    if (st == STATUS_OK) { st = backup_recorder_reach(follow->recorder, self->resolved, err); }
     if (st == STATUS_OK) { st = backup_segment_finish(&self->writer, self->resolved, err); }
     if (st != STATUS_OK) { return st; }
     follow->saved = self->resolved;
-    report(follow);
+    follow->advanced_ns = progress_now_ns();
+    backup_alert_follow(follow->session, follow->log->pin, follow->saved);
+    backup_follow_report(follow);
     home_warn_of_omitted(follow->cli, follow->keyspace, self->rows_with_others);
     return set_pin(follow, follow->saved, NULL, NULL, err);
 }
@@ -144,7 +150,7 @@ static enum status finish(struct segment *self, struct err *err) {
 
 struct schedule {
     uint64_t due_ns;
-    uint64_t last;  // the timestamp at which to stop; UINT64_MAX before an interrupt
+    uint64_t last;  // the timestamp at which to stop; UINT64_MAX until that is asked for
 };
 
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
@@ -160,7 +166,7 @@ static enum status write_segment(struct backup_follow *follow, struct lc_watch *
     while (st == STATUS_OK &&
            (self.resolved == follow->saved ||
             (self.resolved < schedule->last && progress_now_ns() < schedule->due_ns))) {
-        st = interrupt_came() && schedule->last == UINT64_MAX
+        st = follow->stopping && schedule->last == UINT64_MAX
                  ? backup_follow_pin(follow, follow->saved, &schedule->last, err)
                  : add_changes(&self, watch, err);
     }
@@ -170,17 +176,18 @@ static enum status write_segment(struct backup_follow *follow, struct lc_watch *
     return st;
 }
 
-enum status backup_follow_run(struct backup_follow *self, struct err *err) {
+enum status backup_follow_run(struct backup_follow *self, uint64_t until_ns, struct err *err) {
     const struct lc_watch_options options = {.keyspace = self->session->keyspace,
                                              .after = self->saved,
                                              .resolved_interval_ms = RESOLVED_INTERVAL_MS};
     struct lc_watch *watch = lc_watch_open(self->session->client, &options);
     struct schedule schedule = {.last = UINT64_MAX};
     enum status st = STATUS_OK;
-    report(self);
-    while (st == STATUS_OK && self->saved < schedule.last) {
+    self->advanced_ns = progress_now_ns();
+    do {
         st = write_segment(self, watch, &schedule, err);
-    }
+        self->stopped = st == STATUS_OK && self->saved >= schedule.last;
+    } while (st == STATUS_OK && !self->stopped && (self->stopping || progress_now_ns() < until_ns));
     lc_watch_close(watch);
     return st;
 }

@@ -1,31 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_follow.h - appends the changes of a keyspace to its log.
 // Invariants: nothing above the watch's resolved timestamp is written. The pin moves only to the
-//             end of a durable segment.
+//             end of a durable segment. The catalog history is durable up to a segment's end
+//             before the segment is.
 // Ownership:  borrows what it points to.
-// Thread:     one.
+// Thread:     one. Others may use the atomic fields.
 // See:        docs/how-to/point-in-time-recovery.md "Point-in-time recovery";
 //             tests/e2e/backup_follow_test.py
 #pragma once
 
+#include "api/cli/backup/backup_recorder.h"
 #include "api/cli/backup/format/backup_log.h"
-#include "api/cli/session/session.h"
 
 struct backup_follow {
     struct cli *cli;
     const struct session *session;
-    const char *keyspace;
+    struct backup_recorder *recorder;
     const struct backup_log *log;
+    char keyspace[BACKUP_NAME_SIZE];  // its name at the end of the last segment
     uint64_t interval_ns;
-    uint64_t base;   // the timestamp of the backup that the log continues
-    uint64_t saved;  // all changes up to here are durable
+    uint64_t base;                 // the timestamp of the backup that the log continues
+    _Atomic uint64_t saved;        // all changes up to here are durable
+    _Atomic uint64_t advanced_ns;  // when the watch or the log last made progress
+    atomic_bool stopping;          // save what has been acknowledged, and stop
+    bool stopped;                  // that is done
 };
 
 // Pins the keyspace at `at`, or where its history begins for 0. *out_present is above all
 // acknowledged commits.
 NODISCARD enum status backup_follow_pin(const struct backup_follow *self, uint64_t at,
                                         uint64_t *out_present, struct err *err);
-// Writes segments until an error. After an interrupt it saves all that was acknowledged by then,
-// and returns OK. SNAPSHOT_TOO_OLD: the log cannot continue from `saved`. NOT_FOUND: the keyspace
-// has lost its name.
-NODISCARD enum status backup_follow_run(struct backup_follow *self, struct err *err);
+// Prints `saved` in JSON mode.
+void backup_follow_report(const struct backup_follow *self);
+// Writes segments until it has `stopped`, or one ends after `until_ns`. SNAPSHOT_TOO_OLD: the log
+// cannot continue from `saved`.
+NODISCARD enum status backup_follow_run(struct backup_follow *self, uint64_t until_ns,
+                                        struct err *err);

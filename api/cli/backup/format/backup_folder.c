@@ -2,6 +2,8 @@
 // The mark is an empty file, so that a full disk can still be pruned.
 #include "api/cli/backup/format/backup_folder.h"
 
+#include "api/cli/base/text.h"
+
 #include <fnmatch.h>
 
 #define MARK_FILE     "REMOVING"
@@ -52,6 +54,24 @@ enum status backup_folder_check(const struct backup_manifest *backup, struct err
     if (st == STATUS_OK) { st = check_objects(backup, names, err); }
     if (st == STATUS_OK) { st = check_objects(&records, names, err); }
     json_decref(names);
+    return st;
+}
+
+enum status backup_folder_probe(const struct backup_manifest *backup, struct err *err) {
+    char name[BACKUP_NAME_SIZE];
+    struct buf byte;
+    buf_init(&byte, TEXT_BUF_MAX);
+    enum status st = backup_folder_check(backup, err);
+    for (size_t i = 0; i < backup->object_count && st == STATUS_OK; i++) {
+        if (i > 0 && i + 1 < backup->object_count) { continue; }
+        const struct backup_path path = {backup->folder,
+                                         backup_object_name(&backup->objects[i], i, name)};
+        st = backup->store->get(backup->store, path, (struct backup_range){0, 1}, &byte, err);
+        if (st == STATUS_NOT_FOUND) {
+            st = err_set(err, STATUS_CORRUPT, "backup %s: object %s is missing", backup->id, name);
+        }
+    }
+    buf_deinit(&byte);
     return st;
 }
 

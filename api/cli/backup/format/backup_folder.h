@@ -14,6 +14,9 @@
 NODISCARD enum status backup_folder_lock(const struct backup_manifest *backup, struct err *err);
 // CORRUPT: an object of the manifest is missing.
 NODISCARD enum status backup_folder_check(const struct backup_manifest *backup, struct err *err);
+// Also reads a byte of its first and last rows, since a bucket may archive large objects while it
+// still lists them and serves the manifest.
+NODISCARD enum status backup_folder_probe(const struct backup_manifest *backup, struct err *err);
 
 NODISCARD enum status backup_folder_mark(struct backup_store *store, const char *folder,
                                          struct err *err);

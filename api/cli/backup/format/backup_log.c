@@ -88,7 +88,7 @@ uint64_t backup_next_timestamp(const struct backup_shelf *shelf,
 }
 
 // The id is stored before the pin is set, so a command that keeps crashing leaves only one pin.
-enum status backup_log_claim(struct backup_log *self, struct err *err) {
+enum status backup_log_claim(struct backup_log *self, uint64_t former_pin, struct err *err) {
     struct backup_store *store = self->store;
     const enum status st = store->lock != NULL ? store->lock(store, self->folder, err) : STATUS_OK;
     if (st == STATUS_FAILED_PRECONDITION) {
@@ -97,7 +97,7 @@ enum status backup_log_claim(struct backup_log *self, struct err *err) {
     if (st != STATUS_OK || self->pin != 0) { return st; }
     char name[BACKUP_LOG_NAME_SIZE];
     backup_salt_make(name);
-    self->pin = hash64(slice_from_string(name), 0) | 1;
+    self->pin = former_pin != 0 ? former_pin : hash64(slice_from_string(name), 0) | 1;
     (void)snprintf(name, sizeof(name), PIN_PREFIX "%016" PRIx64, self->pin);
     return backup_store_put(store, (struct backup_path){self->folder, name}, SLICE_EMPTY, err);
 }

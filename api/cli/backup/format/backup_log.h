@@ -40,8 +40,10 @@ bool backup_shares_log(const struct backup_manifest *a, const struct backup_mani
 // Returns the time of the next finished backup that shares this one's log, or UINT64_MAX.
 uint64_t backup_next_timestamp(const struct backup_shelf *shelf,
                                const struct backup_manifest *backup);
-// Locks the folder if the store has locks, and gives the log a pin id if it has none.
-NODISCARD enum status backup_log_claim(struct backup_log *self, struct err *err);
+// Locks the folder if the store has locks, and gives the log a pin id if it has none:
+// `former_pin`, or a new one for 0.
+NODISCARD enum status backup_log_claim(struct backup_log *self, uint64_t former_pin,
+                                       struct err *err);
 
 // Returns a segment with the changes just above `after`, or NULL. The search starts at `previous`,
 // which is NULL or the result for a smaller timestamp.

@@ -15,7 +15,12 @@ struct backup_shelf {
     json_t *others;       // an array of the folders that have no manifest
     uint32_t unreadable;  // manifests that are left out
     struct err why;       // of one of them; FAILED_PRECONDITION if the key does not fit some
-    bool inside_backup;   // the location is the folder of one backup
+    // No unreadable backup is later than this timestamp. UINT64_MAX if that is not known.
+    uint64_t unreadable_until;
+    bool inside_backup;  // the location is the folder of one backup
+    // Borrowed, and set by the caller: an object whose keys are folders that a reload reads only
+    // as parents of others. NULL = none.
+    const json_t *skipped;
 };
 
 // Opens the store as backup_store_open does, and reads its manifests.
@@ -26,3 +31,10 @@ NODISCARD enum status backup_shelf_reload(struct backup_shelf *self, struct err 
 void backup_shelf_deinit(struct backup_shelf *self);
 // Finds a finished backup; NULL = none has this id.
 const struct backup_manifest *backup_shelf_find(const struct backup_shelf *self, const char *id);
+// Returns the newest finished backup of a keyspace at or before a timestamp, or NULL.
+const struct backup_manifest *backup_shelf_newest(const struct backup_shelf *self,
+                                                  const char *cluster_id, uint32_t keyspace_id,
+                                                  uint64_t at);
+// Returns a timestamp that the backup in this folder is not later than, judging by its name and by
+// why it cannot be read. UINT64_MAX if that is not known.
+uint64_t backup_folder_time(const char *folder, enum status why);

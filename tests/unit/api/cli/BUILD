@@ -44,6 +44,7 @@ lightcone_cc_test(
     ],
 ) for name in [
     "backup_format_test",
+    "backup_names_test",
     "backup_sort_test",
     "backup_replace_test",
     "breaker_test",

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_alert.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/retain.h"
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/shard/shard.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { SWAP_ATTEMPTS = 5 };
+
+static enum status record(const struct session *session, Lightcone__V1__BackupStatus status,
+                          uint64_t ttl_ms, struct err *err) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    Lightcone__V1__ShardRetainResponse *response = NULL;
+    request.keyspace_id = session->keyspace;
+    request.backup = &status;
+    request.ttl_ms = ttl_ms;
+    const enum status st = retain_ask(session->client, &request, 0, &response, err);
+    backup_call_free(response);
+    return st;
+}
+
+static Lightcone__V1__BackupStatus status_of(uint64_t id, uint64_t saved) {
+    Lightcone__V1__BackupStatus status = LIGHTCONE__V1__BACKUP_STATUS__INIT;
+    status.id = id;
+    status.saved = saved;
+    return status;
+}
+
+void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved) {
+    if (saved != 0) { (void)!record(session, status_of(pin, saved), 0, &(struct err){0}); }
+}
+
+// --- Scheduled backups
+
+static void record_schedule(struct cli *cli, const struct session *session, const char *name,
+                            uint64_t saved) {
+    const uint64_t ttl_ms = args_number(&cli->args, "alert-after") / 1000;
+    struct err err = {0};
+    if (record(session, status_of(BACKUP_SCHEDULE_ID, saved), ttl_ms, &err) != STATUS_OK) {
+        cli_warn(cli, "warning: cannot set the backup alert of keyspace %s: %s", name, err.message);
+    }
+}
+
+enum status backup_alert_expect(struct cli *cli, const struct session *session, struct err *err) {
+    if (!args_has(&cli->args, "alert-after")) { return STATUS_OK; }
+    if (!backup_has_version(session, CLUSTER_VERSION_BACKUP_ALERT)) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "--alert-after requires cluster version 12: run `lightcone cluster upgrade`");
+    }
+    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    Lightcone__V1__KeyspaceListResponse *list =
+        backup_call(session, "KeyspaceList", &request.base, err);
+    if (list == NULL) { return err->status; }
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        const struct session target = {session->client, .keyspace = it->id};
+        if (session->keyspace != 0 ? it->id == session->keyspace : !backup_is_staging(it->name)) {
+            record_schedule(cli, &target, it->name, 0);
+        }
+    }
+    backup_call_free(list);
+    return STATUS_OK;
+}
+
+void backup_alert_confirm(struct cli *cli, const struct session *session,
+                          struct backup_shelf *shelf) {
+    if (!args_has(&cli->args, "alert-after")) { return; }
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE];
+    struct err err = {0};
+    json_t *known = json_object();
+    for (size_t i = 0; i < shelf->count; i++) {
+        if (shelf->items[i].finished) {
+            (void)json_object_set_new_nocheck(known, shelf->items[i].folder, json_true());
+        }
+    }
+    shelf->skipped = known;
+    enum status st = backup_origin_ask(session, cluster_id, &err);
+    if (st == STATUS_OK) { st = backup_shelf_reload(shelf, &err); }
+    if (st != STATUS_OK) { cli_warn(cli, "warning: cannot set the backup alert: %s", err.message); }
+    for (size_t i = 0; i < shelf->count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        const struct session target = {session->client, .keyspace = it->keyspace_id};
+        if (it->finished && json_object_get(known, it->folder) == NULL &&
+            strcmp(it->cluster_id, cluster_id) == 0 &&
+            (session->keyspace == 0 || session->keyspace == it->keyspace_id)) {
+            record_schedule(cli, &target, it->keyspace, it->timestamp);
+        }
+    }
+    shelf->skipped = NULL;
+    json_decref(known);
+}
+
+// --- Listing
+
+static void add_item(json_t *list, const Lightcone__V1__BackupStatus *status) {
+    char id[TEXT_SIZE];
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, status->id);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (strcmp(backup_json_text(json_array_get(list, i), "id"), id) == 0) { return; }
+    }
+    json_t *item =
+        json_pack("{s:s,s:s}", "id", id, "kind", status->due != 0 ? "scheduled" : "continuous");
+    cli_json_timestamp(item, "saved_until", status->saved);
+    if (status->due != 0) { cli_json_timestamp(item, "due", status->due); }
+    (void)json_array_append_new(list, item);
+}
+
+static bool is_follower_pin(const Lightcone__V1__Pin *pin) {
+    return slice_has_prefix(slice_from_string(pin->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
+}
+
+static enum status ask_first_shard(const struct session *session,
+                                   Lightcone__V1__ShardRetainResponse **out, struct err *err) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    return retain_ask(session->client, &request, 0, out, err);
+}
+
+// Below cluster version 12, a continuous backup has only its pin.
+json_t *backup_alert_list(const struct session *session, struct err *err) {
+    Lightcone__V1__ShardRetainResponse *shard = NULL;
+    if (ask_first_shard(session, &shard, err) != STATUS_OK) { return NULL; }
+    json_t *list = json_array();
+    for (size_t i = 0; i < shard->n_backups; i++) {
+        add_item(list, shard->backups[i]);
+    }
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        const Lightcone__V1__BackupStatus status =
+            status_of(shard->pins[i]->id, shard->pins[i]->at);
+        if (is_follower_pin(shard->pins[i])) { add_item(list, &status); }
+    }
+    backup_call_free(shard);
+    return list;
+}
+
+// --- Swaps
+
+// Returns whether the keyspace had such a pin.
+static bool release_followers(const struct session *session) {
+    Lightcone__V1__ShardRetainResponse *shard = NULL;
+    struct err err = {0};
+    bool released = false;
+    if (ask_first_shard(session, &shard, &err) != STATUS_OK) { return false; }
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        released |= is_follower_pin(shard->pins[i]) &&
+                    retain_release(session, shard->pins[i]->id, &err) == STATUS_OK;
+    }
+    backup_call_free(shard);
+    return released;
+}
+
+enum cli_exit backup_alert_swap(struct cli *cli, const char *keyspace, struct lc_admin_call call,
+                                ProtobufCMessage **out) {
+    struct session_addresses addresses;
+    struct session session = {0};
+    struct err err = {0};
+    enum cli_exit exit = session_addresses(cli, &addresses);
+    if (exit != CLI_OK) { return exit; }
+    call.timeout_ms = cli->timeout_ms;
+    enum status st = session_try(&addresses, &call, out, &err);
+    if (st == STATUS_FAILED_PRECONDITION) {
+        exit = session_open(cli, &(struct session_options){.keyspace = keyspace}, &session);
+        if (exit != CLI_OK) { return exit; }
+        const bool followed = release_followers(&session);
+        if (followed) {
+            cli_warn(
+                cli,
+                "released the pin of the continuous backup of %s, which will take a new backup",
+                keyspace);
+        }
+        // A follower that is finishing a segment renews its pin once more.
+        for (int i = 0; followed && i < SWAP_ATTEMPTS && st == STATUS_FAILED_PRECONDITION; i++) {
+            if (i > 0) { (void)release_followers(&session); }
+            st = session_try(&addresses, &call, out, &err);
+        }
+        session_close(&session);
+    }
+    return st == STATUS_OK ? CLI_OK : session_try_failed(cli, &err);
+}

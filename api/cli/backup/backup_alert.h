@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_alert.h - tells the cluster how recent its backups are, so that it can raise the alert.
+// Invariants: only a finished backup or a durable segment moves the time that is reported.
+// Ownership:  arguments are borrowed.
+// Thread:     any.
+// See:        docs/how-to/backup.md "Monitor backups"; tests/e2e/backup_catalog_test.py
+#pragma once
+
+#include "api/cli/backup/format/backup_shelf.h"
+#include "api/cli/session/session.h"
+
+// The id of the status of scheduled backups. That of a continuous backup is its pin's.
+enum { BACKUP_SCHEDULE_ID = 1 };
+
+// Reports the progress of a continuous backup. A failure is ignored: the next segment reports
+// again, and below cluster version 12 the pin alone shows the lag.
+void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved);
+
+// Both do nothing without --alert-after, and apply to the session's keyspace, or to all if it has
+// none. The first starts the clock before a backup, unless it is running. The second reloads the
+// shelf after a backup, and reports the backups that are new on it.
+NODISCARD enum status backup_alert_expect(struct cli *cli, const struct session *session,
+                                          struct err *err);
+void backup_alert_confirm(struct cli *cli, const struct session *session,
+                          struct backup_shelf *shelf);
+
+// Returns the monitored backups of the session's keyspace as a new array, or NULL and the error.
+// Each has "id", "kind", "saved_until", and "due" if it is scheduled.
+json_t *backup_alert_list(const struct session *session, struct err *err);
+// Makes the call that swaps a keyspace in, as session_direct does. A swap discards the keyspace's
+// history, so if it is refused, this releases the pins of continuous backups and tries again.
+NODISCARD enum cli_exit backup_alert_swap(struct cli *cli, const char *keyspace,
+                                          struct lc_admin_call call, ProtobufCMessage **out);

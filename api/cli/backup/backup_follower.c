@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+// The store is the only state. Every attempt finds its starting point there, so a retry, a restart
+// after a crash and the periodic check of the base backup all take the same path.
+#include "api/cli/backup/backup_follower.h"
+
+#include "api/cli/backup/backup_alert.h"
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_create.h"
+#include "api/cli/backup/format/backup_folder.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/retain.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/base/system_time.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { PAUSE_S_MAX = 10, PAUSE_STEPS_PER_S = 10, PAUSE_STEP_NS = 100000000 };
+
+void backup_follower_init(struct backup_follower *self, struct backup_shared *shared, uint32_t id,
+                          const char *name) {
+    *self = (struct backup_follower){.shared = shared, .session = shared->session};
+    self->session.keyspace = id;
+    self->follow.cli = shared->cli;
+    self->follow.session = &self->session;
+    self->follow.recorder = &shared->recorder;
+    self->follow.log = &self->log;
+    self->follow.interval_ns = args_number(&shared->cli->args, "interval") * 1000;
+    self->follow.advanced_ns = progress_now_ns();
+    (void)snprintf(self->follow.keyspace, sizeof(self->follow.keyspace), "%s", name);
+}
+
+// --- The backups of this keyspace
+
+void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *shelf) {
+    (void)pthread_mutex_lock(&self->owners_lock);
+    for (size_t i = 0; i < shelf->count; i++) {
+        (void)json_object_set_new_nocheck(self->owners, shelf->items[i].folder,
+                                          json_integer(shelf->items[i].keyspace_id));
+    }
+    (void)pthread_mutex_unlock(&self->owners_lock);
+}
+
+// Returns the folders of other keyspaces. It forgets its own, so that pruned ones do not pile up.
+static json_t *foreign_folders(const struct backup_follower *self) {
+    struct backup_shared *shared = self->shared;
+    json_t *foreign = json_object();
+    (void)pthread_mutex_lock(&shared->owners_lock);
+    for (void *it = json_object_iter(shared->owners); it != NULL;) {
+        const char *folder = json_object_iter_key(it);
+        const bool own = json_integer_value(json_object_iter_value(it)) == self->session.keyspace;
+        it = json_object_iter_next(shared->owners, it);
+        (void)(own ? json_object_del(shared->owners, folder)
+                   : json_object_set_new_nocheck(foreign, folder, json_true()));
+    }
+    (void)pthread_mutex_unlock(&shared->owners_lock);
+    return foreign;
+}
+
+static enum status open_store(struct backup_follower *self, struct backup_store **out) {
+    const struct args *args = &self->follow.cli->args;
+    return backup_store_open(args, args_text(args, "to"), true, out, &self->err);
+}
+
+static enum status open_shelf(struct backup_follower *self, struct backup_shelf *out) {
+    json_t *foreign = foreign_folders(self);
+    *out = (struct backup_shelf){.skipped = foreign};
+    enum status st = open_store(self, &out->store);
+    if (st == STATUS_OK) { st = backup_shelf_reload(out, &self->err); }
+    backup_shared_learn(self->shared, out);
+    out->skipped = NULL;
+    json_decref(foreign);
+    return st;
+}
+
+// --- The base backup
+
+// Returns the backup that the end of the log depends on, or a later one that this command has
+// begun. NULL: a new one is needed.
+static const struct backup_manifest *find_base(const struct backup_follower *self,
+                                               const struct backup_shelf *shelf,
+                                               const struct backup_manifest *subject) {
+    const struct backup_log *log = &self->log;
+    for (size_t i = shelf->count; i > 0; i--) {
+        const struct backup_manifest *it = &shelf->items[i - 1];
+        const bool is_own = it->pin == backup_pin_alias(log->pin, it->timestamp);
+        if (!backup_shares_log(it, subject) ||
+            !(it->timestamp <= log->end ? it->finished : is_own)) {
+            continue;
+        }
+        const uint64_t reach = backup_log_reach(log, it->timestamp);
+        const bool usable =
+            reach >= log->end && reach > self->dead_end && backup_chain_length(shelf, it) > 0;
+        return usable ? it : NULL;
+    }
+    return NULL;
+}
+
+// Sets *base to NULL if a file of it or of its parents has expired or been archived.
+static enum status check_base(struct backup_follower *self, const struct backup_shelf *shelf,
+                              const struct backup_manifest **base) {
+    const char *name = self->follow.keyspace;
+    if (*base == NULL && self->log.end > self->dead_end) {
+        cli_warn(self->follow.cli,
+                 "warning: the base backup of keyspace %s, or a part of its log, is missing or "
+                 "unreadable; taking a new backup",
+                 name);
+    }
+    enum status st = STATUS_OK;
+    for (const struct backup_manifest *it = *base;
+         it != NULL && st == STATUS_OK && !MUTANT(BASE_NOT_CHECKED);
+         it = backup_shelf_find(shelf, it->parent)) {
+        st = backup_folder_probe(it, &self->err);
+    }
+    if (st == STATUS_OK || st == STATUS_UNAVAILABLE || backup_follow_is_fatal(st)) { return st; }
+    cli_warn(self->follow.cli, "warning: taking a new backup of keyspace %s: %s", name,
+             self->err.message);
+    *base = NULL;
+    return STATUS_OK;
+}
+
+static enum status take_backup(struct backup_follower *self, const struct backup_shelf *shelf,
+                               bool resume) {
+    struct cli *cli = self->follow.cli;
+    const struct backup_create order = {.session = &self->session,
+                                        .shelf = shelf,
+                                        .resume = resume,
+                                        .compress = args_flag(&cli->args, "compress"),
+                                        .rate = args_number(&cli->args, "rate"),
+                                        .object_size = BACKUP_OBJECT_SIZE,
+                                        .pin = self->log.pin,
+                                        .timestamp = self->follow.base};
+    struct backup_manifest backup = {0};
+    self->backing_up = true;
+    (void)pthread_mutex_lock(&self->shared->backup_lock);
+    const enum status st = backup_create(cli, &order, &backup, &self->err);
+    (void)pthread_mutex_unlock(&self->shared->backup_lock);
+    if (st == STATUS_OK) {
+        cli_warn(cli, "backup %s: %" PRIu64 " rows", backup.id, backup.state.rows);
+        self->follow.advanced_ns = progress_now_ns();
+        self->announced = false;
+    }
+    self->backing_up = false;
+    backup_manifest_deinit(&backup);
+    return st;
+}
+
+// Only a new pin waits until no in-place restore is in progress. Releasing the old one also ends
+// the alert, which must stay on while attempts to take the backup keep failing.
+static enum status pin_anew(struct backup_follower *self, uint64_t *out_present) {
+    enum status st = retain_release(&self->session, self->log.pin, &self->err);
+    if (st == STATUS_OK) { st = backup_follow_pin(&self->follow, 0, out_present, &self->err); }
+    if (st == STATUS_OK && self->first_base == 0) { self->first_base = *out_present; }
+    backup_alert_follow(&self->session, self->log.pin,
+                        self->log.end != 0 ? self->log.end : self->first_base);
+    return st;
+}
+
+// --- One attempt
+
+static enum status claim_log(struct backup_follower *self, const struct backup_manifest *subject) {
+    backup_log_deinit(&self->log);
+    enum status st = backup_log_open(&self->log, subject, &self->err);
+    if (st == STATUS_OK) { st = backup_log_claim(&self->log, self->pin, &self->err); }
+    if (st != STATUS_OK) { return st; }
+    // Without locks, a second writer shows by moving the pin and extending the log.
+    if (self->dead_end != 0 && self->dead_end == self->follow.saved &&
+        self->log.end > self->follow.saved) {
+        self->started = false;
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "another `backup follow` is writing %s", self->log.folder);
+    }
+    self->pin = self->log.pin;
+    self->started = true;
+    return STATUS_OK;
+}
+
+static enum status prepare(struct backup_follower *self, const struct backup_shelf *shelf) {
+    struct backup_follow *follow = &self->follow;
+    struct backup_manifest subject = {.store = self->store, .keyspace_id = self->session.keyspace};
+    uint64_t present = 0;
+    memcpy(subject.cluster_id, self->shared->cluster_id, sizeof(subject.cluster_id));
+    enum status st = claim_log(self, &subject);
+    if (st != STATUS_OK) { return st; }
+    const struct backup_manifest *base = find_base(self, shelf, &subject);
+    st = check_base(self, shelf, &base);
+    if (st == STATUS_OK && base == NULL) { st = pin_anew(self, &present); }
+    if (st != STATUS_OK) { return st; }
+    follow->base = base != NULL ? base->timestamp : present;
+    follow->saved = backup_log_reach(&self->log, follow->base);
+    st = backup_follow_pin(follow, follow->saved, &present, &self->err);
+    if (st != STATUS_OK || (base != NULL && base->finished)) { return st; }
+    return take_backup(self, shelf, base != NULL);
+}
+
+static enum status attempt(struct backup_follower *self) {
+    struct backup_follow *follow = &self->follow;
+    const uint64_t check_ns = progress_now_ns() + self->shared->recorder.check_interval_ns;
+    struct backup_shelf shelf;
+    char time[TEXT_SIZE];
+    enum status st = open_shelf(self, &shelf);
+    if (st == STATUS_OK) { st = prepare(self, &shelf); }
+    backup_shelf_deinit(&shelf);
+    if (st != STATUS_OK) { return st; }
+    if (!self->announced) {
+        cli_warn(follow->cli, "saving the changes of %s after %s", follow->keyspace,
+                 text_format_timestamp(follow->saved, time));
+        backup_follow_report(follow);
+    }
+    self->announced = true;
+    // A segment is not cut short, so the check starts one interval early.
+    return backup_follow_run(
+        follow, check_ns > follow->interval_ns ? check_ns - follow->interval_ns : 0, &self->err);
+}
+
+// --- Retries
+
+bool backup_follow_is_fatal(enum status st) {
+    return st == STATUS_UNAUTHENTICATED || st == STATUS_PERMISSION_DENIED;
+}
+
+void backup_follow_complain(struct cli *cli, const struct err *err) {
+    flockfile(cli->err);
+    (void)cli_fail_err(cli, err, NULL);
+    funlockfile(cli->err);
+}
+
+static bool is_deleted(struct backup_follower *self) {
+    json_t *keyspaces = NULL;
+    const bool deleted =
+        backup_recorder_list(&self->shared->recorder, &keyspaces, &(struct err){0}) == STATUS_OK &&
+        backup_recorder_name(keyspaces, self->session.keyspace) == NULL;
+    json_decref(keyspaces);
+    return deleted;
+}
+
+static void pause_for(const struct backup_follower *self, unsigned seconds) {
+    for (unsigned i = 0; i < seconds * PAUSE_STEPS_PER_S && !self->follow.stopping; i++) {
+        system_sleep_ns(PAUSE_STEP_NS);
+    }
+}
+
+static enum status retry(struct backup_follower *self) {
+    struct backup_follow *follow = &self->follow;
+    for (unsigned pause_s = 1; !follow->stopped; pause_s += pause_s < PAUSE_S_MAX) {
+        const uint64_t saved = follow->saved;
+        const enum status st = attempt(self);
+        if (follow->saved != saved) { pause_s = 1; }
+        if (st == STATUS_OK) { continue; }
+        self->deleted = is_deleted(self);
+        if (self->deleted) { return STATUS_OK; }
+        if (follow->stopping || backup_follow_is_fatal(st) ||
+            (!self->started && !backup_is_unavailable(st))) {
+            return st;
+        }
+        if (st == STATUS_SNAPSHOT_TOO_OLD) { self->dead_end = follow->saved; }
+        err_wrap(&self->err, "keyspace %s: %s", follow->keyspace,
+                 st == STATUS_SNAPSHOT_TOO_OLD ? "starting a new chain" : "retrying");
+        backup_follow_complain(follow->cli, &self->err);
+        self->announced = false;
+        pause_for(self, pause_s);
+    }
+    return STATUS_OK;
+}
+
+enum status backup_follower_run(struct backup_follower *self) {
+    enum status st = open_store(self, &self->store);
+    if (st != STATUS_OK) { return st; }
+    st = retry(self);
+    backup_log_deinit(&self->log);
+    self->store->close(self->store);
+    if (self->deleted && self->pin != 0) {
+        (void)!retain_release(&self->session, self->pin, &self->err);  // or it goes with the shards
+    }
+    return st;
+}

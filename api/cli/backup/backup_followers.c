@@ -1,0 +1,313 @@
+// SPDX-License-Identifier: Apache-2.0
+// The main thread polls the catalog, starts and stops followers, and reports those that stall.
+#include "api/cli/backup/backup_followers.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_create.h"
+#include "api/cli/backup/backup_follower.h"
+#include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/interrupt.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SECOND_NS   UINT64_C(1000000000)
+#define TICK_NS     (SECOND_NS / 20)
+#define POLL_NS     SECOND_NS
+#define COMPLAIN_NS (10 * SECOND_NS)
+#define REMIND_NS   (300 * SECOND_NS)
+#define GRACE_NS    (5 * SECOND_NS)  // for a base backup to finish, at the end
+enum { PATIENCE_TIMEOUTS = 3 };
+
+struct worker {
+    struct worker *next;
+    struct backup_follower follower;
+    uint32_t id;
+    char name[BACKUP_NAME_SIZE];  // as the main thread last saw it
+    pthread_t thread;
+    enum status status;  // valid once `done` is set
+    atomic_bool done;
+    bool retired;          // it has lost the name that is followed
+    uint64_t reported_ns;  // when it was last reported as stalled; 0 = it is not
+};
+
+struct followers {
+    struct backup_shared shared;
+    const char *name;  // NULL = all
+    struct worker *workers;
+    uint64_t patience_ns;
+    bool started;          // the first followers have been started
+    uint64_t vacant_ns;    // since when no keyspace has the name; 0 = one has
+    uint64_t complain_ns;  // when a failed poll may next be printed
+    bool stopping;
+    bool incomplete;     // a keyspace was not saved up to the end
+    struct err failure;  // the first fatal one
+};
+
+static void fail(struct followers *self, const struct err *err) {
+    if (self->failure.status == STATUS_OK) { self->failure = *err; }
+}
+
+// --- Workers
+
+static void *work(void *ctx) {
+    struct worker *self = ctx;
+    self->status = backup_follower_run(&self->follower);
+    self->done = true;
+    return NULL;
+}
+
+static void start(struct followers *self, uint32_t id, const char *name) {
+    struct worker *worker = mem_alloc(sizeof(*worker));
+    backup_follower_init(&worker->follower, &self->shared, id, name);
+    worker->follower.started = self->started;  // the former follower may still have the lock
+    worker->id = id;
+    (void)snprintf(worker->name, sizeof(worker->name), "%s", name);
+    const int error = pthread_create(&worker->thread, NULL, work, worker);
+    if (error != 0) {
+        (void)err_set(&self->failure, STATUS_RESOURCE_EXHAUSTED,
+                      "cannot start a thread for keyspace %s: %s", name, strerror(error));
+        mem_free(worker);
+        return;
+    }
+    worker->next = self->workers;
+    self->workers = worker;
+}
+
+static void warn_of_lag(const struct followers *self, const struct worker *worker,
+                        const char *cause) {
+    char time[TEXT_SIZE];
+    const uint64_t saved = worker->follower.follow.saved;
+    const bool has_log = saved != 0 && !worker->follower.backing_up;
+    cli_warn(self->shared.cli, "warning: keyspace %s is not being saved: %s%s%s", worker->name,
+             cause, has_log ? "; its log ends at " : "",
+             has_log ? text_format_timestamp(saved, time) : "");
+}
+
+static void report_end(struct followers *self, const struct worker *worker) {
+    const struct backup_follower *follower = &worker->follower;
+    struct cli *cli = self->shared.cli;
+    char time[TEXT_SIZE];
+    if (follower->deleted) {
+        cli_warn(cli, "keyspace %s was deleted; its backups remain", worker->name);
+    } else if (worker->status == STATUS_OK) {
+        cli_warn(cli,
+                 "%s is saved up to %s. To stop permanently: lightcone backup stop %s %016" PRIx64,
+                 worker->name, text_format_timestamp(follower->follow.saved, time), worker->name,
+                 follower->pin);
+    } else if (worker->retired || (self->stopping && self->name == NULL)) {
+        warn_of_lag(self, worker, follower->err.message);
+        self->incomplete |= !worker->retired;
+    } else {
+        fail(self, &follower->err);
+    }
+}
+
+static void reap(struct followers *self) {
+    for (struct worker **link = &self->workers; *link != NULL;) {
+        struct worker *worker = *link;
+        if (!worker->done) {
+            link = &worker->next;
+            continue;
+        }
+        (void)pthread_join(worker->thread, NULL);
+        report_end(self, worker);
+        *link = worker->next;
+        mem_free(worker);
+    }
+}
+
+static bool is_stalled(const struct followers *self, const struct worker *worker) {
+    const struct backup_follower *follower = &worker->follower;
+    return !follower->backing_up &&
+           follower->follow.advanced_ns + self->patience_ns < progress_now_ns();
+}
+
+// A watch waits for an unavailable shard without an error.
+static void report_stalls(struct followers *self) {
+    const uint64_t now_ns = progress_now_ns();
+    for (struct worker *it = self->workers; it != NULL; it = it->next) {
+        if (!is_stalled(self, it)) {
+            it->reported_ns = 0;
+        } else if (it->reported_ns == 0 || now_ns > it->reported_ns + REMIND_NS) {
+            warn_of_lag(self, it, "it or the destination is unavailable");
+            it->reported_ns = now_ns;
+        }
+    }
+}
+
+// --- The catalog
+
+static bool is_wanted(const struct followers *self, const char *name) {
+    return self->name == NULL || strcmp(self->name, name) == 0;
+}
+
+static bool is_followed(const struct followers *self, uint32_t id) {
+    const struct worker *it = self->workers;
+    while (it != NULL && it->id != id) {
+        it = it->next;
+    }
+    return it != NULL;
+}
+
+// A renamed keyspace keeps its pin, so another follower can continue its log without a gap.
+static void note_names(struct followers *self, const json_t *keyspaces) {
+    for (struct worker *it = self->workers; it != NULL; it = it->next) {
+        const char *name = backup_recorder_name(keyspaces, it->id);
+        if (name != NULL && strcmp(name, it->name) != 0) {
+            cli_warn(self->shared.cli, "keyspace %s was renamed to %s%s", it->name, name,
+                     is_wanted(self, name) ? "" : ", and is no longer followed");
+            (void)snprintf(it->name, sizeof(it->name), "%s", name);
+        }
+        if (name == NULL || !is_wanted(self, name)) {
+            it->retired = true;
+            it->follower.follow.stopping = true;
+        }
+    }
+}
+
+// A migration may take two steps to give the name to another keyspace.
+static void note_vacancy(struct followers *self, bool vacant) {
+    const uint64_t now_ns = progress_now_ns();
+    if (!vacant || self->vacant_ns == 0) { self->vacant_ns = vacant ? now_ns : 0; }
+    if (vacant && now_ns > self->vacant_ns + self->patience_ns) {
+        (void)err_set(&self->failure, STATUS_NOT_FOUND,
+                      "no keyspace is named %s any more: follow its new name, or use --all",
+                      self->name);
+    }
+}
+
+static enum status poll_catalog(struct followers *self, struct err *err) {
+    json_t *keyspaces = NULL;
+    enum status st = backup_recorder_list(&self->shared.recorder, &keyspaces, err);
+    if (st == STATUS_OK && self->name == NULL && !self->started) {
+        st = backup_recorder_save_access(&self->shared.recorder, err);
+    }
+    bool vacant = self->name != NULL;
+    if (st == STATUS_OK) { note_names(self, keyspaces); }
+    for (size_t i = 0; i < json_array_size(keyspaces) && st == STATUS_OK; i++) {
+        const json_t *it = json_array_get(keyspaces, i);
+        const uint32_t id = (uint32_t)backup_json_number(it, "id");
+        if (!is_wanted(self, backup_json_text(it, "name"))) { continue; }
+        vacant = false;
+        if (!is_followed(self, id)) { start(self, id, backup_json_text(it, "name")); }
+    }
+    json_decref(keyspaces);
+    if (st != STATUS_OK) { return st; }
+    note_vacancy(self, vacant);
+    self->started = true;
+    return self->name == NULL ? backup_recorder_save_access(&self->shared.recorder, err) : st;
+}
+
+// Reads every manifest once, which also checks the key.
+static enum status survey(struct followers *self, struct err *err) {
+    struct backup_shared *shared = &self->shared;
+    struct backup_shelf shelf;
+    enum status st = backup_create_open(shared->cli, &shelf, err);
+    backup_shared_learn(shared, &shelf);
+    backup_shelf_deinit(&shelf);
+    if (st == STATUS_OK) { st = backup_origin_ask(&shared->session, shared->cluster_id, err); }
+    return st;
+}
+
+static void poll_once(struct followers *self) {
+    struct err err = {0};
+    enum status st = self->shared.cluster_id[0] == '\0' ? survey(self, &err) : STATUS_OK;
+    if (st == STATUS_OK) { st = poll_catalog(self, &err); }
+    if (st == STATUS_OK) { return; }
+    if (backup_follow_is_fatal(st) || (!self->started && !backup_is_unavailable(st))) {
+        fail(self, &err);
+    } else if (progress_now_ns() >= self->complain_ns) {
+        err_wrap(&err, "retrying");
+        backup_follow_complain(self->shared.cli, &err);
+        self->complain_ns = progress_now_ns() + COMPLAIN_NS;
+    }
+}
+
+// --- The end
+
+static bool is_worth_waiting(const struct followers *self, uint64_t since_ns) {
+    const bool in_grace = progress_now_ns() < since_ns + GRACE_NS;
+    for (const struct worker *it = self->workers; it != NULL; it = it->next) {
+        if (it->follower.backing_up ? in_grace : !is_stalled(self, it)) { return true; }
+    }
+    return false;
+}
+
+static enum cli_exit stop(struct followers *self) {
+    self->stopping = true;
+    for (struct worker *it = self->workers; it != NULL; it = it->next) {
+        it->follower.follow.stopping = true;
+    }
+    struct err err = {0};
+    if (self->name == NULL && self->started && self->failure.status == STATUS_OK &&
+        (backup_recorder_reach(&self->shared.recorder, UINT64_MAX, &err) != STATUS_OK ||
+         backup_recorder_save_access(&self->shared.recorder, &err) != STATUS_OK)) {
+        cli_warn(self->shared.cli, "warning: the catalog is not being saved: %s", err.message);
+        self->incomplete = true;
+    }
+    for (const uint64_t since_ns = progress_now_ns(); is_worth_waiting(self, since_ns);) {
+        system_sleep_ns(TICK_NS);
+        reap(self);
+    }
+    reap(self);
+    for (const struct worker *it = self->workers; it != NULL; it = it->next) {
+        warn_of_lag(self, it,
+                    it->follower.backing_up ? "its backup is unfinished" : "it is unavailable");
+        self->incomplete |= !it->retired;
+    }
+    if (self->failure.status != STATUS_OK) {
+        return cli_fail_err(self->shared.cli, &self->failure, NULL);
+    }
+    return self->incomplete ? CLI_PARTIAL : CLI_OK;
+}
+
+static enum cli_exit supervise(struct followers *self) {
+    uint64_t poll_ns = 0;
+    while (!interrupt_came() && self->failure.status == STATUS_OK) {
+        if (progress_now_ns() >= poll_ns) {
+            poll_once(self);
+            report_stalls(self);
+            poll_ns = progress_now_ns() + POLL_NS;
+        }
+        system_sleep_ns(TICK_NS);
+        reap(self);
+    }
+    return stop(self);
+}
+
+// The remaining threads cannot be canceled. What they leave in the store is what a crash would.
+static void abandon(const struct followers *self, enum cli_exit exit) {
+    cli_flush(self->shared.cli);
+    (void)fflush(self->shared.cli->err);
+    if (self->name != NULL && exit == CLI_PARTIAL) { (void)raise(SIGTERM); }
+    _exit((int)exit);
+}
+
+enum cli_exit backup_followers_run(struct cli *cli, const struct session *session,
+                                   struct backup_store *store, const char *name) {
+    const struct args *args = &cli->args;
+    struct followers self = {
+        .shared = {cli, *session,
+                   .recorder = {&self.shared.session, store, self.shared.cluster_id,
+                                args_number(args, "check-interval") * 1000,
+                                .lock = PTHREAD_MUTEX_INITIALIZER},
+                   .backup_lock = PTHREAD_MUTEX_INITIALIZER,
+                   .owners_lock = PTHREAD_MUTEX_INITIALIZER, .owners = json_object()},
+        .name = name,
+        .patience_ns = (uint64_t)cli->timeout_ms * PATIENCE_TIMEOUTS * 1000000};
+    interrupt_catch();
+    const enum cli_exit exit = supervise(&self);
+    interrupt_release();
+    if (self.workers != NULL) { abandon(&self, exit); }
+    backup_recorder_deinit(&self.shared.recorder);
+    json_decref(self.shared.owners);
+    return exit;
+}

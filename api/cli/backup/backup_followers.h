@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_followers.h - runs a follower for each keyspace that `backup follow` is to save.
+// Invariants: each follower has its own thread, so an unavailable keyspace stops no other.
+// Ownership:  arguments are borrowed. The session has no keyspace; the store is the one of --to.
+// Thread:     the main thread.
+// See:        docs/how-to/point-in-time-recovery.md; tests/e2e/backup_catalog_test.py
+#pragma once
+
+#include "api/cli/backup/store/backup_store.h"
+#include "api/cli/session/session.h"
+
+// Follows whichever keyspace has the name, or all of them for NULL, until an interrupt or a fatal
+// error. Reports the result. It ends the process if a follower is still busy by then.
+enum cli_exit backup_followers_run(struct cli *cli, const struct session *session,
+                                   struct backup_store *store, const char *name);

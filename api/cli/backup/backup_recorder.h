@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_recorder.h - watches the catalog, and adds its changes to the catalog history.
+// Invariants: a list of keyspaces is handed out only once it is durable. A node whose catalog is
+//             older than the last snapshot is ignored.
+// Ownership:  a recorder borrows its session and its store, which nobody else may use.
+// Thread:     any.
+// See:        docs/internals/protocols/backup.md "Catalog history";
+//             tests/e2e/backup_catalog_test.py
+#pragma once
+
+#include "api/cli/backup/format/backup_history.h"
+#include "api/cli/session/session.h"
+
+#include <pthread.h>
+
+struct backup_recorder {
+    // Set by the caller, as is the initial value of `lock`.
+    const struct session *session;
+    struct backup_store *store;
+    const char *cluster_id;
+    uint64_t check_interval_ns;  // how often to check that the store still has the last snapshots
+    pthread_mutex_t lock;        // guards the rest, which is private
+    json_t *names;               // the last snapshot of each kind
+    json_t *access;
+    uint64_t check_ns;        // when that check is due
+    uint64_t version;         // of the catalog, when `names` was last compared with it
+    uint64_t access_version;  // likewise
+    uint64_t reached;         // all earlier changes of names are durable
+};
+void backup_recorder_deinit(struct backup_recorder *self);
+
+// Makes the changes of names up to a timestamp durable. It must not be in the future.
+NODISCARD enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timestamp,
+                                            struct err *err);
+// Does that for the present. *out is a new array of the keyspaces, each with "id" and "name". It
+// omits the staging keyspaces of restores.
+NODISCARD enum status backup_recorder_list(struct backup_recorder *self, json_t **out,
+                                           struct err *err);
+// Returns the name of a keyspace in such an array, or NULL.
+const char *backup_recorder_name(const json_t *keyspaces, uint32_t id);
+// Saves the cluster's settings, grants and tokens, if they had changed by the last of those calls.
+NODISCARD enum status backup_recorder_save_access(struct backup_recorder *self, struct err *err);

@@ -1,0 +1,385 @@
+// SPDX-License-Identifier: Apache-2.0
+// Logs and backups belong to keyspace ids. The catalog history maps a name and a time to an id.
+#include "api/cli/backup/backup_until.h"
+
+#include "api/cli/backup/backup_replay.h"
+#include "api/cli/backup/format/backup_folder.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_log.h"
+#include "api/cli/base/text.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_home.h"
+
+#include <string.h>
+
+// --- Names
+
+// The catalog of one cluster at one time.
+struct view {
+    const char *cluster_id;
+    const json_t *cluster;  // a cluster backup, or NULL
+    struct backup_names names;
+    uint64_t snapshot;  // the time of the last snapshot before; 0 = there is none
+};
+
+static enum status look(const struct backup_until *self, uint64_t at, struct view *view,
+                        struct err *err) {
+    const struct backup_history history = {self->shelf->store, view->cluster_id,
+                                           BACKUP_HISTORY_NAMES};
+    struct backup_snapshots snapshots;
+    const enum status st = backup_history_read(&history, at, &snapshots, err);
+    if (st == STATUS_OK && snapshots.unreadable.status != STATUS_OK) {
+        cli_warn(self->cli, "warning: renames and deletions may be missed: %s",
+                 snapshots.unreadable.message);
+    }
+    backup_names_deinit(&view->names);
+    backup_names_at(
+        &(struct backup_name_sources){self->shelf, view->cluster_id, &snapshots, view->cluster}, at,
+        &view->names);
+    view->snapshot = backup_json_number(snapshots.before, "timestamp");
+    backup_snapshots_deinit(&snapshots);
+    return st;
+}
+
+static bool are_siblings(uint32_t a, uint32_t b) {
+    return shard_keyspace_serial(a) == shard_keyspace_serial(b);
+}
+
+// Returns the keyspace, or any home of it, unless it is deleted.
+static const struct backup_name *find_live(const struct backup_names *names, uint32_t id) {
+    const struct backup_name *own = backup_names_find(names, id);
+    if (own != NULL && !own->deleted) { return own; }
+    for (const struct backup_name *it = names->items; it < names->items + names->count; it++) {
+        if (!it->deleted && are_siblings(it->id, id)) { return it; }
+    }
+    return NULL;
+}
+
+// A home keeps its region.
+static void relabel(const struct backup_shelf *shelf, const struct view *view) {
+    for (struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+        const struct backup_name *now = find_live(&view->names, it->keyspace_id);
+        char name[BACKUP_NAME_SIZE];
+        if (now == NULL || strcmp(it->cluster_id, view->cluster_id) != 0) { continue; }
+        (void)snprintf(name, sizeof(name), "%.*s%s", (int)strcspn(now->name, "@"), now->name,
+                       it->keyspace + strcspn(it->keyspace, "@"));
+        memcpy(it->keyspace, name, sizeof(name));
+    }
+}
+
+static const struct backup_manifest *base_of(const struct backup_until *self,
+                                             const struct view *view, uint32_t id) {
+    return backup_shelf_newest(self->shelf, view->cluster_id, id, self->at);
+}
+
+static const char *since_text(const struct backup_name *name, char out[2 * TEXT_SIZE]) {
+    char time[TEXT_SIZE];
+    (void)snprintf(out, 2 * (size_t)TEXT_SIZE, "%s%s", name->since != 0 ? " at " : "",
+                   name->since != 0 ? text_format_timestamp(name->since, time) : "");
+    return out;
+}
+
+static void warn_if_uncertain(const struct backup_until *self, const struct backup_name *name) {
+    if (!name->uncertain) { return; }
+    cli_warn(self->cli,
+             "warning: keyspace %s was renamed or deleted around that time, possibly before it",
+             name->name);
+}
+
+// --- One keyspace
+
+// The bare name of an active-active keyspace stands for any home, preferably one with a backup.
+static const struct backup_name *find_holder(const struct backup_until *self,
+                                             const struct view *view, const char *name) {
+    const struct backup_name *found = NULL;
+    const size_t size = strlen(name);
+    for (size_t i = 0; i < view->names.count; i++) {
+        const struct backup_name *it = &view->names.items[i];
+        if (!it->deleted && strncmp(it->name, name, size) == 0 &&
+            (it->name[size] == '\0' || it->name[size] == '@') &&
+            (found == NULL || base_of(self, view, found->id) == NULL)) {
+            found = it;
+        }
+    }
+    return found;
+}
+
+// Goes back through the snapshots. Leaves *id alone if no keyspace with a backup had the name.
+static enum status find_former_holder(const struct backup_until *self, const struct view *now,
+                                      const char *name, uint32_t *id, struct err *err) {
+    struct view view = {now->cluster_id, .snapshot = now->snapshot};
+    enum status st = STATUS_OK;
+    for (uint64_t at = self->at; st == STATUS_OK && view.snapshot != 0;) {
+        at = min_u64(at - 1, view.snapshot);
+        st = look(self, at, &view, err);
+        const struct backup_name *holder = find_holder(self, &view, name);
+        if (holder != NULL && base_of(self, &view, holder->id) != NULL) {
+            *id = holder->id;
+            break;
+        }
+    }
+    backup_names_deinit(&view.names);
+    return st;
+}
+
+// The keyspace no longer has the name. Only `latest` can still mean it.
+static enum status accept_former(const struct backup_until *self, const struct backup_name *former,
+                                 const char *name, struct err *err) {
+    char since[2 * TEXT_SIZE];
+    const struct args *args = &self->cli->args;
+    const bool accepted = self->at == BACKUP_LATEST || args_has(args, "backup") ||
+                          (!former->deleted && !args_has(args, "keyspace"));
+    (void)err_set(err, STATUS_NOT_FOUND, "keyspace %.63s was %s%s%s", name,
+                  former->deleted ? "deleted or replaced" : "renamed to ",
+                  former->deleted ? "" : former->name, since_text(former, since));
+    if (accepted) {
+        cli_warn(self->cli, "warning: %s; restoring it anyway", err->message);
+        return STATUS_OK;
+    }
+    const struct err cause = *err;
+    return err_set(err, STATUS_NOT_FOUND, "%.180s: %s", cause.message,
+                   former->deleted ? "choose an earlier time, or --until latest for its last state"
+                                   : "choose an earlier time, or use that name with --keyspace");
+}
+
+static enum status lacks_backup(const struct backup_name *holder,
+                                const struct backup_manifest *former, struct err *err) {
+    char since[2 * TEXT_SIZE];
+    if (former == NULL) {
+        return err_set(err, STATUS_NOT_FOUND,
+                       "keyspace %s existed, but has no finished backup at or before that time",
+                       holder->name);
+    }
+    return err_set(err, STATUS_NOT_FOUND,
+                   "the keyspace that became %s%s has no backup at or before that time; for the "
+                   "former one, use --backup %s --until latest",
+                   holder->name, since_text(holder, since), former->id);
+}
+
+// Leaves *backup NULL, and `err` alone, if this cluster never had the name.
+static enum status choose_in(const struct backup_until *self, const struct view *view,
+                             const char *name, const struct backup_manifest **backup,
+                             struct err *err) {
+    const bool is_fixed = args_has(&self->cli->args, "backup");
+    const struct backup_name *holder = find_holder(self, view, name);
+    uint32_t id = *backup != NULL ? (*backup)->keyspace_id : 0;
+    if (holder != NULL && (is_fixed ? holder->id == id : base_of(self, view, holder->id) != NULL)) {
+        warn_if_uncertain(self, holder);
+        if (!is_fixed) { *backup = base_of(self, view, holder->id); }
+        return STATUS_OK;
+    }
+    if (!is_fixed) {
+        const enum status st = find_former_holder(self, view, name, &id, err);
+        if (st != STATUS_OK) { return st; }
+        *backup = base_of(self, view, id);
+        if (holder != NULL) { return lacks_backup(holder, *backup, err); }
+    }
+    return *backup != NULL ? accept_former(self, backup_names_find(&view->names, id), name, err)
+                           : STATUS_OK;
+}
+
+// Returns the cluster id of the newest backup that may be chosen, or NULL.
+static const char *default_cluster(const struct backup_until *self) {
+    if (self->origin[0] != '\0') { return self->origin; }
+    for (size_t i = self->shelf->count; i > 0; i--) {
+        const char *id = self->shelf->items[i - 1].cluster_id;
+        if (id[0] != '\0') { return id; }
+    }
+    return NULL;
+}
+
+enum status backup_until_choose(const struct backup_until *self,
+                                const struct backup_manifest **backup, struct err *err) {
+    const struct args *args = &self->cli->args;
+    const char *given = args_text(args, "keyspace");
+    struct view view = {.cluster_id =
+                            *backup != NULL ? (*backup)->cluster_id : default_cluster(self)};
+    if (*backup == NULL && (err->status != STATUS_NOT_FOUND || given == NULL ||
+                            args_has(args, "backup") || view.cluster_id == NULL)) {
+        return err->status;
+    }
+    char name[BACKUP_NAME_SIZE];
+    struct err why = {0};
+    (void)snprintf(name, sizeof(name), "%s", given != NULL ? given : (*backup)->keyspace);
+    enum status st = look(self, self->at, &view, &why);
+    if (st == STATUS_OK) { st = choose_in(self, &view, name, backup, &why); }
+    if (st == STATUS_OK) { relabel(self->shelf, &view); }
+    backup_names_deinit(&view.names);
+    if (st != STATUS_OK) { return err_set(err, st, "%s", why.message); }
+    return *backup != NULL ? STATUS_OK : err->status;
+}
+
+// --- All keyspaces
+
+enum status backup_until_access(const struct backup_until *self, json_t **cluster,
+                                struct err *err) {
+    static const char *const fields[] = {"settings", "grants", "tokens"};
+    const struct backup_history history = {
+        self->shelf->store,
+        *cluster != NULL ? backup_json_text(*cluster, "cluster_id") : default_cluster(self),
+        BACKUP_HISTORY_ACCESS};
+    if (history.cluster_id == NULL || args_has(&self->cli->args, "backup")) { return STATUS_OK; }
+    struct backup_snapshots snapshots;
+    const enum status st = backup_history_read(&history, self->at, &snapshots, err);
+    // The earlier snapshot may have expired.
+    json_t *access = snapshots.before;
+    if (access == NULL && *cluster == NULL && snapshots.after != NULL) {
+        access = snapshots.after;
+        cli_warn(self->cli, "warning: settings, grants and tokens are those of a later time, %s",
+                 backup_json_text(access, "timestamp_text"));
+    }
+    if (st == STATUS_OK && snapshots.unreadable.status != STATUS_OK) {
+        cli_warn(self->cli, "warning: changes of settings, grants and tokens may be missed: %s",
+                 snapshots.unreadable.message);
+    }
+    if (backup_json_number(access, "timestamp") > backup_json_number(*cluster, "timestamp")) {
+        if (*cluster == NULL) {
+            *cluster = json_pack("{s:s,s:s}", "id", backup_json_text(access, "id"), "cluster_id",
+                                 history.cluster_id);
+        }
+        for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+            (void)json_object_set(*cluster, fields[i], json_object_get(access, fields[i]));
+        }
+    }
+    backup_snapshots_deinit(&snapshots);
+    return st;
+}
+
+static enum status check_files(const struct backup_shelf *shelf,
+                               const struct backup_manifest *backup, struct err *err) {
+    enum status st = STATUS_OK;
+    if (backup_chain_length(shelf, backup) == 0) {
+        return err_set(err, STATUS_NOT_FOUND, "a parent of backup %s is missing or unreadable",
+                       backup->id);
+    }
+    for (; backup != NULL && st == STATUS_OK; backup = backup_shelf_find(shelf, backup->parent)) {
+        st = backup_folder_check(backup, err);
+    }
+    return st;
+}
+
+// An active-active keyspace is restored if any of its homes can be.
+static void note_missing(const struct backup_until *self, const struct view *view,
+                         const struct backup_name *keyspace, json_t *missing) {
+    for (size_t i = 0; i < view->names.count; i++) {
+        const struct backup_name *it = &view->names.items[i];
+        if (it != keyspace && !it->deleted && are_siblings(it->id, keyspace->id) &&
+            (it < keyspace || base_of(self, view, it->id) != NULL)) {
+            return;
+        }
+    }
+    const int size = (int)strcspn(keyspace->name, "@");
+    cli_warn(self->cli,
+             "warning: keyspace %.*s is not restored: it has no finished backup at or before that "
+             "time%s%s",
+             size, keyspace->name, self->shelf->unreadable > 0 ? ", or an unreadable one: " : "",
+             self->shelf->unreadable > 0 ? self->shelf->why.message : "");
+    (void)json_array_append_new(missing, json_sprintf("%.*s", size, keyspace->name));
+}
+
+static void note_deleted(const struct backup_until *self, const struct view *view,
+                         const struct backup_name *keyspace, const struct backup_manifest *base) {
+    char since[2 * TEXT_SIZE];
+    if (base == NULL || base->timestamp < backup_json_number(view->cluster, "timestamp") ||
+        find_live(&view->names, keyspace->id) != NULL) {
+        return;
+    }
+    cli_warn(self->cli,
+             "keyspace %s was deleted or replaced%s; to restore it as it was before, use "
+             "--backup %s --until latest --into NAME",
+             keyspace->name, since_text(keyspace, since), base->id);
+}
+
+enum status backup_until_plan(const struct backup_until *self, const json_t *cluster,
+                              struct backup_until_plan *out, struct err *err) {
+    struct view view = {backup_json_text(cluster, "cluster_id"), .cluster = cluster};
+    enum status st = look(self, self->at, &view, err);
+    size_t count = 0;
+    *out = (struct backup_until_plan){
+        view.names, mem_alloc_array(view.names.count + 1, sizeof(struct backup_manifest *)),
+        json_array()};
+    relabel(self->shelf, &view);
+    for (size_t i = 0; i < view.names.count && st == STATUS_OK; i++) {
+        const struct backup_name *it = &view.names.items[i];
+        const struct backup_manifest *base = base_of(self, &view, it->id);
+        if (it->deleted && !(MUTANT(DELETED_RESTORED) && base != NULL)) {
+            note_deleted(self, &view, it, base);
+        } else if (base == NULL) {
+            note_missing(self, &view, it, out->missing);
+        } else {
+            warn_if_uncertain(self, it);
+            out->members[count++] = base;
+            st = check_files(self->shelf, base, err);
+        }
+    }
+    if (st != STATUS_OK || count > 0) { return st; }
+    return err_set(err, STATUS_NOT_FOUND,
+                   "no keyspace has a finished backup at or before that time");
+}
+
+// A deletion ends the log without a last segment.
+uint64_t backup_until_time(const struct backup_until *self, const struct backup_names *names,
+                           const struct backup_manifest *member) {
+    const struct backup_name *name = backup_names_find(names, member->keyspace_id);
+    const bool partial = args_flag(&self->cli->args, "partial");
+    if (self->at == BACKUP_LATEST || name == NULL || !(partial || name->deleted_later)) {
+        return self->at;
+    }
+    struct backup_log log;
+    const bool listed = backup_log_open(&log, member, &(struct err){0}) == STATUS_OK;
+    const uint64_t reach = backup_log_reach(&log, member->timestamp);
+    const bool ends = listed && (partial || reach >= log.end);
+    backup_log_deinit(&log);
+    return ends ? min_u64(reach, self->at) : self->at;
+}
+
+// --- Without --until
+
+void backup_until_advise(const struct backup_until *self, const struct backup_manifest *backup) {
+    struct view view = {.cluster_id = backup->cluster_id};
+    char since[2 * TEXT_SIZE];
+    if (backup->cluster_id[0] == '\0' || args_has(&self->cli->args, "backup")) { return; }
+    (void)!look(self, self->at != 0 ? self->at : BACKUP_LATEST, &view, &(struct err){0});
+    const struct backup_name *holder = find_holder(self, &view, backup->keyspace);
+    if (holder != NULL && !are_siblings(holder->id, backup->keyspace_id)) {
+        cli_warn(self->cli,
+                 "warning: after backup %s, another keyspace took the name %s%s; --until restores "
+                 "that one",
+                 backup->id, holder->name, since_text(holder, since));
+    }
+    backup_names_deinit(&view.names);
+}
+
+static void add_changes(const struct backup_until *self, const struct view *view, json_t *changes) {
+    for (size_t i = 0; i < view->names.count; i++) {
+        const struct backup_name *it = &view->names.items[i];
+        const struct backup_manifest *last = base_of(self, view, it->id);
+        const bool renamed = last != NULL && !it->deleted && strcmp(last->keyspace, it->name) != 0;
+        if (!renamed && it->deleted != (last != NULL)) { continue; }
+        const char *change = it->deleted ? "deleted" : "created";
+        json_t *item =
+            json_pack("{s:s,s:s,s:s}", "keyspace", last != NULL ? last->keyspace : it->name,
+                      "change", renamed ? "renamed" : change, "cluster_id", view->cluster_id);
+        if (renamed) { cli_json_string(item, "name", it->name); }
+        if (it->since != 0) { cli_json_timestamp(item, "since", it->since); }
+        (void)json_array_append_new(changes, item);
+    }
+}
+
+enum status backup_until_changes(struct cli *cli, const struct backup_shelf *shelf, json_t *changes,
+                                 struct err *err) {
+    const struct backup_until self = {cli, shelf, "", BACKUP_LATEST};
+    const size_t size = strlen(BACKUP_HISTORY_PREFIX);
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < json_array_size(shelf->others) && st == STATUS_OK; i++) {
+        const char *folder = json_string_value(json_array_get(shelf->others, i));
+        if (strncmp(folder, BACKUP_HISTORY_PREFIX, size) != 0) { continue; }
+        struct view view = {.cluster_id = folder + size};
+        st = look(&self, BACKUP_LATEST, &view, err);
+        if (st == STATUS_OK) { add_changes(&self, &view, changes); }
+        backup_names_deinit(&view.names);
+    }
+    return st;
+}

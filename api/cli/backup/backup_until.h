@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_until.h - chooses what `backup restore --until` restores, by the names of that time.
+// Invariants: a keyspace that was deleted by then is never restored without a warning, and one that
+//             existed is never left out without one.
+// Ownership:  arguments are borrowed. The shelf's manifests get the names of that time, in memory.
+// Thread:     one.
+// See:        docs/how-to/point-in-time-recovery.md "Renamed and deleted keyspaces";
+//             tests/e2e/backup_catalog_test.py
+#pragma once
+
+#include "api/cli/backup/format/backup_names.h"
+
+struct backup_until {
+    struct cli *cli;
+    const struct backup_shelf *shelf;
+    const char *origin;  // the cluster id that a backup must have; empty = any
+    uint64_t at;         // may be BACKUP_LATEST
+};
+
+// Corrects *backup, which was chosen by the name in its manifest. If none was, it is NULL and `err`
+// says why.
+NODISCARD enum status backup_until_choose(const struct backup_until *self,
+                                          const struct backup_manifest **backup, struct err *err);
+
+// Gives *cluster, a cluster backup up to that time, the settings, grants and tokens of that time.
+// If it is NULL, and `backup follow --all` has saved these, it becomes one without "keyspaces".
+NODISCARD enum status backup_until_access(const struct backup_until *self, json_t **cluster,
+                                          struct err *err);
+
+// What `restore --all` restores.
+struct backup_until_plan {
+    struct backup_names names;
+    const struct backup_manifest **members;  // ends with NULL
+    json_t *missing;                         // the names of keyspaces that have no backup
+};
+// Warns of the keyspaces that it leaves out. The caller frees all fields, whatever the status.
+NODISCARD enum status backup_until_plan(const struct backup_until *self, const json_t *cluster,
+                                        struct backup_until_plan *out, struct err *err);
+// Returns the time to which a member is restored: the end of its log if that is earlier, and the
+// keyspace was deleted next or --partial is given.
+uint64_t backup_until_time(const struct backup_until *self, const struct backup_names *names,
+                           const struct backup_manifest *member);
+
+// Warns if a restore without --until has chosen a backup whose name belongs to another keyspace.
+void backup_until_advise(const struct backup_until *self, const struct backup_manifest *backup);
+// Appends what has become of each keyspace since its last backup: objects with "keyspace", and a
+// "change" of "renamed" (to "name"), "deleted" or, for one without a backup, "created".
+NODISCARD enum status backup_until_changes(struct cli *cli, const struct backup_shelf *shelf,
+                                           json_t *changes, struct err *err);

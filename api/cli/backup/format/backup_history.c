@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+//   catalog.CLUSTER/KIND-TIMESTAMP     hexadecimal; JSON, like a manifest
+//
+// The folder has no manifest, so older releases ignore it.
+#include "api/cli/backup/format/backup_history.h"
+
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/text.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct place {
+    char folder[BACKUP_NAME_SIZE];
+    char file[BACKUP_NAME_SIZE];
+};
+
+static struct backup_path path_of(const struct backup_history *self, uint64_t timestamp,
+                                  struct place *out) {
+    (void)snprintf(out->folder, sizeof(out->folder), BACKUP_HISTORY_PREFIX "%.*s",
+                   (int)strspn(self->cluster_id, "0123456789abcdef"), self->cluster_id);
+    (void)snprintf(out->file, sizeof(out->file), "%s-%016" PRIx64, self->kind, timestamp);
+    return (struct backup_path){out->folder, out->file};
+}
+
+// Returns 0 for a file of another kind, or a half-written one.
+static uint64_t time_of(const struct backup_history *self, const char *file) {
+    struct place place;
+    const char *dash = strchr(file, '-');
+    const uint64_t timestamp = dash != NULL ? strtoull(dash + 1, NULL, 16) : 0;
+    return strcmp(path_of(self, timestamp, &place).file, file) == 0 ? timestamp : 0;
+}
+
+struct neighbors {
+    uint64_t before;  // 0 = none
+    uint64_t after;   // likewise
+};
+
+static enum status list(const struct backup_history *self, uint64_t at, json_t *files,
+                        struct neighbors *out, struct err *err) {
+    struct place place;
+    const enum status st =
+        self->store->list(self->store, path_of(self, 0, &place).folder, files, err);
+    *out = (struct neighbors){0};
+    for (void *it = json_object_iter(files); it != NULL; it = json_object_iter_next(files, it)) {
+        const uint64_t time = time_of(self, json_object_iter_key(it));
+        if (time <= at && time > out->before) { out->before = time; }
+        if (time > at && (out->after == 0 || time < out->after)) { out->after = time; }
+    }
+    return st;
+}
+
+// Leaves *out NULL if it fails.
+static enum status read_snapshot(const struct backup_history *self, uint64_t timestamp,
+                                 json_t **out, struct err *err) {
+    if (timestamp == 0) { return STATUS_OK; }
+    struct place place;
+    const struct backup_path path = path_of(self, timestamp, &place);
+    const struct backup_range all = {0, BACKUP_JSON_SIZE_MAX};
+    json_t *snapshot = NULL;
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    enum status st = self->store->get(self->store, path, all, &text, err);
+    if (st == STATUS_OK) {
+        st = backup_json_decode(&self->store->key, path.file, buf_slice(&text), &snapshot, err);
+    }
+    if (st == STATUS_OK && (backup_json_number(snapshot, "timestamp") != timestamp ||
+                            strcmp(backup_json_text(snapshot, "id"), path.folder) != 0)) {
+        st = err_set(err, STATUS_CORRUPT, "it has the wrong name");
+    }
+    if (st == STATUS_OK) {
+        *out = json_incref(snapshot);
+    } else if (st != STATUS_NOT_FOUND) {
+        err_wrap(err, "%s/%s", path.folder, path.file);
+    }
+    json_decref(snapshot);
+    buf_deinit(&text);
+    return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+}
+
+enum status backup_history_read(const struct backup_history *self, uint64_t at,
+                                struct backup_snapshots *out, struct err *err) {
+    json_t *files = json_object();
+    struct neighbors times;
+    *out = (struct backup_snapshots){0};
+    enum status st = list(self, at, files, &times, err);
+    for (int after = 0; after <= 1 && st == STATUS_OK; after++) {
+        struct err why = {0};
+        const enum status read = after ? read_snapshot(self, times.after, &out->after, &why)
+                                       : read_snapshot(self, times.before, &out->before, &why);
+        if (read == STATUS_UNAVAILABLE || read == STATUS_UNAUTHENTICATED) {
+            st = err_set(err, read, "%s", why.message);
+        }
+        if (read != STATUS_OK) { out->unreadable = why; }
+    }
+    json_decref(files);
+    return st;
+}
+
+void backup_snapshots_deinit(struct backup_snapshots *self) {
+    json_decref(self->before);
+    json_decref(self->after);
+    *self = (struct backup_snapshots){0};
+}
+
+// Only locking creates a folder. Followers share this one, so another may have the lock.
+enum status backup_history_write(const struct backup_history *self, const json_t *snapshot,
+                                 struct err *err) {
+    struct backup_store *store = self->store;
+    struct place place;
+    const struct backup_path path =
+        path_of(self, backup_json_number(snapshot, "timestamp"), &place);
+    json_t *object = json_deep_copy(snapshot);
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    cli_json_u64(object, "format", BACKUP_FORMAT_PLAIN);
+    cli_json_string(object, "id", path.folder);
+    cli_json_string(object, "cluster_id", self->cluster_id);
+    backup_json_encode(&store->key, path.file, object, &text);
+    enum status st = backup_store_put(store, path, buf_slice(&text), err);
+    if (st == STATUS_IO) {
+        (void)store->lock(store, path.folder, err);
+        st = backup_store_put(store, path, buf_slice(&text), err);
+    }
+    buf_deinit(&text);
+    return st;
+}
+
+enum status backup_history_trim(const struct backup_history *self, uint64_t until,
+                                struct err *err) {
+    json_t *files = json_object();
+    struct neighbors times;
+    struct place place;
+    enum status st = list(self, until, files, &times, err);
+    for (void *it = json_object_iter(files); it != NULL && st == STATUS_OK;
+         it = json_object_iter_next(files, it)) {
+        const uint64_t time = time_of(self, json_object_iter_key(it));
+        if (time != 0 && time < times.before) {
+            st = self->store->remove(self->store, path_of(self, time, &place), err);
+        }
+    }
+    json_decref(files);
+    return st;
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shows the backups that the alert monitors, and ends that.
+#include "api/cli/backup/backup_alert.h"
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/text.h"
+#include "api/cli/commands.h"
+#include "api/cli/session/retain.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct visit {
+    struct cli *cli;
+    bool stops;
+    uint64_t id;    // of the only backup to stop; 0 = all
+    json_t *rows;   // items of backup_alert_list, with their "keyspace"
+    size_t failed;  // keyspaces
+};
+
+static json_t *add_row(struct visit *self, const char *keyspace, json_t *item) {
+    cli_json_string(item, "keyspace", keyspace);
+    (void)json_array_append_new(self->rows, item);
+    return item;
+}
+
+static enum status visit_keyspace(struct visit *self, const struct session *session,
+                                  const char *name, struct err *err) {
+    json_t *list = backup_alert_list(session, err);
+    enum status st = list != NULL ? STATUS_OK : err->status;
+    for (size_t i = 0; i < json_array_size(list) && st == STATUS_OK; i++) {
+        json_t *it = json_array_get(list, i);
+        const uint64_t id = strtoull(backup_json_text(it, "id"), NULL, 16);
+        if (self->id != 0 && self->id != id) { continue; }
+        if (self->stops) { st = retain_release(session, id, err); }
+        if (st == STATUS_OK) { add_row(self, name, json_incref(it)); }
+    }
+    if (!self->stops && json_array_size(list) == 0) {
+        add_row(self, name, json_pack("{s:s}", "kind", list != NULL ? "none" : "unknown"));
+    }
+    json_decref(list);
+    return st;
+}
+
+// The bare name of an active-active keyspace stands for all its homes.
+static bool is_named(const Lightcone__V1__Keyspace *keyspace, const char *name) {
+    return name == NULL || strcmp(keyspace->name, name) == 0 ||
+           (keyspace->home != NULL && strcmp(keyspace->home->keyspace, name) == 0);
+}
+
+static enum status visit_all(struct visit *self, const struct session *session, struct err *err) {
+    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    Lightcone__V1__KeyspaceListResponse *list =
+        backup_call(session, "KeyspaceList", &request.base, err);
+    if (list == NULL) { return err->status; }
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < list->n_keyspaces && st == STATUS_OK; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        const struct session target = {session->client, .keyspace = it->id};
+        if (!is_named(it, args_operand(&self->cli->args, 0))) { continue; }
+        st = visit_keyspace(self, &target, it->name, err);
+        if (backup_is_unavailable(st)) {
+            cli_warn(self->cli, "warning: keyspace %s is unavailable: %s", it->name, err->message);
+            self->failed++;
+            st = STATUS_OK;
+        }
+    }
+    backup_call_free(list);
+    return st;
+}
+
+static void print_table(const struct visit *self) {
+    static const struct table_column columns[] = {{.title = "KEYSPACE", .elastic = true},
+                                                  {.title = "BACKUP"},
+                                                  {.title = "SAVED UNTIL"},
+                                                  {.title = "DUE"},
+                                                  {.title = "ID"}};
+    static const char *const times[] = {"saved_until", "due"};
+    char text[TEXT_SIZE];
+    struct table table;
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    for (size_t i = 0; i < json_array_size(self->rows); i++) {
+        const json_t *it = json_array_get(self->rows, i);
+        table_cell(&table, "%s", backup_json_text(it, "keyspace"));
+        table_cell(&table, "%s", backup_json_text(it, "kind"));
+        for (size_t k = 0; k < sizeof(times) / sizeof(times[0]); k++) {
+            const uint64_t time = backup_json_number(it, times[k]);
+            table_cell(&table, "%s", time != 0 ? text_format_timestamp(time, text) : "-");
+        }
+        const char *id = backup_json_text(it, "id");
+        table_cell(&table, "%s", id[0] != '\0' ? id : "-");
+    }
+    cli_print_table(self->cli, &table);
+}
+
+static enum cli_exit run_with(struct visit self) {
+    struct cli *cli = self.cli;
+    struct session session;
+    struct err err = {0};
+    enum cli_exit exit = session_open(
+        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+    if (exit != CLI_OK) { return exit; }
+    self.rows = json_array();
+    if (visit_all(&self, &session, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, NULL);
+    } else if (self.id != 0 && self.failed == 0 && json_array_size(self.rows) == 0) {
+        exit = cli_fail_text(cli, STATUS_NOT_FOUND, "the keyspace has no backup with this id",
+                             "lightcone backup status");
+    } else if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_pack("{s:O}", self.stops ? "stopped" : "backups", self.rows));
+    } else {
+        print_table(&self);
+    }
+    json_decref(self.rows);
+    session_close(&session);
+    return exit == CLI_OK && self.failed > 0 ? CLI_PARTIAL : exit;
+}
+
+static enum cli_exit run_status(struct cli *cli) {
+    return run_with((struct visit){.cli = cli});
+}
+
+static enum cli_exit run_stop(struct cli *cli) {
+    const char *text = args_operand(&cli->args, 1);
+    if (args_flag(&cli->args, "all") == (cli->args.operand_count > 0)) {
+        return cli_usage(cli, "specify either KEYSPACE or --all");
+    }
+    const size_t size = text != NULL ? strspn(text, "0123456789abcdefABCDEF") : 0;
+    const uint64_t id = size > 0 && size <= 16 && text[size] == '\0' ? strtoull(text, NULL, 16) : 0;
+    if (text != NULL && id == 0) {
+        return cli_usage(cli, "ID: expected an id as shown by `backup status`");
+    }
+    return run_with((struct visit){cli, .stops = true, .id = id});
+}
+
+const struct cli_command commands_backup_status = {
+    .noun = "backup",
+    .verb = "status",
+    .operands = "[KEYSPACE]",
+    .summary = "show how recent each keyspace's backups are",
+    .details = "Lists what the BackupStalled alert monitors: each `backup follow`, and the runs of "
+               "`backup create --alert-after`. Exits with code 4 if a keyspace is unavailable.",
+    .examples = "  lightcone backup status\n",
+    .operand_max = 1,
+    .run = run_status,
+};
+
+static const struct args_option stop_options[] = {
+    {.name = "all", .kind = ARGS_FLAG, .help = "stop monitoring the backups of every keyspace"},
+};
+
+const struct cli_command commands_backup_stop = {
+    .noun = "backup",
+    .verb = "stop",
+    .operands = "[KEYSPACE [ID]]",
+    .summary = "end the alert and release the pin of a stopped backup",
+    .details =
+        "Stop the `backup follow` process or the scheduled job first, or it registers again. "
+        "Without ID, this applies to all backups that `backup status` lists for the keyspace. No "
+        "backup files are removed.",
+    .examples = "  lightcone backup stop shop\n",
+    .operand_max = 2,
+    .options = {stop_options, sizeof(stop_options) / sizeof(stop_options[0])},
+    .run = run_stop,
+};

@@ -1,0 +1,293 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Continuous backups while keyspaces come, go and change names; expired base backups; the backup alert."""
+import json
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+from active_case import place
+from cluster import LIGHTCONE, Cluster, cli, put, wait
+from scrape import series
+from stubs import pb
+
+SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
+
+
+class Follower:
+    """A `backup follow` process, with its output in files."""
+
+    def __init__(self, case, *words):
+        self.out, self.err = (pathlib.Path(case.enterContext(tempfile.NamedTemporaryFile()).name) for _ in range(2))
+        words = [LIGHTCONE, "--address", case.node.rpc, "--format", "json", "backup", "follow", "--to", case.saved, "--interval", "1s", *words]
+        with self.out.open("w") as out, self.err.open("w") as err:
+            self.process = case.enterContext(subprocess.Popen(list(map(str, words)), stdout=out, stderr=err))
+        case.addCleanup(self.process.kill)
+
+    def saves(self, name, timestamp=0):
+        def has_saved():
+            assert self.process.poll() is None, self.err.read_text()
+            lines = map(json.loads, self.out.read_text().split("\n")[:-1])
+            return any(line["keyspace"] == name and int(line["saved_until"]) >= timestamp for line in lines)
+        wait(has_saved, 90, f"the log of {name}")
+        return self
+
+    def says(self, text):
+        wait(lambda: text in self.err.read_text(), 90, text)
+
+    def stop(self, code=0):
+        self.process.terminate()
+        assert self.process.wait(90) == code, self.err.read_text()
+
+
+class CatalogCase(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(1, http=True)).found()
+        self.node = self.cluster.nodes[0]
+        self.saved = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def cli(self, *words, code=0, node=None):
+        done = cli(*map(str, words), address=(node or self.node).rpc, check=False, timeout=180)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done
+
+    def ask(self, *words, **more):
+        return json.loads(self.cli("--format", "json", *words, **more).stdout)
+
+    def create(self, *names):
+        for name in names:
+            self.cluster.create(name, shards=1, replicas=1)
+            self.write(name, name)
+
+    def write(self, name, value):
+        return put(self.node, name, b"k", value.encode(), timeout=60).timestamp
+
+    def rename(self, old, new, *words):
+        self.cli("keyspace", "alter", old, "--name", new, *words)
+
+    def delete(self, name):
+        self.cli("keyspace", "delete", name)
+
+    def restore(self, name, until, *words):
+        """Returns the restored value and the warnings."""
+        self.copies = getattr(self, "copies", 0) + 1
+        done = self.cli("backup", "restore", self.saved, "--keyspace", name, "--until", until, "--into", f"copy{self.copies}", *words)
+        return self.cli("kv", "get", f"copy{self.copies}", "k").stdout.strip(), done.stderr
+
+    def refusal(self, name, until):
+        return self.cli("backup", "restore", self.saved, "--keyspace", name, "--until", until, "--into", "refused", code=1).stderr
+
+    def restore_all(self, until, *words, code=0):
+        """Restores into a new cluster, `self.target`. Returns the value in each keyspace, and the report."""
+        self.target = self.enterContext(Cluster(1)).found().nodes[0]
+        report = self.ask("backup", "restore", self.saved, "--all", "--until", until, *words, code=code, node=self.target)
+        names = [it["name"] for it in self.ask("keyspace", "list", node=self.target)["keyspaces"]]
+        return {name: self.cli("kv", "get", name, "k", node=self.target).stdout.strip() for name in names}, report
+
+    def backups(self):
+        return [it["id"] for it in self.ask("backup", "list", self.saved)["backups"] if it["finished"]]
+
+
+class NamesTest(CatalogCase):
+    # Regression: a restore went by the name in the last backup, and brought back the retired keyspace.
+    def test_a_name_means_the_keyspace_that_had_it_at_the_time(self):
+        self.create("shop", "v2")
+        Follower(self, "--all").saves("shop").saves("v2").stop()
+        before = self.write("shop", "before")
+        self.rename("shop", "old")
+        between = self.write("old", "retired")
+        self.rename("v2", "shop")
+        after = self.write("shop", "after")
+        self.node.stop()  # The times of the renames are stored.
+        self.node.start()
+        self.cluster.wait_until_whole()
+        Follower(self, "--all").saves("shop", after).saves("old", after).stop()
+        self.assertEqual(len(self.backups()), 2)
+        for name, until, value in (("shop", before, "before"), ("v2", between, "v2"), ("shop", after, "after"), ("shop", "latest", "after"),
+                                   ("old", after, "retired")):
+            self.assertEqual(self.restore(name, until), (value, ""))
+        self.assertIn("shop was renamed to old", self.refusal("shop", between))
+        self.assertIn("at or before that time", self.refusal("old", before))
+        self.assertEqual(self.restore_all(between)[0], {"old": "retired", "v2": "v2"})
+        self.assertRegex(self.cli("backup", "list", self.saved).stdout, "keyspace v2 was renamed to shop")
+        self.assertIn("another keyspace", self.cli("backup", "restore", self.saved, "--keyspace", "shop", "--into", "plain").stderr)
+
+    # Regression: a deleted keyspace blocked later times, `latest` brought it back, and a new one was omitted without a word.
+    def test_a_cluster_restore_has_the_keyspaces_of_that_time(self):
+        self.create("scratch", "shop")
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        follower = Follower(self, "shop").saves("shop")
+        self.delete("scratch")
+        early = self.write("shop", "early")
+        self.create("new")
+        late = self.write("shop", "late")
+        follower.stop()
+        self.assertEqual(self.restore_all(early)[0], {"shop": "early"})
+        for until in late, "latest":
+            values, report = self.restore_all(until, code=4)
+            self.assertEqual((values, report["keyspaces_missing"]), ({"shop": "late"}, ["new"]))
+        self.assertIn("keyspace new existed, but has no finished backup", self.refusal("new", late))
+        self.assertIn("keyspace scratch was deleted", self.refusal("scratch", late))
+        self.assertIn("keyspace scratch was deleted", self.restore("scratch", "latest")[1])
+        self.create("scratch")
+        Follower(self, "shop").saves("shop").stop()
+        self.assertIn("for the former one, use --backup scratch-", self.refusal("scratch", "latest"))
+
+
+class FollowerTest(CatalogCase):
+    # Regression: the follower of a renamed keyspace retried forever, and kept the lock.
+    def test_a_follower_gives_up_a_keyspace_that_has_lost_the_name(self):
+        self.create("shop", "v2")
+        shop, v2 = (Follower(self, name, "--timeout", "5s").saves(name) for name in ("shop", "v2"))
+        last = self.write("shop", "last")
+        self.rename("shop", "old")
+        self.rename("v2", "shop")
+        self.assertEqual(v2.process.wait(90), 1)
+        v2.says("no keyspace is named v2")
+        shop.saves("shop", self.write("shop", "new"))
+        Follower(self, "old").saves("old").stop()
+        self.assertEqual(len(self.backups()), 2)
+        self.assertEqual([self.restore("shop", until)[0] for until in (last, "latest")], ["last", "new"])
+        self.delete("shop")
+        self.assertEqual(shop.process.wait(120), 1)
+        shop.says("keyspace shop was deleted")
+        value, warnings = self.restore("shop", "latest")
+        self.assertEqual(value, "new")
+        self.assertIn("keyspace shop was deleted", warnings)
+
+    def test_all_follows_new_recreated_and_swapped_keyspaces(self):
+        follower = Follower(self, "--all")
+        self.create("a", "b")
+        follower.saves("a").saves("b")
+        self.assertIn("another `backup follow`", self.cli("backup", "follow", "--all", "--to", self.saved, code=1).stderr)
+        first = self.write("a", "first")
+        follower.saves("a", first).saves("b", first)
+        self.cli("cluster", "settings", "splits=off")
+        self.cli("grant", "add", "ann", "operator")
+        self.delete("a")
+        self.create("a", "c")
+        follower.saves("c")
+        self.rename("c", "b", "--replace")
+        second = self.write("a", "second")
+        follower.saves("a", second)
+        follower.saves("b", self.write("b", "swapped"))
+        follower.stop()
+        self.cli("backup", "verify", self.saved)
+        values, report = self.restore_all(first)
+        self.assertEqual((values, report["settings"]), ({"a": "first", "b": "b"}, {}))
+        values, report = self.restore_all("latest")
+        self.assertEqual((values, report["settings"]), ({"a": "second", "b": "swapped"}, {"splits": "off"}))
+        self.assertIn("ann", self.cli("grant", "list", node=self.target).stdout)
+
+    def test_a_log_that_ends_early_is_named(self):
+        self.create("a", "b")
+        Follower(self, "--all").saves("a").saves("b").stop()
+        follower = Follower(self, "a").saves("a")
+        self.write("b", "lost")
+        late = self.write("a", "late")
+        follower.stop()
+        refused = self.cli("backup", "restore", self.saved, "--all", "--replace", "--until", late, code=1)
+        self.assertRegex(refused.stderr, "(?s)keyspace b: .*--partial")
+        values, report = self.restore_all(late, "--partial", code=4)
+        self.assertEqual((values, report["keyspaces_incomplete"]), ({"a": "late", "b": "b"}, ["b"]))
+
+    def test_a_log_without_catalog_history_restores(self):
+        """Release 0.3 writes the same files, except for that history."""
+        self.create("a")
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        follower = Follower(self, "a").saves("a")
+        at = self.write("a", "new")
+        follower.stop()
+        shutil.rmtree(next(self.saved.glob("catalog.*")))
+        self.assertEqual((self.restore("a", at), self.restore_all(at)[0]), (("new", ""), {"a": "new"}))
+
+    # Regression: the last backup under the former name stayed forever, and all the log after it.
+    def test_prune_counts_a_renamed_keyspace_once(self):
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        for old, new in ("a", "b"), ("b", "c"):
+            self.rename(old, new)
+            follower.saves(new)
+        self.cli("backup", "create", "c", "--to", self.saved)
+        self.write("c", "last")
+        follower.stop()
+        self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1)["kept"], 1)
+        self.assertEqual((len(list(self.saved.glob("catalog.*/names-*"))), self.restore_all("latest")[0]), (1, {"c": "last"}))
+
+
+class ExpiryTest(CatalogCase):
+    # Regression: the log went on with a lag of a second, and nothing could be restored.
+    def test_an_expired_base_backup_is_replaced(self):
+        self.create("a")
+        follower = Follower(self, "--all", "--check-interval", "1s").saves("a")
+        for pattern in "a-*/*.rows", "[ac]*/*", "log-*/pin-*":
+            known = set(self.backups())
+            for path in self.saved.glob(pattern):
+                path.unlink()
+            wait(lambda: list(self.saved.glob(pattern)) and (pattern.startswith("log") or set(self.backups()) - known), 30, f"a new {pattern}")
+        self.write("a", "last")
+        follower.stop()
+        self.assertEqual((len(self.backups()), len(self.ask("pin", "list", "a")["pins"])), (1, 1))
+        self.assertEqual(self.restore_all("latest")[0], {"a": "last"})
+
+
+class AlertTest(CatalogCase):
+    def metric(self, name):
+        return series(self.node)[f"backup_{name}_seconds"]
+
+    def restart_after(self, days):
+        self.node.stop()
+        self.node.environment = {"LD_PRELOAD": SHIM, "CLOCK_SHIM_OFFSET_S": str(days * 86400)}
+        self.node.start()
+        self.cluster.wait_until_whole()
+
+    # Regression: the alert cleared when the pin expired, after seven days.
+    def test_the_lag_outlasts_the_pin(self):
+        self.create("a")
+        Follower(self, "a").saves("a").stop()
+        self.restart_after(days=8)
+        release = pb.ShardRetainRequest(keyspace_id=self.ask("keyspace", "list")["keyspaces"][0]["id"], release=2)  # Any entry drops expired pins.
+        wait(lambda: not self.node.admin.ShardRetain(release, timeout=30, wait_for_ready=True).pins, 60, "the end of the pin")
+        self.restart_after(days=8)
+        wait(lambda: self.metric("lag") > 7 * 86400, 60, "the lag")
+        self.assertRegex(self.cli("backup", "status").stdout, r"a\s+continuous")
+        self.cli("backup", "stop", "a")
+        wait(lambda: self.metric("lag") == 0, 60, "the end of the lag")
+        self.assertEqual(self.ask("backup", "status")["backups"], [{"keyspace": "a", "kind": "none"}])
+
+    def test_scheduled_backups_become_overdue(self):
+        self.create("a", "b")
+        nightly = "backup", "create", "--all", "--alert-after", "26h", "--to"
+        self.cli(*nightly, "/dev/null/saved", code=1)
+        self.restart_after(days=2)
+        self.cli(*nightly, "/dev/null/saved", code=1)
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        wait(lambda: self.metric("overdue") > 20 * 3600, 60, "overdue backups")
+        timestamp = self.ask(*nightly, self.saved)["timestamp"]
+        wait(lambda: self.metric("overdue") == 0, 60, "timely backups")
+        self.assertEqual([(it["kind"], it["saved_until"]) for it in self.ask("backup", "status")["backups"]], [("scheduled", timestamp)] * 2)
+        self.assertEqual(len(self.ask("backup", "stop", "--all")["stopped"]), 2)
+
+
+class RegionTest(CatalogCase):
+    def setUp(self):
+        self.cluster = Cluster(3)
+        self.nodes = place(self.cluster, ("eu", "us", "ap"))
+        self.enterContext(self.cluster).found(deadline=90)
+        self.node = self.nodes["eu"]
+        self.saved = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_all_saves_the_rest_while_a_region_is_absent(self):
+        self.cluster.create("shop", shards=1)
+        self.cli("keyspace", "create", "carts", "--everywhere", "--homes", "eu,us")
+        follower = Follower(self, "--all", "--timeout", "3s").saves("shop").saves("carts@eu").saves("carts@us")
+        self.nodes["us"].kill()
+        follower.says("keyspace carts@us is not being saved")
+        during = max(self.write("carts@eu", "during"), self.write("shop", "during"))
+        follower.saves("shop", during).saves("carts@eu", during).stop(code=4)
+        follower = Follower(self, "--all", "--timeout", "3s").saves("shop").saves("carts@eu")
+        self.assertIn("unknown", self.cli("--timeout", "3s", "backup", "status", code=4).stdout)
+        self.nodes["us"].start()
+        follower.saves("carts@us", during).stop()
+        self.assertEqual((len(self.backups()), self.restore("shop", during)[0]), (3, "during"))

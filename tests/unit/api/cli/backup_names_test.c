@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which keyspace had a name at a time, when the evidence is incomplete.
+#include "api/cli/backup/format/backup_names.h"
+
+#include "api/cli/base/text.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define BACKUP(id, name, time) \
+    { .cluster_id = "c1", .keyspace_id = (id), .keyspace = "" name, .timestamp = (time) }
+
+// Snapshots are JSON with single quotes.
+struct evidence {
+    struct backup_manifest backups[4];
+    const char *before;
+    const char *after;
+    const char *cluster;
+};
+
+static json_t *parse(const char *text) {
+    char quoted[512];
+    if (text == NULL) { return NULL; }
+    (void)snprintf(quoted, sizeof(quoted), "%s", text);
+    for (char *at = quoted; (at = strchr(at, '\'')) != NULL;) {
+        *at = '"';
+    }
+    json_t *json = json_loads(quoted, 0, NULL);
+    assert_non_null(json);
+    return json;
+}
+
+// `expected` has "ID=NAME" for each keyspace that is not deleted, with "?" if that is uncertain.
+static void check(struct evidence *evidence, uint64_t at, const char *expected) {
+    struct backup_shelf shelf = {.items = evidence->backups};
+    struct backup_snapshots snapshots = {parse(evidence->before), .after = parse(evidence->after)};
+    json_t *cluster = parse(evidence->cluster);
+    struct backup_names names;
+    struct buf text;
+    while (evidence->backups[shelf.count].keyspace_id != 0) {
+        shelf.count++;
+    }
+    backup_names_at(&(struct backup_name_sources){&shelf, "c1", &snapshots, cluster}, at, &names);
+    buf_init(&text, TEXT_BUF_MAX);
+    for (const struct backup_name *it = names.items; it < names.items + names.count; it++) {
+        if (it->deleted) { continue; }
+        text_addf(&text, "%s%u=%s%s", text.size > 0 ? " " : "", it->id, it->name,
+                  it->uncertain ? "?" : "");
+    }
+    assert_string_equal(text_string(&text), expected);
+    buf_deinit(&text);
+    backup_names_deinit(&names);
+    backup_snapshots_deinit(&snapshots);
+    json_decref(cluster);
+}
+
+static void test_manifests_alone_give_a_name_to_its_latest_keyspace(void **state) {
+    (void)state;
+    struct evidence evidence = {
+        .backups = {BACKUP(1, "a", 10), BACKUP(2, "a", 20), BACKUP(2, "b", 30)}};
+    check(&evidence, 15, "1=a");
+    check(&evidence, 25, "2=a");
+    evidence.cluster = "{'timestamp':30,'keyspaces':[{'id':2,'name':'b'}],"
+                       "'missing':[{'id':3,'name':'c'}]}";
+    check(&evidence, 35, "2=b 3=c");
+}
+
+static void test_a_later_snapshot_dates_its_changes(void **state) {
+    (void)state;
+    struct evidence evidence = {
+        .before = "{'timestamp':10,'keyspaces':[{'id':1,'name':'a'},{'id':2,'name':'b'}]}",
+        .after = "{'timestamp':90,'keyspaces':[{'id':1,'name':'a','deleted':true,'since':20},"
+                 "{'id':2,'name':'a','since':30},{'id':3,'name':'b','since':40}]}"};
+    check(&evidence, 19, "1=a 2=b");
+    check(&evidence, 20, "2=b");
+    check(&evidence, 30, "2=a");
+    check(&evidence, 40, "2=a 3=b");
+}
+
+// Below cluster version 12 renames have no time, and neither has an erasure.
+static void test_an_undated_change_is_uncertain_only_while_unobserved(void **state) {
+    (void)state;
+    struct evidence evidence = {
+        .before = "{'timestamp':10,'keyspaces':[{'id':1,'name':'a'},{'id':2,'name':'b'},"
+                  "{'id':3,'name':'c'}]}",
+        .after = "{'timestamp':90,'unchanged_until':50,"
+                 "'keyspaces':[{'id':1,'name':'x'},{'id':3,'name':'c'}]}"};
+    check(&evidence, 50, "1=a 2=b 3=c");
+    check(&evidence, 51, "1=a? 2=b? 3=c");
+}
+
+// a becomes tmp, b becomes a at 30, and tmp becomes b at 40.
+static void test_an_unobserved_name_is_not_shared(void **state) {
+    (void)state;
+    struct evidence evidence = {
+        .before = "{'timestamp':10,'keyspaces':[{'id':1,'name':'a'},{'id':2,'name':'b'}]}",
+        .after = "{'timestamp':90,'keyspaces':[{'id':1,'name':'b','since':40},"
+                 "{'id':2,'name':'a','since':30}]}"};
+    check(&evidence, 35, "1=b? 2=a");
+}
+
+static void test_a_backup_does_not_backdate_a_rename(void **state) {
+    (void)state;
+    struct evidence evidence = {
+        .backups = {BACKUP(1, "b", 20)},
+        .before = "{'timestamp':10,'keyspaces':[{'id':1,'name':'a'}]}",
+        .after = "{'timestamp':90,'keyspaces':[{'id':1,'name':'b','since':40}]}"};
+    check(&evidence, 30, "1=a");
+    evidence.after = NULL;
+    check(&evidence, 30, "1=b");
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_manifests_alone_give_a_name_to_its_latest_keyspace),
+        cmocka_unit_test(test_a_later_snapshot_dates_its_changes),
+        cmocka_unit_test(test_an_undated_change_is_uncertain_only_while_unobserved),
+        cmocka_unit_test(test_an_unobserved_name_is_not_shared),
+        cmocka_unit_test(test_a_backup_does_not_backdate_a_rename),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
