@@ -106,6 +106,8 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->home->number = shard_home_number(keyspace->id);
     out->home->region = admin__text(call, keyspace->homes.regions[out->home->number]);
     out->home->detached = keyspace->homes.detached;
+    out->home->initializing = catalog_home_is_initializing(keyspace);
+    out->home->removed = catalog_home_is_removed(keyspace);
     return out;
 }
 

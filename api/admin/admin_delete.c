@@ -5,6 +5,7 @@
 
 #include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
+#include "controlplane/node/node_home_change.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
@@ -29,7 +30,8 @@ Lightcone__V1__Deletion *admin__deletion(struct admin_call *call,
 
 static bool has_name(const struct catalog_keyspace *keyspace, const char *name) {
     return strcmp(keyspace->name, name) == 0 ||
-           slice_equal(catalog_base_name(keyspace), slice_from_string(name));
+           (!catalog_home_is_removed(keyspace) &&
+            slice_equal(catalog_base_name(keyspace), slice_from_string(name)));
 }
 
 const struct catalog_keyspace *admin__deleted_last(const struct catalog *catalog,
@@ -86,6 +88,7 @@ static void reply(struct admin_call *call) {
     const struct catalog_keyspace *now = catalog_keyspace_by_id(catalog, self->command.keyspace);
     LOG_INFO(self->event, LOG_U64("keyspace", self->command.keyspace),
              LOG_STR("by", self->command.deletion.by), LOG_STR("name", self->before->name));
+    node_home_log_erased(admin__core(call), self->command.keyspace, self->command.deletion.by);
     if (catalog_version(catalog) < call->version) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL,
                     "the change was committed, but has not reached this node yet");
@@ -104,7 +107,7 @@ static enum status make_command(struct admin_call *call, struct retiring *self, 
     const struct catalog_keyspace *keyspace = NULL;
     enum status st = find(call, !deletes, &keyspace, err);
     if (keyspace == NULL || st != STATUS_OK) { return st; }
-    if (shard_is_home(keyspace->id) &&
+    if (shard_is_home(keyspace->id) && !catalog_home_is_removed(keyspace) &&
         !slice_equal(catalog_base_name(keyspace), slice_from_string(request->keyspace))) {
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
@@ -169,7 +172,13 @@ void admin__keyspace_delete(struct admin_call *call) {
 }
 
 void admin__keyspace_restore(struct admin_call *call) {
-    retire(call, CATALOG_RETIRE_RESTORE, "keyspace.restored");
+    const struct catalog_keyspace *keyspace = NULL;
+    struct err err;
+    if (find(call, true, &keyspace, &err) == STATUS_OK && catalog_home_is_removed(keyspace)) {
+        admin__restore_home(call, keyspace);
+    } else {
+        retire(call, CATALOG_RETIRE_RESTORE, "keyspace.restored");
+    }
 }
 
 void admin__keyspace_erase(struct admin_call *call) {

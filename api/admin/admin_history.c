@@ -2,6 +2,7 @@
 // admin_history.c - the versions of a key: a call of the gateway like a client's read, so that it
 // finds the leader, waits and proves as reads do.
 
+#include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "storage/mvcc/mvcc.h"
@@ -132,7 +133,8 @@ void admin__key_history(struct admin_call *call) {
         admin__keyspace_granted(call, request->keyspace, request->keyspace_id);
     struct slice key;
     if (keyspace == NULL || !admin__full_key(call, keyspace->id, request->key, "key", &key) ||
-        !admin__permit(call, access_span_of_key(key), ACCESS_READ)) {
+        !admin__permit(call, access_span_of_key(key), ACCESS_READ) ||
+        admin__refuse_initializing(call, keyspace)) {
         return;
     }
     if (shard_key_is_progress(key)) {

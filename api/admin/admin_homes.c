@@ -3,7 +3,6 @@
 #include "api/admin/admin_homes.h"
 
 #include "api/homes/home_lookup.h"
-#include "dataplane/base/assert.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -38,15 +37,10 @@ static bool append_region(char list[CATALOG_REGIONS_SIZE], const char *region) {
     return size + (size_t)added < CATALOG_REGIONS_SIZE;
 }
 
-void admin__home_regions(const struct catalog *catalog, uint32_t keyspace,
-                         char out[CATALOG_REGIONS_SIZE]) {
-    const struct shard_homes homes = catalog_siblings(catalog, keyspace);
-    out[0] = '\0';
-    for (uint32_t i = 0; i < homes.count; i++) {
-        const uint32_t number = shard_home_number(homes.keyspaces[i]);
-        const bool fits = append_region(out, catalog_home_region(catalog, keyspace, number));
-        ASSERT(fits);  // one command listed them all
-    }
+bool admin__refuse_initializing(struct admin_call *call, const struct catalog_keyspace *keyspace) {
+    if (!catalog_home_is_initializing(keyspace)) { return false; }
+    struct err err;
+    return admin__failed(call, home_wire_initializing(keyspace->name, &err), &err);
 }
 
 bool admin__refuse_base_name(struct admin_call *call, const char *name) {

@@ -17,9 +17,8 @@ NODISCARD enum status admin__check_all_homes(const struct catalog_keyspace *keys
 const struct catalog_keyspace *admin__keyspace_or_home(struct admin_call *call, const char *name);
 // Fails a call that needs one home if `name` is a base name, and returns whether it did.
 bool admin__refuse_base_name(struct admin_call *call, const char *name);
-// Writes the comma-separated regions of a keyspace's homes.
-void admin__home_regions(const struct catalog *catalog, uint32_t keyspace,
-                         char out[CATALOG_REGIONS_SIZE]);
+// Fails a call that needs the home's data while it is initializing, and returns whether it did.
+bool admin__refuse_initializing(struct admin_call *call, const struct catalog_keyspace *keyspace);
 // Copies a request's list of homes; empty = all regions of the cluster.
 NODISCARD enum status admin__take_homes(struct admin_call *call, const char *given,
                                         char out[CATALOG_REGIONS_SIZE], struct err *err);
@@ -41,5 +40,7 @@ void admin__ask_homes(struct admin_call *call, uint32_t selector,
 // Returns whether the home has responded since admin__ask_homes.
 bool admin__home_responded(struct admin_call *call, uint32_t keyspace);
 
-// admin_homes_change.c: serves a KeyspaceAlter request that has `homes` or `force`.
+// admin_homes_change.c: serves a KeyspaceAlter request that has `homes`, `heir` or `force`.
 void admin__change_homes(struct admin_call *call, const struct catalog_keyspace *keyspace);
+// Serves a KeyspaceRestore request for a removed home.
+void admin__restore_home(struct admin_call *call, const struct catalog_keyspace *home);

@@ -1,349 +1,291 @@
 // SPDX-License-Identifier: Apache-2.0
-// KeyspaceAlter with `homes`. Unless it is forced, each home to be removed goes through:
-//
-//   replicated? -> outbox empty? -> seal -> replicated up to the seal? -> outbox empty?
-//
-// The checks before the seal only avoid needless downtime. SET_HOMES applies only at the version of
-// the seals, so a failure changes that version: this stops a late command, and the leaders unseal.
+// KeyspaceAlter with `homes` or `heir`, and KeyspaceRestore for a removed home. Both run a
+// node_home_change, and warn of what it means for the data.
 #include "api/admin/admin_fence.h"
 #include "api/admin/admin_homes.h"
 #include "api/rpc/admission.h"
-#include "controlplane/node/node_health.h"
+#include "controlplane/node/node_home_change.h"
 #include "controlplane/node/node_home_status.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
-#include "dataplane/loop/clock.h"
-#include "dataplane/obs/log.h"
+#include "dataplane/base/minmax.h"
 
+#include <stdio.h>
 #include <string.h>
-
-#define UNDO_NS UINT64_C(3000000000)
-enum { LAG_US_MAX = 3000000, PAGE_RECORDS = 4096 };
 
 struct change {
     struct router_call router;  // first
     struct admin_call *call;
-    struct catalog_set_homes command;
-    struct catalog_keyspace before;  // any home
-    struct shard_homes removed;
-    uint32_t drained;      // how many of those are ready for removal
-    struct hlc_ts sealed;  // at or after the next one's last commit; zero = not sealed yet
-    bool may_have_seals;   // from this removal, or from an interrupted one
-    struct err failure;
-    struct command_outbox page;
-    uint8_t key[SHARD_KEY_SIZE_MAX];
-    uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
+    struct node_home_change steps;
+    char **warnings;
+    size_t warning_count;
 };
 
-static uint32_t leaving(const struct change *self) {
-    ASSERT(self->drained < self->removed.count);
-    return self->removed.keyspaces[self->drained];
+// --- Warnings
+
+#define WARN(self, ...)                                                                    \
+    do {                                                                                   \
+        char text[2 * ERR_MESSAGE_SIZE];                                                   \
+        (void)snprintf(text, sizeof(text), __VA_ARGS__);                                   \
+        admin__add_warning((self)->call, &(self)->warnings, &(self)->warning_count, text); \
+    } while (0)
+
+static const struct catalog *catalog_of(const struct change *self) {
+    return node_core_catalog(admin__core(self->call));
 }
 
-static bool remains(const struct change *self, uint32_t home) {
-    const char *region = self->before.homes.regions[shard_home_number(home)];
-    return catalog_region_place(self->command.regions, slice_from_string(region)) <
-           CATALOG_REGIONS_MAX;
-}
-
-static void propose(struct change *self, uint64_t deadline_ns,
-                    void (*done)(struct router_call *, const struct router_result *)) {
-    struct codec_writer w = codec_rewrite(&self->call->payload);
-    catalog_set_homes_encode(&w, &self->command);
-    ASSERT(w.status == STATUS_OK);
-    admin__propose_with(self->call, &self->router, deadline_ns, done);
-}
-
-// --- Failure
-
-static void report_failure(struct router_call *router, const struct router_result *result) {
-    const struct change *self = (struct change *)router;
-    (void)result;  // if a seal stays, the health check names the remedy
-    admin__fail(self->call, self->failure.status, NULL, self->failure.message);
-}
-
-static void undo(struct admin_call *call) {
-    struct change *self = call->progress;
-    if (!self->may_have_seals) {
-        report_failure(&self->router, NULL);
-        return;
+static void warn_of_removal(struct change *self) {
+    const struct catalog_set_homes *command = &self->steps.order.command;
+    if (!self->steps.order.force || self->steps.removed.count == 0) { return; }
+    for (uint32_t i = 0; i < self->steps.removed.count; i++) {
+        const struct catalog_keyspace *home =
+            catalog_keyspace_by_id(catalog_of(self), self->steps.removed.keyspaces[i]);
+        if (home != NULL && command->removes_only_copy) {
+            WARN(self,
+                 "no remaining home is complete, so rows may be missing; %s is kept until you "
+                 "bring it back with `keyspace restore`, or give it up with `keyspace erase`",
+                 home->name);
+        } else if (home != NULL) {
+            WARN(self,
+                 "the unreplicated commits and the outbox of %s are missing; if its region "
+                 "returns, `keyspace restore %s` recovers them, unless you have decommissioned its "
+                 "nodes",
+                 home->name, home->name);
+        }
     }
-    admin__home_regions(node_core_catalog(admin__core(call)), self->before.id,
-                        self->command.regions);
-    propose(self, loop_monotonic_ns() + UNDO_NS, report_failure);
+    if (command->frozen_heir == 0) {
+        WARN(self, "a removed home's share of each stock is frozen: it still counts, but cannot "
+                   "be taken until you name an heir with `keyspace alter --heir`");
+    }
 }
 
-static void refuse(struct change *self, const char *cause) {
-    (void)err_set(
-        &self->failure, STATUS_FAILED_PRECONDITION,
-        "cannot remove the home in %s without losing data: %s, or accept the loss with --force",
-        self->before.homes.regions[shard_home_number(leaving(self))], cause);
-    admin__go_on(self->call, undo);
+static void warn_of_heir(struct change *self) {
+    const struct node_home_change *steps = &self->steps;
+    const uint32_t heir = steps->order.command.frozen_heir;
+    if (heir != 0 && steps->thawed == 0) { WARN(self, "no stock is frozen, so nothing changed"); }
+    for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
+        if ((steps->thawed >> number & 1) == 0) { continue; }
+        const char *from = steps->before.homes.regions[number];
+        const char *to = steps->before.homes.regions[shard_home_number(heir)];
+        WARN(self,
+             "%s now has the stock of %s; whatever %s has sold without %s knowing, or sells until "
+             "it reconnects, can be sold twice",
+             to, from, from, to);
+    }
 }
 
-static void refuse_unreachable(struct change *self) {
-    refuse(self, "it is unreachable; retry once it is back");
+static void warn_of_initializing(struct change *self) {
+    const struct shard_homes homes = catalog_siblings(catalog_of(self), self->steps.before.id);
+    for (uint32_t i = 0; i < homes.count; i++) {
+        if (!node_home_is_initializing(admin__core(self->call), homes.keyspaces[i])) { continue; }
+        WARN(self,
+             "%s is initializing, and serves clients once it has caught up with every other home; "
+             "see `keyspace show`",
+             catalog_keyspace_by_id(catalog_of(self), homes.keyspaces[i])->name);
+    }
 }
 
-// --- The catalog change
+// --- Replies
 
-static void reply(struct admin_call *call, const struct fence_result *marked) {
-    const struct change *self = call->progress;
+static void reply_restored(struct change *self, const struct catalog_keyspace *home) {
+    Lightcone__V1__KeyspaceRetireResponse response = LIGHTCONE__V1__KEYSPACE_RETIRE_RESPONSE__INIT;
+    const struct shard_homes homes = catalog_homes(catalog_of(self), home->id);
+    if (self->steps.order.command.opened != 0) {
+        WARN(self, "%s cannot catch up now, so it serves its old data", home->name);
+    }
+    if (shard_home_has_heir(&homes, shard_home_number(home->id))) {
+        WARN(self,
+             "the stock of %s has gone to an heir, so a stock is negative if both have sold it; "
+             "the home cannot sell any until you remove it without --force, and add it again",
+             home->name);
+    } else {
+        WARN(self, "a stock that was deleted while %s was removed is negative if it sold from it",
+             home->name);
+    }
+    response.keyspace = admin__keyspace(self->call, home);
+    response.catalog_version = self->call->version;
+    response.warnings = self->warnings;
+    response.n_warnings = self->warning_count;
+    admin__reply(self->call, &response.base);
+}
+
+static void reply(struct admin_call *call) {
+    struct change *self = call->progress;
+    const uint32_t restored = self->steps.order.command.restored;
+    const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog_of(self), restored);
     Lightcone__V1__KeyspaceAlterResponse response = LIGHTCONE__V1__KEYSPACE_ALTER_RESPONSE__INIT;
-    response.homes = admin__homes(call, self->before.id, &response.n_homes);
-    if (catalog_version(node_core_catalog(admin__core(call))) < call->version ||
-        response.n_homes == 0) {
+    response.homes = admin__homes(call, self->steps.before.id, &response.n_homes);
+    if (catalog_version(catalog_of(self)) < call->version || response.n_homes == 0 ||
+        (restored != 0 && home == NULL)) {
         admin__fail(call, STATUS_UNAVAILABLE, NULL,
                     "altered, but the change has not reached this node yet");
         return;
     }
+    warn_of_initializing(self);
+    if (restored != 0) {
+        reply_restored(self, home);
+        return;
+    }
+    warn_of_removal(self);
+    warn_of_heir(self);
     response.keyspace = response.homes[0];
     response.catalog_version = call->version;
-    response.warnings = admin__home_warnings(call, self->before.id, &response.n_warnings);
-    admin__warn_unmarked(call, marked, &response.warnings, &response.n_warnings);
-    if (self->removed.count > 0 && !self->may_have_seals) {
-        admin__add_warning(
-            call, &response.warnings, &response.n_warnings,
-            "a removed home's share of each stock is frozen: it still counts, but cannot be taken");
+    response.warnings = admin__home_warnings(call, self->steps.before.id, &response.n_warnings);
+    for (size_t i = 0; i < self->warning_count; i++) {
+        admin__add_warning(call, &response.warnings, &response.n_warnings, self->warnings[i]);
     }
     admin__reply(call, &response.base);
 }
 
+// Covers the homes that this change has added or restored.
+static bool are_open(struct admin_call *call) {
+    const struct change *self = call->progress;
+    const struct shard_homes homes = catalog_siblings(catalog_of(self), self->steps.before.id);
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const uint32_t id = homes.keyspaces[i];
+        const bool is_new = shard_home_number(id) >= self->steps.before.homes.count ||
+                            id == self->steps.order.command.restored;
+        if (is_new && node_home_is_initializing(admin__core(call), id)) { return false; }
+    }
+    return true;
+}
+
+static void on_marked(struct admin_call *call, const struct fence_result *marked) {
+    struct change *self = call->progress;
+    admin__warn_unmarked(call, marked, &self->warnings, &self->warning_count);
+    admin__wait_before(call, are_open, reply);
+}
+
 static void mark_new_homes(struct admin_call *call) {
     const struct change *self = call->progress;
-    const struct shard_homes homes =
-        catalog_siblings(node_core_catalog(admin__core(call)), self->before.id);
+    const struct shard_homes homes = catalog_siblings(catalog_of(self), self->steps.before.id);
     struct shard_homes added = {0};
     for (uint32_t i = 0; i < homes.count; i++) {
-        if (shard_home_number(homes.keyspaces[i]) < self->before.homes.count) { continue; }
+        if (shard_home_number(homes.keyspaces[i]) < self->steps.before.homes.count) { continue; }
         added.keyspaces[added.count++] = homes.keyspaces[i];
     }
-    admin__mark_created(call, added, reply);
+    admin__mark_created(call, added, on_marked);
 }
 
-static void on_changed(struct router_call *router, const struct router_result *result) {
+// --- Steps
+
+static void step(struct admin_call *call);
+
+static bool has_step(struct admin_call *call) {
+    return node_home_change_poll(&((struct change *)call->progress)->steps);
+}
+
+static void on_result(struct router_call *router, const struct router_result *result) {
     struct change *self = (struct change *)router;
-    const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)self->call->request;
-    if (admin__take_version(self->call, result, status_text(result->status), &self->failure)) {
-        LOG_INFO("keyspace.homes_changed", LOG_STR("keyspace", request->keyspace),
-                 LOG_STR("homes", self->command.regions), LOG_U64("forced", request->force != 0));
-        admin__wait(self->call, admin__all_hold, mark_new_homes);
-        return;
-    }
-    admin__go_on(self->call, undo);
+    node_home_change_on_result(&self->steps, result);
+    admin__go_on(self->call, step);
 }
 
-static void change_catalog(struct change *self) {
-    struct node_core *core = admin__core(self->call);
-    self->call->created = hlc_peek(node_core_hlc(core), node_core_wall_us(core));
-    propose(self, admin__deadline_ns(self->call), on_changed);
-}
-
-// --- Draining a home
-
-static void await_replication(struct admin_call *call);
-static void count_outbox(struct admin_call *call);
-
-static void on_sealed(struct admin_call *call, const struct fence_result *result) {
-    struct change *self = call->progress;
-    if (result->skipped > 0) {
-        refuse_unreachable(self);
-        return;
-    }
-    self->sealed = result->latest;
-    await_replication(call);
-}
-
-static void on_outbox_empty(struct admin_call *call) {
-    struct change *self = call->progress;
-    if (self->sealed.v == 0 && !MUTANT(HOME_REMOVED_UNSEALED)) {
-        const struct fence_config job = {
-            .keyspace = leaving(self),
-            .goal = FENCE_BROADCAST,
-            .order = {COMMAND_FENCE_SEAL, .version = self->command.version}};
-        admin__fence_run(call, job, on_sealed);
-    } else if (++self->drained < self->removed.count) {
-        self->sealed = HLC_ZERO;
-        await_replication(call);
-    } else {
-        change_catalog(self);
-    }
-}
-
-static void on_counted(struct router_call *router, const struct router_result *result) {
-    struct change *self = (struct change *)router;
-    struct command_tally tallies[COMMAND_TOPICS_MAX] = {0};
-    if (result->status != STATUS_OK ||
-        command_tally_add(result->payload, tallies, &self->page) != STATUS_OK) {
-        refuse_unreachable(self);
-        return;
-    }
-    for (uint32_t slot = 0; slot < COMMAND_TOPICS_MAX && !MUTANT(HOME_REMOVED_WITH_OUTBOX);
-         slot++) {
-        if (tallies[slot].sums[COMMAND_SUM_EFFECTS] + tallies[slot].sums[COMMAND_SUM_DEAD] > 0) {
-            refuse(self, "its outbox has pending messages or dead letters; consume them first");
-            return;
-        }
-    }
-    const struct slice next = self->page.from.key;
-    const bool more = next.size > 0 && slice_compare(next, self->page.end) < 0;
-    if (more) { self->page.from.key.data = memcpy(self->key, next.data, next.size); }
-    admin__go_on(self->call, more ? count_outbox : on_outbox_empty);
-}
-
-static void count_outbox(struct admin_call *call) {
-    struct change *self = call->progress;
-    struct codec_writer w = codec_rewrite(&call->payload);
-    command_outbox_encode(&w, &self->page);
-    ASSERT(w.status == STATUS_OK);
-    self->router = (struct router_call){
-        COMMAND_TALLY, .key = self->page.from.key, .payload = buf_slice(&call->payload),
-        .deadline_ns = admin__deadline_ns(call), .done = on_counted};
-    self->router.privileged = rpc_call_is_privileged(call->call);
-    gateway_start(node_core_gateway(admin__core(call)), &self->router);
-}
-
-static bool has_caught_up(const struct change *self, const struct node_home_report *report) {
-    for (uint32_t i = 0; i < report->status.source_count; i++) {
-        const struct homes_source_status *source = &report->status.sources[i];
-        if (source->keyspace != leaving(self)) { continue; }
-        return self->sealed.v != 0 ? !hlc_before(source->position, self->sealed)
-                                   : source->position.v != 0 && report->lag_us[i] < LAG_US_MAX;
-    }
-    return false;
-}
-
-// Also makes the home that has caught up the heir.
-static bool is_replicated(struct admin_call *call) {
-    struct change *self = call->progress;
-    const struct shard_homes homes =
-        catalog_homes(node_core_catalog(admin__core(call)), leaving(self));
-    for (uint32_t i = 0; i < homes.count; i++) {
-        struct node_home_report report;
-        if (remains(self, homes.keyspaces[i]) &&
-            node_home_status_poll(admin__core(call), homes.keyspaces[i], call->asked_ns, &report) &&
-            has_caught_up(self, &report)) {
-            self->command.heirs[shard_home_number(leaving(self))] = homes.keyspaces[i];
-            return true;
-        }
-    }
-    return MUTANT(HOME_REMOVED_UNDRAINED);
-}
-
-static void check_replication(struct admin_call *call) {
-    struct change *self = call->progress;
-    if (!is_replicated(call)) {
-        refuse(
-            self,
-            "no remaining home has all its commits; retry once `keyspace show` reports little lag");
-        return;
-    }
-    const struct slice start = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);
-    shard_keyspace_prefix(leaving(self), self->key);
-    self->page = (struct command_outbox){
-        .from.key = start, .end = command_keyspace_end(start, self->end), .limit = PAGE_RECORDS};
-    count_outbox(call);
-}
-
-static void await_replication(struct admin_call *call) {
-    struct change *self = call->progress;
-    if (admin__home_responded(call, leaving(self))) {
-        admin__wait_before(call, is_replicated, check_replication);
-    } else {
-        refuse_unreachable(self);
-    }
-}
-
-// Without a catalog quorum, a seal could be neither completed nor undone.
-static void start_draining(struct admin_call *call) {
-    struct change *self = call->progress;
-    struct node_core *core = admin__core(call);
-    if (node_health_is_lost(core, catalog_shard(node_core_catalog(core), SHARD_CATALOG))) {
-        admin__fail(call, STATUS_UNAVAILABLE, NULL,
-                    "cannot change the homes: this node cannot reach a quorum of the catalog");
-    } else {
-        self->may_have_seals = true;
-        await_replication(call);
-    }
-}
-
-// --- Forced removal
-
-// False for an unreachable home: its unsafe recovery requires removing the others first.
-static bool lacks_data(struct admin_call *call, uint32_t home) {
-    struct node_home_report report;
-    if (!node_home_status_poll(admin__core(call), home, call->asked_ns, &report)) { return false; }
-    for (uint32_t i = 0; i < report.status.source_count; i++) {
-        const struct homes_source_status *source = &report.status.sources[i];
-        const bool is_older = shard_home_number(source->keyspace) < shard_home_number(home);
-        if (is_older && source->position.v == 0) { return true; }
-    }
-    return report.status.catching_up;
-}
-
-static void force_removal(struct admin_call *call) {
-    struct change *self = call->progress;
-    const struct shard_homes homes =
-        catalog_siblings(node_core_catalog(admin__core(call)), self->before.id);
-    const char *reachable = NULL;
-    bool keeps_data = false;
-    for (uint32_t i = 0; i < homes.count; i++) {
-        const uint32_t home = homes.keyspaces[i];
-        if (remains(self, home)) {
-            keeps_data |= !lacks_data(call, home);
-        } else if (admin__home_responded(call, home)) {
-            reachable = self->before.homes.regions[shard_home_number(home)];
-        }
-    }
-    if (keeps_data || reachable == NULL) {
-        change_catalog(self);
-        return;
-    }
-    (void)err_set(
-        &self->failure, STATUS_FAILED_PRECONDITION,
-        "cannot remove the home in %s: it is reachable, and every remaining home is new or "
-        "still catching up; keep it until `keyspace show` reports that one has caught up",
-        reachable);
-    report_failure(&self->router, NULL);
-}
-
-// --- The request
-
-static enum status make_command(struct change *self, struct err *err) {
+static void send_request(struct change *self) {
     struct admin_call *call = self->call;
+    struct node_core *core = admin__core(call);
+    struct codec_writer w = codec_rewrite(&call->payload);
+    self->router = node_home_change_request(&self->steps, &w);
+    ASSERT(w.status == STATUS_OK);
+    if (self->steps.phase != NODE_HOME_REOPEN) {
+        self->router.deadline_ns = min_u64(self->router.deadline_ns, admin__deadline_ns(call));
+    }
+    self->router.payload = buf_slice(&call->payload);
+    self->router.done = on_result;
+    self->router.privileged = rpc_call_is_privileged(call->call);
+    call->created = hlc_peek(node_core_hlc(core), node_core_wall_us(core));
+    gateway_start(node_core_gateway(core), &self->router);
+}
+
+static void step(struct admin_call *call) {
+    struct change *self = call->progress;
+    if (!has_step(call)) {
+        admin__wait(call, has_step, step);
+    } else if (self->steps.phase != NODE_HOME_DONE) {
+        send_request(self);
+    } else if (!admin__failed(call, self->steps.err.status, &self->steps.err)) {
+        call->version = self->steps.version;
+        admin__wait_before(call, admin__all_hold, mark_new_homes);
+    }
+}
+
+static void start(struct admin_call *call, struct node_home_order *order, const char *by) {
+    struct err err;
+    if (admin__failed(call, admin__access_by(call, by, order->command.by, &err), &err)) { return; }
+    order->command.unfit_count = admin__unfit_nodes(call, order->command.unfit);
+    order->deadline_ns = rpc_call_deadline_ns(call->call);
+    struct change *self = call->progress = admin__alloc(call, sizeof(*self));
+    *self = (struct change){.call = call};
+    node_home_change_init(&self->steps, admin__core(call), order);
+    step(call);
+}
+
+// --- Requests
+
+static enum status take_heir(struct admin_call *call, struct node_home_order *order,
+                             struct err *err) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
-    if (request->homes[0] == '\0') {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "force: requires a list of homes");
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct shard_homes homes = catalog_siblings(catalog, order->command.keyspace);
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog, homes.keyspaces[i]);
+        if (strcmp(catalog_region_of(home), request->heir) == 0) {
+            order->command.frozen_heir = home->id;
+        }
+    }
+    if (order->command.frozen_heir == 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "heir: the keyspace has no home in %.64s",
+                       request->heir);
+    }
+    if (order->force) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "whatever a lost region has sold without its heir knowing can be sold twice; "
+                   "accept that with --force, or recover its sales with `keyspace restore` once it "
+                   "is back");
+}
+
+static enum status take_order(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                              struct node_home_order *order, struct err *err) {
+    const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
+    if (request->homes[0] == '\0' && request->heir[0] == '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "force: requires a list of homes, or an heir");
     }
     if (request->policy != NULL || request->retention_ms != 0 || request->keep_all ||
         request->name[0] != '\0' || request->ttl_ms != 0 || request->no_ttl) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "homes: cannot be combined with other changes");
     }
-    enum status st = admin__check_all_homes(&self->before, request->keyspace, "list of homes", err);
-    if (st == STATUS_OK) {
-        st = admin__take_homes(call, request->homes, self->command.regions, err);
+    *order = (struct node_home_order){.command.keyspace = keyspace->id, .force = request->force};
+    enum status st = admin__check_all_homes(keyspace, request->keyspace, "list of homes", err);
+    if (request->homes[0] == '\0') {
+        catalog_home_regions(node_core_catalog(admin__core(call)), keyspace->id,
+                             order->command.regions);
+    } else if (st == STATUS_OK) {
+        st = admin__take_homes(call, request->homes, order->command.regions, err);
     }
-    if (st != STATUS_OK) { return st; }
-    self->command.keyspace = self->before.id;
-    self->command.version = self->before.version;
-    self->command.unfit_count = admin__unfit_nodes(call, self->command.unfit);
-    return catalog_set_homes_check(node_core_catalog(admin__core(call)), &self->command, err);
+    return st != STATUS_OK || request->heir[0] == '\0' ? st : take_heir(call, order, err);
 }
 
 void admin__change_homes(struct admin_call *call, const struct catalog_keyspace *keyspace) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
-    struct change *self = call->progress = admin__alloc(call, sizeof(*self));
-    *self = (struct change){.call = call, .before = *keyspace};
-    if (admin__failed(call, make_command(self, &self->failure), &self->failure)) { return; }
-    self->removed = catalog_set_homes_removed(node_core_catalog(admin__core(call)), &self->command);
-    if (self->removed.count == 0) {
-        change_catalog(self);
-    } else if (request->force) {
-        admin__ask_homes(call, shard_keyspace_serial(keyspace->id), force_removal);
-    } else if (keyspace->homes.detached) {
-        refuse(self, "an unsafe recovery has stopped replication; keep the home");
+    struct node_home_order order;
+    struct err err;
+    if (admin__failed(call, take_order(call, keyspace, &order, &err), &err)) { return; }
+    start(call, &order, request->by);
+}
+
+void admin__restore_home(struct admin_call *call, const struct catalog_keyspace *home) {
+    const Lightcone__V1__KeyspaceRetireRequest *request = (const void *)call->request;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    struct node_home_order order = {.command = {home->id, .restored = home->id}};
+    if (request->new_name[0] != '\0') {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "new_name",
+                    "a removed home rejoins its keyspace, and cannot get another name");
+    } else if (catalog_keyspace_shown(catalog, catalog_siblings(catalog, home->id).keyspaces[0]) ==
+               NULL) {
+        admin__fail(call, STATUS_FAILED_PRECONDITION, NULL,
+                    "the home's keyspace is deleted; restore that first");
     } else {
-        admin__ask_homes(call, shard_keyspace_serial(keyspace->id), start_draining);
+        catalog_home_regions(catalog, home->id, order.command.regions);
+        start(call, &order, request->by);
     }
 }

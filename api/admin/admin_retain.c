@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // ShardRetain: one order to the leader of the shard that holds a key.
-#include "api/admin/admin_internal.h"
+#include "api/admin/admin_homes.h"
 #include "dataplane/base/assert.h"
 #include "txn/command/command_retain.h"
 
@@ -142,6 +142,7 @@ void admin__shard_retain(struct admin_call *call) {
     const enum status st = request->backup != NULL ? take_backup(call, &order, &err)
                                                    : take_order(request, &order, &err);
     if (admin__failed(call, st, &err)) { return; }
+    if (request->pin != NULL && admin__refuse_initializing(call, keyspace_of(call))) { return; }
     if (order.effects && catalog_cluster_version(node_core_catalog(admin__core(call))) <
                              CLUSTER_VERSION_BACKUP_RECORDS) {
         admin__fail(

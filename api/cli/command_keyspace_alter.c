@@ -36,10 +36,14 @@ static const struct args_option options[] = {
      .placeholder = "A,B",
      .help = "the complete new list of regions of an active-active keyspace; homes are added and "
              "removed to match"},
+    {.name = "heir",
+     .kind = ARGS_TEXT,
+     .placeholder = "REGION",
+     .help = "give the frozen stock of all forcibly removed homes to the home in this region"},
     {.name = "force",
      .kind = ARGS_FLAG,
-     .help = "with --homes: remove homes at once, losing their unreplicated commits and outbox "
-             "messages"},
+     .help = "with --homes: remove homes at once, without their unreplicated commits and outbox "
+             "messages; with --heir: accept that stock may be sold twice"},
 };
 
 // A node of a former release passes over the fields that it does not know.
@@ -48,8 +52,8 @@ static bool is_as_asked(const Lightcone__V1__KeyspaceAlterRequest *request,
     const Lightcone__V1__Policy *policy = request->policy;
     const bool is_new =
         policy != NULL && (policy->read_regions[0] != '\0' || policy->max_read_age_ms != 0);
-    return request->homes[0] == '\0' && now != NULL && now->policy != NULL &&
-           (!is_new || policy_includes(now->policy, policy)) &&
+    return request->homes[0] == '\0' && request->heir[0] == '\0' && now != NULL &&
+           now->policy != NULL && (!is_new || policy_includes(now->policy, policy)) &&
            (request->retention_ms == 0 || now->retention_ms != 0) &&
            (request->ttl_ms == 0 || now->ttl_ms != 0) &&
            (request->name[0] == '\0' || strcmp(request->name, now->name) == 0);
@@ -105,17 +109,23 @@ static enum cli_exit run(struct cli *cli) {
     request.by = by;
     if (args_has(&cli->args, "homes")) { request.homes = (char *)args_text(&cli->args, "homes"); }
     request.force = args_flag(&cli->args, "force");
-    if (request.homes[0] == '\0' && (request.force || args_has(&cli->args, "homes"))) {
+    if (args_has(&cli->args, "heir")) { request.heir = (char *)args_text(&cli->args, "heir"); }
+    if (request.heir[0] == '\0' && args_has(&cli->args, "heir")) {
+        return cli_usage(cli, "specify a region with --heir");
+    }
+    const bool changes_homes = request.homes[0] != '\0' || request.heir[0] != '\0';
+    if (args_has(&cli->args, "homes") ? request.homes[0] == '\0'
+                                      : request.force && !changes_homes) {
         return cli_usage(cli, "specify at least one region with --homes");
     }
     if (request.replace && request.name[0] == '\0') {
         return cli_usage(cli, "--replace requires --name");
     }
     if (request.policy == NULL && request.name[0] == '\0' && !args_has(&cli->args, "retention") &&
-        !args_has(&cli->args, "ttl") && request.homes[0] == '\0') {
+        !args_has(&cli->args, "ttl") && !changes_homes) {
         return cli_usage(
             cli, "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
-                 "--read-regions, --max-read-age, --homes, --ttl or --name");
+                 "--read-regions, --max-read-age, --homes, --heir, --ttl or --name");
     }
     const struct lifetime ttl = lifetime_ttl(cli);
     request.ttl_ms = ttl.amount;
@@ -142,6 +152,7 @@ const struct cli_command commands_keyspace_alter = {
                 "  lightcone keyspace alter users --retention 7d\n"
                 "  lightcone keyspace alter sessions --ttl 1h\n"
                 "  lightcone keyspace alter carts --homes eu-west,us-east\n"
+                "  lightcone keyspace alter carts --heir eu-west --force\n"
                 "  lightcone keyspace alter users-restored --name users --replace\n",
     .operand_min = 1,
     .operand_max = 1,

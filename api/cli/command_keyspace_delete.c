@@ -6,6 +6,7 @@
 #include "api/cli/session/operation.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 static const struct args_option options[] = {
     {.name = "id",
@@ -32,8 +33,11 @@ static void print(struct cli *cli, const Lightcone__V1__Keyspace *keyspace, cons
         cli_print_json(cli, admin_json_keyspace(keyspace));
         return;
     }
-    const char *name = keyspace->home != NULL ? keyspace->home->keyspace : keyspace->name;
-    (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %s", name, keyspace->id, outcome);
+    const bool is_one_home = strchr(cli->args.operands[0], '@') != NULL;
+    const char *name =
+        keyspace->home != NULL && !is_one_home ? keyspace->home->keyspace : keyspace->name;
+    (void)fprintf(cli->out, "%s %s, id %" PRIu32 ", %s", is_one_home ? "home" : "keyspace", name,
+                  keyspace->id, outcome);
     if (is_kept && keyspace->deletion != NULL) {
         (void)fprintf(cli->out, "; to undo this within %s, run `lightcone keyspace restore %s`",
                       units_format_duration(keyspace->deletion->left_ms * 1000000, text), name);
@@ -62,6 +66,9 @@ static enum cli_exit run(struct cli *cli, const struct step *step) {
     const enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
     const Lightcone__V1__KeyspaceRetireResponse *response = (const void *)message;
+    for (size_t i = 0; i < response->n_warnings; i++) {
+        cli_warn(cli, "%s", response->warnings[i]);
+    }
     if (response->keyspace != NULL) {
         print(cli, response->keyspace, step->outcome, step->deletes);
     }
@@ -103,9 +110,11 @@ const struct cli_command commands_keyspace_restore = {
     .operands = "KEYSPACE",
     .summary = "restore a deleted keyspace",
     .details = "Restores the keyspace with its original id, data, topics, outbox messages and "
-               "placement policy.",
+               "placement policy. A home that was removed by force rejoins its active-active "
+               "keyspace, and the other homes get the commits that only it has.",
     .examples = "  lightcone keyspace restore users\n"
-                "  lightcone keyspace restore users --id 3 --name users-old\n",
+                "  lightcone keyspace restore users --id 3 --name users-old\n"
+                "  lightcone keyspace restore carts@ap-south\n",
     .operand_min = 1,
     .operand_max = 1,
     .options = {options, 2},

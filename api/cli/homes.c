@@ -50,6 +50,7 @@ enum status homes_ask(struct lc_client *client, const char *keyspace,
 static const char *home_state(const Lightcone__V1__HomeStatus *home) {
     if (!home->reachable) { return "unreachable"; }
     if (home->keyspace->home->detached) { return "detached"; }
+    if (home->keyspace->home->initializing) { return "initializing"; }
     return home->catching_up ? "catching up" : "serving";
 }
 

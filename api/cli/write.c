@@ -143,7 +143,8 @@ static const char *shortage(struct cli *cli, const struct session *session,
     }
     // The part that no other home holds would cover the sale, so not all of it is this home's.
     if ((uint64_t)(stock.value + amount) >= lc_result_stock_elsewhere(result)) {
-        return "this home's share of the stock is too small, and a removed home's share is frozen";
+        return "this home's share of the stock is too small, and a removed home's share is frozen "
+               "(see `keyspace alter --heir`)";
     }
     return "this home's share of the stock is too small, and it could not borrow enough";
 }

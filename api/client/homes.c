@@ -141,7 +141,7 @@ enum status lc__home_choose(struct lc_client *self, const char *name,
         const Lightcone__V1__Keyspace *it = map->keyspaces[i];
         if (it->home == NULL || !is_home_of(it->name, name)) { continue; }
         has_homes = true;
-        if (strcmp(it->home->region, self->region) == 0) { id = it->id; }
+        if (strcmp(it->home->region, self->region) == 0 && !it->home->initializing) { id = it->id; }
     }
     if (!has_homes) { return STATUS_OK; }
     if (strchr(name, '@') != NULL) { return no_such_home(name, map, err); }

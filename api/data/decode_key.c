@@ -134,6 +134,10 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
                              : err_not_found(&err, "keyspace", name));
         return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
+    if (shard_is_home(found) && home_wire_check_open(directory_homes_of(scratch->directory, found),
+                                                     found, &err) != STATUS_OK) {
+        return data__refuse(refusal, err.status, NULL, 0, "%s", err.message);
+    }
     *out_id = found;
     return STATUS_OK;
 }

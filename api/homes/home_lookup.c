@@ -38,7 +38,11 @@ static void sort(struct node *node, struct home_list *list) {
     uint32_t *ids = list->homes.keyspaces;
     for (uint32_t i = 0; i < list->homes.count; i++) {
         const uint32_t id = ids[i];
-        const uint64_t distance = region_distance(node, list->regions[shard_home_number(id)]);
+        const uint32_t number = shard_home_number(id);
+        const uint64_t distance =
+            (list->initializing >> number & 1) != 0
+                ? UINT64_MAX
+                : min_u64(region_distance(node, list->regions[number]), UINT64_MAX - 1);
         uint32_t at = i;
         for (; at > 0 && distances[at - 1] > distance; at--) {
             distances[at] = distances[at - 1];
@@ -57,6 +61,12 @@ void home_lookup(struct node *node, uint32_t keyspace, struct home_list *out) {
     for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
         (void)snprintf(out->regions[number], HOME_NAME_SIZE, "%s",
                        catalog_home_region(catalog, keyspace, number));
+    }
+    out->initializing = 0;
+    for (uint32_t i = 0; i < out->homes.count; i++) {
+        const uint32_t id = out->homes.keyspaces[i];
+        if (!catalog_home_is_initializing(catalog_keyspace_by_id(catalog, id))) { continue; }
+        out->initializing |= (uint16_t)(1U << shard_home_number(id));
     }
     sort(node, out);
     for (uint32_t i = 0; i < out->homes.count; i++) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // home_lookup.h - the homes of an active-active keyspace, ordered by distance from this node.
-// Invariants: the home in the node's region comes first. Nothing needs a catalog quorum.
+// Invariants: the home in the node's region comes first, but initializing homes come last. Nothing
+//             needs a catalog quorum.
 // Ownership:  results are copies.
 // Thread:     the node's loop.
 // See:        api/homes/README.md

@@ -38,6 +38,24 @@ enum status home_wire_not_found(const struct home_list *list, struct err *err) {
     return describe(list, STATUS_NOT_FOUND, "has no such home; its homes are", err);
 }
 
+enum status home_wire_initializing(const char *name, struct err *err) {
+    return err_set(err, STATUS_UNAVAILABLE,
+                   "home %s is initializing, and lacks data until it has finished catching up; use "
+                   "another home, or see `lightcone keyspace show`",
+                   name);
+}
+
+enum status home_wire_check_open(const struct home_list *list, uint32_t keyspace, struct err *err) {
+    if (list == NULL || (list->initializing >> shard_home_number(keyspace) & 1) == 0) {
+        return STATUS_OK;
+    }
+    uint32_t at = 0;
+    while (at + 1 < list->homes.count && list->homes.keyspaces[at] != keyspace) {
+        at++;
+    }
+    return home_wire_initializing(list->full_names[at], err);
+}
+
 struct slice home_wire_bare_name(struct slice name) {
     const uint8_t *at = name.size > 0 ? memchr(name.data, '@', name.size) : NULL;
     return at != NULL ? slice_make(name.data, (size_t)(at - name.data)) : name;

@@ -334,11 +334,16 @@ static void check_homes(struct node_verdict *self, struct node_core *core) {
     struct home_tally lagging = {0};
     struct home_tally copying = {0};
     struct home_tally detached = {0};
+    struct home_tally initializing = {0};
+    struct home_tally removed = {0};
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *home = catalog_keyspace_at(catalog, i);
         struct node_home_report found;
+        if (catalog_home_is_removed(home)) { tally_home(&removed, home->name); }
         if (!node_home_status_local(core, home->id, &found)) { continue; }
-        if (found.status.catching_up) { tally_home(&copying, home->name); }
+        if (found.status.catching_up) {
+            tally_home(catalog_home_is_initializing(home) ? &initializing : &copying, home->name);
+        }
         if (home->homes.detached) { tally_home(&detached, home->name); }
         for (uint32_t k = 0; k < found.status.source_count; k++) {
             if (found.lag_us[k] > HOME_LAG_US_MAX) {
@@ -355,6 +360,17 @@ static void check_homes(struct node_verdict *self, struct node_core *core) {
     if (copying.count > 0) {
         report(self, NODE_CHECK_HOMES, NODE_NOTICE, "home %s%s is catching up", copying.first,
                copying.more);
+    }
+    if (initializing.count > 0) {
+        report(self, NODE_CHECK_HOMES, NODE_NOTICE,
+               "home %s%s is initializing, and refuses clients until it has caught up",
+               initializing.first, initializing.more);
+    }
+    if (removed.count > 0) {
+        report(self, NODE_CHECK_HOMES, NODE_NOTICE,
+               "home %s%s was removed by force, and may have commits that the others lack; run "
+               "`keyspace restore` or `keyspace erase`",
+               removed.first, removed.more);
     }
     if (detached.count > 0) {
         report(self, NODE_CHECK_HOMES, NODE_NOTICE,

@@ -158,6 +158,9 @@ enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id
     if (*out == NULL) { return home_lookup_not_found(self->streams->node, name, err); }
     self->keyspace = id;
     self->is_bare = name.size > 0 && !slice_equal(name, slice_from_string((*out)->name));
+    if (!self->is_bare && catalog_home_is_initializing(*out)) {
+        return home_wire_initializing((*out)->name, err);
+    }
     return self->is_bare ? err_set(err, STATUS_INVALID_ARGUMENT, "name a home") : STATUS_OK;
 }
 

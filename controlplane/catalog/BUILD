@@ -14,6 +14,7 @@ lightcone_cc_library(
         "catalog_homes.c",
         "catalog_homes_change.c",
         "catalog_homes_rules.c",
+        "catalog_homes_state.c",
         "catalog_internal.h",
         "catalog_keyspace.c",
         "catalog_machine.c",

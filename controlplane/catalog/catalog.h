@@ -112,6 +112,15 @@ struct catalog_home_history {
     uint16_t inherited[SHARD_HOME_NUMBERS];                            // as in shard_homes
 };
 
+// By value on disk. All but the first need CLUSTER_VERSION_HOME_STATES.
+enum catalog_home_state {
+    CATALOG_HOME_OPEN,          // also of an ordinary keyspace
+    CATALOG_HOME_INITIALIZING,  // it replicates, but refuses clients until it has the data
+    CATALOG_HOME_REMOVED,       // by force; it is deleted, and may have commits that others lack
+    CATALOG_HOME_ONLY_COPY,     // the same, but no other was complete, so it does not expire
+    CATALOG_HOME_STATE_COUNT
+};
+
 struct catalog_keyspace {
     uint32_t id;  // 1 and up; the big-endian prefix of its keys
     char name[CATALOG_NAME_SIZE_MAX];
@@ -127,6 +136,7 @@ struct catalog_keyspace {
     uint32_t generations[CATALOG_TOPICS_MAX];  // topics deleted from each slot
     bool restored;                             // its first shard boundaries came from a backup
     struct catalog_home_history homes;
+    enum catalog_home_state home_state;
     struct hlc_ts named_at;  // of its last creation, rename, deletion or undeletion; zero = unknown
 };
 // Returns the id of a topic of the outbox; 0 = there is none of this name.

@@ -4,22 +4,47 @@
 #include "controlplane/catalog/catalog_homes.h"
 
 #include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 
+#include <stdio.h>
 #include <string.h>
 
-struct shard_homes catalog_siblings(const struct catalog *self, uint32_t keyspace) {
+const struct catalog_keyspace *catalog__next_home(const struct catalog *self, uint32_t keyspace,
+                                                  const struct catalog_keyspace *before) {
     const uint32_t serial = shard_keyspace_serial(keyspace);
+    const uint32_t at = catalog__keyspace_position(
+        self, before != NULL ? before->id + 1 : shard_home_keyspace(serial, 0));
+    return at < self->keyspace_count && shard_keyspace_serial(self->keyspaces[at].id) == serial
+               ? &self->keyspaces[at]
+               : NULL;
+}
+
+struct shard_homes catalog_siblings(const struct catalog *self, uint32_t keyspace) {
     if (!shard_is_home(keyspace) && catalog_keyspace_by_id(self, keyspace) != NULL) {
         return (struct shard_homes){1, .keyspaces = {keyspace}};
     }
     struct shard_homes homes = {0};
-    for (uint32_t at = catalog__keyspace_position(self, shard_home_keyspace(serial, 0));
-         at < self->keyspace_count && homes.count < SHARD_HOMES_MAX &&
-         shard_keyspace_serial(self->keyspaces[at].id) == serial;
-         at++) {
-        homes.keyspaces[homes.count++] = self->keyspaces[at].id;
+    for (const struct catalog_keyspace *it = NULL;
+         homes.count < SHARD_HOMES_MAX && (it = catalog__next_home(self, keyspace, it)) != NULL;) {
+        if (!catalog_home_is_removed(it)) { homes.keyspaces[homes.count++] = it->id; }
     }
     return homes;
+}
+
+static void find_stock_owners(const struct catalog_home_history *history,
+                              struct shard_homes *homes) {
+    uint32_t passed_on = 0;
+    for (uint32_t number = 0; number < history->count && !MUTANT(STOCK_HAS_TWO_OWNERS); number++) {
+        passed_on |= history->inherited[number];
+    }
+    memcpy(homes->inherited, history->inherited, sizeof(homes->inherited));
+    homes->frozen = (uint16_t)((1U << history->count) - 1);
+    for (uint32_t i = 0; i < homes->count; i++) {
+        const uint32_t number = shard_home_number(homes->keyspaces[i]);
+        homes->inherited[number] |= (uint16_t)(passed_on & 1U << number);
+        homes->frozen &= (uint16_t) ~(homes->inherited[number] ^ 1U << number);
+    }
 }
 
 struct shard_homes catalog_homes(const struct catalog *self, uint32_t keyspace) {
@@ -28,8 +53,29 @@ struct shard_homes catalog_homes(const struct catalog *self, uint32_t keyspace) 
     if (home == NULL) { return (struct shard_homes){0}; }
     struct shard_homes homes = {1, .keyspaces = {keyspace}};
     if (!home->homes.detached) { homes = catalog_siblings(self, keyspace); }
-    memcpy(homes.inherited, home->homes.inherited, sizeof(homes.inherited));
+    find_stock_owners(&home->homes, &homes);
     return homes;
+}
+
+uint16_t catalog_frozen_homes(const struct catalog *self, uint32_t keyspace) {
+    struct shard_homes homes = catalog_siblings(self, keyspace);
+    if (homes.count > 0) {
+        find_stock_owners(&catalog_keyspace_by_id(self, homes.keyspaces[0])->homes, &homes);
+    }
+    return homes.frozen;
+}
+
+void catalog_home_regions(const struct catalog *self, uint32_t keyspace,
+                          char out[CATALOG_REGIONS_SIZE]) {
+    const struct shard_homes homes = catalog_siblings(self, keyspace);
+    size_t size = 0;
+    out[0] = '\0';
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const char *region = catalog_region_of(catalog_keyspace_by_id(self, homes.keyspaces[i]));
+        size += (size_t)snprintf(out + size, CATALOG_REGIONS_SIZE - size, "%s%s", i > 0 ? "," : "",
+                                 region);
+        ASSERT(size < CATALOG_REGIONS_SIZE);  // SET_HOMES has checked it
+    }
 }
 
 struct shard_homes catalog_homes_named(const struct catalog *self, struct slice name) {

@@ -133,16 +133,33 @@ void catalog_set_homes_encode(struct codec_writer *w, const struct catalog_set_h
     for (uint32_t i = 0; i < SHARD_HOME_NUMBERS; i++) {
         codec_put_u32(w, self->heirs[i]);
     }
+    if ((self->restored | self->opened | self->frozen_heir) == 0 && self->since.v == 0 &&
+        !self->removes_only_copy) {
+        return;
+    }
+    codec_put_u32(w, self->restored);
+    codec_put_u32(w, self->opened);
+    codec_put_u32(w, self->frozen_heir);
+    codec_put_u8(w, self->removes_only_copy);
+    codec_put_u64(w, self->since.v);
+    catalog__put_text(w, self->by, sizeof(self->by));
 }
 
 void catalog__set_homes_decode(struct codec_reader *r, struct catalog_set_homes *out) {
-    out->keyspace = codec_get_u32(r);
+    *out = (struct catalog_set_homes){.keyspace = codec_get_u32(r)};
     out->version = codec_get_varint(r);
     catalog__get_text(r, out->regions, sizeof(out->regions));
     out->unfit_count = catalog__get_nodes(r, out->unfit);
     for (uint32_t i = 0; i < SHARD_HOME_NUMBERS; i++) {
         out->heirs[i] = codec_get_u32(r);
     }
+    if (r->status != STATUS_OK || codec_remaining(r) == 0) { return; }
+    out->restored = codec_get_u32(r);
+    out->opened = codec_get_u32(r);
+    out->frozen_heir = codec_get_u32(r);
+    out->removes_only_copy = codec_get_u8(r) != 0;
+    out->since.v = codec_get_u64(r);
+    catalog__get_text(r, out->by, sizeof(out->by));
 }
 
 static struct shard_homes filter(const struct catalog *catalog,
@@ -217,8 +234,10 @@ static enum status plan_change(const struct catalog *catalog,
     memcpy(out->layout.homes, command->regions, sizeof(command->regions));
     copy_splits(catalog, out, splits);
     st = plan(catalog, out, err);
-    const bool changes =
-        out->model.homes.count > out->first_number || filter(catalog, command, false).count > 0;
+    if (st == STATUS_OK) { st = catalog__check_home_states(catalog, command, &out->existing, err); }
+    const bool changes = out->model.homes.count > out->first_number ||
+                         filter(catalog, command, false).count > 0 ||
+                         catalog__changes_home_states(catalog, command);
     if (st == STATUS_OK && changes && out->model.version != command->version &&
         !MUTANT(HOME_REMOVED_LATE)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
@@ -236,13 +255,6 @@ enum status catalog_set_homes_check(const struct catalog *catalog,
     return st;
 }
 
-// The home may have spent what it inherited, so its heir must take over those homes too.
-static void pass_on_stock(struct catalog_home_history *history, uint32_t number, uint32_t heir) {
-    if (heir == 0) { return; }
-    const uint32_t earlier = MUTANT(HEIR_SKIPS_EARLIER) ? 0 : history->inherited[number];
-    history->inherited[shard_home_number(heir)] |= (uint16_t)(earlier | 1U << number);
-}
-
 // An unchanged list still gets a new version. That cancels a removal, and unseals its homes.
 enum status catalog__apply_set_homes(struct catalog *self, const struct catalog_set_homes *command,
                                      struct err *err) {
@@ -255,12 +267,15 @@ enum status catalog__apply_set_homes(struct catalog *self, const struct catalog_
         addition.model.version = ++self->version;
         shard_map_note_version(self->map, self->version);
         for (uint32_t i = 0; i < removed.count; i++) {
-            const uint32_t number = shard_home_number(removed.keyspaces[i]);
-            pass_on_stock(&addition.model.homes, number, command->heirs[number]);
-            catalog__erase(self, removed.keyspaces[i]);
+            catalog__remove_home(self, command, removed.keyspaces[i], &addition.model.homes);
+        }
+        if (addition.model.homes.count > addition.first_number &&
+            self->cluster_version >= CLUSTER_VERSION_HOME_STATES) {
+            addition.model.home_state = CATALOG_HOME_INITIALIZING;
         }
         add_homes(self, &addition);
         st = catalog__put_shared(self, &addition.model);
+        catalog__change_home_states(self, command, &addition.existing);
     }
     mem_free(splits);
     return st;

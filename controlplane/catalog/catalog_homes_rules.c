@@ -12,10 +12,6 @@ enum { GENERATION_SIZE = 12 };
 
 // --- Shared fields
 
-static const char *region_of(const struct catalog_keyspace *home) {
-    return home->homes.regions[shard_home_number(home->id)];
-}
-
 // Returns "", or "~2" for the second home of a region, and so on. A full name is never reused: the
 // transaction ids and watch positions that clients stored with it would be wrong in the new home.
 static const char *generation_of(const struct catalog_home_history *history, uint32_t number,
@@ -32,24 +28,30 @@ void catalog__name_home(struct catalog_keyspace *home, struct slice base) {
     char name[sizeof(home->name)] = "";
     char text[GENERATION_SIZE];
     const char *generation = generation_of(&home->homes, shard_home_number(home->id),
-                                           slice_from_string(region_of(home)), text);
+                                           slice_from_string(catalog_region_of(home)), text);
     const int size = snprintf(name, sizeof(name), "%.*s@%s%s", (int)base.size,
-                              (const char *)base.data, region_of(home), generation);
+                              (const char *)base.data, catalog_region_of(home), generation);
     ASSERT(size <= CATALOG_KEYSPACE_NAME_SIZE_MAX);
     memcpy(home->name, name, sizeof(name));
 }
 
 enum status catalog__put_shared(struct catalog *self, const struct catalog_keyspace *keyspace) {
-    if (!shard_is_home(keyspace->id)) { return catalog__put_keyspace(self, keyspace); }
-    const struct shard_homes homes = catalog_siblings(self, keyspace->id);
-    for (uint32_t i = 0; i < homes.count; i++) {
+    if (!shard_is_home(keyspace->id) || catalog_home_is_removed(keyspace)) {
+        return catalog__put_keyspace(self, keyspace);
+    }
+    for (const struct catalog_keyspace *held = NULL;
+         (held = catalog__next_home(self, keyspace->id, held)) != NULL;) {
         struct catalog_keyspace home = *keyspace;
-        if (homes.keyspaces[i] != keyspace->id) {
+        if (held->id != keyspace->id) {
             if (MUTANT(HOMES_DISAGREE)) { continue; }
-            const struct catalog_keyspace *held = catalog_keyspace_by_id(self, homes.keyspaces[i]);
             home.id = held->id;
             home.replicas = held->replicas;
             home.policy = held->policy;
+            home.home_state = held->home_state;
+        }
+        if (catalog_home_is_removed(held)) {
+            home.deletion = held->deletion;
+            home.homes.detached |= held->homes.detached;  // it may have been recovered alone
         }
         catalog__name_home(&home, catalog_base_name(keyspace));
         const enum status st = catalog__put_keyspace(self, &home);
@@ -89,12 +91,12 @@ enum status catalog__check_home_name(struct slice base, struct slice region,
 
 enum status catalog__check_base_name(const struct catalog *self, uint32_t keyspace,
                                      const char *name, struct err *err) {
-    const struct shard_homes homes = catalog_siblings(self, keyspace);
     enum status st = catalog__check_name(slice_from_string(name), err);
-    for (uint32_t i = 0; shard_is_home(keyspace) && i < homes.count && st == STATUS_OK; i++) {
-        const struct catalog_keyspace *home = catalog_keyspace_by_id(self, homes.keyspaces[i]);
-        st = catalog__check_home_name(slice_from_string(name), slice_from_string(region_of(home)),
-                                      &home->homes, shard_home_number(home->id), err);
+    for (const struct catalog_keyspace *home = NULL;
+         st == STATUS_OK && (home = catalog__next_home(self, keyspace, home)) != NULL;) {
+        st = catalog__check_home_name(slice_from_string(name),
+                                      slice_from_string(catalog_region_of(home)), &home->homes,
+                                      shard_home_number(home->id), err);
     }
     return st;
 }
@@ -134,7 +136,7 @@ enum status catalog__check_home_target(const struct catalog *self,
                                        const struct shard_descriptor *shard,
                                        const struct catalog_node *node, struct err *err) {
     const struct catalog_keyspace *home = home_of(self, shard);
-    if (home == NULL || strcmp(node->region, region_of(home)) == 0 ||
+    if (home == NULL || strcmp(node->region, catalog_region_of(home)) == 0 ||
         shard_descriptor_has_node(shard, node->id)) {
         return STATUS_OK;
     }
@@ -149,6 +151,11 @@ enum status catalog__check_home_target(const struct catalog *self,
 enum status catalog_home_recovery_check(const struct catalog *self,
                                         const struct shard_descriptor *shard, struct err *err) {
     const struct catalog_keyspace *home = home_of(self, shard);
+    if (home != NULL && catalog_home_is_removed(home)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "cannot recover home %s: it was removed; run `keyspace restore` first",
+                       home->name);
+    }
     if (home == NULL || home->homes.detached || catalog_siblings(self, home->id).count == 1 ||
         MUTANT(HOME_RECOVERED_AMONG_OTHERS)) {
         return STATUS_OK;

@@ -336,6 +336,21 @@ void catalog__set_homes_decode(struct codec_reader *r, struct catalog_set_homes 
 NODISCARD enum status catalog__apply_set_homes(struct catalog *self,
                                                const struct catalog_set_homes *command,
                                                struct err *err);
+// Returns the record after `before`, or the first for NULL, among the current and removed homes.
+const struct catalog_keyspace *catalog__next_home(const struct catalog *self, uint32_t keyspace,
+                                                  const struct catalog_keyspace *before);
+// catalog_homes_state.c: the parts of SET_HOMES that change a home's state, or its stock's owner.
+NODISCARD enum status catalog__check_home_states(const struct catalog *self,
+                                                 const struct catalog_set_homes *command,
+                                                 const struct shard_homes *remaining,
+                                                 struct err *err);
+bool catalog__changes_home_states(const struct catalog *self,
+                                  const struct catalog_set_homes *command);
+// Updates `history`, which the caller stores before it calls catalog__change_home_states.
+void catalog__remove_home(struct catalog *self, const struct catalog_set_homes *command,
+                          uint32_t id, struct catalog_home_history *history);
+void catalog__change_home_states(struct catalog *self, const struct catalog_set_homes *command,
+                                 const struct shard_homes *remaining);
 // Replaces a keyspace, and copies everything but its placement to its siblings. A home's name may
 // lack the region.
 NODISCARD enum status catalog__put_shared(struct catalog *self,

@@ -125,9 +125,10 @@ static bool has_settings(const struct catalog_keyspace *keyspace) {
     return false;
 }
 
-static void put_history(struct codec_writer *w, const struct catalog_home_history *history) {
+static void put_history(struct codec_writer *w, const struct catalog_keyspace *home) {
+    const struct catalog_home_history *history = &home->homes;
     codec_put_u8(w, (uint8_t)history->count);
-    codec_put_u8(w, history->detached);
+    codec_put_u8(w, (uint8_t)(home->home_state << 1 | history->detached));
     for (uint32_t i = 0; i < history->count; i++) {
         catalog__put_text(w, history->regions[i], sizeof(history->regions[i]));
         codec_put_varint(w, history->inherited[i]);
@@ -137,10 +138,11 @@ static void put_history(struct codec_writer *w, const struct catalog_home_histor
 static void get_history(struct codec_reader *r, struct catalog_keyspace *home) {
     struct catalog_home_history *history = &home->homes;
     history->count = codec_get_u8(r);
-    const uint8_t detached = codec_get_u8(r);
-    history->detached = detached == 1;
+    const uint8_t flags = codec_get_u8(r);
+    history->detached = (flags & 1) != 0;
+    home->home_state = (enum catalog_home_state)(flags >> 1);
     if (history->count > SHARD_HOME_NUMBERS || history->count <= shard_home_number(home->id) ||
-        detached > 1) {
+        home->home_state >= CATALOG_HOME_STATE_COUNT) {
         codec_fail(r);
     }
     for (uint32_t i = 0; i < history->count && r->status == STATUS_OK; i++) {
@@ -168,7 +170,7 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
                          deletion | policy | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
     if (named != 0) { codec_put_u64(w, keyspace->named_at.v); }
-    if (shard_is_home(keyspace->id)) { put_history(w, &keyspace->homes); }
+    if (shard_is_home(keyspace->id)) { put_history(w, keyspace); }
     if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
     if (ttl != 0) { codec_put_varint(w, keyspace->ttl_ms); }
     if (deletion != 0) { catalog__deletion_encode(w, &keyspace->deletion); }

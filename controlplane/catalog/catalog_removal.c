@@ -221,6 +221,9 @@ enum status catalog_retire_check(const struct catalog *catalog, const struct cat
         return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s was modified concurrently",
                        held->name);
     }
+    if (self->step == CATALOG_RETIRE_RESTORE && catalog_home_is_removed(held)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "home %s was removed", held->name);
+    }
     if (deletes_under_name(catalog, self)) {
         return catalog__check_base_name(catalog, self->keyspace, self->name, err);
     }
@@ -250,9 +253,11 @@ void catalog__erase(struct catalog *self, uint32_t keyspace) {
 
 static void erase(struct catalog *self, uint32_t keyspace) {
     ASSERT(catalog_keyspace_shown(self, keyspace) == NULL || MUTANT(ERASE_UNGUARDED));
-    const struct shard_homes siblings = catalog_siblings(self, keyspace);
-    for (uint32_t i = 0; i < siblings.count; i++) {
-        catalog__erase(self, siblings.keyspaces[i]);
+    const bool is_removed_home = catalog_home_is_removed(catalog_keyspace_by_id(self, keyspace));
+    catalog__erase(self, keyspace);
+    if (is_removed_home) { return; }
+    for (const struct catalog_keyspace *it; (it = catalog__next_home(self, keyspace, NULL));) {
+        catalog__erase(self, it->id);
     }
     catalog__move_grants(self, shard_keyspace_serial(keyspace), 0);
 }

@@ -62,6 +62,11 @@ bool node_home_is_unreachable(struct node_core *core, uint32_t keyspace) {
     return shard == NULL || node_health_is_lost(core, shard);
 }
 
+bool node_home_is_initializing(const struct node_core *core, uint32_t keyspace) {
+    const struct catalog_keyspace *home = catalog_keyspace_by_id(core->catalog, keyspace);
+    return home != NULL && catalog_home_is_initializing(home);
+}
+
 static void measure_lag(struct node_core *core, struct node_home_entry *entry,
                         struct node_home_report *report) {
     const uint64_t now_ns = env_now(core->config.env);
@@ -79,7 +84,7 @@ static void measure_lag(struct node_core *core, struct node_home_entry *entry,
             is_new = false;
         }
     }
-    report->status.catching_up |= is_new;
+    report->status.catching_up |= is_new || node_home_is_initializing(core, entry->keyspace);
 }
 
 bool node_home_status_local(struct node_core *core, uint32_t keyspace,

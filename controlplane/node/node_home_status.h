@@ -27,5 +27,7 @@ bool node_home_status_poll(struct node_core *core, uint32_t keyspace, uint64_t s
                            struct node_home_report *out);
 // Returns whether this node hears no quorum of the home's first shard.
 bool node_home_is_unreachable(struct node_core *core, uint32_t keyspace);
+// Returns whether the home refuses clients because it lacks data, by this node's catalog.
+bool node_home_is_initializing(const struct node_core *core, uint32_t keyspace);
 // Sets the metrics of the homes that this node reports, and removes those of other homes.
 void node_home_status_publish(struct node_core *core);

@@ -3,6 +3,7 @@
 // runs no timer for it.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_home_opening.h"
 #include "controlplane/node/node_home_status.h"
 #include "dataplane/base/mem.h"
 
@@ -10,6 +11,7 @@ enum { CHECK_NS = 100000000 };
 
 struct node_homes {
     struct homes *homes;
+    struct node_home_opening *openings;
     struct timer timer;
     uint64_t catalog_version;
 };
@@ -33,10 +35,14 @@ static bool leads(void *ctx, uint32_t keyspace) {
 
 static void check(void *ctx) {
     struct node_core *self = ctx;
+    node_home_opening_prune(&self->homes->openings, self);
     for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog); i++) {
-        const uint32_t keyspace = catalog_keyspace_at(self->catalog, i)->id;
-        if (!shard_is_home(keyspace)) { continue; }
-        homes_tend(self->homes->homes, keyspace);
+        const struct catalog_keyspace *home = catalog_keyspace_at(self->catalog, i);
+        if (!shard_is_home(home->id)) { continue; }
+        homes_tend(self->homes->homes, home->id);
+        if (catalog_home_is_initializing(home) && leads(self, home->id)) {
+            node_home_opening_tend(&self->homes->openings, self, home);
+        }
         timer_by(&self->timers, &self->homes->timer, env_now(self->config.env) + CHECK_NS);
     }
 }
@@ -64,6 +70,7 @@ void node_core__homes_init(struct node_core *self) {
 
 void node_core__homes_deinit(struct node_core *self) {
     if (self->homes == NULL) { return; }
+    node_home_opening_clear(&self->homes->openings, self);
     homes_destroy(self->homes->homes);
     timer_stop(&self->timers, &self->homes->timer);
     mem_free(self->homes);

@@ -6,6 +6,7 @@
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_health.h"
+#include "controlplane/node/node_home_change.h"
 #include "controlplane/operations/operations_load.h"
 #include "controlplane/operations/operations_merge.h"
 #include "dataplane/base/assert.h"
@@ -319,11 +320,12 @@ enum status node_core__on_beat(struct node_core *self, struct node_id from, stru
 
 // --- The driver ---------------------------------------------------------------------------------
 
-static void tell_orders(const struct operations_orders *orders) {
+static void tell_orders(const struct node_core *core, const struct operations_orders *orders) {
     if (orders->states.count == 0 && orders->retire.keyspace != 0 &&
         orders->retire.step == CATALOG_RETIRE_ERASE) {
         LOG_INFO("keyspace.erased", LOG_U64("keyspace", orders->retire.keyspace),
                  LOG_STR("by", ""));
+        node_home_log_erased(core, orders->retire.keyspace, "");
     }
     for (uint32_t i = 0; i < orders->states.count; i++) {
         const struct catalog_state_item *item = &orders->states.items[i];
@@ -347,7 +349,7 @@ static void tell_orders(const struct operations_orders *orders) {
 static void proposed(struct router_call *call, const struct router_result *result) {
     struct node_operations *self = (struct node_operations *)call;
     self->proposing = false;
-    if (result->status == STATUS_OK) { tell_orders(&self->orders); }
+    if (result->status == STATUS_OK) { tell_orders(self->core, &self->orders); }
 }
 
 struct cede_call {

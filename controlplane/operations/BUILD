@@ -23,6 +23,7 @@ lightcone_cc_library(
         "operations_readers.c",
         "operations_readers.h",
         "operations_regions.c",
+        "operations_removed_home.c",
         "operations_survey.c",
         "operations_why.c",
         "operations_wish.c",

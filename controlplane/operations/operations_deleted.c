@@ -28,9 +28,11 @@ void operations__look_at_deleted(struct operations *self) {
         if (!catalog_keyspace_is_deleted(keyspace)) { continue; }
         if (deleted == NULL) { deleted = mem_alloc_array(count - i, sizeof(*deleted)); }
         const struct operations_deleted *known = find(self, keyspace);
+        const enum operations_expiry expiry = operations__expiry(self, keyspace);
+        if (expiry == OPERATIONS_EXPIRY_PAUSED) { known = NULL; }
         deleted[deleted_count++] = (struct operations_deleted){
             keyspace->id, keyspace->deletion.version, keyspace->deletion.kept_ms,
-            known != NULL ? known->seen_ns : self->now_ns};
+            known != NULL ? known->seen_ns : self->now_ns, expiry};
     }
     mem_free(self->deleted);
     self->deleted = deleted;
@@ -55,7 +57,8 @@ void operations__retire(const struct operations *self, struct catalog_retire *ou
     *out = (struct catalog_retire){.keyspace = 0};
     for (uint32_t i = 0; i < self->deleted_count && out->keyspace == 0; i++) {
         const struct operations_deleted *known = &self->deleted[i];
-        const uint64_t kept = kept_ms(self, known);
+        if (known->expiry == OPERATIONS_EXPIRY_PAUSED) { continue; }
+        const uint64_t kept = known->expiry == OPERATIONS_EXPIRY_NOW ? keep : kept_ms(self, known);
         if (kept < keep && kept - known->kept_ms < step) { continue; }
         *out = (struct catalog_retire){kept < keep ? CATALOG_RETIRE_AGE : CATALOG_RETIRE_ERASE,
                                        known->keyspace, .deletion = {known->version, kept}};

@@ -74,12 +74,15 @@ struct operations_shard {
     struct operations_report report;
 };
 
+enum operations_expiry { OPERATIONS_EXPIRY_RUNS, OPERATIONS_EXPIRY_PAUSED, OPERATIONS_EXPIRY_NOW };
+
 // A deleted keyspace, as this node has first seen its record.
 struct operations_deleted {
     uint32_t keyspace;
     uint64_t version;
     uint64_t kept_ms;
     int64_t seen_ns;
+    enum operations_expiry expiry;
 };
 
 // The recent peaks of all shards (operations_cold.c).
@@ -158,6 +161,9 @@ uint32_t operations__rate(const struct operations_shard *known);
 void operations__look_at_deleted(struct operations *self);
 // Orders the first step that is due for a deleted keyspace; keyspace 0 when there is none.
 void operations__retire(const struct operations *self, struct catalog_retire *out);
+// operations_removed_home.c: returns the state of a deleted keyspace's grace period.
+enum operations_expiry operations__expiry(const struct operations *self,
+                                          const struct catalog_keyspace *keyspace);
 
 // --- operations_survey.c ---
 enum { OPERATIONS_BY_SIZE, OPERATIONS_BY_NUMBER, OPERATIONS_RESOURCES };

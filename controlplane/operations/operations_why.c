@@ -195,6 +195,11 @@ static bool tell_deleted(const struct operations *self, const struct catalog_key
     (void)snprintf(why, sizeof(why),
                    "it is erased in %" PRIu64 " s (%s) unless you run `keyspace restore`", left_s,
                    units_format_duration(left_s * (uint64_t)OPERATIONS_SECOND, left));
+    if (operations__expiry(self, keyspace) == OPERATIONS_EXPIRY_PAUSED) {
+        (void)snprintf(why, sizeof(why),
+                       "this removed home is kept while it is unreachable or may be the only "
+                       "complete copy; run `keyspace restore` or `keyspace erase`");
+    }
     return to->difference(to->ctx, &(struct operations_difference){
                                        OPERATIONS_KEYSPACE, keyspace->id, "deleted", why, true});
 }

@@ -89,5 +89,6 @@ enum cluster_version {
     CLUSTER_VERSION_STORED_GRANTS = CLUSTER_VERSION_12,  // nodes sync and trust their grants
     CLUSTER_VERSION_DETOURS = CLUSTER_VERSION_12,        // messages bypass a broken link
     CLUSTER_VERSION_HOME_QUORUM = CLUSTER_VERSION_12,    // a new home starts with a live quorum
+    CLUSTER_VERSION_HOME_STATES = CLUSTER_VERSION_12,    // initializing and removed homes; heirs
     CLUSTER_VERSION_ORPHANS = CLUSTER_VERSION_12,        // replicas left by a rollback are removed
 };

@@ -48,6 +48,12 @@ static inline bool shard_key_is_progress(struct slice key) {
 struct shard_homes {
     uint32_t count;
     uint32_t keyspaces[SHARD_HOMES_MAX];
-    // By home number: a bit for each removed home whose stock rights it has taken over.
+    // By home number: a bit for each removed home whose stock rights it has taken over. Its own bit
+    // means the opposite: it was removed and restored, and its rights have gone to an heir.
     uint16_t inherited[SHARD_HOME_NUMBERS];
+    uint16_t frozen;  // a bit for each home whose stock rights none of these can take
 };
+
+static inline bool shard_home_has_heir(const struct shard_homes *self, uint32_t number) {
+    return (self->inherited[number] >> number & 1) != 0;
+}

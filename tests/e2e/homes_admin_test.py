@@ -234,12 +234,32 @@ class MembershipTest(HomesCase):
         self.write(2, b"only")
         self.run_cli(f"shard transfer 1 --to {self.node_id(1)}")
         self.block(2, 3)
-        self.run_cli("keyspace alter NAME --homes region2,region3")
+        self.assertIn("region3 is initializing", self.run_cli("keyspace alter NAME --homes region2,region3").stderr)
         self.refused("keyspace alter NAME --homes region3 --force", "region2: it is reachable.*still catching up")
         self.block(2)
         self.wait_until_streaming()
         self.run_cli("keyspace alter NAME --homes region3 --force")
         self.arrives(3, b"only")
+
+    # Regression: the bare name resolved to the empty home at once, and a backup saved a part of the rows.
+    def test_a_new_home_gives_no_answers_until_it_is_complete(self) -> None:
+        self.create("--homes region2")
+        self.write(2, b"old")
+        self.run_cli(f"shard transfer 1 --to {self.node_id(1)}")
+        self.block(2, 3)
+        self.run_cli("keyspace alter NAME --homes region2,region3")
+        wait(lambda: self.homes(via=3).get("region3", {}).get("state") == "initializing", 60, "the state")
+        wait(lambda: f"{self.home(3)} is initializing" in self.run_cli("cluster status", via=3, check=False).stdout, 60, "a health finding")
+        with self.assertRaisesRegex(grpc.RpcError, f"its homes: {self.home(2)}, {self.home(3)}"):
+            get(self.node(3), self.name, b"old")
+        with self.assertRaisesRegex(grpc.RpcError, "(?s)UNAVAILABLE.*is initializing"):
+            self.node(3).data_service.Read(pb.ReadRequest(keyspace=self.home(3), keys=[b"old"]), timeout=30)
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        for line in ("kv put NAME@region3 new value", "history NAME@region3 old", f"backup create NAME@region3 --to {folder}"):
+            self.refused(f"--timeout 1s {line}", "is initializing", via=3)
+        self.block(2)
+        self.wait_until_streaming()
+        self.assertEqual(self.ask("kv get NAME old", via=3)["home"], self.home(3))
 
     # Regression: DevBlock waited for a current catalog, for longer than `dev partition` and `dev heal` do.
     def test_a_node_restarted_in_a_partition_can_be_partitioned(self) -> None:
@@ -277,7 +297,7 @@ class MembershipTest(HomesCase):
         self.arrives(1, b"unaware")
         wait(exported, 60, "the series")
 
-    def test_a_home_that_was_given_up_never_returns(self) -> None:
+    def test_a_home_that_was_erased_never_returns(self) -> None:
         self.create()
         self.assertTrue(self.add_stock(3, 30))
         self.write(3, b"kept")
@@ -288,13 +308,47 @@ class MembershipTest(HomesCase):
         self.assertIn("frozen", self.run_cli("keyspace alter NAME --homes region1,region2 --force").stderr)
         self.assertEqual([self.add_stock(number, -21) for number in (1, 2)], [False, False])
         self.block(3)
+        self.run_cli("keyspace erase NAME@region3")
         wait(lambda: "node.erased" in self.node(3).log_text(), 60, "the erasure")
+        self.assertRegex(self.node(1).log_text(), rf"home.erased.*{self.name}.*region3")
         self.run_cli("keyspace alter NAME --homes region1,region2,region3")
         self.replaced.add(3)
         self.arrives(3, b"kept")
         self.write(3, b"new")
         self.arrives(1, b"new")
         self.assertEqual([get(self.node(number), self.home(number), b"lost") for number in (1, 3)], [None, None])
+
+    # Regression: a removed home was erased with its commits, and its stock could be neither sold nor deleted.
+    def test_a_removed_home_gets_an_heir_and_is_restored(self) -> None:
+        self.create()
+        self.assertTrue(self.add_stock(3, 30))
+        self.run_cli("kv incr NAME@region3 old/seats 3 --min 0")
+        self.write(3, b"kept")
+        for number in (1, 2):
+            self.arrives(number, b"kept")
+        self.block(3, 1, 2)
+        self.write(3, b"stranded")
+        self.assertTrue(self.add_stock(3, -4))
+        self.assertIn(f"keyspace restore {self.home(3)}", self.run_cli("keyspace alter NAME --homes region1,region2 --force").stderr)
+        self.refused("kv delete NAME --prefix old/", "old/seats.*take what is left")
+        wait(lambda: self.run_cli("kv incr NAME old/seats -2 --min 0", check=False).returncode == 0, 60, "a loan")
+        self.run_cli("kv delete NAME --prefix old/")
+        self.refused("keyspace alter NAME --heir region1", "sold twice.*--force")
+        self.refused("keyspace alter NAME --heir region3 --force", "no home in region3")
+        self.assertRegex(self.run_cli("keyspace alter NAME --heir region1 --force").stderr, "region1 now has the stock of region3.*sold twice")
+        wait(lambda: self.add_stock(1, -30), 60, "the whole stock")
+        self.block(3)
+        self.assertIn(self.home(3), self.run_cli("keyspace list --deleted").stdout)
+        wait(lambda: self.run_cli("--timeout 1s kv get NAME@region3 kept", via=3, check=False).returncode != 0, 60, "the removal in region3")
+        self.assertIn("gone to an heir", self.run_cli("keyspace restore NAME@region3").stderr)
+        self.arrives(1, b"stranded")
+        wait(lambda: get(self.node(1), self.home(1), b"seats") == b"-4", 60, "the oversold stock")
+        self.wait_until_streaming()
+        self.run_cli("keyspace alter NAME --homes region1,region2")
+        self.run_cli("kv delete NAME seats")
+        report = " ".join(self.run_cli("report").stdout.split())
+        for action in ("was removed by force", "went to region1", "was restored", "was removed and erased"):
+            self.assertIn(f"keyspace {self.name} in region3 {action}", report)
 
     def test_a_rebuilt_cluster_detaches_its_homes(self) -> None:
         self.create()

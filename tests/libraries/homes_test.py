@@ -126,6 +126,7 @@ class HomesTest(ActiveCase):
     def test_a_client_does_not_follow_a_home_that_was_replaced(self) -> None:
         self.cli("keyspace", "alter", self.name, "--homes", "eu", "--force", region="us")
         self.cli("keyspace", "alter", self.name, "--homes", "eu,us", region="us")
+        wait(lambda: "initializing" not in self.cli("keyspace", "show", self.name, region="us"), 60, "the new home")
         named, successor = self.connect("us", self.in_us), f"{self.in_us}~2"
         for call in (lambda: self.us.add("n", 1), lambda: named.settle(os.urandom(16), "n"), named.watch(after=1).start):
             self.assertRaisesRegex(lightcone.NotFound, f"no such home.*{successor}", call)

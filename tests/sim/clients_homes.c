@@ -28,6 +28,21 @@ struct slice sim_home_key(uint32_t keyspace, uint32_t group, uint32_t slot,
 
 // --- Snapshots ---
 
+void sim_home_load_expect(struct sim_world *world, uint32_t home, uint32_t source) {
+    for (uint32_t i = 0; i < SIM_HOME_GROUPS; i++) {
+        world->home_load.groups[i].known[home] = world->home_load.groups[i].known[source];
+    }
+}
+
+uint32_t sim_home_required(const struct sim_world *world, uint32_t group, uint32_t home) {
+    const uint32_t homes = world->homes.operator.drained[home] | 1U << home;
+    uint32_t required = 0;
+    for (uint32_t i = 0; i < SHARD_HOME_NUMBERS; i++) {
+        if ((homes >> i & 1) != 0) { required |= world->home_load.groups[group].known[i]; }
+    }
+    return required;
+}
+
 void sim_home_ask_snapshot(struct sim_call *call, const struct sim_home_snapshot *snapshot,
                            enum command_consistency consistency) {
     uint8_t space[SIM_HOME_SLOT_COUNT][SIM_KEY_SIZE];
@@ -93,6 +108,8 @@ void sim_home_check_snapshot(struct sim_world *world, struct sim_home_snapshot *
     }
     view->home = shard_home_number(snapshot->keyspace);
     view->partial_homes = crdt_progress_is_uniform(row.meta) ? 0 : partial_homes;
+    view->may_discard = world->homes.operator.has_forced;
+    view->may_oversell = world->homes.operator.has_named_heir;
     group->known[view->home] |= view->receipts;
     SIM_NOTE(world, NULL, SIM_TRACE_PHASE, "home shows", view->home, snapshot->group,
              view->receipts);
@@ -115,7 +132,8 @@ static void ask_read(struct sim_home_client *client, uint32_t keyspace) {
     const bool strong = prng_chance(prng, 3, 4);
     client->snapshot = (struct sim_home_snapshot){.keyspace = keyspace, .group = group};
     if (strong) {
-        client->snapshot.view.required = self->groups[group].known[shard_home_number(keyspace)];
+        client->snapshot.view.required =
+            sim_home_required(client->actor.call.world, group, shard_home_number(keyspace));
     }
     sim_home_ask_snapshot(&client->actor.call, &client->snapshot,
                           strong ? COMMAND_STRONG : COMMAND_ANY);
@@ -197,6 +215,7 @@ static void draw_stock(struct draft *self) {
     const bool is_empty = self->snapshot->view.stock == 0;
     if (prng_chance(self->prng, 1, is_empty ? 4 : 16)) {
         add_write(self, SIM_HOME_STOCK, COMMAND_DELETE);
+        self->txn.deletes_stock = true;
         return;
     }
     self->txn.stock = is_empty ? (int64_t)prng_between(self->prng, 1, 6)

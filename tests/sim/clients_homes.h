@@ -60,6 +60,11 @@ void sim_home_load_deinit(struct sim_world *world);
 void sim_home_load_start(struct sim_world *world, uint32_t txns, bool stays_local);
 bool sim_home_load_is_idle(struct sim_world *world);
 
+// Requires a future home to have all that the home `source` has acknowledged or shown so far.
+void sim_home_load_expect(struct sim_world *world, uint32_t home, uint32_t source);
+// Returns the transactions of a group that a strong read in the home must show.
+uint32_t sim_home_required(const struct sim_world *world, uint32_t group, uint32_t home);
+
 struct slice sim_home_key(uint32_t keyspace, uint32_t group, uint32_t slot,
                           uint8_t out[SIM_KEY_SIZE]);
 // Reads the snapshot's group and the home's progress.

@@ -61,18 +61,25 @@ static const char *check_item(const struct home_history *self, struct arrived ar
     return (shown & ~most) != 0 ? extra[item] : NULL;
 }
 
-// Only an empty stock can be deleted, so deletes do not change the sum.
+// Only an empty stock can be deleted, so deletes do not change the sum, except by a frozen share.
 static const char *check_stock(const struct home_history *self, struct arrived arrived,
-                               int64_t shown) {
+                               const struct home_view *view) {
+    const int64_t shown = view->stock;
+    bool discards = false;
     int64_t least = 0;
     int64_t most = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         const int64_t amount = self->txns[i].stock;
         if (has(amount < 0 ? arrived.possibly : arrived.surely, i)) { least += amount; }
         if (has(amount < 0 ? arrived.surely : arrived.possibly, i)) { most += amount; }
+        discards |= view->may_discard && self->txns[i].deletes_stock && has(arrived.possibly, i);
     }
-    if (shown < 0 || most < 0) { return "the stock is oversold"; }
-    return shown < least || shown > most ? "the stock is not the sum of its changes" : NULL;
+    if (!view->may_oversell && (most < 0 || (shown < 0 && !discards))) {
+        return "the stock is oversold";
+    }
+    const bool is_low = shown < least && !discards;
+    const bool is_high = shown > most && !discards;
+    return is_low || is_high ? "the stock is not the sum of its changes" : NULL;
 }
 
 const char *home_history_check(struct home_history *self, const struct home_view *view) {
@@ -88,7 +95,7 @@ const char *home_history_check(struct home_history *self, const struct home_view
             txn->may_undo[item] &= arrived.possibly;
         }
     }
-    const char *violation = check_stock(self, arrived, view->stock);
+    const char *violation = check_stock(self, arrived, view);
     for (uint32_t item = 0; item < HOME_ITEM_COUNT && violation == NULL; item++) {
         violation = check_item(self, arrived, item, view->items[item]);
     }

@@ -22,6 +22,7 @@ struct home_txn {
     bool clears[HOME_ITEM_COUNT];
     bool validates;  // it commits only if what it clears is unchanged since its snapshot
     int64_t stock;   // the amount that it deposits or sells
+    bool deletes_stock;
     // Private.
     uint32_t causes;
     uint32_t undoes[HOME_ITEM_COUNT];
@@ -41,6 +42,8 @@ struct home_view {
     uint32_t receipts;                // each transaction also writes a key of its own
     uint32_t items[HOME_ITEM_COUNT];  // for an element: nonzero if it is present
     int64_t stock;
+    bool may_discard;   // a home was removed by force, so a delete may discard its frozen share
+    bool may_oversell;  // an heir was named for one, and the command has warned of this
 };
 
 // Records a transaction whose client has just read `view`. Returns its number.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The operator only changes the catalog, and reads each outcome from there. Under faults it gives
-// up homes as --force does, without waiting for their commits to leave.
+// Decides how the homes change, and reads each outcome from the catalog. Plans before v12 send a
+// bare SET_HOMES. Later ones run the product's phases in home_operator.c.
 #include "tests/sim/homes.h"
 
 #include "controlplane/catalog/catalog_homes.h"
@@ -42,7 +42,8 @@ uint32_t sim_homes_of_node(const struct sim_node *node) {
     const struct shard_homes homes = catalog_homes_named(catalog, SLICE_LITERAL(NAME));
     for (uint32_t i = 0; i < homes.count; i++) {
         const uint32_t id = homes.keyspaces[i];
-        if (sim_homes_region(catalog, id) == node->world->plan.regions[node->position]) {
+        if (sim_homes_region(catalog, id) == node->world->plan.regions[node->position] &&
+            !catalog_home_is_initializing(catalog_keyspace_by_id(catalog, id))) {
             return id;
         }
     }
@@ -179,13 +180,19 @@ static uint32_t wanted_regions(struct sim_world *world, const struct catalog *ca
     return regions & ~barred & ~(1U << sim_homes_region(catalog, self->leaving));
 }
 
-static void write_change(struct sim_world *world, const struct catalog *catalog,
-                         struct codec_writer *w) {
+static uint32_t current_regions(const struct sim_world *world, const struct catalog *catalog) {
     const struct shard_homes *homes = &world->homes.current;
     uint32_t regions = 0;
     for (uint32_t i = 0; i < homes->count; i++) {
         regions |= 1U << sim_homes_region(catalog, homes->keyspaces[i]);
     }
+    return regions;
+}
+
+static void write_change(struct sim_world *world, const struct catalog *catalog,
+                         struct codec_writer *w) {
+    const struct shard_homes *homes = &world->homes.current;
+    const uint32_t regions = current_regions(world, catalog);
     const uint32_t wanted = wanted_regions(world, catalog, regions);
     if (wanted == regions) { return; }
     struct catalog_set_homes command = {
@@ -197,11 +204,125 @@ static void write_change(struct sim_world *world, const struct catalog *catalog,
     catalog_set_homes_encode(w, &command);
 }
 
-static void write_command(struct sim_world *world, const struct catalog *catalog,
-                          struct codec_writer *w) {
+// --- The operator, from plan v12 on ---
+
+static bool has_lost_shard(const struct sim_world *world, const struct catalog *catalog,
+                           uint32_t home) {
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
+        if (sim_shard_keyspace(shard) == home && sim_losses_needs_recovery(world, shard)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_heir(const struct catalog *catalog, uint32_t home) {
+    const struct shard_homes homes = catalog_homes(catalog, home);
+    return shard_home_has_heir(&homes, shard_home_number(home));
+}
+
+// Each removed home is restored or erased, at the latest when the clients stop. Returns whether
+// that takes this step.
+static bool resolve_removed(struct sim_world *world, struct sim_node *gateway,
+                            struct codec_writer *w) {
+    const struct catalog *catalog = node_core_catalog(gateway->core);
+    struct sim_homes *self = &world->homes;
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *home = catalog_keyspace_at(catalog, i);
+        if (!catalog_home_is_removed(home)) { continue; }
+        const bool is_lost = has_lost_shard(world, catalog, home->id);
+        if (!is_lost && !world->clients_stop && !prng_chance(&self->prng, 1, 10)) { continue; }
+        const uint32_t region = 1U << sim_homes_region(catalog, home->id);
+        if (is_lost || (current_regions(world, catalog) & region) != 0 ||
+            prng_chance(&self->prng, 1, 4)) {
+            catalog_retire_encode(w, &(struct catalog_retire){CATALOG_RETIRE_ERASE, home->id,
+                                                              .deletion = home->deletion});
+            return true;
+        }
+        struct node_home_order order = {.command = {home->id, .restored = home->id}};
+        catalog_home_regions(catalog, home->id, order.command.regions);
+        SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "restore home", shard_home_number(home->id), 0, 0);
+        sim_home_operator_start(&self->operator, gateway, order);
+        return true;
+    }
+    return false;
+}
+
+// Returns 0 most of the time.
+static uint32_t draw_heir(struct sim_world *world, const struct catalog *catalog) {
+    struct sim_homes *self = &world->homes;
+    const uint32_t heir = self->current.keyspaces[prng_below(&self->prng, self->current.count)];
+    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_HOME_STATES ||
+        catalog_frozen_homes(catalog, heir) == 0) {
+        return 0;
+    }
+    const bool is_due = self->thaws || (!world->clients_stop && prng_chance(&self->prng, 1, 30));
+    return is_due && !has_heir(catalog, heir) ? heir : 0;
+}
+
+// A new home must have what the home in region 0, which is never removed, has acknowledged so far.
+static void expect_copy(struct sim_world *world, const struct catalog *catalog, uint32_t added) {
+    const struct shard_homes *homes = &world->homes.current;
+    const uint32_t first = catalog_keyspace_by_id(catalog, homes->keyspaces[0])->homes.count;
+    const uint32_t end = first + (uint32_t)__builtin_popcount(added);
+    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_HOME_STATES) { return; }
+    for (uint32_t i = 0; i < homes->count; i++) {
+        if (sim_homes_region(catalog, homes->keyspaces[i]) != 0) { continue; }
+        for (uint32_t number = first; number < end && number < SHARD_HOME_NUMBERS; number++) {
+            sim_home_load_expect(world, number, shard_home_number(homes->keyspaces[i]));
+        }
+    }
+}
+
+static void start_change(struct sim_world *world, struct sim_node *gateway) {
+    const struct catalog *catalog = node_core_catalog(gateway->core);
+    struct sim_homes *self = &world->homes;
+    const uint32_t regions = current_regions(world, catalog);
+    const uint32_t wanted = wanted_regions(world, catalog, regions);
+    struct node_home_order order = {.command.keyspace = self->current.keyspaces[0]};
+    order.command.frozen_heir = wanted == regions ? draw_heir(world, catalog) : 0;
+    if (wanted == regions && order.command.frozen_heir == 0) { return; }
+    order.force = (regions & ~wanted) != 0 && self->leaving == 0 && prng_chance(&self->prng, 1, 3);
+    for (uint32_t i = 0; i < self->current.count; i++) {
+        order.force |= has_lost_shard(world, catalog, self->current.keyspaces[i]);
+    }
+    order.command.unfit_count = list_lost(world, catalog, order.command.unfit);
+    list_regions(&world->plan, wanted, order.command.regions);
+    expect_copy(world, catalog, wanted & ~regions);
+    SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "set homes", regions, wanted,
+             order.command.frozen_heir != 0 ? 2 : order.force);
+    sim_home_operator_start(&self->operator, gateway, order);
+}
+
+// Returns whether the homes are as they should be.
+static bool operate(struct sim_world *world, const struct catalog *newest, struct sim_node *gateway,
+                    struct codec_writer *w) {
+    const struct sim_homes *self = &world->homes;
+    const uint32_t first = self->current.keyspaces[0];
+    if (!sim_home_operator_settle(&world->homes.operator, newest, w) ||
+        catalog_siblings_version(node_core_catalog(gateway->core), first) !=
+            catalog_siblings_version(newest, first) ||
+        resolve_removed(world, gateway, w)) {
+        return false;
+    }
+    start_change(world, gateway);
+    bool is_settled = self->operator.node == NULL;
+    for (uint32_t i = 0; i < self->current.count; i++) {
+        const uint32_t id = self->current.keyspaces[i];
+        is_settled &= !catalog_home_is_initializing(catalog_keyspace_by_id(newest, id));
+    }
+    return is_settled && !(self->thaws && catalog_frozen_homes(newest, first) != 0);
+}
+
+// --- Steps ---
+
+// Returns false if the operator is busy even without a command.
+static bool write_command(struct sim_world *world, const struct catalog *catalog,
+                          struct sim_node *gateway, struct codec_writer *w) {
     const struct sim_homes *self = &world->homes;
     if (self->numbers == 0) { write_creation(world, catalog, w); }
-    if (self->current.count == 0) { return; }
+    if (self->current.count == 0) { return true; }
     const struct catalog_keyspace *home =
         catalog_keyspace_by_id(catalog, self->current.keyspaces[0]);
     const uint64_t retention_ms = world->plan.home_retention_ms;
@@ -213,9 +334,12 @@ static void write_command(struct sim_world *world, const struct catalog *catalog
         catalog_alter_keyspace_encode(
             w, &(struct catalog_alter_keyspace){home->id, CATALOG_ALTER_RETENTION,
                                                 .retention_ms = retention_ms});
+    } else if (world->plan.id >= SIM_PLAN_V12) {
+        return operate(world, catalog, gateway, w);
     } else {
         write_change(world, catalog, w);
     }
+    return true;
 }
 
 static void note_homes(struct sim_homes *self, const struct catalog *catalog) {
@@ -238,9 +362,8 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
     note_homes(self, catalog);
     if (gateway == NULL || self->call.active) { return; }
     struct codec_writer w = sim_call_set(&self->call, COMMAND_CATALOG, SLICE_EMPTY);
-    write_command(world, catalog, &w);
-    self->is_settled = self->call.payload.size == 0;
-    if (!self->is_settled) { sim_call_begin(&self->call, gateway, 0); }
+    self->is_settled = write_command(world, catalog, gateway, &w) && self->call.payload.size == 0;
+    if (self->call.payload.size > 0) { sim_call_begin(&self->call, gateway, 0); }
 }
 
 static void call_done(struct sim_call *call, const struct router_result *result) {
@@ -254,11 +377,13 @@ void sim_homes_init(struct sim_world *world) {
     sim_call_init(&self->call, world);
     self->call.done = call_done;
     self->call.budget_ns = CALL_MS * MS;
+    sim_home_operator_init(&self->operator, world);
     sim_home_load_init(world);
 }
 
 void sim_homes_deinit(struct sim_world *world) {
     sim_home_load_deinit(world);
+    sim_home_operator_deinit(&world->homes.operator);
     sim_world_cancel(world, &world->homes.step);
     sim_world_cancel(world, &world->homes.cut);
     sim_call_deinit(&world->homes.call);

@@ -8,11 +8,13 @@
 
 #include "dataplane/shard/shard_home.h"
 #include "tests/sim/actor.h"
+#include "tests/sim/home_operator.h"
 
 struct sim_homes {
     struct sim_event step;
     struct sim_event cut;
     struct sim_call call;
+    struct sim_home_operator operator;  // from plan v12 on
     struct prng prng;
     struct shard_homes current;  // by the newest catalog at the latest step
     uint32_t numbers;            // a bit for each home there ever was
@@ -20,6 +22,7 @@ struct sim_homes {
     uint32_t changes;            // of the homes, requested at random
     uint32_t leaving;            // the home to remove in favor of `heir`; 0 = none
     uint32_t heir;
+    bool thaws;       // frozen stock is to get an heir
     bool is_settled;  // the operator has nothing to do
     bool deletes;     // the keyspace is to be deleted
 };
@@ -33,7 +36,7 @@ void sim_homes_audit(struct sim_world *world);
 
 // Draws a node of the region that takes calls; NULL if there is none.
 struct sim_node *sim_homes_gateway(struct sim_world *world, uint32_t region, struct prng *prng);
-// Returns the home in the node's region, by the node's own catalog; 0 if there is none.
+// Returns the home in the node's region, by the node's own catalog; 0 if none is open.
 uint32_t sim_homes_of_node(const struct sim_node *node);
 // Returns SIM_REGIONS_MAX unless the keyspace is a home.
 uint32_t sim_homes_region(const struct catalog *catalog, uint32_t keyspace);

@@ -149,7 +149,7 @@ static void compare_group(struct audit *self, uint32_t group) {
     const struct shard_homes *homes = &world->homes.current;
     uint32_t required = 0;
     for (uint32_t h = 0; h < homes->count; h++) {
-        required |= world->home_load.groups[group].known[shard_home_number(homes->keyspaces[h])];
+        required |= sim_home_required(world, group, shard_home_number(homes->keyspaces[h]));
     }
     for (uint32_t h = 0; h < homes->count && !world->failed; h++) {
         const uint64_t previous = self->snapshot.digest;
@@ -195,6 +195,8 @@ static void sell_out(struct audit *self, uint32_t group) {
         }
         await_replication(world);
     }
+    // An heir that has oversold owes rights, so other homes hold more than the stock's value.
+    if (world->homes.operator.has_forced) { await_replication(world); }
     if (!world->failed && sell(self, (group + 1) % count, group, 1)) {
         sim_fail(world, "homes: the stock of group %u is oversold", group);
     }
@@ -209,7 +211,7 @@ static void find_regions(struct audit *self) {
     }
 }
 
-// Nobody writes, so the heir has all commits without a seal.
+// Plans before v12 rely on the fact that nobody writes, so the heir has all commits without a seal.
 static void remove_with_heir(struct audit *self) {
     struct sim_homes *homes = &self->world->homes;
     homes->leaving = homes->current.keyspaces[0];
@@ -217,6 +219,21 @@ static void remove_with_heir(struct audit *self) {
     homes->is_settled = false;
     (void)sim_world_within(self->world, 30, is_ready, "a home removed");
     find_regions(self);
+}
+
+// A home that was removed by force has taken its rights with it, until an heir is named.
+static bool may_sell_all(struct sim_world *world) {
+    struct sim_homes *homes = &world->homes;
+    if (world->plan.id < SIM_PLAN_V12 || world->failed) { return homes->removed == 0; }
+    homes->thaws = true;
+    homes->is_settled = false;
+    if (!sim_world_within(world, 30, is_ready, "an heir named")) { return false; }
+    const struct shard_homes owners =
+        catalog_homes(sim_newest_catalog(world), homes->current.keyspaces[0]);
+    for (uint32_t h = 0; h < owners.count; h++) {
+        if (shard_home_has_heir(&owners, shard_home_number(owners.keyspaces[h]))) { return false; }
+    }
+    return true;
 }
 
 static void check_end(struct audit *self) {
@@ -230,15 +247,14 @@ static void check_end(struct audit *self) {
     }
     await_replication(world);
     if (joined_keys(world) > keys) { sim_fail(world, "homes: joins go on without writes"); }
-    // A home that was removed by force has taken its rights with it.
-    if (world->homes.removed != 0) { return; }
+    if (!may_sell_all(world)) { return; }
     while (world->homes.current.count > 1 && !world->failed &&
            prng_chance(&world->homes.prng, 1, 3)) {
         remove_with_heir(self);
     }
     uint32_t left = SELLOUTS;
     for (uint32_t group = 0; group < SIM_HOME_GROUPS && left > 0; group++) {
-        if (self->stocks[group] == 0) { continue; }
+        if (self->stocks[group] <= 0) { continue; }
         sell_out(self, group);
         left--;
     }
@@ -247,7 +263,9 @@ static void check_end(struct audit *self) {
 void sim_homes_audit(struct sim_world *world) {
     // A replayed commit or loan request would be a write between two reads of the audit.
     world->net.expired_ns = world->now_ns - SECOND;
-    if (!sim_world_within(world, 30, is_ready, "homes known everywhere")) { return; }
+    if (!sim_world_within(world, CATCH_UP_S, is_ready, "homes open and known everywhere")) {
+        return;
+    }
     if (world->plan.isolates_homes) { isolate(world); }
     if (world->failed) { return; }
     struct audit self = {.world = world};

@@ -3,6 +3,7 @@
 // two shards. Keys are counters, so a write that is lost or applied twice shows in a sum.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -81,12 +82,21 @@ static void set_retention(uint64_t ms) {
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
 }
 
-static void remove_first_home(void) {
-    const uint64_t version = catalog_siblings_version(fleet_catalog(fleet, 1), homes.keyspaces[B]);
+static void set_homes(struct catalog_set_homes command) {
+    command.keyspace = homes.keyspaces[B];
+    command.version = catalog_siblings_version(fleet_catalog(fleet, 1), command.keyspace);
     struct codec_writer w = fleet_writer(fleet);
-    catalog_set_homes_encode(
-        &w, &(struct catalog_set_homes){homes.keyspaces[B], version, .regions = "r1,r2"});
+    catalog_set_homes_encode(&w, &command);
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+#define SET_HOMES(...) set_homes((struct catalog_set_homes){.regions = __VA_ARGS__})
+
+static void remove_first_home(void) {
+    SET_HOMES("r1,r2");
+}
+
+static const struct catalog_keyspace *record_of(uint32_t home) {
+    return catalog_keyspace_by_id(fleet_catalog(fleet, 1), homes.keyspaces[A] + home);
 }
 
 static uint32_t node_of(uint32_t home) {
@@ -625,6 +635,106 @@ static void test_a_frozen_share_does_not_count_as_elsewhere(void **state) {
     assert_int_equal(refused.elsewhere, 10);
 }
 
+// --- The life cycle ---
+
+// Regression: a new home answered clients while it was empty, and counted as serving after a page.
+static void test_a_new_home_opens_when_it_is_complete(void **state) {
+    (void)state;
+    create(2, 1, tiny);
+    assert_int_not_equal(fleet_join(fleet, 1), 0);
+    cut[B][A] = cut[B][C] = true;
+    add(A, 0, 100, 1);
+    add(B, 0, 1, 1000);
+    SET_HOMES("r0,r1,r2");
+    homes.keyspaces[C] = record_of(C)->id;
+    fleet_run(fleet, SETTLE_MS);
+    await_sum(C, 100);
+    assert_true(catalog_home_is_initializing(record_of(C)));
+    cut[B][C] = false;
+    for (uint32_t ms = 0; ms < PATIENCE_MS && catalog_home_is_initializing(record_of(C)); ms += 5) {
+        fleet_run(fleet, 5);
+    }
+    assert_int_equal(record_of(C)->home_state, CATALOG_HOME_OPEN);
+    assert_int_equal(sum_of(C), 1100);
+}
+
+// A sells 4 of its 10 during a partition, and is removed.
+static void lose_a_sale(void) {
+    create(3, 1, tiny);
+    assert_int_equal(change_stock(B, 30).status, STATUS_OK);
+    await_sum(A, 30);
+    fleet->nodes[node_of(A)].side = 1;
+    assert_int_equal(change_stock(A, -4).status, STATUS_OK);
+    remove_first_home();
+    fleet_run(fleet, SETTLE_MS);
+}
+
+// Regression: a frozen share could never be sold, and kept its key from being deleted.
+static void test_a_delete_ignores_frozen_shares(void **state) {
+    (void)state;
+    lose_a_sale();
+    struct change early = {.home = B, .count = 1};
+    start(&early, node_of(B));
+    assert_int_equal(finish(&early), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(change_stock(B, -20).status, STATUS_OK);
+    erase(B, 0, 2);
+    await_sum(C, 0);
+    const uint64_t id = fleet->txn_count;
+    SET_HOMES("r1,r2", .frozen_heir = homes.keyspaces[B]);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(change_stock(B, 6).status, STATUS_OK);
+    fleet->txn_count = id - 1;
+    erase(B, 0, 2);  // a retry, although nothing is frozen any more
+    assert_int_equal(sum_of(B), 6);
+}
+
+// Regression: a home that was removed by force was erased, with the commits that only it had.
+static void test_a_restored_home_brings_its_commits(void **state) {
+    (void)state;
+    lose_a_sale();
+    add(B, 1, 1, 100);
+    fleet->nodes[node_of(A)].side = 0;
+    fleet_run(fleet, EXPIRE_MS);
+    assert_int_equal(sum_of(B), 130);
+    SET_HOMES("r1,r2", .restored = homes.keyspaces[A]);
+    await_sum(C, 126);
+    await_sum(A, 126);
+    assert_int_equal(record_of(A)->home_state, CATALOG_HOME_OPEN);
+    assert_int_equal(change_stock(A, -26).status, STATUS_OK);
+}
+
+static void test_a_restored_home_cannot_sell_what_its_heir_has(void **state) {
+    (void)state;
+    lose_a_sale();
+    SET_HOMES("r1,r2", .frozen_heir = homes.keyspaces[B]);
+    fleet->nodes[node_of(A)].side = 0;
+    SET_HOMES("r1,r2", .restored = homes.keyspaces[A]);
+    await_sum(B, 26);
+    assert_int_equal(change_stock(A, -1).status, STATUS_CONDITION_FAILED);
+    assert_int_equal(change_stock(C, -26).status, STATUS_OK);
+}
+
+static void test_a_removed_home_expires_only_while_it_can_be_restored(void **state) {
+    (void)state;
+    lose_a_sale();
+    SET_HOMES("r1", .removes_only_copy = true);
+    fleet_run(fleet, EXPIRE_MS);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_encode(&w, &(struct catalog_set){1, {{CATALOG_KEY_KEYSPACES_KEEP_MS, EXPIRE_MS}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 2 * EXPIRE_MS);
+    fleet->nodes[node_of(A)].side = 0;
+    fleet_run(fleet, EXPIRE_MS / 2);
+    assert_non_null(record_of(A));
+    fleet_stop(fleet, node_of(B));
+    fleet_run(fleet, 2 * EXPIRE_MS);
+    assert_non_null(record_of(A));
+    fleet_start(fleet, node_of(B));
+    fleet_run(fleet, 2 * EXPIRE_MS);
+    assert_null(record_of(A));
+    assert_non_null(record_of(C));
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -651,6 +761,12 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_home_sells_its_part_alone_and_borrows_the_rest, destroy),
         cmocka_unit_test_teardown(test_a_sale_borrows_for_many_stocks_at_once, destroy),
         cmocka_unit_test_teardown(test_a_frozen_share_does_not_count_as_elsewhere, destroy),
+        cmocka_unit_test_teardown(test_a_new_home_opens_when_it_is_complete, destroy),
+        cmocka_unit_test_teardown(test_a_delete_ignores_frozen_shares, destroy),
+        cmocka_unit_test_teardown(test_a_restored_home_brings_its_commits, destroy),
+        cmocka_unit_test_teardown(test_a_restored_home_cannot_sell_what_its_heir_has, destroy),
+        cmocka_unit_test_teardown(test_a_removed_home_expires_only_while_it_can_be_restored,
+                                  destroy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,6 +63,7 @@ static const struct event {
     {"recover", "operation", "recover", true},
     {"resign", "operation", "resign", false},
     {"set homes", "operation", "set homes", false},
+    {"restore home", "operation", "restore home", false},
     {"split", "operation", "split", true},
     {"transfer", "operation", "transfer leadership", true},
     {"upgrade", "operation", "finalize upgrade", false},

@@ -13,6 +13,9 @@ static struct crdt_write write_of(const struct command_mutation *mutation, struc
                                .ts = ts,
                                .kind = mutation->kind};
     if (!command_merge_of(mutation, &write.merge)) { write.value = mutation->value; }
+    if (write.merge.home_op == COMMAND_HOME_DELETE) {
+        write = (struct crdt_write){write.home, ts, COMMAND_DELETE, .frozen = write.merge.homes};
+    }
     return write;
 }
 

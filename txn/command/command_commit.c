@@ -560,6 +560,7 @@ static uint64_t mutation_hash(const struct command_mutation *self) {
     const uint32_t topic = command_topic_of(self);
     struct slice value = self->value;
     struct command_merge merge;
+    if (command_is_delete(self)) { return operation_hash(COMMAND_DELETE, self->key, SLICE_EMPTY); }
     // The gateway's part of a stock change differs between attempts.
     if (shard_key_is_in_home(self->key) && command_merge_of(self, &merge) &&
         merge.home_op != COMMAND_HOME_NONE && !MUTANT(HOME_LIST_HASHED)) {

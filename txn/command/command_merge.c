@@ -140,7 +140,7 @@ static void get_home_op(struct codec_reader *r, struct command_merge *merge) {
     const uint32_t homes = codec_get_u32(r);
     merge->homes = (uint16_t)homes;
     merge->inherited = (uint16_t)(homes >> SHARD_HOME_NUMBERS);
-    const bool fits = merge->home_op == COMMAND_HOME_JOIN
+    const bool fits = merge->home_op == COMMAND_HOME_JOIN || merge->home_op == COMMAND_HOME_DELETE
                           ? merge->type == COMMAND_MERGE_REGISTER
                           : merge->type == COMMAND_MERGE_COUNTER && merge->has_min;
     if (!fits || (merge->home_op == COMMAND_HOME_LOAN && merge->homes >= SHARD_HOME_NUMBERS)) {
@@ -181,6 +181,13 @@ bool command_merge_of(const struct command_mutation *mutation, struct command_me
            command_merge_decode(mutation->value, out) == STATUS_OK;
 }
 
+bool command_is_delete(const struct command_mutation *mutation) {
+    struct command_merge merge;
+    return mutation->kind == COMMAND_DELETE ||
+           (shard_key_is_in_home(mutation->key) && command_merge_of(mutation, &merge) &&
+            merge.home_op == COMMAND_HOME_DELETE);
+}
+
 bool command_merge_is_counter(const struct command_merge *self) {
     return is_counter(self->type);
 }
@@ -208,7 +215,8 @@ const char *command_rejection_text(uint32_t rejection) {
                "counter needs a minimum of 0 from its first write on to be a stock";
     case COMMAND_REJECTED_STOCK_LEFT:
         return "the key holds a stock that other homes may be selling; take what is left before "
-               "deleting or overwriting it (impossible if a forcibly removed home holds a part)";
+               "deleting or overwriting it (only a delete discards the frozen share of a removed "
+               "home)";
     case COMMAND_REJECTED_HOME_LIMIT:
         return "in an active-active keyspace, each home can write at most 64000 bytes to a key "
                "(counting 12 more per set element), and add or subtract at most 10^17 in total";

@@ -43,6 +43,9 @@ enum command_home_op {
     COMMAND_HOME_STOCK_FINAL,  // the same, but a lack of rights fails the bound
     // Gives at least `amount` to the home number `homes`, if that has so far received `min`.
     COMMAND_HOME_LOAN,
+    // An empty register that stands for a client's delete. `homes` has a bit for each home whose
+    // stock rights are frozen. From CLUSTER_VERSION_HOME_STATES on.
+    COMMAND_HOME_DELETE,
     COMMAND_HOME_OP_COUNT
 };
 
@@ -84,6 +87,8 @@ void command_merge_encode(struct codec_writer *w, const struct command_merge *se
 NODISCARD enum status command_merge_decode(struct slice encoded, struct command_merge *out);
 // Returns false if the mutation is not a merge.
 bool command_merge_of(const struct command_mutation *mutation, struct command_merge *out);
+// Returns whether the mutation deletes one key, also in the form of COMMAND_HOME_DELETE.
+bool command_is_delete(const struct command_mutation *mutation);
 bool command_merge_is_counter(const struct command_merge *self);
 // Whether it ignores what the key holds.
 bool command_merge_replaces(const struct command_merge *self);

@@ -3,6 +3,7 @@
 #include "txn/command/command_reach.h"
 
 #include "dataplane/base/assert.h"
+#include "txn/command/command_merge.h"
 
 #include <string.h>
 
@@ -44,7 +45,7 @@ bool command_commit_fits(struct slice payload, const struct shard_descriptor *de
 bool command_commit_adds_data(struct slice payload) {
     struct command_commit_reader reader = command_commit_mutations(payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (mutation.kind != COMMAND_DELETE && mutation.kind != COMMAND_DELETE_RANGE &&
+        if (!command_is_delete(&mutation) && mutation.kind != COMMAND_DELETE_RANGE &&
             mutation.kind != COMMAND_CONSUME) {
             return true;
         }

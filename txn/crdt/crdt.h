@@ -76,6 +76,7 @@ struct crdt_write {
     enum command_mutation_kind kind;  // put, delete or merge
     struct slice value;               // of a put
     struct command_merge merge;       // not a join; zero for a put or delete
+    uint16_t frozen;                  // of a delete: as in shard_homes
 };
 
 // The most that the prepared merges of the key may still add.
@@ -98,7 +99,7 @@ int64_t crdt_sum_after(const struct crdt *self, const struct command_merge *merg
 
 // Returns the value of the key's counter of that type.
 int64_t crdt_sum(const struct crdt *self, uint8_t type);
-// Includes the rights of the homes whose bits are in `inherited`.
+// Returns the stock rights that a home can take. `inherited` is as in shard_homes.
 int64_t crdt_rights(const struct crdt *self, uint32_t home, uint32_t inherited);
 // Returns the stock rights that one home has ever given to another.
 int64_t crdt_given(const struct crdt *self, uint32_t from, uint32_t to);

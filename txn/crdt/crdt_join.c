@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Joins two states in one pass over their sorted entries.
 //   join: receiver's vector | sender's vector | news | entries
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "txn/crdt/crdt_internal.h"
 
@@ -38,6 +39,7 @@ static void join_items(struct joining *self) {
 
 static struct crdt_share join_share(struct joining *self, const struct crdt_share *x,
                                     const struct crdt_share *y) {
+    ASSERT(crdt__share_order(x, y) == 0);
     const bool is_newer = hlc_before(x->ts, y->ts);
     const struct crdt_share *older = is_newer ? x : y;
     struct crdt_share share = is_newer ? *y : *x;
@@ -45,6 +47,7 @@ static struct crdt_share join_share(struct joining *self, const struct crdt_shar
         share.base_ts = older->base_ts;
         memcpy(share.base, older->base, sizeof(share.base));
     }
+    ASSERT(!hlc_before(share.ts, share.base_ts));
     self->changed |= is_newer || !hlc_equal(share.base_ts, x->base_ts);
     return share;
 }
@@ -70,6 +73,8 @@ bool crdt_join_states(struct crdt *self, const struct crdt_vector *vector, const
     struct joining joining = {.sides = {self, other}, .vectors = {vector, other_vector}};
     join_items(&joining);
     join_shares(&joining);
+    ASSERT_IF(!joining.changed, joining.result.item_count == self->item_count);
+    ASSERT_IF(!joining.changed, joining.result.share_count == self->share_count);
     crdt_deinit(self);
     *self = joining.result;
     return joining.changed;

@@ -2,6 +2,7 @@
 // Turns entries into values, in the formats of ordinary keyspaces.
 #include "txn/crdt/crdt_view.h"
 
+#include "dataplane/base/assert.h"
 #include "txn/crdt/crdt_internal.h"
 
 #include <inttypes.h>
@@ -32,8 +33,10 @@ static int64_t own_rights(const struct crdt *self, uint32_t home) {
 }
 
 int64_t crdt_rights(const struct crdt *self, uint32_t home, uint32_t inherited) {
+    ASSERT(home < SHARD_HOME_NUMBERS);
+    ASSERT(inherited >> SHARD_HOME_NUMBERS == 0);
     int64_t rights = 0;
-    for (uint32_t rest = inherited | 1U << home; rest != 0; rest &= rest - 1) {
+    for (uint32_t rest = inherited ^ 1U << home; rest != 0; rest &= rest - 1) {
         rights += own_rights(self, (uint32_t)__builtin_ctz(rest));
     }
     return rights;

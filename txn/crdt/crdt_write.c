@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Local writes. The check runs when a commit or prepare is evaluated; applying cannot fail.
 #include "dataplane/base/array.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "txn/crdt/crdt_internal.h"
 
@@ -151,6 +152,14 @@ static enum status check_rights(const struct crdt *self, const struct crdt_write
     return merge->home_op == COMMAND_HOME_STOCK ? STATUS_ABORTED_RETRY : STATUS_CONDITION_FAILED;
 }
 
+// A stock is negative if a restored home has brought sales of a share that was deleted or resold.
+static bool may_be_sold(const struct crdt *self, const struct crdt_write *write) {
+    ASSERT_IF(write->frozen != 0, write->kind == COMMAND_DELETE);
+    const int64_t sum = crdt_sum(self, CRDT_STOCK);
+    const uint32_t frozen = MUTANT(FROZEN_BLOCKS_DELETE) ? 0 : write->frozen;
+    return sum > 0 && sum > crdt_rights(self, write->home, frozen ^ 1U << write->home);
+}
+
 enum status crdt_check(const struct crdt *self, const struct crdt_write *write,
                        const struct crdt_pending *pending, enum command_rejection *out_why) {
     static const struct crdt empty;
@@ -158,7 +167,7 @@ enum status crdt_check(const struct crdt *self, const struct crdt_write *write,
         return STATUS_FAILED_PRECONDITION;
     }
     if (overwrites(write)) {
-        if (crdt_sum(self, CRDT_STOCK) != 0 && !MUTANT(HOME_DELETES_STOCK)) {
+        if (may_be_sold(self, write) && !MUTANT(HOME_DELETES_STOCK)) {
             *out_why = COMMAND_REJECTED_STOCK_LEFT;
             return STATUS_FAILED_PRECONDITION;
         }
@@ -182,6 +191,8 @@ static void clear(struct crdt *self, uint32_t own) {
         memcpy(share->base, share->amounts, sizeof(share->base));
     }
     (void)crdt__drop_dead(self, own);
+    ASSERT(crdt__newest(self).ts.v == 0);
+    ASSERT(crdt_sum(self, CRDT_STOCK) == 0);
 }
 
 // Replaces the writer's own entry for the same data.
@@ -224,11 +235,15 @@ static void change_counter(struct crdt *self, const struct crdt_write *write) {
     struct crdt_share share = own_share(self, write, &at);
     if (share.ts.v == 0) { crdt__insert_share(self, at, &share); }
     change_share(self, write, &share);
+    ASSERT(!crdt__is_dead(&share));
     self->shares[at] = share;
 }
 
 void crdt_apply(struct crdt *self, const struct crdt_write *write) {
     const struct command_merge *merge = &write->merge;
+    ASSERT(write->home < SHARD_HOME_NUMBERS);
+    ASSERT(write->ts.v != 0);
+    ASSERT(merge->home_op != COMMAND_HOME_JOIN);
     const struct hlc_ts latest = hlc_larger(self->news.of[write->home], write->ts);
     self->news = (struct crdt_vector){0};
     self->news.of[write->home] = latest;

@@ -37,8 +37,16 @@ static const char *refusal_of(const struct command_mutation *mutation,
     return NULL;
 }
 
+uint16_t gateway__frozen_homes(const struct gateway *self, struct slice key) {
+    const struct gateway_config *config = &self->config;
+    return config->homes_of != NULL && env_has_version(config->env, CLUSTER_VERSION_HOME_STATES)
+               ? config->homes_of(config->ctx, shard_keyspace_of(key)).frozen
+               : 0;
+}
+
 void gateway__home_start(struct gateway *self, struct router_call *call) {
     bool changes_stock = false;
+    bool deletes = false;
     uint32_t keys = 0;
     struct command_commit_reader reader = command_commit_mutations(call->payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
@@ -59,7 +67,9 @@ void gateway__home_start(struct gateway *self, struct router_call *call) {
             return;
         }
         changes_stock |= merge.has_min;
+        deletes |= mutation.kind == COMMAND_DELETE;
     }
+    changes_stock |= deletes && gateway__frozen_homes(self, call->key) != 0;
     if (changes_stock && !self->closing) {
         gateway__sale_start(self, call);
     } else {

@@ -380,6 +380,7 @@ struct gateway {
 
 // gateway_home.c: checks and starts a commit in a home.
 void gateway__home_start(struct gateway *self, struct router_call *call);
+uint16_t gateway__frozen_homes(const struct gateway *self, struct slice key);  // as in shard_homes
 // gateway_stock.c: commits that change stocks.
 void gateway__sale_start(struct gateway *self, struct router_call *call);
 void gateway__sale_cancel(struct gateway *self, struct router_call *call);

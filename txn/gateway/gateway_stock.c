@@ -172,13 +172,15 @@ static void borrow(struct gateway_sale *self, struct codec_reader *rows) {
     const uint64_t now_ns = gateway__now(self->gateway);
     const bool asks = now_ns >= self->ask_ns;
     bool waits = false;
-    self->is_final = is_out_of_time(self) || MUTANT(HOME_NEVER_BORROWS);
+    const struct shard_homes homes = homes_of(self);
+    // Loans to a home that has an heir would go to the heir.
+    self->is_final =
+        is_out_of_time(self) || shard_home_has_heir(&homes, own) || MUTANT(HOME_NEVER_BORROWS);
     for (uint32_t i = 0; i < self->item_count && !self->is_final; i++) {
         const struct sale_item *item = &self->items[i];
         struct crdt stock;
         const bool is_known = next_stock(self, rows, &stock);
-        const int64_t needed =
-            item->wanted - crdt_rights(&stock, own, homes_of(self).inherited[own]);
+        const int64_t needed = item->wanted - crdt_rights(&stock, own, homes.inherited[own]);
         waits |= needed > 0;
         if (is_known && needed > 0 && asks) {
             self->ask_ns = now_ns + ASK_AGAIN_NS;
@@ -255,20 +257,42 @@ static void on_committed(struct router_call *call, const struct router_result *r
     }
 }
 
-// Copies the client's commit, and adds the list of homes to each stock change.
+// Appends the commit from `rest` on, up to and including a delete, which it turns into a merge.
+static void encode_delete(struct codec_writer *w, const uint8_t *rest, struct slice key,
+                          uint16_t frozen) {
+    enum { EMPTY_MERGE_SIZE = 11 };
+    const uint8_t *kind = key.data - (key.size < 0x80 ? 1 : 2) - 1;  // before the key's size
+    ASSERT(*kind == COMMAND_DELETE);
+    codec_put_raw(w, slice_make(rest, (size_t)(kind - rest)));
+    codec_put_u8(w, COMMAND_MERGE);
+    codec_put_slice(w, key);
+    codec_put_varint(w, EMPTY_MERGE_SIZE + COMMAND_HOME_OP_SIZE);
+    command_merge_encode(w, &(struct command_merge){.type = COMMAND_MERGE_REGISTER,
+                                                    .home_op = COMMAND_HOME_DELETE,
+                                                    .homes = frozen});
+}
+
+// Copies the client's commit. It adds the list of homes to each stock change, and that of the
+// frozen ones to each delete.
 static enum status encode_commit(struct gateway_sale *self) {
     const struct slice commit = self->call->payload;
     const struct shard_homes homes = homes_of(self);
+    const uint16_t frozen = gateway__frozen_homes(self->gateway, self->call->key);
     struct codec_writer w = codec_rewrite(&self->payload);
     struct command_commit_reader reader = command_commit_mutations(commit);
     const uint8_t *rest = commit.data;
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (mutation.kind == COMMAND_DELETE && frozen != 0) {
+            encode_delete(&w, rest, mutation.key, frozen);
+            rest = mutation.key.data + mutation.key.size;
+        }
         struct command_merge merge;
         if (!command_merge_of(&mutation, &merge) || !merge.has_min) { continue; }
         merge.home_op = self->is_final ? COMMAND_HOME_STOCK_FINAL : COMMAND_HOME_STOCK;
         merge.inherited = homes.inherited[shard_home_number(shard_keyspace_of(mutation.key))];
         for (uint32_t i = 0; i < homes.count; i++) {
-            merge.homes |= (uint16_t)(1U << shard_home_number(homes.keyspaces[i]));
+            const uint32_t number = shard_home_number(homes.keyspaces[i]);
+            if (!shard_home_has_heir(&homes, number)) { merge.homes |= (uint16_t)(1U << number); }
         }
         codec_put_raw(&w, slice_make(rest, (size_t)(mutation.key.data - rest) + mutation.key.size));
         codec_put_varint(&w, mutation.value.size + COMMAND_HOME_OP_SIZE);
@@ -282,8 +306,9 @@ static enum status encode_commit(struct gateway_sale *self) {
 static void start_commit(struct gateway_sale *self) {
     const bool is_retry = self->short_ns != 0;
     self->is_final |= is_retry && is_out_of_time(self);
-    if (encode_commit(self) != STATUS_OK) {  // only at first: a retry has the same size
-        finish(self, &(struct router_result){.status = STATUS_RESOURCE_EXHAUSTED,
+    if (encode_commit(self) != STATUS_OK) {
+        const enum status st = is_retry ? STATUS_UNKNOWN_OUTCOME : STATUS_RESOURCE_EXHAUSTED;
+        finish(self, &(struct router_result){.status = st,
                                              .detail = SLICE_LITERAL("the commit is too large")});
         return;
     }

@@ -17,6 +17,8 @@ void homes__join_clear(struct homes_join *self) {
 }
 
 void homes__join_begin(struct homes_receiver *self, struct homes_link *link) {
+    ASSERT(self->phase == HOMES_READY);
+    ASSERT(self->join.batch.count == 0);
     self->join.link = link;
     const enum status st = crdt_progress_load(
         &self->join.progress, bytes_slice(self->progress.encoded), self->progress.home, HLC_MAX);

@@ -13,6 +13,7 @@ static void drop_page(struct homes_receiver *self, struct homes_link *link) {
     struct homes_queued *first = link->pages;
     DL_DELETE(link->pages, first);
     crdt_progress_deinit(&first->progress);
+    ASSERT(self->homes->stats.receiving_size >= first->owner->size);
     self->homes->stats.receiving_size -= first->owner->size;
     bytes_unref(first->owner);
     mem_free(first);
@@ -29,7 +30,9 @@ void homes__link_close(struct homes_receiver *self, struct homes_link *link) {
 }
 
 void homes__link_pop(struct homes_receiver *self, struct homes_link *link) {
+    ASSERT(link->pages != NULL);
     const struct homes_page *page = &link->pages->page;
+    ASSERT(page->number == link->joined);
     link->active_ns = homes__now(self->homes);
     if (hlc_before(page->after, page->at)) { link->advanced_ns = link->active_ns; }
     // A link may wait for another that waits for this scan. Scanning too would raise more floors.

@@ -2,6 +2,7 @@
 // Serves the links in turn. If the stored progress is in doubt, the receiver reloads it.
 #include "txn/homes/homes_receiver.h"
 
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 
@@ -25,6 +26,11 @@ static void end_join(struct homes_receiver *self) {
 
 static void adopt_join(struct homes_receiver *self) {
     struct homes_join *join = &self->join;
+    // Removals and restores of homes rely on positions that never go back.
+    struct crdt_vector lost = crdt_progress_min(&self->progress);
+    const struct crdt_vector reached = crdt_progress_min(&join->progress);
+    crdt_vector_drop_known(&lost, &reached);
+    ASSERT(crdt_vector_homes(&lost) == 0);
     crdt_progress_deinit(&self->progress);
     self->progress = join->progress;
     join->progress = (struct crdt_progress){0};

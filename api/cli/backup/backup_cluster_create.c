@@ -100,6 +100,10 @@ static enum status list_keyspaces(struct saving *self) {
             cli_warn(self->cli, "skipping keyspace %s of an unfinished restore", it->name);
             continue;
         }
+        if (it->home != NULL && it->home->initializing) {
+            cli_warn(self->cli, "skipping home %s, which is still copying the others", it->name);
+            continue;
+        }
         (void)json_array_append_new(
             self->keyspaces, json_pack("{s:I,s:s}", "id", (json_int_t)it->id, "name", it->name));
     }

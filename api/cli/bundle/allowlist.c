@@ -47,6 +47,8 @@ static const struct rule LOG_TEXTS[] = {
     {"operations.shard apply.contradiction", "order cause"},
     {"keyspace.*", "keyspace homes name step"},
     {"topic.deleted outbox.discarded", "keyspace topic"},
+    {"home.opened home.removed home.restored home.erased home.stock_inherited",
+     "keyspace region heir"},
     {"daemon.peer.listening daemon.rpc.listening daemon.http.listening node.address.doubtful",
      "address"},
     {"daemon.reloaded", "log_level"},

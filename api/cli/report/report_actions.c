@@ -15,6 +15,16 @@ static const struct action {
      "the homes of keyspace {keyspace} were set to {homes} by force. A removed home loses its "
      "unreplicated commits and outbox messages."},
     {"keyspace.homes_changed", .text = "the homes of keyspace {keyspace} were set to {homes}."},
+    {"home.removed", "kept", "1",
+     "the home of keyspace {keyspace} in {region} was removed by force. Until it is erased, "
+     "`keyspace restore` recovers its commits."},
+    {"home.removed", .text = "the home of keyspace {keyspace} in {region} was removed and erased."},
+    {"home.restored", .text = "the removed home of keyspace {keyspace} in {region} was restored."},
+    {"home.erased", .text = "the removed home of keyspace {keyspace} in {region} was erased, with "
+                            "any commits that only it had."},
+    {"home.stock_inherited",
+     .text = "the stock of keyspace {keyspace} in {region} went to {heir}. What {region} had sold "
+             "without {heir} knowing can be sold twice."},
     {"keyspace.deleted", .text = "keyspace {keyspace} was deleted."},
     {"keyspace.restored", .text = "the deletion of keyspace {keyspace} was undone."},
     {"keyspace.erased",

@@ -62,10 +62,12 @@ json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
     cli_json_u64(object, "ttl_ms", keyspace->ttl_ms);
     const Lightcone__V1__Home *home = keyspace->home;
     if (home != NULL) {
-        (void)json_object_set_new(object, "home",
-                                  json_pack("{s:s,s:s,s:i,s:b}", "keyspace", home->keyspace,
-                                            "region", home->region, "number", (int)home->number,
-                                            "detached", home->detached));
+        json_t *about =
+            json_pack("{s:s,s:s,s:i,s:b}", "keyspace", home->keyspace, "region", home->region,
+                      "number", (int)home->number, "detached", home->detached);
+        cli_json_bool(about, "initializing", home->initializing);
+        cli_json_bool(about, "removed", home->removed);
+        (void)json_object_set_new(object, "home", about);
     }
     if (keyspace->deletion != NULL) {
         json_t *deletion = json_object();

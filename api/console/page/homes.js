@@ -7,7 +7,7 @@ import { panel } from './panel.js';
 
 const HOMES_SHOWN = 100;
 const LAG_MS_MAX = 30000; // as in the `homes` health check
-const LEVELS = { serving: 'good', 'catching up': 'busy', detached: 'warn', unreachable: 'bad' };
+const LEVELS = { serving: 'good', initializing: 'busy', 'catching up': 'busy', detached: 'warn', unreachable: 'bad' };
 
 function lagCell(source) {
   if (!source) return h('td.number.dim', '–');

@@ -613,6 +613,8 @@ message Home {
   string region = 2;
   uint32 number = 3;
   bool detached = 4;
+  bool initializing = 5;
+  bool removed = 6;
 }
 message Deletion {
   fixed64 since = 1;
@@ -777,6 +779,7 @@ message KeyspaceAlterRequest {
   bool no_ttl = 9;
   string homes = 10;
   bool force = 11;
+  string heir = 12;
 }
 message KeyspaceAlterResponse {
   Keyspace keyspace = 1;
@@ -794,6 +797,7 @@ message KeyspaceRetireRequest {
 message KeyspaceRetireResponse {
   Keyspace keyspace = 1;
   uint64 catalog_version = 2;
+  repeated string warnings = 3;
 }
 enum FenceAction {
   FENCE_ACTION_LOOK = 0;

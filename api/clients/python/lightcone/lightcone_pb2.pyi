@@ -755,16 +755,20 @@ class HeatSample(_message.Message):
     def __init__(self, shard: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., writes: bool = ..., per_second: _Optional[float] = ..., key: _Optional[bytes] = ..., key_is_cut: bool = ..., key_count: _Optional[int] = ...) -> None: ...
 
 class Home(_message.Message):
-    __slots__ = ["detached", "keyspace", "number", "region"]
+    __slots__ = ["detached", "initializing", "keyspace", "number", "region", "removed"]
     DETACHED_FIELD_NUMBER: _ClassVar[int]
+    INITIALIZING_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     REGION_FIELD_NUMBER: _ClassVar[int]
+    REMOVED_FIELD_NUMBER: _ClassVar[int]
     detached: bool
+    initializing: bool
     keyspace: str
     number: int
     region: str
-    def __init__(self, keyspace: _Optional[str] = ..., region: _Optional[str] = ..., number: _Optional[int] = ..., detached: bool = ...) -> None: ...
+    removed: bool
+    def __init__(self, keyspace: _Optional[str] = ..., region: _Optional[str] = ..., number: _Optional[int] = ..., detached: bool = ..., initializing: bool = ..., removed: bool = ...) -> None: ...
 
 class HomeRef(_message.Message):
     __slots__ = ["keyspace", "keyspace_id"]
@@ -905,9 +909,10 @@ class Keyspace(_message.Message):
     def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
-    __slots__ = ["by", "force", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "retention_ms", "ttl_ms"]
+    __slots__ = ["by", "force", "heir", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "retention_ms", "ttl_ms"]
     BY_FIELD_NUMBER: _ClassVar[int]
     FORCE_FIELD_NUMBER: _ClassVar[int]
+    HEIR_FIELD_NUMBER: _ClassVar[int]
     HOMES_FIELD_NUMBER: _ClassVar[int]
     KEEP_ALL_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
@@ -919,6 +924,7 @@ class KeyspaceAlterRequest(_message.Message):
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     by: str
     force: bool
+    heir: str
     homes: str
     keep_all: bool
     keyspace: str
@@ -928,7 +934,7 @@ class KeyspaceAlterRequest(_message.Message):
     replace: bool
     retention_ms: int
     ttl_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ..., homes: _Optional[str] = ..., force: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ..., homes: _Optional[str] = ..., force: bool = ..., heir: _Optional[str] = ...) -> None: ...
 
 class KeyspaceAlterResponse(_message.Message):
     __slots__ = ["catalog_version", "homes", "keyspace", "warnings"]
@@ -1057,12 +1063,14 @@ class KeyspaceRetireRequest(_message.Message):
     def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., new_name: _Optional[str] = ..., by: _Optional[str] = ..., force: bool = ...) -> None: ...
 
 class KeyspaceRetireResponse(_message.Message):
-    __slots__ = ["catalog_version", "keyspace"]
+    __slots__ = ["catalog_version", "keyspace", "warnings"]
     CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     catalog_version: int
     keyspace: Keyspace
-    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class LockedSpan(_message.Message):
     __slots__ = ["end", "mode", "start"]

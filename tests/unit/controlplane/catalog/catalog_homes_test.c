@@ -329,6 +329,103 @@ static void test_a_rebuild_detaches_all_homes(void **state) {
     assert_int_equal(create("next", "eu"), STATUS_OK);
 }
 
+// --- From CLUSTER_VERSION_HOME_STATES on
+
+static enum status change(struct catalog_set_homes command) {
+    command.keyspace = EU;
+    command.version = catalog_siblings_version(catalog, EU);
+    catalog_set_homes_encode(fresh(), &command);
+    return apply();
+}
+#define CHANGE(...) change((struct catalog_set_homes){.regions = __VA_ARGS__})
+
+static void upgrade(void) {
+    struct catalog_raise_version command = {.cluster_version = CLUSTER_VERSION_HOME_STATES};
+    for (; command.node_count < catalog_node_count(catalog); command.node_count++) {
+        command.nodes[command.node_count] = catalog_node_at(catalog, command.node_count)->id;
+    }
+    catalog_raise_version_encode(fresh(), &command);
+    assert_int_equal(apply(), STATUS_OK);
+}
+
+static enum status erase(uint32_t id) {
+    catalog_retire_encode(fresh(), &(struct catalog_retire){CATALOG_RETIRE_ERASE, id,
+                                                            .deletion = held(id)->deletion});
+    return apply();
+}
+
+static void test_one_home_is_always_open(void **state) {
+    (void)state;
+    upgrade();
+    assert_int_equal(set_homes("eu,ap,a"), STATUS_OK);
+    assert_int_equal(held(EU)->home_state, CATALOG_HOME_OPEN);
+    assert_int_equal(held(THIRD)->home_state, CATALOG_HOME_INITIALIZING);
+    assert_int_equal(CHANGE("eu,ap,a", .opened = THIRD), STATUS_OK);
+    assert_int_equal(held(THIRD)->home_state, CATALOG_HOME_OPEN);
+    assert_int_equal(held(THIRD + 1)->home_state, CATALOG_HOME_INITIALIZING);
+    assert_int_equal(CHANGE("a,b", .removes_only_copy = true), STATUS_OK);
+    assert_int_equal(held(EU)->home_state, CATALOG_HOME_ONLY_COPY);
+    assert_int_equal(held(THIRD + 1)->home_state, CATALOG_HOME_OPEN);
+    assert_int_equal(held(THIRD + 2)->home_state, CATALOG_HOME_INITIALIZING);
+}
+
+static void test_a_removed_home_is_kept_apart(void **state) {
+    (void)state;
+    upgrade();
+    assert_int_equal(set_homes("us"), STATUS_OK);
+    assert_null(catalog_keyspace_or_home(catalog, SLICE_LITERAL("carts@eu")));
+    assert_int_equal(catalog_homes(catalog, US).count, 1);
+    assert_false(is_swept(EU));
+    assert_int_equal(retire(CATALOG_RETIRE_RESTORE, EU), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(retire(CATALOG_RETIRE_DELETE, US), STATUS_OK);
+    assert_int_equal(retire(CATALOG_RETIRE_RESTORE, US), STATUS_OK);
+    assert_true(catalog_keyspace_is_deleted(held(EU)));
+    assert_int_equal(ALTER(US, CATALOG_ALTER_NAME, .name = "bags"), STATUS_OK);
+    assert_int_equal(set_homes("us,eu"), STATUS_OK);
+    assert_int_equal(CHANGE("us,eu", .restored = EU), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(set_homes("us"), STATUS_OK);
+    assert_int_equal(erase(THIRD), STATUS_OK);
+    assert_true(is_swept(THIRD));
+    assert_int_equal(CHANGE("us", .restored = THIRD), STATUS_NOT_FOUND);
+    assert_int_equal(CHANGE("us", .restored = EU), STATUS_OK);
+    assert_ptr_equal(catalog_keyspace_or_home(catalog, SLICE_LITERAL("bags@eu")), held(EU));
+    assert_int_equal(held(EU)->home_state, CATALOG_HOME_INITIALIZING);
+    assert_int_equal(set_homes("us"), STATUS_OK);
+    assert_int_equal(retire(CATALOG_RETIRE_DELETE, US), STATUS_OK);
+    assert_int_equal(erase(US), STATUS_OK);
+    assert_int_equal(catalog_keyspace_count(catalog), 0);
+    assert_int_equal(catalog_shard_count(catalog), 1);
+}
+
+// Returns a bit for each home whose stock rights this one can take.
+static uint32_t owned_by(uint32_t id) {
+    const uint32_t number = shard_home_number(id);
+    return catalog_homes(catalog, id).inherited[number] ^ 1U << number;
+}
+
+static void test_stock_rights_have_one_owner(void **state) {
+    (void)state;
+    assert_int_equal(set_homes("eu,us,ap,a"), STATUS_OK);
+    assert_int_equal(set_homes("eu,us,ap"), STATUS_OK);  // erased, as in release 0.3
+    assert_int_equal(CHANGE("eu,us,ap", .frozen_heir = US), STATUS_FAILED_PRECONDITION);
+    upgrade();
+    assert_int_equal(CHANGE("us,ap", .frozen_heir = EU), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(CHANGE("us,ap", .frozen_heir = US), STATUS_OK);
+    assert_int_equal(owned_by(US), 1 | 2 | 8);
+    assert_int_equal(CHANGE("us,ap", .restored = EU), STATUS_OK);
+    assert_int_equal(owned_by(EU), 0);
+    assert_int_equal(CHANGE("eu,ap", .frozen_heir = EU), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(CHANGE("us,ap", .heirs = {THIRD}), STATUS_OK);
+    assert_int_equal(owned_by(THIRD), 4);
+    assert_int_equal(set_homes("ap"), STATUS_OK);
+    assert_int_equal(catalog_frozen_homes(catalog, THIRD), 1 | 2 | 8);
+    assert_int_equal(CHANGE("ap", .frozen_heir = THIRD), STATUS_OK);
+    assert_int_equal(CHANGE("ap", .restored = US), STATUS_OK);
+    assert_int_equal(owned_by(US), 0);
+    assert_int_equal(CHANGE("us", .heirs = {[2] = US}), STATUS_OK);
+    assert_int_equal(owned_by(US), 15);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_homes_stay_in_their_regions, setup, teardown),
@@ -343,6 +440,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_new_home_stops_a_topic_deletion, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_recovered_home_stays_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_rebuild_detaches_all_homes, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_one_home_is_always_open, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_removed_home_is_kept_apart, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_stock_rights_have_one_owner, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
