@@ -197,6 +197,8 @@ static void upload(struct backup_store *store) {
     text_add(&job->target, buf_slice(&self->writing));
     job->body = self->body;
     buf_init(&self->body, TEXT_BUF_MAX);
+    // The next file is probably as large. Its pages cost nothing until they are written.
+    (void)!buf_reserve(&self->body, job->body.size + job->body.size / 16);
     job->transfer.request = (struct s3_request){
         .method = "PUT", .target = text_string(&job->target), .body = buf_slice(&job->body)};
     job_start(self, &self->uploads, job);

@@ -133,7 +133,16 @@ static void set_text(struct s3_client *self, CURLoption option) {
 }
 
 static size_t receive(char *data, size_t size, size_t count, void *ctx) {
-    return buf_append(ctx, slice_make(data, size * count)) == STATUS_OK ? size * count : 0;
+    struct s3_client *self = ctx;
+    curl_off_t length = 0;
+    // A buffer that grows step by step leaves as much garbage behind as it holds.
+    if (self->response->size == 0 &&
+        curl_easy_getinfo(self->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length) == CURLE_OK &&
+        length > 0) {
+        (void)!buf_reserve(self->response, (size_t)length);
+    }
+    return buf_append(self->response, slice_make(data, size * count)) == STATUS_OK ? size * count
+                                                                                   : 0;
 }
 
 static int on_progress(void *ctx, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
@@ -170,7 +179,7 @@ static void prepare(struct s3_client *self) {
     (void)curl_easy_setopt(easy, CURLOPT_USERAGENT, "lightcone");
     (void)curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     (void)curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, receive);
-    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, self->response);
+    (void)curl_easy_setopt(easy, CURLOPT_WRITEDATA, self);
     (void)curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_progress);
     (void)curl_easy_setopt(easy, CURLOPT_XFERINFODATA, self);
     (void)curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
