@@ -256,11 +256,17 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     const struct pipeline_options options = {
         .outstanding_max = (uint32_t)args_number(&cli->args, "outstanding"),
         .retry_ms = (uint32_t)args_number(&cli->args, "retry")};
+    struct input *input = &self->file.rows.lines.input;
+    struct err err = {0};
+    if (self->file.size > 0 &&
+        input_verify_gzip(self->file.owned != NULL ? self->file.owned : cli->in, &err) !=
+            STATUS_OK) {
+        return rows_file_fail(cli, &self->file, &err, "nothing was imported");
+    }
     self->is_home = session->home != NULL;
     enum cli_exit exit = self->is_home ? precheck_for_home(cli, self) : CLI_OK;
     if (exit == CLI_OK) { exit = bulk_open(cli, session, options, &self->pipeline); }
     if (exit != CLI_OK) { return exit; }
-    struct err err = {0};
     self->expiry = (struct expiry){session, .timeout_ms = options.retry_ms + cli->timeout_ms};
     struct progress progress;
     const uint64_t begin_ns = progress_now_ns();
@@ -277,9 +283,12 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     report_warnings(cli, self, NULL);
     warn_of_ends(cli, session, self);
     if (st == STATUS_OK) { return report(cli, self); }
+    const bool unverified = input->gzip != NULL && self->file.size == 0;
     return rows_file_fail(cli, &self->file, &err,
-                          self->stats.rows > 0 ? "the rows before that line were imported"
-                                               : "nothing was imported; lightcone help kv import");
+                          self->stats.rows == 0 ? "nothing was imported; lightcone help kv import"
+                          : unverified          ? "the rows before that line were imported, "
+                                                  "and may be wrong if the gzip data is damaged"
+                                                : "the rows before that line were imported");
 }
 
 static enum cli_exit run(struct cli *cli) {

@@ -79,6 +79,18 @@ class ImportTest(CommandCase):
                 self.assertEqual(self.rows(), {})
         self.sh(IMPORT, b'id,v\n1,"x\ny"\n1,z\n', 1, "(?s)line 4: overwrote.*--last-wins")
 
+    # Regression: damaged rows overwrote live keys before the checksum at the end of the file failed.
+    def test_a_damaged_gzip_file_imports_nothing(self):
+        text = b"id,v\n" + b"".join(b"%d,%s\n" % (number, b"good" * 250) for number in range(1000))
+        (self.folder / "good.gz").write_bytes(packed := gzip.compress(text, compresslevel=0))
+        (self.folder / "bad.gz").write_bytes(packed.replace(b"good", b"evil", 1))
+        for source in "bad.gz", "- < bad.gz":
+            self.sh(f"lightcone kv import $KS {source}", code=1, says="(?s)gzip data is damaged.*nothing was imported")
+        self.assertEqual(self.rows(), {})
+        self.sh("lightcone kv import $KS <(cat bad.gz)", code=1, says="may be wrong")
+        self.sh("lightcone kv import $KS - < good.gz")
+        self.assertEqual(list(self.rows().values()), [b"good" * 250] * 1000)
+
     # Regression: keys kept their padding, and the underline of a Markdown header became a row.
     def test_spaces_around_keys(self):
         for text, options, says, rows in [
@@ -88,6 +100,8 @@ class ImportTest(CommandCase):
                 ('{"id":"1 "}', "", "including the whitespace", {b"1 ": b'{"id":"1 "}'}),
                 ("id ,v\n1 ,x \n", "--keep-spaces", r"\A\Z", {b"1 ": b"x "}),
                 ('| id | v |\n|---:|:--|\n|  1 | "x" y |\n', "", "line 2: .*Markdown", {b"1": b'"x" y'}),
+                ("| id | v |\n|---|---|\n| a\\|b | \\| c\\d\\||\n", "", "Markdown", {b"a|b": b"| c\\d|"}),
+                ("id | v\n---+---\nc:\\| x\n", "", "underline", {b"c:\\": b"x"}),
                 ("id,v\nab\0,x\n", "", "control character", {b"ab\0": b"x"}),
                 ("id,v\n--,x\n", "", "missing value", {b"--": b"x"})]:
             with self.subTest(text=text):

@@ -105,9 +105,14 @@ static enum status read_field(struct input *input, struct csv_dialect *dialect, 
         *at = end;
         return STATUS_OK;
     }
-    const size_t start = *at;
+    size_t start = *at;
     size_t end = start;
     while (!ends_field(dialect, input_byte(input, end))) {
+        if (dialect->markdown && input_byte(input, end) == '\\' &&
+            input_byte(input, end + 1) == '|') {
+            copy(input, start, end, out);
+            start = ++end;
+        }
         end++;
     }
     *at = end;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // csv.h - the records of CSV and TSV, and which delimiter a file has.
-// Invariants: a field keeps its bytes; only RFC 4180 quotes and padding are removed.
+// Invariants: a field keeps its bytes; only quotes, padding and the escape of a bar are removed.
 // Ownership:  a record owns its fields. The input is looked at, and the caller takes from it.
 // Thread:     confined to its owner.
 // See:        tests/e2e/files_test.py
@@ -15,6 +15,7 @@ struct csv_dialect {
     enum rows_quotes quotes;  // AUTO becomes CSV or NONE at the first field that shows which
     bool spaced;              // a blank follows each delimiter
     bool padded;              // columns are aligned with spaces, which are not data
+    bool markdown;            // \| is a bar within a field
 };
 
 struct csv_record {

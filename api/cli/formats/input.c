@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#define GZIP_MAGIC SLICE_LITERAL("\x1F\x8B")
 enum { CHUNK_SIZE = 256 << 10, MAGIC_SIZE = 4, QUIET_MS = 200, GZIP_WINDOW_BITS = 16 + MAX_WBITS };
 
 static uint8_t *room(struct buf *buf, size_t size) {
@@ -54,7 +55,8 @@ void input_deinit(struct input *self) {
 // Keeps the first failure; returns false.
 static bool fail(struct input *self, enum status st, const char *what, const char *more) {
     if (self->failure.status == STATUS_OK) {
-        (void)err_set(&self->failure, st, "line %" PRIu64 ": %s%s", self->line, what, more);
+        (void)err_set(&self->failure, st, "%s%s", what, more);
+        if (self->line > 0) { err_wrap(&self->failure, "line %" PRIu64, self->line); }
     }
     return false;
 }
@@ -77,6 +79,11 @@ static bool read_raw(struct input *self) {
     self->raw.size += (size_t)got;
     self->bytes_read += (size_t)got;
     return got > 0;
+}
+
+static void open_gzip(struct input *self) {
+    self->gzip = mem_alloc(sizeof(*self->gzip));
+    if (inflateInit2(self->gzip, GZIP_WINDOW_BITS) != Z_OK) { FATAL("cannot initialize zlib"); }
 }
 
 // Reads on behind the end of a member: `cat a.gz b.gz` is a gzip file too.
@@ -135,6 +142,28 @@ static bool convert(struct input *self) {
                                            "ends with an incomplete character in ", self->encoding);
 }
 
+enum status input_verify_gzip(FILE *file, struct err *err) {
+    const off_t start = lseek(fileno(file), 0, SEEK_CUR);
+    uint8_t head[2] = {0};
+    if (pread(fileno(file), head, sizeof(head), start) < 0 ||
+        !slice_equal(slice_make(head, sizeof(head)), GZIP_MAGIC)) {
+        return STATUS_OK;
+    }
+    struct input input;
+    input_init(&input, file, 0);
+    input.line = 0;
+    open_gzip(&input);
+    while (inflate_more(&input)) {
+        buf_reset(&input.unpacked);
+    }
+    if (lseek(fileno(file), start, SEEK_SET) < 0) {
+        (void)fail(&input, STATUS_IO, strerror(errno), "");
+    }
+    const enum status st = input_status(&input, err);
+    input_deinit(&input);
+    return st;
+}
+
 // --- The first bytes
 
 static const char *foreign_kind(struct slice head) {
@@ -184,10 +213,7 @@ static void find_encoding(struct input *self) {
 static bool begin(struct input *self) {
     self->begun = true;
     while (self->raw.size < MAGIC_SIZE && read_raw(self)) {}
-    if (slice_has_prefix(buf_slice(&self->raw), SLICE_LITERAL("\x1F\x8B"))) {
-        self->gzip = mem_alloc(sizeof(*self->gzip));
-        if (inflateInit2(self->gzip, GZIP_WINDOW_BITS) != Z_OK) { FATAL("cannot initialize zlib"); }
-    }
+    if (slice_has_prefix(buf_slice(&self->raw), GZIP_MAGIC)) { open_gzip(self); }
     while (self->unpacked.size < MAGIC_SIZE && unpack(self)) {}
     const char *foreign = foreign_kind(buf_slice(&self->unpacked));
     if (foreign != NULL) { return fail(self, STATUS_INVALID_ARGUMENT, "the file is ", foreign); }

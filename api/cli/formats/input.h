@@ -41,6 +41,10 @@ struct input {
 void input_init(struct input *self, FILE *file, size_t size_max);
 void input_deinit(struct input *self);
 
+// Checks a regular file to its end if it is gzip, which detects most damage only there. Keeps the
+// file's position.
+NODISCARD enum status input_verify_gzip(FILE *file, struct err *err);
+
 // Returns the text that was read and not taken.
 static inline struct slice input_view(const struct input *self) {
     return slice_make(self->text.data + self->at, self->text.size - self->at);

@@ -285,6 +285,9 @@ static enum status read_first_row(struct rows *self, struct rows_row *row, struc
     warnings_add(&self->warnings, WARNINGS_RULER, row->line, buf_slice(&table->record.text));
     if (table->dialect.delimiter == '|') {
         table->dialect.padded = !self->options.keep_spaces;
+        // SQL shells, which escape nothing, join the columns of the underline with +.
+        table->dialect.markdown =
+            memchr(table->record.text.data, '+', table->record.text.size) == NULL;
         if (self->options.quotes == ROWS_QUOTES_AUTO) { table->dialect.quotes = ROWS_QUOTES_NONE; }
     }
     return read_record(self, &table->record, row, err);
