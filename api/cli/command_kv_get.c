@@ -87,11 +87,22 @@ static void note_end(struct cli *cli, const struct lc_result *result) {
              text_format_retention((ms + *unit / 2) / *unit * *unit, texts[1]));
 }
 
-static enum cli_exit report(struct cli *cli, const struct session *session, struct slice key,
-                            const struct lc_result *result) {
+// A stale read keeps its level, so that the command still needs no leader.
+static struct lc_snapshot snapshot_of(const struct lc_read *read, const struct lc_result *result) {
+    if (read->consistency == LC_ANY || read->consistency == LC_BOUNDED) {
+        return (struct lc_snapshot){.consistency = LC_ANY, .at_least = result->rows[0].version};
+    }
+    return (struct lc_snapshot){.consistency = LC_AT, .at = result->certificate.timestamp};
+}
+
+static enum cli_exit report(struct cli *cli, const struct session *session,
+                            const struct lc_read *read, const struct lc_result *result) {
+    const struct slice key = read->keys[0];
     struct err err = {0};
-    if (wants_set(cli) && elements_check(result->rows[0].value, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, "lightcone kv get");
+    const struct elements_read how = {session, snapshot_of(read, result), cli->timeout_ms};
+    if (wants_set(cli) && elements_check(&how, key, &result->rows[0], &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err,
+                            err.status == STATUS_CONDITION_FAILED ? "lightcone kv get" : NULL);
     }
     if (cli->format == CLI_JSON) {
         print_json(cli, session, key, result);
@@ -120,7 +131,7 @@ static enum cli_exit get(struct cli *cli, struct lc_read *read) {
     struct lc_reply reply = {0};
     read->keyspace = session.keyspace;
     enum status st = lc_read_wait(session.client, read, cli->timeout_ms, &reply);
-    exit = st == STATUS_OK ? report(cli, &session, read->keys[0], &reply.result)
+    exit = st == STATUS_OK ? report(cli, &session, read, &reply.result)
                            : session_fail(cli, &reply.result, NULL);
     lc_reply_free(&reply);
     session_close(&session);
@@ -194,7 +205,7 @@ const struct cli_command commands_kv_members = {
     .operands = "KEYSPACE KEY",
     .summary = "print the elements of a set",
     .details = "Prints one element per line, in sorted order. Exits with code 1 if the key does "
-               "not exist.",
+               "not exist or is not a set.",
     .examples = "  lightcone kv members users 42/roles\n",
     .takes_data = true,
     .operand_min = 2,

@@ -137,6 +137,7 @@ struct single {
     const struct statement *statement;
     struct buf *out;
     struct err *err;
+    const struct session *session;
 };
 
 // A get is answered by values alone.
@@ -152,7 +153,7 @@ static void add_row(void *ctx, const struct statement *statement, struct slice k
 
 static enum status run_single(struct lc_txn *txn, void *ctx) {
     struct single *single = ctx;
-    const struct statement_sink sink = {add_row, single};
+    const struct statement_sink sink = {add_row, single, single->session, single->cli->timeout_ms};
     buf_reset(single->out);
     return statement_run(single->statement, txn, &sink, single->err);
 }
@@ -176,7 +177,7 @@ static enum cli_exit delete_in_parts(struct shell *self, const struct statement 
 static enum cli_exit run_alone(struct shell *self, const struct statement *statement,
                                struct buf *out) {
     struct err err = {0};
-    struct single single = {self->cli, statement, out, &err};
+    struct single single = {self->cli, statement, out, &err, &self->session};
     struct lc_reply reply = {0};
     const struct lc_txn_options options = {.keyspace = self->session.keyspace,
                                            .timeout_ms = self->cli->timeout_ms};
@@ -197,7 +198,8 @@ static enum cli_exit run_alone(struct shell *self, const struct statement *state
 static enum cli_exit run_inside(struct shell *self, const struct statement *statement,
                                 struct buf *out) {
     struct err err = {0};
-    const struct statement_sink sink = {add_row, &(struct single){.cli = self->cli, .out = out}};
+    const struct statement_sink sink = {add_row, &(struct single){.cli = self->cli, .out = out},
+                                        &self->session, self->cli->timeout_ms};
     const enum status st = statement_run(statement, self->txn, &sink, &err);
     if (st == STATUS_OK) { return CLI_OK; }
     if (st == STATUS_CONDITION_FAILED) { return cli_fail_err(self->cli, &err, NULL); }

@@ -25,6 +25,7 @@ struct txn_run_step {
 
 struct txn_run {
     struct cli *cli;
+    const struct session *session;
     struct txn_run_step *steps;
     size_t count;
     size_t capacity;
@@ -82,7 +83,7 @@ static bool is_reading(enum statement_kind kind) {
 
 static enum status run_step(struct txn_run *self, struct lc_txn *txn,
                             const struct txn_run_step *step) {
-    const struct statement_sink sink = {keep_row, self};
+    const struct statement_sink sink = {keep_row, self, self->session, self->cli->timeout_ms};
     struct err err = {0};
     self->rows = json_array();
     const enum status st = statement_run(&step->statement, txn, &sink, &err);
@@ -176,6 +177,7 @@ static enum cli_exit run_script(struct txn_run *self, const uint8_t *txn) {
     if (exit != CLI_OK) { return exit; }
     const struct lc_txn_options options = {
         .keyspace = session.keyspace, .timeout_ms = cli->timeout_ms, .txn = txn};
+    self->session = &session;
     enum status st = lc_txn_run(session.client, &options, run_steps, self, &reply);
     if (st != STATUS_OK) {
         exit = fail(self, &session, &reply.result);
@@ -190,6 +192,7 @@ static enum cli_exit run_script(struct txn_run *self, const uint8_t *txn) {
         break;
     }
     lc_reply_free(&reply);
+    self->session = NULL;
     session_close(&session);
     return exit;
 }

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// LIMIT: a read does not return the type, so a plain value that has the form of a set passes for
-// one.
+// Point reads do not return the type, so a scan of the one key asks for it.
+// LIMIT: a scan cannot see a transaction's own writes, so only their encoding is checked.
 #include "api/cli/elements.h"
 
+#include "api/cli/base/text.h"
+#include "api/cli/session/range.h"
 #include "dataplane/codec/codec.h"
 
 bool elements_next(struct slice *rest, struct slice *out) {
@@ -14,12 +16,44 @@ bool elements_next(struct slice *rest, struct slice *out) {
     return true;
 }
 
-enum status elements_check(struct slice value, struct err *err) {
+static bool is_encoded_set(struct slice value) {
     struct slice element = SLICE_EMPTY;
     for (struct slice last = SLICE_EMPTY; value.size > 0; last = element) {
-        if (!elements_next(&value, &element) || slice_compare(last, element) >= 0) {
-            return err_set(err, STATUS_CONDITION_FAILED, "the key's value is not a set");
-        }
+        if (!elements_next(&value, &element) || slice_compare(last, element) >= 0) { return false; }
     }
-    return STATUS_OK;
+    return true;
+}
+
+// Leaves *is_set alone if the key has been deleted since a stale read.
+static enum status check_type(const struct elements_read *read, struct slice key, bool *is_set,
+                              struct err *err) {
+    struct buf end;
+    buf_init(&end, TEXT_BUF_MAX);
+    range_prefix_end(key, &end);  // the key with a zero byte appended may be too long
+    const struct lc_scan_options options = {.keyspace = read->session->keyspace,
+                                            .start = key,
+                                            .end = buf_slice(&end),
+                                            .limit = 1,
+                                            .keys_only = true,
+                                            .timeout_ms = read->timeout_ms,
+                                            LC_SNAPSHOT_OF(read->snapshot)};
+    struct lc_scan *scan = NULL;
+    const struct lc_row *row = NULL;
+    enum status st = lc_scan_open(read->session->client, &options, &scan, err);
+    if (st == STATUS_OK) { st = lc_scan_next(scan, &row, err); }
+    if (st == STATUS_OK && row != NULL && slice_equal(row->key, key)) {
+        *is_set = row->type == LC_SET || row->type == LC_GROW_SET;
+    }
+    lc_scan_close(scan);
+    buf_deinit(&end);
+    return st;
+}
+
+enum status elements_check(const struct elements_read *read, struct slice key,
+                           const struct lc_row *row, struct err *err) {
+    bool is_set = is_encoded_set(row->value);
+    const enum status st =
+        is_set && row->found && row->version != 0 ? check_type(read, key, &is_set, err) : STATUS_OK;
+    if (st != STATUS_OK || is_set) { return st; }
+    return err_set(err, STATUS_CONDITION_FAILED, "the key's value is not a set");
 }

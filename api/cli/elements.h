@@ -2,14 +2,21 @@
 // elements.h - the elements in the value of a set.
 // Invariants: the form is that of MERGE_TYPE_SET: ascending, each behind its size.
 // Ownership:  views into the value.
-// Thread:     pure.
+// Thread:     one.
 // See:        api/proto/lightcone.proto; tests/e2e/everyday_test.py
 #pragma once
 
-#include "dataplane/base/bytes.h"
-#include "dataplane/base/err.h"
+#include "api/cli/session/session.h"
 
-// CONDITION_FAILED for a value that does not have the form.
-NODISCARD enum status elements_check(struct slice value, struct err *err);
+// How a row was read.
+struct elements_read {
+    const struct session *session;
+    struct lc_snapshot snapshot;
+    uint32_t timeout_ms;
+};
+
+// CONDITION_FAILED: the row exists and is not a set.
+NODISCARD enum status elements_check(const struct elements_read *read, struct slice key,
+                                     const struct lc_row *row, struct err *err);
 // Takes the first element off *rest; false when there is none.
 bool elements_next(struct slice *rest, struct slice *out);

@@ -230,7 +230,11 @@ static enum status run_get(const struct statement *self, struct lc_txn *txn,
             sink->row(sink->ctx, self, read.keys[i], &row);
             continue;
         }
-        st = elements_check(row.value, err);
+        const struct elements_read how = {
+            sink->session,
+            {.consistency = LC_AT, .at = reply.result.certificate.timestamp},
+            sink->timeout_ms};
+        st = elements_check(&how, read.keys[i], &row, err);
         for (struct slice rest = row.value; st == STATUS_OK && elements_next(&rest, &row.value);) {
             sink->row(sink->ctx, self, read.keys[i], &row);
         }

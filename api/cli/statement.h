@@ -67,11 +67,14 @@ bool statement_writes(enum statement_kind kind);
 // Whether it is a typed write without a TTL, to which the keyspace's default does not apply.
 bool statement_skips_default_ttl(const struct statement *self);
 
+struct session;
 // What was read: one call a key of get, one a row of scan. Views, for the call.
 struct statement_sink {
     void (*row)(void *ctx, const struct statement *statement, struct slice key,
                 const struct lc_row *row);
     void *ctx;
+    const struct session *session;  // of the transaction
+    uint32_t timeout_ms;            // for reads beside the transaction
 };
 
 // One of those, within the transaction. CONDITION_FAILED when an assert does not hold. Other errors

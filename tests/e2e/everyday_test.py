@@ -89,6 +89,37 @@ class EverydayTest(CommandCase):
         self.sh("lightcone kv members $KS r", code=1, says="not a set")
         self.sh("lightcone kv add $KS s x --grow-only", code=1, says="another type")
 
+    # Regression: any value that was encoded like a set passed for one.
+    def test_members_checks_the_type(self):
+        long = "k" * 4096
+        self.sh(f"""lightcone kv put $KS plain $'\\x01a'; lightcone kv put $KS empty ''; lightcone kv register $KS register $'\\x01a'
+                    lightcone kv add $KS grows a --grow-only; lightcone kv add $KS {long} a""")
+        for key in "plain", "empty", "register":
+            for line in f"kv members $KS {key}", f"kv members $KS {key} --consistency strict", f"shell $KS <<<'members {key}'", \
+                        f"txn run $KS - <<<'members {key}'":
+                self.sh(f"lightcone {line}", code=1, says="not a set")
+        written = json.loads(self.sh("lightcone kv get $KS " + long + " --format json"))["version"]
+        self.assertEqual(self.sh(f"lightcone kv members $KS grows; lightcone kv members $KS {long}"), b"a\na\n")
+        self.assertEqual(self.sh("lightcone shell $KS", b"begin\nadd new b\nmembers new grows missing\ncommit\n"), b"b\na\n")
+        self.sh(f"lightcone kv members $KS plain --consistency any --at-least {written}", code=1, says="not a set")
+        self.sh("lightcone kv put $KS grows later")
+        self.assertEqual(self.sh(f"lightcone kv members $KS grows --at {written}"), b"a\n")
+
+    # Regression: rows that differed only in their types or expiry times had the same checksum.
+    def test_the_checksum_covers_types_and_expiry_times(self):
+        released, sums = "580fd4e9-34c3c953a7018420", []  # what release 0.3 prints for all four
+        for write in "put $KS k v", "register $KS k v", "put $KS k v --ttl 1h", "put $KS k v --ttl 2h":
+            self.sh(f"lightcone kv delete $KS --all; lightcone kv {write}")
+            result = json.loads(self.sh("lightcone kv checksum $KS --format json"))
+            sums.append(result["checksum"])
+            self.assertEqual(result["values_checksum"], released)
+            self.assertEqual(self.sh("lightcone kv checksum $KS --values-only").decode(), f"{released}  1 rows  2 bytes\n")
+        self.assertEqual((sums[0], len(set(sums))), (released, 4))
+        original = self.keyspace
+        self.renew()
+        self.sh(f"lightcone kv export {original} | lightcone kv import $KS -")
+        self.assertIn(sums[-1], self.sh("lightcone kv checksum $KS").decode())
+
     def test_typos_and_the_version(self):
         for line, meant in (("kv sacn", "kv scan"), ("clutser status", "cluster"), ("put", "kv put"), ("--adress x", "--address"),
                             ("kv scan $KS -limit 1", "--limit"), ("help kv del", "kv delete"), ("shell <<<'gte a'", "get")):

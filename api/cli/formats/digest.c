@@ -28,6 +28,16 @@ void digest_add(struct digest *self, struct slice key, struct slice value) {
     self->hash = hash64(value, hash64(key, self->hash));
 }
 
+void digest_add_metadata(struct digest *self, uint8_t type, uint64_t expires_at) {
+    if (type == 0 && expires_at == 0) { return; }
+    uint8_t bytes[1 + sizeof(expires_at)] = {type};
+    for (size_t i = 0; i < sizeof(expires_at); i++) {
+        bytes[1 + i] = (uint8_t)(expires_at >> (8 * i));
+    }
+    self->crc = extend(self->crc, slice_make(bytes, sizeof(bytes)));
+    self->hash = hash64(slice_make(bytes, sizeof(bytes)), self->hash);
+}
+
 char *digest_format(const struct digest *self, char out[DIGEST_TEXT_SIZE]) {
     (void)snprintf(out, DIGEST_TEXT_SIZE, "%08" PRIx32 "-%016" PRIx64, self->crc, self->hash);
     return out;
