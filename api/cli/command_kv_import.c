@@ -132,11 +132,14 @@ static enum status read_rows(struct import *self, struct progress *progress, str
 // --- Reports
 
 static void add_warning(struct cli *cli, const char *text, json_t *list) {
-    cli_warn(cli, "warning: %s", text);
-    if (list != NULL) { (void)json_array_append_new(list, json_string(text)); }
+    if (list == NULL) {
+        cli_warn(cli, "warning: %s", text);
+    } else {
+        (void)json_array_append_new(list, json_string(text));
+    }
 }
 
-// Prints the warnings, and adds them to `list` unless that is NULL.
+// Adds the warnings to `list`, or prints them if that is NULL.
 static void report_warnings(struct cli *cli, const struct import *self, json_t *list) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);

@@ -30,15 +30,15 @@ class StoreCase(CommandCase):
         else:
             path.write_bytes(content)
 
-    def ask(self, line):
-        return json.loads(self.sh(f"lightcone --format json backup {line}"))
+    def ask(self, line, **expected):
+        return json.loads(self.sh(f"lightcone --format json backup {line}", **expected))
 
     def refused(self, line, says):
         self.sh(f"lightcone backup {line}", code=1, says=says)
 
-    def create(self, options=""):
+    def create(self, options="", **expected):
         put(self.node, self.keyspace, b"private-%d" % random.getrandbits(60), b"private" * 1000)
-        return self.ask(f'create $KS --to "$TO" {options}')["backup"]
+        return self.ask(f'create $KS --to "$TO" {options}', **expected)["backup"]
 
     def check_restore(self, options=""):
         self.ask(f'restore "$TO" --into $KS-copy {options}')
@@ -86,7 +86,7 @@ class StoreCase(CommandCase):
             self.assertEqual([item["id"] for item in self.ask(f'prune "$TO" {options}')["removed"]], [ids[1], ids[0]])
         self.assertEqual({path.parent.name for path in self.saved.glob("*/*")}, set(ids[2:]))
         self.replace(next((self.saved / self.create()["id"]).glob("*.rows")), None)
-        self.assertEqual(self.ask('prune "$TO" --keep 1')["removed"], [])
+        self.assertEqual(self.ask('prune "$TO" --keep 1', says="rows is missing")["removed"], [])
 
     # Regression: one archived or damaged manifest stopped every prune, and every restore without --backup.
     def test_an_unreadable_manifest_protects_only_older_backups(self):
@@ -103,14 +103,14 @@ class StoreCase(CommandCase):
 
     def test_no_backup_builds_on_one_that_is_being_pruned(self):
         self.replace(self.saved / self.create()["id"] / "REMOVING", b"")
-        self.assertEqual(self.create("--since last")["parent"], None)
+        self.assertEqual(self.create("--since last", says="is being removed")["parent"], None)
 
     # Regression: in a shared directory, `--since` and restore picked another cluster's backup.
     def test_clusters_keep_to_their_own_backups(self):
         other = self.enterContext(Cluster(1)).found().create(self.keyspace, 1, 1)
         put(other.nodes[0], self.keyspace, b"staging", b"1")
         ours, there = self.create(), f"--address {other.addresses}"
-        self.assertEqual(self.ask(f'create $KS --to "$TO" --since last --resume {there}')["backup"]["parent"], None)
+        self.assertEqual(self.ask(f'create $KS --to "$TO" --since last --resume {there}', says="no previous backup")["backup"]["parent"], None)
         self.check_restore()
         self.ask('verify "$TO" --live')
         self.refused(f'restore "$TO" --into copy --at {ours["timestamp"]} {there}', "several clusters")

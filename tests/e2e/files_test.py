@@ -118,7 +118,8 @@ class ImportTest(CommandCase):
             self.sh(IMPORT, f"id;v\n1;x\n2;x\n{key};x\n".encode(), says=f'line 4: "{re.escape(key)}" .*{says}')
         self.assertEqual({key.decode() for key in self.rows()}, {"1", "2", *cases})
         for text in b'{"id":42.0}', b'{"key":42.0,"value":""}':
-            self.assertRegex(*json.loads(self.sh("lightcone --format json kv import $KS -", text))["warnings"], "42.0")
+            once = r'\A{"warnings":\["line 1: [^:]*"\]}\n\Z'
+        self.assertRegex(*json.loads(self.sh("lightcone --format json kv import $KS -", text, says=once))["warnings"], "42.0")
         self.sh(IMPORT, b"id\n1\n2\n1.5\n10.0.0.0\n12e34\n2030-01-01\n")
 
     # Regression: the messages missed the cause, and valid JSON was rejected.
