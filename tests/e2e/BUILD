@@ -103,6 +103,7 @@ SLOW = {
         "ExpiryTest",
         "FollowerTest",
         "RegionTest",
+        "Version11Test",
     ],
     "backup_follow_test": [
         "ChainTest",

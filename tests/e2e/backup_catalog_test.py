@@ -3,6 +3,7 @@
 import json
 import pathlib
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -42,8 +43,10 @@ class Follower:
 
 
 class CatalogCase(unittest.TestCase):
+    CONFIG = ""
+
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(1, http=True)).found()
+        self.cluster = self.enterContext(Cluster(1, extra=self.CONFIG, http=True)).found()
         self.node = self.cluster.nodes[0]
         self.saved = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
@@ -180,6 +183,27 @@ class FollowerTest(CatalogCase):
         self.assertEqual((values, report["settings"]), ({"a": "second", "b": "swapped"}, {"splits": "off"}))
         self.assertIn("ann", self.cli("grant", "list", node=self.target).stdout)
 
+    def test_a_keyspace_created_just_before_the_stop_is_saved(self):
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        self.create("b")
+        follower.stop()
+        self.assertEqual(self.restore_all("latest")[0], {"a": "a", "b": "b"})
+
+    def test_a_new_cluster_at_the_same_address_does_not_continue_the_logs(self):
+        self.create("a")
+        follower = Follower(self, "--all").saves("a", self.write("a", "old"))
+        follower.process.send_signal(signal.SIGSTOP)
+        self.node.kill()
+        shutil.rmtree(self.node.data)
+        self.node.start()
+        self.cluster.found()
+        self.create("other")
+        follower.process.send_signal(signal.SIGCONT)
+        self.assertEqual(follower.process.wait(90), 1)
+        follower.says("another cluster")
+        self.assertEqual(self.restore_all("latest")[0], {"a": "old"})
+
     def test_a_log_that_ends_early_is_named(self):
         self.create("a", "b")
         Follower(self, "--all").saves("a").saves("b").stop()
@@ -214,6 +238,25 @@ class FollowerTest(CatalogCase):
         follower.stop()
         self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1)["kept"], 1)
         self.assertEqual((len(list(self.saved.glob("catalog.*/names-*"))), self.restore_all("latest")[0]), (1, {"c": "last"}))
+
+
+class Version11Test(CatalogCase):
+    CONFIG = "dev_max_cluster_version: 11"
+
+    def test_a_rename_without_a_time_is_reported_as_uncertain(self):
+        self.create("shop", "v2")
+        Follower(self, "--all").saves("shop").saves("v2").stop()
+        unobserved = self.write("shop", "before")
+        self.rename("shop", "old")
+        self.rename("v2", "shop")
+        follower = Follower(self, "--all").saves("shop").saves("old")
+        after = self.write("shop", "after")
+        follower.stop()
+        self.assertEqual(self.restore("shop", after), ("after", ""))
+        self.assertIn("renamed or deleted around that time", self.restore("shop", unobserved)[1])
+        self.assertIn("cluster version 12", self.cli("backup", "create", "--all", "--alert-after", "1d", "--to", self.saved, code=1).stderr)
+        self.assertEqual(len(self.ask("backup", "stop", "--all")["stopped"]), 2)
+        self.assertEqual(self.ask("pin", "list", "shop")["pins"], [])
 
 
 class ExpiryTest(CatalogCase):

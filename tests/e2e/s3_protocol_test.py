@@ -130,6 +130,19 @@ class SettingsTest(MockCase):
             self.refused('verify "$TO"', r"is archived: restore it from its storage class.* try again")
             self.sh('lightcone --format json backup verify "$TO"', code=1, says="NOT_SUPPORTED")
 
+    # Regression: the log went on, although nothing could be restored.
+    def test_an_archived_base_backup_is_replaced(self):
+        follower = self.follow("--check-interval 1s")
+        for suffix in ".rows", "MANIFEST":
+            old = {it["id"] for it in self.ask('list "$TO"')["backups"]}
+            self.refuse(lambda request: request.method == "GET" and request.key.endswith(suffix) and request.key.split("/")[-2] in old,
+                        403, "InvalidObjectState")
+            wait(lambda: self.errors().count(" rows\n") > len(old), 60, "a new backup")
+            self.bucket.before = lambda request: None
+        follower.terminate()
+        self.assertEqual(follower.wait(60), 0)
+        self.check_restore("--until latest")
+
 
 class CredentialsTest(MockCase):
     def expire(self, access_key):

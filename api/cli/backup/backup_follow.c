@@ -176,7 +176,8 @@ static enum status write_segment(struct backup_follow *follow, struct lc_watch *
     return st;
 }
 
-enum status backup_follow_run(struct backup_follow *self, uint64_t until_ns, struct err *err) {
+enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *ctx), void *ctx,
+                              struct err *err) {
     const struct lc_watch_options options = {.keyspace = self->session->keyspace,
                                              .after = self->saved,
                                              .resolved_interval_ms = RESOLVED_INTERVAL_MS};
@@ -187,7 +188,7 @@ enum status backup_follow_run(struct backup_follow *self, uint64_t until_ns, str
     do {
         st = write_segment(self, watch, &schedule, err);
         self->stopped = st == STATUS_OK && self->saved >= schedule.last;
-    } while (st == STATUS_OK && !self->stopped && (self->stopping || progress_now_ns() < until_ns));
+    } while (st == STATUS_OK && !self->stopped && (self->stopping || goes_on(ctx)));
     lc_watch_close(watch);
     return st;
 }

@@ -32,7 +32,7 @@ NODISCARD enum status backup_follow_pin(const struct backup_follow *self, uint64
                                         uint64_t *out_present, struct err *err);
 // Prints `saved` in JSON mode.
 void backup_follow_report(const struct backup_follow *self);
-// Writes segments until it has `stopped`, or one ends after `until_ns`. SNAPSHOT_TOO_OLD: the log
-// cannot continue from `saved`.
-NODISCARD enum status backup_follow_run(struct backup_follow *self, uint64_t until_ns,
-                                        struct err *err);
+// Writes segments until it has `stopped`, or `goes_on` returns false after one. SNAPSHOT_TOO_OLD:
+// the log cannot continue from `saved`.
+NODISCARD enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *ctx),
+                                        void *ctx, struct err *err);

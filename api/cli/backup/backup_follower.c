@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The store is the only state. Every attempt finds its starting point there, so a retry, a restart
-// after a crash and the periodic check of the base backup all take the same path.
+// after a crash and the replacement of an expired base backup all take the same path.
 #include "api/cli/backup/backup_follower.h"
 
 #include "api/cli/backup/backup_alert.h"
@@ -33,8 +33,10 @@ void backup_follower_init(struct backup_follower *self, struct backup_shared *sh
 
 // --- The backups of this keyspace
 
-void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *shelf) {
+void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *shelf,
+                         bool is_complete) {
     (void)pthread_mutex_lock(&self->owners_lock);
+    if (is_complete) { (void)json_object_clear(self->owners); }
     for (size_t i = 0; i < shelf->count; i++) {
         (void)json_object_set_new_nocheck(self->owners, shelf->items[i].folder,
                                           json_integer(shelf->items[i].keyspace_id));
@@ -42,36 +44,42 @@ void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *
     (void)pthread_mutex_unlock(&self->owners_lock);
 }
 
-// Returns the folders of other keyspaces. It forgets its own, so that pruned ones do not pile up.
 static json_t *foreign_folders(const struct backup_follower *self) {
-    struct backup_shared *shared = self->shared;
+    json_t *owners = self->shared->owners;
     json_t *foreign = json_object();
-    (void)pthread_mutex_lock(&shared->owners_lock);
-    for (void *it = json_object_iter(shared->owners); it != NULL;) {
-        const char *folder = json_object_iter_key(it);
-        const bool own = json_integer_value(json_object_iter_value(it)) == self->session.keyspace;
-        it = json_object_iter_next(shared->owners, it);
-        (void)(own ? json_object_del(shared->owners, folder)
-                   : json_object_set_new_nocheck(foreign, folder, json_true()));
+    (void)pthread_mutex_lock(&self->shared->owners_lock);
+    for (void *it = json_object_iter(owners); it != NULL; it = json_object_iter_next(owners, it)) {
+        if (json_integer_value(json_object_iter_value(it)) != self->session.keyspace) {
+            (void)json_object_set_new_nocheck(foreign, json_object_iter_key(it), json_true());
+        }
     }
-    (void)pthread_mutex_unlock(&shared->owners_lock);
+    (void)pthread_mutex_unlock(&self->shared->owners_lock);
     return foreign;
 }
 
-static enum status open_store(struct backup_follower *self, struct backup_store **out) {
+static enum status open_store(const struct backup_follower *self, struct backup_store **out,
+                              struct err *err) {
     const struct args *args = &self->follow.cli->args;
-    return backup_store_open(args, args_text(args, "to"), true, out, &self->err);
+    return backup_store_open(args, args_text(args, "to"), true, out, err);
 }
 
-static enum status open_shelf(struct backup_follower *self, struct backup_shelf *out) {
+static enum status open_shelf(const struct backup_follower *self, struct backup_shelf *out,
+                              struct err *err) {
     json_t *foreign = foreign_folders(self);
     *out = (struct backup_shelf){.skipped = foreign};
-    enum status st = open_store(self, &out->store);
-    if (st == STATUS_OK) { st = backup_shelf_reload(out, &self->err); }
-    backup_shared_learn(self->shared, out);
+    enum status st = open_store(self, &out->store, err);
+    if (st == STATUS_OK) { st = backup_shelf_reload(out, err); }
+    backup_shared_learn(self->shared, out, false);
     out->skipped = NULL;
     json_decref(foreign);
     return st;
+}
+
+static struct backup_manifest subject_in(const struct backup_follower *self,
+                                         struct backup_store *store) {
+    struct backup_manifest subject = {.store = store, .keyspace_id = self->session.keyspace};
+    memcpy(subject.cluster_id, self->shared->cluster_id, sizeof(subject.cluster_id));
+    return subject;
 }
 
 // --- The base backup
@@ -80,21 +88,30 @@ static enum status open_shelf(struct backup_follower *self, struct backup_shelf 
 // begun. NULL: a new one is needed.
 static const struct backup_manifest *find_base(const struct backup_follower *self,
                                                const struct backup_shelf *shelf,
-                                               const struct backup_manifest *subject) {
-    const struct backup_log *log = &self->log;
+                                               const struct backup_log *log) {
+    const struct backup_manifest subject = subject_in(self, NULL);
     for (size_t i = shelf->count; i > 0; i--) {
         const struct backup_manifest *it = &shelf->items[i - 1];
         const bool is_own = it->pin == backup_pin_alias(log->pin, it->timestamp);
-        if (!backup_shares_log(it, subject) ||
-            !(it->timestamp <= log->end ? it->finished : is_own)) {
-            continue;
-        }
+        const bool fits =
+            (it->finished && it->timestamp <= log->end) || (is_own && it->timestamp >= log->end);
+        if (!backup_shares_log(it, &subject) || !fits) { continue; }
         const uint64_t reach = backup_log_reach(log, it->timestamp);
         const bool usable =
             reach >= log->end && reach > self->dead_end && backup_chain_length(shelf, it) > 0;
         return usable ? it : NULL;
     }
     return NULL;
+}
+
+static enum status probe_chain(const struct backup_shelf *shelf, const struct backup_manifest *it,
+                               struct err *err) {
+    enum status st = STATUS_OK;
+    for (; it != NULL && st == STATUS_OK && !MUTANT(BASE_NOT_CHECKED);
+         it = backup_shelf_find(shelf, it->parent)) {
+        st = backup_folder_probe(it, err);
+    }
+    return st;
 }
 
 // Sets *base to NULL if a file of it or of its parents has expired or been archived.
@@ -107,12 +124,7 @@ static enum status check_base(struct backup_follower *self, const struct backup_
                  "unreadable; taking a new backup",
                  name);
     }
-    enum status st = STATUS_OK;
-    for (const struct backup_manifest *it = *base;
-         it != NULL && st == STATUS_OK && !MUTANT(BASE_NOT_CHECKED);
-         it = backup_shelf_find(shelf, it->parent)) {
-        st = backup_folder_probe(it, &self->err);
-    }
+    const enum status st = probe_chain(shelf, *base, &self->err);
     if (st == STATUS_OK || st == STATUS_UNAVAILABLE || backup_follow_is_fatal(st)) { return st; }
     cli_warn(self->follow.cli, "warning: taking a new backup of keyspace %s: %s", name,
              self->err.message);
@@ -157,11 +169,52 @@ static enum status pin_anew(struct backup_follower *self, uint64_t *out_present)
     return st;
 }
 
+// --- The periodic check
+
+// Listing a long log takes a while, in which the follower must keep writing it. Any doubt makes the
+// follower start another attempt, which decides.
+static void *check(void *ctx) {
+    struct backup_follower *self = ctx;
+    struct backup_shelf shelf;
+    struct backup_log log = {0};
+    struct err err = {0};
+    enum status st = open_shelf(self, &shelf, &err);
+    const struct backup_manifest subject = subject_in(self, shelf.store);
+    if (st == STATUS_OK) { st = backup_log_open(&log, &subject, &err); }
+    const struct backup_manifest *base = st == STATUS_OK ? find_base(self, &shelf, &log) : NULL;
+    self->is_sound = base != NULL && log.pin != 0 && probe_chain(&shelf, base, &err) == STATUS_OK;
+    backup_log_deinit(&log);
+    backup_shelf_deinit(&shelf);
+    self->checked = true;
+    return NULL;
+}
+
+static void end_check(struct backup_follower *self) {
+    if (self->checking) { (void)pthread_join(self->checker, NULL); }
+    self->checking = false;
+    self->checked = false;
+}
+
+// This is called between segments, so a check starts up to an interval early.
+static bool is_base_sound(void *ctx) {
+    struct backup_follower *self = ctx;
+    const uint64_t now_ns = progress_now_ns();
+    if (self->checked) {
+        end_check(self);
+        if (!self->is_sound) { return false; }
+    }
+    if (self->checking || now_ns + self->follow.interval_ns < self->check_ns) { return true; }
+    self->check_ns = now_ns + self->shared->recorder.check_interval_ns;
+    self->checking = pthread_create(&self->checker, NULL, check, self) == 0;
+    return self->checking;
+}
+
 // --- One attempt
 
-static enum status claim_log(struct backup_follower *self, const struct backup_manifest *subject) {
+static enum status claim_log(struct backup_follower *self) {
+    const struct backup_manifest subject = subject_in(self, self->store);
     backup_log_deinit(&self->log);
-    enum status st = backup_log_open(&self->log, subject, &self->err);
+    enum status st = backup_log_open(&self->log, &subject, &self->err);
     if (st == STATUS_OK) { st = backup_log_claim(&self->log, self->pin, &self->err); }
     if (st != STATUS_OK) { return st; }
     // Without locks, a second writer shows by moving the pin and extending the log.
@@ -178,14 +231,14 @@ static enum status claim_log(struct backup_follower *self, const struct backup_m
 
 static enum status prepare(struct backup_follower *self, const struct backup_shelf *shelf) {
     struct backup_follow *follow = &self->follow;
-    struct backup_manifest subject = {.store = self->store, .keyspace_id = self->session.keyspace};
     uint64_t present = 0;
-    memcpy(subject.cluster_id, self->shared->cluster_id, sizeof(subject.cluster_id));
-    enum status st = claim_log(self, &subject);
+    enum status st = claim_log(self);
     if (st != STATUS_OK) { return st; }
-    const struct backup_manifest *base = find_base(self, shelf, &subject);
+    const struct backup_manifest *base = find_base(self, shelf, &self->log);
     st = check_base(self, shelf, &base);
-    if (st == STATUS_OK && base == NULL) { st = pin_anew(self, &present); }
+    // While the log is being written, the pin holds its end. A backup from there leaves no gap.
+    if (self->announced && follow->saved == self->log.end) { present = self->log.end; }
+    if (st == STATUS_OK && base == NULL && present == 0) { st = pin_anew(self, &present); }
     if (st != STATUS_OK) { return st; }
     follow->base = base != NULL ? base->timestamp : present;
     follow->saved = backup_log_reach(&self->log, follow->base);
@@ -196,10 +249,12 @@ static enum status prepare(struct backup_follower *self, const struct backup_she
 
 static enum status attempt(struct backup_follower *self) {
     struct backup_follow *follow = &self->follow;
-    const uint64_t check_ns = progress_now_ns() + self->shared->recorder.check_interval_ns;
-    struct backup_shelf shelf;
+    struct backup_shelf shelf = {0};
     char time[TEXT_SIZE];
-    enum status st = open_shelf(self, &shelf);
+    self->check_ns = progress_now_ns() + self->shared->recorder.check_interval_ns;
+    // This also makes sure that it is still the same cluster.
+    enum status st = backup_recorder_reach(follow->recorder, UINT64_MAX, &self->err);
+    if (st == STATUS_OK) { st = open_shelf(self, &shelf, &self->err); }
     if (st == STATUS_OK) { st = prepare(self, &shelf); }
     backup_shelf_deinit(&shelf);
     if (st != STATUS_OK) { return st; }
@@ -209,9 +264,9 @@ static enum status attempt(struct backup_follower *self) {
         backup_follow_report(follow);
     }
     self->announced = true;
-    // A segment is not cut short, so the check starts one interval early.
-    return backup_follow_run(
-        follow, check_ns > follow->interval_ns ? check_ns - follow->interval_ns : 0, &self->err);
+    st = backup_follow_run(follow, is_base_sound, self, &self->err);
+    end_check(self);
+    return st;
 }
 
 // --- Retries
@@ -265,7 +320,7 @@ static enum status retry(struct backup_follower *self) {
 }
 
 enum status backup_follower_run(struct backup_follower *self) {
-    enum status st = open_store(self, &self->store);
+    enum status st = open_store(self, &self->store, &self->err);
     if (st != STATUS_OK) { return st; }
     st = retry(self);
     backup_log_deinit(&self->log);

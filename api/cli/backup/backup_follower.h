@@ -18,8 +18,10 @@ struct backup_shared {
     pthread_mutex_t owners_lock;
     json_t *owners;  // guarded by owners_lock: the keyspace id of each backup folder seen so far
 };
-// Notes whose backups these are, so that a follower need not read the manifests of the others.
-void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *shelf);
+// Notes whose backups these are, so that a follower need not read the manifests of the others. A
+// complete shelf replaces what was known.
+void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *shelf,
+                         bool is_complete);
 
 // Returns whether no retry can help.
 bool backup_follow_is_fatal(enum status st);
@@ -43,6 +45,12 @@ struct backup_follower {
     uint64_t dead_end;    // the log cannot continue from this timestamp, or from below it
     uint64_t first_base;  // the timestamp of the first backup that it has begun
     bool announced;       // it has said that it is saving, and has not failed since
+    // The periodic check of the base backup, on a thread of its own.
+    uint64_t check_ns;  // when the next is due
+    pthread_t checker;
+    bool checking;
+    atomic_bool checked;
+    bool is_sound;  // valid once `checked` is set
 };
 void backup_follower_init(struct backup_follower *self, struct backup_shared *shared, uint32_t id,
                           const char *name);

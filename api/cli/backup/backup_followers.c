@@ -23,6 +23,7 @@
 #define POLL_NS     SECOND_NS
 #define COMPLAIN_NS (10 * SECOND_NS)
 #define REMIND_NS   (300 * SECOND_NS)
+#define SURVEY_NS   (SECOND_NS * 24 * 3600)
 #define GRACE_NS    (5 * SECOND_NS)  // for a base backup to finish, at the end
 enum { PATIENCE_TIMEOUTS = 3 };
 
@@ -46,6 +47,7 @@ struct followers {
     bool started;          // the first followers have been started
     uint64_t vacant_ns;    // since when no keyspace has the name; 0 = one has
     uint64_t complain_ns;  // when a failed poll may next be printed
+    uint64_t survey_ns;    // when all manifests are next read
     bool stopping;
     bool incomplete;     // a keyspace was not saved up to the end
     struct err failure;  // the first fatal one
@@ -206,29 +208,34 @@ static enum status poll_catalog(struct followers *self, struct err *err) {
     return self->name == NULL ? backup_recorder_save_access(&self->shared.recorder, err) : st;
 }
 
-// Reads every manifest once, which also checks the key.
+// Reads every manifest, which also checks the key. Repeating that forgets the pruned ones.
 static enum status survey(struct followers *self, struct err *err) {
     struct backup_shared *shared = &self->shared;
     struct backup_shelf shelf;
     enum status st = backup_create_open(shared->cli, &shelf, err);
-    backup_shared_learn(shared, &shelf);
+    if (st == STATUS_OK) { backup_shared_learn(shared, &shelf, true); }
     backup_shelf_deinit(&shelf);
-    if (st == STATUS_OK) { st = backup_origin_ask(&shared->session, shared->cluster_id, err); }
+    if (st == STATUS_OK && !self->started) {
+        st = backup_origin_ask(&shared->session, shared->cluster_id, err);
+    }
+    if (st == STATUS_OK || self->started) { self->survey_ns = progress_now_ns() + SURVEY_NS; }
     return st;
 }
 
-static void poll_once(struct followers *self) {
+static enum status poll_once(struct followers *self) {
     struct err err = {0};
-    enum status st = self->shared.cluster_id[0] == '\0' ? survey(self, &err) : STATUS_OK;
+    enum status st = progress_now_ns() >= self->survey_ns ? survey(self, &err) : STATUS_OK;
     if (st == STATUS_OK) { st = poll_catalog(self, &err); }
-    if (st == STATUS_OK) { return; }
-    if (backup_follow_is_fatal(st) || (!self->started && !backup_is_unavailable(st))) {
+    if (st == STATUS_OK) { return st; }
+    if (backup_follow_is_fatal(st) || self->shared.recorder.is_foreign ||
+        (!self->started && !backup_is_unavailable(st))) {
         fail(self, &err);
     } else if (progress_now_ns() >= self->complain_ns) {
         err_wrap(&err, "retrying");
         backup_follow_complain(self->shared.cli, &err);
         self->complain_ns = progress_now_ns() + COMPLAIN_NS;
     }
+    return st;
 }
 
 // --- The end
@@ -241,17 +248,19 @@ static bool is_worth_waiting(const struct followers *self, uint64_t since_ns) {
     return false;
 }
 
+// The last poll finds the keyspaces that were created just before the interrupt.
 static enum cli_exit stop(struct followers *self) {
+    if (self->failure.status == STATUS_OK && (!self->started || poll_once(self) != STATUS_OK)) {
+        cli_warn(self->shared.cli, "warning: the latest changes of the catalog are not saved");
+        self->incomplete = self->name == NULL || !self->started;
+    }
+    // A last segment would set a pin in the other cluster.
+    if (self->shared.recorder.is_foreign) {
+        return cli_fail_err(self->shared.cli, &self->failure, NULL);
+    }
     self->stopping = true;
     for (struct worker *it = self->workers; it != NULL; it = it->next) {
         it->follower.follow.stopping = true;
-    }
-    struct err err = {0};
-    if (self->name == NULL && self->started && self->failure.status == STATUS_OK &&
-        (backup_recorder_reach(&self->shared.recorder, UINT64_MAX, &err) != STATUS_OK ||
-         backup_recorder_save_access(&self->shared.recorder, &err) != STATUS_OK)) {
-        cli_warn(self->shared.cli, "warning: the catalog is not being saved: %s", err.message);
-        self->incomplete = true;
     }
     for (const uint64_t since_ns = progress_now_ns(); is_worth_waiting(self, since_ns);) {
         system_sleep_ns(TICK_NS);
@@ -273,7 +282,7 @@ static enum cli_exit supervise(struct followers *self) {
     uint64_t poll_ns = 0;
     while (!interrupt_came() && self->failure.status == STATUS_OK) {
         if (progress_now_ns() >= poll_ns) {
-            poll_once(self);
+            (void)poll_once(self);
             report_stalls(self);
             poll_ns = progress_now_ns() + POLL_NS;
         }

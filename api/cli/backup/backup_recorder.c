@@ -6,6 +6,7 @@
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "dataplane/base/minmax.h"
 
 #include <string.h>
@@ -29,14 +30,31 @@ struct moment {
     uint64_t version;
 };
 
-static enum status ask_moment(const struct backup_recorder *self, struct moment *out,
-                              struct err *err) {
+// After a disaster, a new cluster may take over the addresses, and reuse the keyspace ids.
+static enum status check_cluster(struct backup_recorder *self, ProtobufCBinaryData id,
+                                 struct err *err) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_hex(&text, slice_make(id.data, id.len));
+    const bool is_own = strcmp(text_string(&text), self->cluster_id) == 0;
+    buf_deinit(&text);
+    if (is_own) { return STATUS_OK; }
+    self->is_foreign = true;
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        "the address now belongs to another cluster: run the command again to back up that one");
+}
+
+static enum status ask_moment(struct backup_recorder *self, struct moment *out, struct err *err) {
     const Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     Lightcone__V1__ClusterStatusResponse *status = ask(self, "ClusterStatus", &request.base, err);
     if (status == NULL) { return err->status; }
     *out = (struct moment){status->hlc, status->catalog_version};
+    const enum status st =
+        status->initialized ? check_cluster(self, status->cluster_id, err)
+                            : err_set(err, STATUS_UNAVAILABLE, "the node has not joined a cluster");
     backup_call_free(status);
-    return STATUS_OK;
+    return st;
 }
 
 // --- The store

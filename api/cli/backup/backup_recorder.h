@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_recorder.h - watches the catalog, and adds its changes to the catalog history.
 // Invariants: a list of keyspaces is handed out only once it is durable. A node whose catalog is
-//             older than the last snapshot is ignored.
+//             older than the last snapshot is ignored. One of another cluster is an error.
 // Ownership:  a recorder borrows its session and its store, which nobody else may use.
 // Thread:     any.
 // See:        docs/internals/protocols/backup.md "Catalog history";
@@ -19,6 +19,7 @@ struct backup_recorder {
     struct backup_store *store;
     const char *cluster_id;
     uint64_t check_interval_ns;  // how often to check that the store still has the last snapshots
+    atomic_bool is_foreign;      // read-only: another cluster has responded
     pthread_mutex_t lock;        // guards the rest, which is private
     json_t *names;               // the last snapshot of each kind
     json_t *access;
