@@ -18,6 +18,8 @@ struct import {
     struct pipeline *pipeline;
     struct keyset keys;
     struct keyset contents;  // of keys with their values, unless the last row may win
+    uint64_t window;         // the most that either set may hold
+    bool has_forgotten;      // they were emptied
     bool last_wins;
     bool is_home;
     struct lifetime ttl;     // of rows that name no end
@@ -35,6 +37,12 @@ struct import {
 
 // Returns whether the key came before.
 static bool note_key(struct import *self, const struct rows_row *row) {
+    if (max_u64(self->keys.count, self->contents.count) >= self->window) {
+        pipeline_drain(self->pipeline);  // so that the last row of a key still wins
+        keyset_clear(&self->keys);
+        keyset_clear(&self->contents);
+        self->has_forgotten = true;
+    }
     const bool repeats = !keyset_add(&self->keys, row->key);
     self->repeated_count += repeats;
     if (self->last_wins || rows_are_puts(&self->file.rows)) { return repeats; }
@@ -147,6 +155,12 @@ static void report_warnings(struct cli *cli, const struct import *self, json_t *
         buf_reset(&text);
         if (!warnings_describe(&self->file.rows.warnings, kind, &text)) { continue; }
         add_warning(cli, text_string(&text), list);
+    }
+    if (self->has_forgotten) {
+        add_warning(cli,
+                    "the input has more keys than --duplicate-window, so some duplicates may be "
+                    "neither counted nor reported; the last row for each key wins",
+                    list);
     }
     if (self->stats.late_rows > 0) {
         buf_reset(&text);
@@ -295,7 +309,8 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct import self = {.last_wins = args_flag(&cli->args, "last-wins"),
+    struct import self = {.window = args_number(&cli->args, "duplicate-window"),
+                          .last_wins = args_flag(&cli->args, "last-wins"),
                           .ttl = lifetime_ttl(cli)};
     enum cli_exit exit = rows_file_open(cli, "", args_operand(&cli->args, 1),
                                         args_text(&cli->args, "format"), &self.file);
@@ -329,6 +344,14 @@ static const struct args_option options[] = {
      .help = "allow duplicate keys in the file; the last row wins"},
     LIFETIME_TTL_OPTION(
         "TTL for rows without an \"expires_at\" field (default: the keyspace's TTL)"),
+    {.name = "duplicate-window",
+     .kind = ARGS_NUMBER,
+     .placeholder = "N",
+     .help =
+         "number of keys to remember for finding duplicates; each takes up to 64 bytes of memory",
+     .fallback = "16000000",
+     .number_min = 1,
+     .number_max = 1000000000000},
     {.name = "outstanding",
      .kind = ARGS_NUMBER,
      .placeholder = "N",

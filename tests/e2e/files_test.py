@@ -91,6 +91,11 @@ class ImportTest(CommandCase):
         self.sh("lightcone kv import $KS - < good.gz")
         self.assertEqual(list(self.rows().values()), [b"good" * 250] * 1000)
 
+    # Regression: an import remembered every key, even of an endless stream.
+    def test_the_last_row_wins_beyond_the_duplicate_window(self):
+        self.sh(IMPORT + " --duplicate-window 2", b"id,v\n1,x\n2,x\n3,x\n1,y\n", 0, "more keys than --duplicate-window")
+        self.assertEqual(self.rows()[b"1"], b"y")
+
     # Regression: keys kept their padding, and the underline of a Markdown header became a row.
     def test_spaces_around_keys(self):
         for text, options, says, rows in [

@@ -412,6 +412,19 @@ bool pipeline_put(struct pipeline *self, const struct pipeline_row *row) {
     return taken;
 }
 
+void pipeline_drain(struct pipeline *self) {
+    (void)pthread_mutex_lock(&self->mu);
+    while (!self->stats.failed && self->commits != NULL) {
+        self->waits = true;
+        (void)pthread_cond_signal(&self->work);
+        (void)pthread_cond_wait(&self->room, &self->mu);
+    }
+    self->waits = false;
+    keyset_clear(&self->skipped);
+    keyset_clear(&self->rewritten);
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
 bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure) {
     (void)pthread_mutex_lock(&self->mu);
     self->waits = true;

@@ -41,6 +41,10 @@ struct pipeline_row {
     struct lifetime lifetime;  // of a plain value
     bool deletes;              // this key
     uint64_t deadline;  // the row is skipped unless it commits below this timestamp; 0 = none
+    // A counter in a home cannot be assigned. With `adds`, it is incremented by `amount` instead.
+    bool adds;
+    bool stock;
+    int64_t amount;
 };
 
 struct pipeline_stats {
@@ -67,6 +71,8 @@ void pipeline_destroy(struct pipeline *self);
 void pipeline_cut(struct pipeline *self, struct slice key);
 // Waits for room. False when the pipeline has failed.
 bool pipeline_put(struct pipeline *self, const struct pipeline_row *row);
+// Waits until all rows so far are written or have failed. No later row repeats one of them.
+void pipeline_drain(struct pipeline *self);
 // Waits until all rows are written. False when the pipeline has failed; *out_failure says why.
 bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure);
 struct pipeline_stats pipeline_stats(struct pipeline *self);

@@ -27,6 +27,11 @@ void keyset_deinit(struct keyset *self) {
     *self = (struct keyset){0};
 }
 
+void keyset_clear(struct keyset *self) {
+    keyset_deinit(self);
+    keyset_init(self);
+}
+
 static uint64_t hash_of(struct slice key) {
     const uint64_t hash = hash64(key, KEYSET_SEED);
     return hash == 0 ? 1 : hash;

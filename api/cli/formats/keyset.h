@@ -15,6 +15,7 @@ struct keyset {
 
 void keyset_init(struct keyset *self);
 void keyset_deinit(struct keyset *self);
+void keyset_clear(struct keyset *self);
 // False when it was there already.
 bool keyset_add(struct keyset *self, struct slice key);
 bool keyset_has(const struct keyset *self, struct slice key);

@@ -82,7 +82,8 @@ static bool matches(const char *pattern, const char *text) {
 static void check_units(const struct args_option *option) {
     static const char *const counts =
         "^(concurrency|config-epoch|conflict-exit-code|from|id|keep|keys|limit|node|nodes|"
-        "deliveries-max|outstanding|port|refusals-max|replicas|shards|skip-lines|to|voters)$";
+        "deliveries-max|duplicate-window|outstanding|port|refusals-max|replicas|shards|skip-lines|"
+        "to|voters)$";
     static const char *const quantities =
         "(^|-)(age|bytes|days|delay|grace|interval|mb|ms|period|rate|retention|seconds|size|"
         "staleness|timeout|ttl|wait)(-|$)";

@@ -127,6 +127,20 @@ static void test_pipeline_follows_a_split_and_keeps_the_order(void **state) {
     pipeline_destroy(pipeline);
 }
 
+// Goal: after a drain, an import may forget its keys without reordering their rows.
+static void test_pipeline_drains_a_commit_that_is_retried(void **state) {
+    (void)state;
+    struct pipeline *pipeline = make("RR", 100, 60000);
+    struct pipeline_failure failure;
+    assert_true(put(pipeline, 60, 1, false));
+    pipeline_drain(pipeline);
+    assert_int_equal(pipeline_stats(pipeline).rows, 1);
+    assert_true(put(pipeline, 60, 2, false));
+    assert_true(pipeline_finish(pipeline, &failure));
+    assert_int_equal(store.values[60], 2);
+    pipeline_destroy(pipeline);
+}
+
 // Regression: an import retried a row only when another row followed.
 static void test_pipeline_repeats_under_one_id_while_the_caller_is_quiet(void **state) {
     (void)state;
@@ -188,6 +202,7 @@ int main(void) {
         cmocka_unit_test(test_pipeline_lets_the_last_row_of_a_key_stand),
         cmocka_unit_test(test_pipeline_follows_a_split_and_keeps_the_order),
         cmocka_unit_test(test_pipeline_repeats_under_one_id_while_the_caller_is_quiet),
+        cmocka_unit_test(test_pipeline_drains_a_commit_that_is_retried),
         cmocka_unit_test(test_pipeline_stops_at_the_wrong_row),
         cmocka_unit_test(test_pipeline_gives_up_with_what_is_known),
         cmocka_unit_test(test_pipeline_gives_up_when_time_is_up),
