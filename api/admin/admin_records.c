@@ -73,6 +73,18 @@ static bool has_topics(const struct catalog_keyspace *keyspace, struct slice rec
     return true;
 }
 
+static bool has_origins(struct slice records) {
+    struct codec_reader r;
+    codec_reader_init(&r, records);
+    for (struct command_record record; command_record_next(&r, &record);) {
+        struct command_fact fact;
+        if (command_fact_decode(&record, &fact) == STATUS_OK && fact.origin.keyspace != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void admin__record_import(struct admin_call *call) {
     const Lightcone__V1__RecordImportRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = admin__keyspace_of(call, "", request->keyspace_id);
@@ -91,6 +103,12 @@ void admin__record_import(struct admin_call *call) {
                     "expected at most 4096 records as of `at`, totaling less than 1 MiB");
     } else if (!has_topics(keyspace, import.records)) {
         admin__not_found(call, "records", "topic", "");
+    } else if (catalog_cluster_version(node_core_catalog(admin__core(call))) <
+                   CLUSTER_VERSION_OUTCOME_ORIGIN &&
+               has_origins(import.records)) {
+        admin__fail(
+            call, STATUS_FAILED_PRECONDITION, "records",
+            "restored outcomes require cluster version 12: run `lightcone cluster upgrade`");
     } else {
         admin__read(call, COMMAND_IMPORT, key, imported);
     }

@@ -77,6 +77,9 @@ enum cluster_version {
     CLUSTER_VERSION_HOMES = CLUSTER_VERSION_11,            // active-active keyspaces
     CLUSTER_VERSION_STORED_CATALOG = CLUSTER_VERSION_11,   // every node stores its catalog copy
 
+    CLUSTER_VERSION_OUTCOME_ORIGIN = CLUSTER_VERSION_12,  // restored outcomes keep their old ids
+    CLUSTER_VERSION_HOME_RESTORE = CLUSTER_VERSION_12,    // backups mark stocks; swaps take homes
+
     CLUSTER_VERSION_PRIVILEGE = CLUSTER_VERSION_12,      // forwarded requests of root are marked
     CLUSTER_VERSION_INIT_CONSENT = CLUSTER_VERSION_12,   // nodes agree on who bootstraps
     CLUSTER_VERSION_RANGE_STAGES = CLUSTER_VERSION_12,   // a stage may be for another range

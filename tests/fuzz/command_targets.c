@@ -128,7 +128,8 @@ static void run_txn(struct slice in) {
 
 static void seed_counter_values(const struct fuzz_seeds *seeds) {
     const struct command_counters counters = {2, {{1, -3, {0}}, {2, INT64_MAX, {9}}}};
-    const struct command_outcome outcome = {.timestamp = {8}, .counters = counters};
+    const struct command_outcome outcome = {
+        .timestamp = {8}, .counters = counters, .origin = {7, {0, 3}}};
     struct buf buf;
     struct codec_writer w = writer(&buf);
     command_outcome_encode(&w, &outcome);

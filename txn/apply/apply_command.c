@@ -397,6 +397,9 @@ struct one_phase {
 // Outcomes of entries without a name are known by the bytes. An entry without one may also repeat
 // one that had it: leaders hear of the cluster's version one after the other.
 static bool is_of_request(const struct command_outcome *outcome, const struct one_phase *request) {
+    if (outcome->origin.keyspace != 0) {
+        return command_origin_matches(&outcome->origin, request->commit, outcome->request_hash);
+    }
     if (outcome->request_hash == command_commit_sent_hash(request->commit)) { return true; }
     const bool named = request->name != 0;
     return outcome->request_hash ==

@@ -32,7 +32,8 @@ static void import_outcome(struct apply *self, const struct apply_shard *shard,
     const struct command_outcome outcome = {.status = STATUS_OK,
                                             .timestamp = fact->created,
                                             .request_hash = fact->request_hash,
-                                            .counters = fact->counters};
+                                            .counters = fact->counters,
+                                            .origin = fact->origin};
     apply__outcome_put(self, shard->id, fact->txn, &outcome);
     apply__journal_outcome(self, shard, fact->txn, &outcome, now);
 }

@@ -42,7 +42,7 @@ enum {
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
     APPLY_JOURNAL_BOUND_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(uint64_t),
 };
-enum { LOCAL_VALUE_SIZE_MAX = 256 + COMMAND_COUNTERS_SIZE_MAX };
+enum { LOCAL_VALUE_SIZE_MAX = 256 + COMMAND_COUNTERS_SIZE_MAX + COMMAND_ORIGIN_SIZE_MAX };
 
 struct apply {
     struct engine *engine;

@@ -116,7 +116,8 @@ struct command_fact apply__outcome_fact(const struct apply_shard *shard, struct 
                                  .created = outcome->timestamp,
                                  .txn = txn,
                                  .request_hash = outcome->request_hash,
-                                 .counters = outcome->counters};
+                                 .counters = outcome->counters,
+                                 .origin = outcome->origin};
 }
 
 void apply__journal_outcome(struct apply *self, const struct apply_shard *shard, struct txn_id txn,

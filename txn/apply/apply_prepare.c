@@ -49,7 +49,9 @@ static bool known_already(struct apply *self, struct apply_shard *shard,
     if (apply__outcome_find(self, shard->id, prepare->txn, now, &outcome) == STATUS_OK) {
         const bool settled = outcome.status == STATUS_CANCELLED;
         if (settled) { out->reason = COMMAND_REASON_SETTLED; }
-        const bool same = outcome.request_hash == prepare->request_hash ||
+        // Only the gateway has the whole request, which it needs to check a restored outcome.
+        const bool same = outcome.origin.keyspace != 0 ||
+                          outcome.request_hash == prepare->request_hash ||
                           outcome.request_hash == prepare->sent_hash;
         if (!settled && !same) {
             MARK("apply.prepare_of_another_request");

@@ -18,6 +18,7 @@
 #include "txn/command/command_counters.h"
 #include "txn/command/command_expiry.h"
 #include "txn/command/command_kind.h"
+#include "txn/command/command_origin.h"
 #include "txn/command/command_wait.h"
 
 enum {
@@ -180,6 +181,7 @@ struct command_outcome {
                                 // the encoded commit, when that had one operation or the entry was
                                 // of cluster version 1
     struct command_counters counters;  // OK: of the whole commit, on every shard
+    struct command_origin origin;      // OK: under whose ids `request_hash` was computed
 };
 void command_outcome_encode(struct codec_writer *w, const struct command_outcome *self);
 // More may follow in r; STATUS_CORRUPT.

@@ -643,6 +643,11 @@ enum status command_commit_span(struct slice encoded, struct slice *out_low,
 }
 
 void command_outcome_encode(struct codec_writer *w, const struct command_outcome *self) {
+    if (self->origin.keyspace != 0) {
+        codec_put_u8(w, COMMAND_WITH_ORIGIN);
+        codec_put_raw(w,
+                      command_origin_store(&self->origin, (uint8_t[COMMAND_ORIGIN_SIZE_MAX]){0}));
+    }
     command__put_status(w, self->status, &self->counters);
     codec_put_u64(w, self->timestamp.v);
     codec_put_varint(w, self->failed_condition);
@@ -651,6 +656,11 @@ void command_outcome_encode(struct codec_writer *w, const struct command_outcome
 
 enum status command_outcome_decode(struct codec_reader *r, struct command_outcome *out) {
     struct command_outcome outcome = {0};
+    struct codec_reader ahead = *r;
+    if (codec_get_u8(&ahead) == COMMAND_WITH_ORIGIN) {
+        *r = ahead;
+        command_origin_decode(r, &outcome.origin);
+    }
     outcome.status = command__get_status(r, &outcome.counters);
     outcome.timestamp.v = codec_get_u64(r);
     const uint64_t failed = codec_get_varint(r);

@@ -26,6 +26,8 @@ bool command__get_bool(struct codec_reader *r);
 
 // The status byte of an outcome. This value stands for OK, followed by counter values.
 enum { COMMAND_OK_WITH_COUNTERS = 0x80 };
+// Precedes the status of a restored outcome, together with its origin.
+enum { COMMAND_WITH_ORIGIN = 0x81 };
 void command__put_status(struct codec_writer *w, enum status status,
                          const struct command_counters *counters);
 enum status command__get_status(struct codec_reader *r, struct command_counters *out_counters);

@@ -2,6 +2,7 @@
 //   effect:  'e' | u32 topic | position | key  -> its record in the outbox
 //   outcome: 'o' | transaction id | start      -> u64 commit | u64 request hash | end
 //            'v' | transaction id | start      -> counter values | the same
+//            'O' and 'V' are 'o' and 'v' with an origin before the value
 #include "txn/command/command_records.h"
 
 #include "dataplane/base/assert.h"
@@ -14,6 +15,8 @@ enum {
     EFFECT = 'e',
     OUTCOME = 'o',
     OUTCOME_WITH_VALUES = 'v',
+    RESTORED = 'O',
+    RESTORED_WITH_VALUES = 'V',
     FROM_SIZE_MAX = 3 * SHARD_KEY_SIZE_MAX
 };
 
@@ -61,7 +64,12 @@ static void get_outcome(struct codec_reader *key, uint8_t kind, struct slice val
     codec_reader_init(&r, value);
     memcpy(out->txn.v, id.data, id.size);
     out->start = get_rest(key);
-    if (kind == OUTCOME_WITH_VALUES) { command_counters_decode(&r, &out->counters); }
+    if (kind == RESTORED || kind == RESTORED_WITH_VALUES) {
+        command_origin_decode(&r, &out->origin);
+    }
+    if (kind == OUTCOME_WITH_VALUES || kind == RESTORED_WITH_VALUES) {
+        command_counters_decode(&r, &out->counters);
+    }
     out->created.v = codec_get_u64(&r);
     out->request_hash = codec_get_u64(&r);
     out->end = get_rest(&r);
@@ -74,7 +82,8 @@ enum status command_fact_decode(const struct command_record *record, struct comm
     *out = (struct command_fact){0};
     const uint8_t kind = codec_get_u8(&r);
     if (kind == EFFECT) { get_effect(&r, record->value, out); }
-    if (kind == OUTCOME || kind == OUTCOME_WITH_VALUES) {
+    if (kind == OUTCOME || kind == OUTCOME_WITH_VALUES || kind == RESTORED ||
+        kind == RESTORED_WITH_VALUES) {
         get_outcome(&r, kind, record->value, out);
     }
     if (out->created.v == 0 || out->start.size > SHARD_USER_KEY_SIZE_MAX) { codec_fail(&r); }
@@ -90,7 +99,9 @@ static struct slice end_with(uint8_t *out, size_t size, struct slice key) {
 struct slice command_fact_key(const struct command_fact *self,
                               uint8_t out[COMMAND_RECORD_KEY_SIZE_MAX]) {
     if (self->topic == 0) {
-        out[0] = self->counters.count > 0 ? OUTCOME_WITH_VALUES : OUTCOME;
+        static const uint8_t kinds[2][2] = {{OUTCOME, OUTCOME_WITH_VALUES},
+                                            {RESTORED, RESTORED_WITH_VALUES}};
+        out[0] = kinds[self->origin.keyspace != 0][self->counters.count > 0];
         memcpy(out + 1, self->txn.v, sizeof(self->txn.v));
         return end_with(out, 1 + sizeof(self->txn.v), self->start);
     }
@@ -103,7 +114,8 @@ struct slice command_fact_key(const struct command_fact *self,
 struct slice command_fact_value(const struct command_fact *self,
                                 uint8_t out[COMMAND_FACT_VALUE_SIZE_MAX]) {
     ASSERT(self->topic == 0);
-    const size_t at = command_counters_store(&self->counters, out).size;
+    size_t at = command_origin_store(&self->origin, out).size;
+    at += command_counters_store(&self->counters, out + at).size;
     codec_store_u64(out + at, self->created.v);
     codec_store_u64(out + at + sizeof(uint64_t), self->request_hash);
     return slice_make(out, at + end_with(out + at, 2 * sizeof(uint64_t), self->end).size);

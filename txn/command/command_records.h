@@ -12,7 +12,8 @@
 
 enum {
     COMMAND_RECORD_KEY_SIZE_MAX = SHARD_USER_KEY_SIZE_MAX + 32,
-    COMMAND_FACT_VALUE_SIZE_MAX = COMMAND_RECORD_KEY_SIZE_MAX + COMMAND_COUNTERS_SIZE_MAX,
+    COMMAND_FACT_VALUE_SIZE_MAX =
+        COMMAND_RECORD_KEY_SIZE_MAX + COMMAND_COUNTERS_SIZE_MAX + COMMAND_ORIGIN_SIZE_MAX,
     COMMAND_RECORDS_MAX = 4096,        // that a page examines, or an import holds
     COMMAND_RECORDS_SIZE = 512 << 10,  // the record that reaches it is the last
 };
@@ -36,6 +37,7 @@ struct command_fact {
     struct txn_id txn;
     uint64_t request_hash;
     struct command_counters counters;
+    struct command_origin origin;
 };
 // CORRUPT, also for a removed record.
 NODISCARD enum status command_fact_decode(const struct command_record *record,

@@ -126,6 +126,9 @@ static void tell_committed(struct gateway_txn *txn) {
 // another gateway may have committed it under its name.
 static bool is_of_request(const struct gateway_txn *txn, const struct command_outcome *outcome) {
     const uint64_t hash = outcome->request_hash;
+    if (outcome->origin.keyspace != 0) {
+        return command_origin_matches(&outcome->origin, txn->call->payload, hash);
+    }
     return hash == txn->request_hash || hash == txn->sent_hash ||
            (!txn->known_everywhere && hash == command_commit_name(txn->call->payload));
 }

@@ -18,6 +18,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
     "command_commit_test",
     "command_expiry_test",
     "command_merge_test",
+    "command_origin_test",
     "command_read_test",
     "command_trace_test",
     "command_txn_test",
