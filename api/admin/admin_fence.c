@@ -121,11 +121,17 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
             "%s requires cluster version %u: run `lightcone cluster upgrade`",
             out->goal == FENCE_FLOOR ? "raising the GC threshold" : "an in-place restore", version);
     }
-    if (out->goal != FENCE_LOOK && shard_is_home(out->keyspace)) {
+    // A restore stores its plan in its own staging keyspace by fencing it briefly.
+    const bool stores_plan =
+        slice_has_prefix(slice_from_string(catalog_keyspace_by_id(catalog, out->keyspace)->name),
+                         SLICE_LITERAL("restoring-")) &&
+        out->goal != FENCE_FLOOR &&
+        catalog_cluster_version(catalog) >= CLUSTER_VERSION_HOME_RESTORE;
+    if (out->goal != FENCE_LOOK && shard_is_home(out->keyspace) && !stores_plan) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
             "an active-active keyspace cannot be restored in place, because its other homes "
-            "keep accepting writes; restore into a new keyspace");
+            "keep accepting writes; `backup restore --replace` swaps in a new one");
     }
     if (out->goal == FENCE_LOOK || out->goal == FENCE_FLOOR) { return STATUS_OK; }
     // An id from the future would supersede every later restore.

@@ -90,7 +90,7 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
     // Every release restores into a keyspace with this prefix.
     const bool restored =
         slice_has_prefix(slice_from_string(request->keyspace), SLICE_LITERAL("restoring-"));
-    if (renames && !shard_is_home(command->keyspace) && (restored || request->replace)) {
+    if (renames && (restored || (request->replace && !shard_is_home(command->keyspace)))) {
         node_swap_init(&self->steps, command);
         step(call);
         return;
@@ -116,8 +116,9 @@ void admin__add_swap_warnings(struct admin_call *call, Lightcone__V1__KeyspaceAl
         bool applies;
         const char *text;
     } warnings[] = {
-        {steps->command.replaced != 0, "pending outbox messages, transaction outcomes, locks and "
-                                       "history remain in the replaced keyspace"},
+        {steps->command.replaced != 0 && !shard_is_home(steps->command.keyspace),
+         "pending outbox messages, transaction outcomes, locks and "
+         "history remain in the replaced keyspace"},
         {steps->lacks_seal, "below cluster version 11, open transactions can still commit into "
                             "the replaced keyspace"},
         {steps->unsealed > 0, unsealed},

@@ -45,17 +45,22 @@ static enum cli_exit run(struct cli *cli) {
     if (all && order.since != NULL && strcmp(order.since, "last") != 0) {
         return cli_usage(cli, "with --all, --since must be `last`");
     }
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(args, 0), .needs_full_name = true},
-        &session);
+    const char *name = args_operand(args, 0);
+    enum cli_exit exit = session_open(cli, &(struct session_options){.keyspace = name}, &session);
     if (exit != CLI_OK) { return exit; }
-    struct session_notice notice = {cli, .keyspace = args_operand(args, 0)};
+    const bool all_homes = session.home != NULL && strchr(name, '@') == NULL;
+    struct session_notice notice = {cli, .keyspace = name};
     if (!all) { session.notice = &notice; }
+    if (all_homes && order.since != NULL && strcmp(order.since, "last") != 0) {
+        session_close(&session);
+        return cli_usage(cli, "for all homes of a keyspace, --since must be `last`");
+    }
     if (backup_alert_expect(cli, &session, &err) != STATUS_OK ||
         backup_create_open(cli, &shelf, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else {
-        exit = all ? backup_cluster_create(cli, &order) : create_one(cli, &order);
+        exit =
+            all || all_homes ? backup_cluster_create(cli, &order, name) : create_one(cli, &order);
         backup_alert_confirm(cli, &session, &shelf);
     }
     backup_shelf_deinit(&shelf);
@@ -109,7 +114,9 @@ const struct cli_command commands_backup_create = {
         "Takes a consistent snapshot without blocking writes. Each transaction is either fully "
         "included or not included at all. A backup contains the rows with their types and expiry "
         "times, topics, pending outbox messages, dead letters, transaction outcomes, the placement "
-        "policy and grants.",
+        "policy and grants. The name of an active-active keyspace saves all its homes. If some "
+        "homes "
+        "or, with --all, keyspaces are unavailable, the rest are saved and the exit code is 4.",
     .examples = "  lightcone backup create users --to /srv/backups\n"
                 "  lightcone backup create --all --to /srv/backups --since last --resume\n",
     .operand_max = 1,

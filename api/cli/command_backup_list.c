@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads only manifests, the catalog history and file names, and needs no cluster.
 #include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_missing.h"
 #include "api/cli/backup/backup_until.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
@@ -38,9 +39,13 @@ static void print_table(struct cli *cli, const struct backup_shelf *shelf, const
     cli_print_table(cli, &table);
     for (size_t i = json_array_size(clusters); i > 0; i--) {
         const json_t *it = json_array_get(clusters, i - 1);
-        (void)fprintf(cli->out, "%s: the whole cluster at %s%s\n", backup_json_text(it, "id"),
+        struct buf missing;
+        buf_init(&missing, TEXT_BUF_MAX);
+        (void)fprintf(cli->out, "%s: the whole cluster at %s%s%s\n", backup_json_text(it, "id"),
                       text_format_timestamp(backup_json_number(it, "timestamp"), text),
-                      backup_cluster_is_finished(it) ? "" : ", unfinished");
+                      backup_cluster_is_finished(it) ? "" : ", unfinished",
+                      backup_missing_text(it, &missing));
+        buf_deinit(&missing);
     }
 }
 
@@ -70,8 +75,9 @@ static void print_json(struct cli *cli, const struct backup_shelf *shelf, const 
     json_t *cluster_list = json_array();
     for (size_t i = json_array_size(clusters); i > 0; i--) {
         const json_t *it = json_array_get(clusters, i - 1);
-        json_t *item = json_pack("{s:s,s:b}", "id", backup_json_text(it, "id"), "finished",
-                                 backup_cluster_is_finished(it));
+        json_t *item =
+            json_pack("{s:s,s:b,s:o}", "id", backup_json_text(it, "id"), "finished",
+                      backup_cluster_is_finished(it), "missing", backup_missing_names(it));
         cli_json_timestamp(item, "timestamp", backup_json_number(it, "timestamp"));
         (void)json_array_append_new(cluster_list, item);
     }

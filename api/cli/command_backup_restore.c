@@ -41,9 +41,30 @@ static struct backup_restore order_of(const struct args *args) {
         .keep_effects = strcmp(args_text(args, "effects"), "keep") == 0};
 }
 
-static enum cli_exit restore(struct cli *cli, const struct backup_manifest *of,
-                             struct backup_source *rows, struct backup_source *records) {
+// Returns whether the command means an active-active keyspace, rather than one of its homes.
+static bool means_all_homes(const struct args *args, const struct backup_shelf *shelf,
+                            const struct backup_manifest *backup) {
+    const char *keyspace = args_text(args, "keyspace");
+    if (!shard_is_home(backup->keyspace_id)) { return false; }
+    if (args_flag(args, "all")) { return true; }
+    if (keyspace != NULL) { return strchr(keyspace, '@') == NULL; }
+    for (size_t i = 0; i < shelf->count && !args_has(args, "backup"); i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        if (it->finished && backup_home_is_sibling(it, backup) &&
+            it->keyspace_id != backup->keyspace_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum cli_exit restore(struct cli *cli, const struct backup_shelf *shelf,
+                             const struct backup_manifest *of, struct backup_source *rows,
+                             struct backup_source *records) {
     struct backup_restore order = order_of(&cli->args);
+    order.shelf = shelf;
+    order.base = backup_shelf_find(shelf, of->id);
+    order.all_homes = means_all_homes(&cli->args, shelf, of);
     order.of = of;
     order.rows = rows;
     order.records = args_flag(&cli->args, "rows-only") ? NULL : records;
@@ -78,7 +99,7 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *she
     enum cli_exit exit = until == BACKUP_LATEST ? adopt_time(cli, shelf, backup, &until) : CLI_OK;
     if (exit != CLI_OK) { return exit; }
     exit = backup_replay_open(shelf, backup, until, &replay, &err) == STATUS_OK
-               ? restore(cli, &replay.state, replay.rows, replay.records)
+               ? restore(cli, shelf, &replay.state, replay.rows, replay.records)
                : cli_fail_err(cli, &err, "lightcone backup list DIR");
     if (exit == CLI_OK && until == BACKUP_LATEST && replay.state.timestamp == backup->timestamp) {
         cli_warn(cli, "warning: backup %s has no change log, so later commits are not restored",
@@ -98,7 +119,8 @@ static enum cli_exit restore_backup(struct cli *cli, const struct backup_shelf *
         return cli_fail_err(cli, &err, "lightcone backup list DIR");
     }
     struct backup_source *records = backup_records_open(shelf, backup);
-    const enum cli_exit exit = restore(cli, backup, rows, backup->records.saved ? records : NULL);
+    const enum cli_exit exit =
+        restore(cli, shelf, backup, rows, backup->records.saved ? records : NULL);
     rows->close(rows);
     records->close(records);
     return exit;
@@ -115,19 +137,23 @@ static enum status choose_by_name(struct cli *cli, const struct backup_shelf *sh
                                   struct err *err) {
     const char *id = args_text(&cli->args, "backup");
     const char *keyspace = args_text(&cli->args, "keyspace");
+    char other[BACKUP_NAME_SIZE];
     const struct backup_manifest *any = NULL;  // of whichever cluster
     for (size_t n = 0; n < shelf->count; n++) {
         const struct backup_manifest *it = &shelf->items[n];
+        char name[BACKUP_NAME_SIZE];
+        (void)backup_home_target(it, name);
         if (!it->finished || (id != NULL && strcmp(it->id, id) != 0) ||
-            (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0) ||
+            (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0 &&
+             strcmp(name, keyspace) != 0) ||
             (args_has(&cli->args, "until") && it->cluster_id[0] == '\0') ||  // no log continues it
             (wanted->at != 0 && it->timestamp > wanted->at)) {
             continue;
         }
-        if (any != NULL && strcmp(any->keyspace, it->keyspace) != 0) {
+        if (any != NULL && strcmp(backup_home_target(any, other), name) != 0) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "found backups of both %s and %s: choose one with --keyspace",
-                           any->keyspace, it->keyspace);
+                           "found backups of both %s and %s: choose one with --keyspace", other,
+                           name);
         }
         any = it;
         if (backup_origin_fits(it, wanted->origin)) { *out = it; }
@@ -149,6 +175,10 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
     enum status st = choose_by_name(cli, shelf, wanted, out, err);
     if (args_has(&cli->args, "until") && (st == STATUS_OK || st == STATUS_NOT_FOUND)) {
         st = backup_until_choose(&until, out, err);
+    }
+    if (st == STATUS_OK && !args_has(&cli->args, "backup") &&
+        means_all_homes(&cli->args, shelf, *out)) {
+        *out = backup_home_best(shelf, *out, args_has(&cli->args, "until") ? wanted->at : 0);
     }
     const bool is_settled = st == STATUS_OK && (args_has(&cli->args, "backup") ||
                                                 (*out)->timestamp > shelf->unreadable_until);
@@ -302,7 +332,7 @@ static const struct args_option options[] = {
     {.name = "keyspace",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
-     .help = "keyspace to restore, if the directory contains backups of several"},
+     .help = "keyspace or single home to restore, if the directory contains backups of several"},
     {.name = "replace", .kind = ARGS_FLAG, .help = "overwrite the rows of an existing keyspace"},
     {.name = "swap",
      .kind = ARGS_FLAG,
@@ -327,6 +357,16 @@ static const struct args_option options[] = {
      .help = "number of replicas per shard of the new keyspace; must be odd",
      .number_min = 1,
      .number_max = 7},
+    {.name = "homes",
+     .kind = ARGS_TEXT,
+     .placeholder = "LIST",
+     .help = "create an active-active keyspace with homes in these regions (default: those of the "
+             "replaced keyspace or of the source)"},
+    {.name = "stocks",
+     .kind = ARGS_LIST,
+     .placeholder = "PREFIX",
+     .help = "restore counters with this key prefix as stocks, if the source does not record which "
+             "are; may be repeated"},
     {.name = "ignore-policy",
      .kind = ARGS_FLAG,
      .help =
@@ -361,7 +401,9 @@ const struct cli_command commands_backup_restore = {
         "their expiry times. Rows are verified before clients can see them. With --replace, the "
         "existing keyspace is unavailable while the changed rows are written. It keeps its topics, "
         "policy, grants, outcomes, watches and locks. If the replacement is interrupted, the "
-        "keyspace stays unavailable until you use --resume or --abort.",
+        "keyspace stays unavailable until you use --resume or --abort. An active-active keyspace "
+        "is restored as a new one with the rows of one home and the outboxes of all; --replace "
+        "swaps it in.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
                 "  lightcone backup restore /srv/backups --all --tokens --until latest\n"
                 "  lightcone backup restore users --from live --at -1h --into users --replace\n"

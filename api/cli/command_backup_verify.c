@@ -2,11 +2,13 @@
 // Reads each backup as a restore would: through its parents, up to the checksum of all its rows.
 #include "api/cli/backup/backup_cluster.h"
 #include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/backup_missing.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 
 #include <string.h>
@@ -116,6 +118,12 @@ static void verify_clusters(struct cli *cli, const struct backup_shelf *shelf, c
             (void)fprintf(cli->out, "%s: %s\n", id,
                           complete ? "all files are present" : err.message);
         }
+        struct buf missing;
+        buf_init(&missing, TEXT_BUF_MAX);
+        if (backup_missing_text(it, &missing)[0] != '\0') {
+            cli_warn(cli, "warning: backup %s is partial%s", id, text_string(&missing));
+        }
+        buf_deinit(&missing);
     }
     json_decref(list);
 }

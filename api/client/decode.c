@@ -97,7 +97,7 @@ enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out) 
             out->type = (enum lc_merge_type)proto_get_uint32(&r, &field);
         }
         if (field.number == (scan ? 5 : 4)) { lc__row_set_end(out, proto_get_fixed64(&r, &field)); }
-        has_others |= field.number == LC_FIELD_OTHERS;
+        has_others |= field.number == LC_FIELD_OTHERS || field.number == LC_FIELD_STOCK;
     }
     return has_others && r.status == STATUS_OK ? lc__row_set_others(out, message) : r.status;
 }

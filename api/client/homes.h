@@ -15,7 +15,7 @@
 #define LC_TXN_NEEDS_HOME   LC_NEEDS_HOME("a transaction id")
 #define LC_TOKEN_NEEDS_HOME LC_NEEDS_HOME("a session token")
 
-enum { LC_FIELD_OTHERS = 9 };  // in ReadRow, ScanRow and Change
+enum { LC_FIELD_OTHERS = 9, LC_FIELD_STOCK = 10 };  // in ReadRow, ScanRow and Change
 
 // Records that the application has asked for a keyspace by its full name.
 void lc__home_named(struct lc_client *self, uint32_t keyspace, const char *name);

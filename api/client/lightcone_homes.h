@@ -29,6 +29,10 @@ enum { LC_OTHERS_MAX = 64 };
 // any row that was read, scanned or watched, or a copy whose `value` is unchanged.
 uint32_t lc_row_others(const struct lc_row *row, struct lc_other *out, uint32_t capacity);
 
+// Returns whether a counter is a stock. Takes a row that was scanned or watched, or such a copy.
+// Always false below cluster version 12.
+bool lc_row_is_stock(const struct lc_row *row);
+
 // If a commit failed because its home could not take enough of a stock, returns the amount that
 // other homes hold. Otherwise returns 0.
 uint64_t lc_result_stock_elsewhere(const struct lc_result *result);

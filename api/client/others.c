@@ -10,6 +10,8 @@ enum status lc__row_set_others(struct lc_row *row, struct slice message) {
     proto_reader_init(&r, message);
     for (struct proto_field field; proto_next(&r, &field);) {
         struct proto_fields other;
+        const uint8_t *end = message.data + message.size;
+        if (field.number == LC_FIELD_STOCK && row->value.size > 0) { size = (size_t)(end - start); }
         if (field.number != LC_FIELD_OTHERS) { continue; }
         if (field.type != PROTO_BYTES || field.bytes.data < start ||
             !proto_fields_of(field.bytes, &other)) {
@@ -40,6 +42,17 @@ uint32_t lc_row_others(const struct lc_row *row, struct lc_other *out, uint32_t 
         count++;
     }
     return count;
+}
+
+bool lc_row_is_stock(const struct lc_row *row) {
+    const size_t size = lc__row_bytes(row).size - row->value.size;
+    if (size == 0) { return false; }
+    struct proto_reader r;
+    proto_reader_init(&r, slice_make(row->value.data + row->value.size, size));
+    for (struct proto_field field; proto_next(&r, &field);) {
+        if (field.number == LC_FIELD_STOCK) { return proto_get_bool(&r, &field); }
+    }
+    return false;
 }
 
 // struct lc_result cannot grow, and a failed condition has no other use for `limit`.

@@ -176,7 +176,12 @@ void data__put_scan_row(struct data *self, struct proto_writer *w, uint32_t fiel
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_uint(w, 4, row->type);
     proto_put_fixed64(w, 5, row->expires.v);
-    if (row->meta.size > 0) { data__put_others(self, w, row->key, row); }
+    if (row->meta.size > 0) {
+        data__put_others(self, w, row->key, row);
+        proto_put_uint(w, 10,
+                       env_has_version(self->config.env, CLUSTER_VERSION_HOME_RESTORE) &&
+                           crdt_is_stock(row));
+    }
     proto_close(w, mark);
 }
 

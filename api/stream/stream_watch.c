@@ -152,6 +152,10 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
         proto_close(w, old);
     }
     put_others(self, w, &change->now);
+    if (self->types && crdt_is_stock(&change->now)) {
+        proto_put_uint(
+            w, 10, node_core_cluster_version(self->stream.core) >= CLUSTER_VERSION_HOME_RESTORE);
+    }
     proto_close(w, mark);
 }
 

@@ -245,11 +245,18 @@ static enum status check_name(const struct catalog *catalog,
     if (holder != NULL && holder->id != self->replaced) {
         return err_set(err, STATUS_ALREADY_EXISTS, "another keyspace is called \"%s\"", self->name);
     }
-    if (holder != NULL && (shard_is_home(holder->id) || shard_is_home(self->keyspace))) {
+    // A restore has checked that no home goes on accepting writes, or was told to give it up.
+    const bool restores =
+        catalog->cluster_version >= CLUSTER_VERSION_HOME_RESTORE &&
+        slice_has_prefix(slice_from_string(catalog_keyspace_by_id(catalog, self->keyspace)->name),
+                         SLICE_LITERAL("restoring-"));
+    if (holder != NULL && !restores &&
+        (shard_is_home(holder->id) || shard_is_home(self->keyspace))) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
             "an active-active keyspace cannot replace or be replaced, because its regions "
-            "cannot switch atomically; delete the old keyspace, then rename the new one");
+            "cannot switch atomically; use `backup restore --replace`, or delete the old keyspace "
+            "and rename the new one");
     }
     if (holder != NULL && self->replaced_version != 0 &&
         holder->version != self->replaced_version && !MUTANT(SWAP_AFTER_UNDO)) {
@@ -312,10 +319,11 @@ static void free_name(struct catalog *self, const struct catalog_alter_keyspace 
     struct catalog_keyspace deleted = *holder;
     deleted.deletion = command->deletion;
     deleted.version = deleted.deletion.version = self->version;
-    const enum status st = catalog__put_keyspace(self, &deleted);
+    const enum status st = catalog__put_shared(self, &deleted);
     ASSERT(st == STATUS_OK);
     // Applications go on with what takes the keyspace's place, after a restore above all.
-    catalog__move_grants(self, deleted.id, command->keyspace);
+    catalog__move_grants(self, shard_keyspace_serial(deleted.id),
+                         shard_keyspace_serial(command->keyspace));
 }
 
 // The same policy again is a change too: it ends the rest of shards that were placed by hand.

@@ -4,12 +4,15 @@
 //                       +----> UNDO <----+        |
 //                               +-----------------+
 //
+// SEAL runs for each home of an old active-active keyspace, and FLOOR and MARK for each new home.
+//
 // The rename applies only while the old keyspace has the version at which it was sealed. UNDO
 // changes that version: this stops a late rename, and has the leaders unseal (node_seal.c). After a
 // crash the seal stays until the swap is run again or the keyspace is altered, as `cluster status`
 // advises.
 #include "controlplane/node/node_swap.h"
 
+#include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
@@ -110,6 +113,19 @@ static enum node_swap_request request_topic(struct node_swap *self, const struct
 
 // --- Requests
 
+static uint32_t choose_home(struct node_swap *self, const struct catalog *catalog,
+                            uint32_t keyspace) {
+    const struct shard_homes homes = catalog_siblings(catalog, keyspace);
+    self->has_next_home = self->home + 1 < homes.count && !MUTANT(SWAP_TAKES_ONE_HOME);
+    return self->home < homes.count ? homes.keyspaces[self->home] : keyspace;
+}
+
+static void finish_home(struct node_swap *self, enum node_swap_phase again,
+                        enum node_swap_phase next) {
+    self->phase = self->has_next_home ? again : next;
+    self->home = self->has_next_home ? self->home + 1 : 0;
+}
+
 static enum node_swap_request request_undo(struct node_swap *self, const struct catalog *catalog,
                                            struct codec_writer *w) {
     const struct catalog_keyspace *old = catalog_keyspace_shown(catalog, self->command.replaced);
@@ -118,7 +134,7 @@ static enum node_swap_request request_undo(struct node_swap *self, const struct 
         return NODE_SWAP_NO_REQUEST;
     }
     struct catalog_alter_keyspace touch = {.keyspace = old->id, .sets = CATALOG_ALTER_NAME};
-    memcpy(touch.name, old->name, sizeof(touch.name));
+    memcpy(touch.name, old->name, catalog_base_name(old).size);
     catalog_alter_keyspace_encode(w, &touch);
     return NODE_SWAP_PROPOSAL;
 }
@@ -135,12 +151,12 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
     case NODE_SWAP_SEAL:
         ASSERT(command->replaced_version != 0);
         *out_job = (struct fence_config){
-            .keyspace = command->replaced,
+            .keyspace = choose_home(self, catalog, command->replaced),
             .goal = FENCE_BROADCAST,
             .order = {COMMAND_FENCE_SEAL, .version = command->replaced_version}};
         return NODE_SWAP_JOB;
     case NODE_SWAP_FLOOR:
-        *out_job = (struct fence_config){.keyspace = command->keyspace,
+        *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
                                          .goal = MUTANT(NO_FLOOR) ? FENCE_LOOK : FENCE_FLOOR};
         return NODE_SWAP_JOB;
     case NODE_SWAP_MARK:
@@ -148,7 +164,7 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
             self->phase = NODE_SWAP_RENAME;
             break;
         }
-        *out_job = (struct fence_config){.keyspace = command->keyspace,
+        *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
                                          .goal = FENCE_BROADCAST,
                                          .order = {COMMAND_FENCE_CREATED, .at = self->floor}};
         return NODE_SWAP_JOB;
@@ -212,11 +228,11 @@ void node_swap_on_proposal(struct node_swap *self, const struct router_result *r
 void node_swap_on_job(struct node_swap *self, const struct fence_result *result) {
     const enum status st = result->err.status;
     if (self->phase == NODE_SWAP_SEAL) {
-        self->unsealed = MUTANT(SWAP_HIDES_UNSEALED) ? 0 : result->skipped;
-        self->phase = NODE_SWAP_FLOOR;
+        self->unsealed += MUTANT(SWAP_HIDES_UNSEALED) ? 0 : result->skipped;
+        finish_home(self, NODE_SWAP_SEAL, NODE_SWAP_FLOOR);
     } else if (self->phase == NODE_SWAP_MARK) {
-        self->unmarked = result->skipped;
-        self->phase = NODE_SWAP_RENAME;
+        self->unmarked += result->skipped;
+        finish_home(self, NODE_SWAP_FLOOR, NODE_SWAP_RENAME);
     } else if (st == STATUS_OK || st == STATUS_NOT_SUPPORTED || MUTANT(SWAP_IGNORES_FLOOR)) {
         ASSERT(self->phase == NODE_SWAP_FLOOR);
         self->lacks_floor = st == STATUS_NOT_SUPPORTED;

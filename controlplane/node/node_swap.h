@@ -41,6 +41,8 @@ struct node_swap {
     // Private.
     char new_topic[CATALOG_NAME_SIZE_MAX];  // that the last proposal created, or empty
     struct hlc_ts floor;
+    uint32_t home;       // the place of the home that is being sealed or floored
+    bool has_next_home;  // after that one
 };
 
 // Takes a checked rename. If it replaces no keyspace, the swap starts with the floor.

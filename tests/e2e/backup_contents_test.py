@@ -95,21 +95,37 @@ class ContentsTest(TopicCase):
             self.assertEqual(self.committed(txn, job.effect.key), b"done-" + job.effect.key in results)
 
     # Regression: a restored keyspace applied a retried commit again.
-    def test_a_retried_commit_is_never_applied_twice(self):
-        first, second, lost = (os.urandom(16) for _ in range(3))
-        self.commit(count(b"a"), count(b"z"), txn_id=first)
+    # Regression: a retry was refused as a different commit, because the keyspace had another id.
+    def test_a_retried_commit_gets_its_outcome(self):
+        first, second, mailed, lost = (os.urandom(16) for _ in range(4))
+        commits = {first: [count(b"a"), count(b"z")], second: [count(b"z")], mailed: [emit(b"k", topic="late")]}
+        self.cli("outbox", "topics", "create", self.name, "late")
+        times = {txn: self.commit(*commits[txn], txn_id=txn).timestamp for txn in (first, mailed)}
+        self.cli("outbox", "topics", "delete", self.name, "mail")  # so a restore gives `late` another id
         self.create()
         self.cli("shard", "split", Cluster.shards(self.name, self.node())[-1].id, "x")
-        self.commit(count(b"z"), txn_id=second)
-        self.assertEqual(self.create("--since", "last")["records"], 1)
+        times[second] = self.commit(*commits[second], txn_id=second).timestamp
+        self.assertEqual(self.create("--since", "last")["records"], 2)
         self.commit(count(b"z"), txn_id=lost)
+
+        def check():
+            for txn, mutations in commits.items():
+                self.assertEqual(self.commit(*mutations, txn_id=txn).timestamp, times[txn])
+                self.assertRaisesRegex(grpc.RpcError, "different commit", self.commit, *mutations, put(b"zz"), txn_id=txn)
+            self.commit(count(b"z"), txn_id=lost)
+            self.assertEqual([get(self.node(), self.name, key) for key in (b"a", b"z", b"zz")], [b"1", b"3", None])
         self.restore()
-        for txn, keys in (first, [b"a", b"z"]), (second, [b"z"]):
-            self.assertTrue(self.committed(txn, b"z"))
-            with self.assertRaisesRegex(grpc.RpcError, "INVALID_ARGUMENT"):  # the keyspace has another id
-                self.commit(*map(count, keys), txn_id=txn)
-        self.commit(count(b"z"), txn_id=lost)
-        self.assertEqual([get(self.node(), self.name, key) for key in (b"a", b"z")], [b"1", b"3"])
+        check()
+        self.restore("--backup", self.create()["id"])
+        check()
+        source, self.name = self.name, self.name + "-live"
+        self.cli("backup", "restore", source, "--from", "live", "--at", "now", "--into", self.name)
+        check()
+        source, self.name = self.name, self.name + "-replaced"
+        self.cli("keyspace", "create", self.name)
+        self.cli("outbox", "topics", "create", self.name, "other")
+        self.cli("backup", "restore", source, "--from", "live", "--at", "now", "--into", self.name, "--replace")
+        check()
 
     def test_a_receiver_drops_restored_messages_and_takes_new_ones(self):
         def send():
@@ -145,8 +161,8 @@ class ContentsTest(TopicCase):
 
 
 class AllTest(CommandCase):
-    def ask(self, line):
-        return json.loads(self.sh(f"lightcone --format json {line}"))
+    def ask(self, line, **more):
+        return json.loads(self.sh(f"lightcone --format json {line}", **more))
 
     def use(self, cluster):
         self.environment.update(LIGHTCONE_ADDRESS=cluster.addresses, LIGHTCONE_CERTS=str(cluster.root))
@@ -174,23 +190,23 @@ class AllTest(CommandCase):
             self.assertNotRegex(path.read_bytes(), b"parcel|audit|sha256")
 
         node = self.use(new)
-        self.ask("token create early")
+        self.sh("lightcone token create early", says="no grants yet")
         restore = "backup restore saved --all --key-file key"
         read = f"LIGHTCONE_TOKEN={tokens[-1].secret} lightcone --certs {new.pki.anonymous()} kv get shop eu/n"
-        self.assertEqual([it["keyspace"] for it in self.ask(restore)["keyspaces"]], ["shop", "logs"])
+        self.assertEqual([it["keyspace"] for it in self.ask(restore, says="tokens were not restored")["keyspaces"]], ["shop", "logs"])
         self.assertEqual(access(), before)
         self.assertEqual(node.data_service.Commit(order, timeout=30).timestamp, committed)
         self.assertEqual(self.sh("lightcone outbox show shop mail").count(b"parcel"), 1)
         self.sh(read, code=1, says="token")
         self.sh(f"lightcone {restore}", code=1, says="keyspace shop exists")
         for _ in range(2):
-            self.assertEqual(self.ask(f"{restore} --resume --tokens")["tokens_skipped"], [{"id": 1, "user": "app"}])
+            self.assertEqual(self.ask(f"{restore} --resume --tokens", says="skipping token 1")["tokens_skipped"], [{"id": 1, "user": "app"}])
         node.stop()
         node.start()
         new.wait_until_whole()
         self.assertEqual(self.sh(read).strip(), b"1")
         self.ask("token revoke 50")
-        self.ask(f"{restore} --resume --tokens")
+        self.ask(f"{restore} --resume --tokens", says="skipping token 50")
         self.sh(read, code=1, says="token")
 
     def test_a_cluster_backup_resumes_and_is_pruned_as_a_whole(self):

@@ -125,8 +125,7 @@ class SettingsTest(HomesCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         self.run_cli(f"backup create NAME@region1 --to {folder}")
         self.write(1, b"later")
-        for target in ("NAME", "NAME@region1", "NAME --swap"):
-            self.refused(f"backup restore {folder} --replace --into {target}", "active-active")
+        self.refused(f"backup restore {folder} --replace --into NAME@region1", "a single home cannot go back")
         with self.assertRaisesRegex(grpc.RpcError, "cannot be restored in place"):
             self.node(1).admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=home["id"], action=pb.FENCE_ACTION_FENCE, restore=1), timeout=30)
         self.arrives(1, b"later")

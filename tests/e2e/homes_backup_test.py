@@ -37,16 +37,14 @@ class FilledCase(ActiveCase):
 
 class BackupTest(FilledCase):
     def test_a_home_restores_into_an_ordinary_keyspace(self) -> None:
-        self.assertIn("@REGION", self.cli("backup", "create", self.name, "--to", self.folder, code=1))
         self.assertIn(OMITTED, self.cli("backup", "create", self.in_us, "--to", self.folder))
         self.us.put("k", "both")
         self.assertNotIn("warning", self.cli("backup", "create", self.in_us, "--to", self.folder, "--since", "last"))
         self.cli("backup", "verify", self.folder)
         self.cli("backup", "restore", self.folder, "--into", "copy")
         self.check_restored("copy", "us", ROWS | {b"k": b"both"})
-        for name in (self.name, self.in_us):
-            for options in ((), ("--replace",), ("--replace", "--swap")):
-                self.assertIn("cannot go back in time", self.cli("backup", "restore", self.folder, "--into", name, *options, code=1))
+        for options in ((), ("--replace",), ("--replace", "--swap")):
+            self.assertIn("cannot go back in time", self.cli("backup", "restore", self.folder, "--into", self.in_us, *options, code=1))
         self.assertNotIn("restoring", self.cli("keyspace", "list"))
 
     def test_a_past_state_restores_from_the_live_home(self) -> None:
@@ -86,15 +84,3 @@ class BackupTest(FilledCase):
         self.cli("kv", "import", self.name, file)
         self.converge()
         self.assertEqual(dict(self.us.scan()), ROWS)
-
-
-class ClusterTest(FilledCase):
-    def test_each_home_becomes_a_keyspace(self) -> None:
-        self.assertEqual(self.cli("backup", "create", "--all", "--to", self.folder).count(OMITTED), 2)
-        self.assertIn("cannot go back in time", self.cli("backup", "restore", self.folder, "--all", "--replace", code=1))
-        self.cli("backup", "restore", self.folder, "--all")
-        for region in ("eu", "us"):
-            self.check_restored(f"{self.name}-{region}", region, ROWS)
-        self.assertEqual(self.cli("backup", "restore", self.folder, "--all", "--resume").count("skipping"), 2)
-        self.cli("backup", "create", "--all", "--to", self.folder)
-        self.assertIn("would get the same name", self.cli("backup", "restore", self.folder, "--all", "--resume", code=1))

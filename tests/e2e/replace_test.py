@@ -615,11 +615,14 @@ class NodeFaultTest(ReplaceCase):
         victim.kill()
         self.addCleanup(self.cluster.wait_until_whole, 120)
         self.addCleanup(victim.start)
-        lines = "create --all --to DIR", "create KS --to DIR", "restore DIR --into KS --replace"
-        for run in [self.start(f"backup {line} --timeout 2000") for line in lines]:
+        lines = "create --all --to DIR", "create KS --to DIR", "restore DIR --keyspace KS --into KS --replace"
+        partial, *failing = [self.start(f"backup {line} --timeout 2000") for line in lines]
+        for run in failing:
             self.assertEqual(run.wait(180), 1)
             self.assertRegex(run.stderr.read(), f"(?s)waiting for keyspace {self.name}: .*next: .*--swap")
-        self.command("backup restore DIR --into KS --replace --swap")
+        self.assertEqual(partial.wait(180), 4)
+        self.assertRegex(partial.stderr.read(), f"leaving out keyspace {self.name}: ")
+        self.command("backup restore DIR --keyspace KS --into KS --replace --swap")
         self.assertEqual(self.values(), {b"good": 2})
 
     def test_the_command_outlasts_a_leader_in_every_phase(self):

@@ -129,3 +129,12 @@ enum status crdt_each_other(const struct command_row *row,
     crdt_deinit(&state);
     return st;
 }
+
+bool crdt_is_stock(const struct command_row *row) {
+    if (row->meta.size == 0 || row->type != COMMAND_MERGE_COUNTER) { return false; }
+    struct crdt state;
+    const bool is_stock =
+        crdt_from_row(row, 0, &state) == STATUS_OK && crdt__newest(&state).type == CRDT_STOCK;
+    crdt_deinit(&state);
+    return is_stock;
+}

@@ -20,6 +20,8 @@ struct crdt_value {
 NODISCARD enum status crdt_each_other(const struct command_row *row,
                                       void (*visit)(void *ctx, const struct crdt_value *other),
                                       void *ctx);
+// Returns whether the row's value is a stock.
+bool crdt_is_stock(const struct command_row *row);
 // Returns a bit for each home whose writes a version brought to home `own`, or 0 if it came from a
 // scan.
 uint32_t crdt_writers(struct slice meta, uint32_t own);

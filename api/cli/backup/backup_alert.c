@@ -8,6 +8,7 @@
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard.h"
+#include "dataplane/shard/shard_home.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,6 +50,13 @@ static void record_schedule(struct cli *cli, const struct session *session, cons
     }
 }
 
+// The bare name of an active-active keyspace stands for all its homes.
+static bool is_named(const struct cli *cli, const struct session *session, uint32_t keyspace) {
+    return strchr(args_operand(&cli->args, 0), '@') != NULL
+               ? keyspace == session->keyspace
+               : shard_keyspace_serial(keyspace) == shard_keyspace_serial(session->keyspace);
+}
+
 enum status backup_alert_expect(struct cli *cli, const struct session *session, struct err *err) {
     if (!args_has(&cli->args, "alert-after")) { return STATUS_OK; }
     if (!backup_has_version(session, CLUSTER_VERSION_BACKUP_ALERT)) {
@@ -63,7 +71,8 @@ enum status backup_alert_expect(struct cli *cli, const struct session *session, 
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
         const struct session target = {session->client, .keyspace = it->id};
-        if (session->keyspace != 0 ? it->id == session->keyspace : !backup_is_staging(it->name)) {
+        if (session->keyspace != 0 ? is_named(cli, session, it->id)
+                                   : !backup_is_staging(it->name)) {
             record_schedule(cli, &target, it->name, 0);
         }
     }
@@ -91,7 +100,7 @@ void backup_alert_confirm(struct cli *cli, const struct session *session,
         const struct session target = {session->client, .keyspace = it->keyspace_id};
         if (it->finished && json_object_get(known, it->folder) == NULL &&
             strcmp(it->cluster_id, cluster_id) == 0 &&
-            (session->keyspace == 0 || session->keyspace == it->keyspace_id)) {
+            (session->keyspace == 0 || is_named(cli, session, it->keyspace_id))) {
             record_schedule(cli, &target, it->keyspace, it->timestamp);
         }
     }

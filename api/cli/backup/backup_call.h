@@ -30,5 +30,6 @@ static inline bool backup_has_version(const struct session *session, uint32_t ve
 
 // The staging keyspace of a restore is not backed up.
 static inline bool backup_is_staging(const char *keyspace) {
-    return fnmatch("restoring-*-????????", keyspace, 0) == 0;
+    return fnmatch("restoring-*-????????", keyspace, 0) == 0 ||
+           fnmatch("restoring-*-????????@*", keyspace, 0) == 0;
 }

@@ -39,7 +39,9 @@ void backup_cluster_spare_older(struct cli *cli, const struct backup_shelf *shel
                                 const struct err *why, json_t *victims);
 
 // `backup create --all`. The order's session has no keyspace. Reports the result or the failure.
-enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order);
+// With `only`, saves the homes of that keyspace in the same way, without a CLUSTER file.
+enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order,
+                                    const char *only);
 
 // Restores one keyspace under its own name, and reports the result or the failure.
 typedef enum cli_exit (*backup_cluster_restore_fn)(struct cli *cli,

@@ -1,25 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 // All keyspaces are pinned first, and the largest of their timestamps becomes that of every backup.
+// A keyspace that is unavailable at any step is recorded as missing, and the others are saved.
 #include "api/cli/backup/backup_access.h"
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_home.h"
+#include "api/cli/backup/backup_home_wait.h"
+#include "api/cli/backup/backup_missing.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
-#include <fnmatch.h>
 #include <string.h>
 
-#define STAGING_NAMES "restoring-*-????????"
-#define RENEW_NS      (UINT64_C(3600) * 1000000000)
+#define PATIENCE_NS UINT64_C(15000000000)  // for elections; all keyspaces share it
+#define RENEW_NS    (UINT64_C(3600) * 1000000000)
 
 struct saving {
     struct cli *cli;
     const struct backup_create *order;
+    const char *only;  // the active-active keyspace to save; NULL = the cluster
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
     json_t *cluster;
     json_t *keyspaces;  // a field of it
@@ -54,28 +59,67 @@ static void adopt(struct saving *self, json_t *cluster) {
     self->timestamp = backup_json_number(cluster, "timestamp");
 }
 
+static enum status write_file(struct saving *self) {
+    return self->only != NULL
+               ? STATUS_OK
+               : backup_cluster_write(self->order->shelf->store, self->cluster, &self->err);
+}
+
+// Fails with the keyspace's own error if it is the last one.
+static enum status leave_out(struct saving *self, size_t place, enum status st) {
+    self->unavailable = json_array_size(self->keyspaces) == 1;
+    if (self->unavailable || MUTANT(BACKUP_NEEDS_EVERY_KEYSPACE)) { return st; }
+    cli_warn(self->cli, "warning: leaving out %s", self->err.message);
+    backup_missing_add(self->cluster, place, &self->err);
+    return STATUS_OK;
+}
+
 // --- Pins
 
-// Pins the keyspaces that have yet to be saved, and chooses the timestamp if there is none.
-static enum status pin_from(struct saving *self, size_t first) {
-    const uint64_t at = self->timestamp;
+static enum status pin_one(struct saving *self, size_t place, uint64_t at, uint64_t until_ns) {
+    struct session session = session_of(self, place);
+    session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, place)};
+    struct backup_manifest moment = {
+        .timestamp = at, .pin = self->pin, .pin_effects = !self->order->rows_only};
+    // A deleted keyspace would still take a pin.
+    enum status st = at != 0 ? backup_describe(&session, &moment, &self->err) : STATUS_OK;
+    if (st == STATUS_OK) { st = backup_missing_probe(&session, until_ns, &self->err); }
+    if (st == STATUS_OK) { st = backup_pin(&session, &moment, &self->err); }
+    if (st != STATUS_OK) { err_wrap(&self->err, "keyspace %s", name_of(self, place)); }
+    self->pin = moment.pin;
+    if (moment.timestamp > self->timestamp) { self->timestamp = moment.timestamp; }
+    backup_manifest_deinit(&moment);
+    return st;
+}
+
+// Pins the keyspaces that have yet to be saved. An `at` of 0 raises the timestamp to the present.
+static enum status pin_from(struct saving *self, size_t first, uint64_t at) {
+    const uint64_t until_ns = progress_now_ns() + PATIENCE_NS;
     enum status st = STATUS_OK;
-    for (size_t i = first; i < json_array_size(self->keyspaces) && st == STATUS_OK; i++) {
-        if (saved_before(self, i) != NULL) { continue; }
-        struct session session = session_of(self, i);
-        session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, i)};
-        struct backup_manifest moment = {
-            .timestamp = at, .pin = self->pin, .pin_effects = !self->order->rows_only};
-        // A deleted keyspace would still take a pin.
-        if (at != 0) { st = backup_describe(&session, &moment, &self->err); }
-        if (st == STATUS_OK) { st = backup_pin(&session, &moment, &self->err); }
-        if (st != STATUS_OK) { err_wrap(&self->err, "keyspace %s", name_of(self, i)); }
-        self->unavailable = backup_is_unavailable(st);
-        self->pin = moment.pin;
-        if (moment.timestamp > self->timestamp) { self->timestamp = moment.timestamp; }
-        backup_manifest_deinit(&moment);
+    for (size_t i = first; i < json_array_size(self->keyspaces) && st == STATUS_OK;) {
+        if (at == 0 || saved_before(self, i) == NULL) { st = pin_one(self, i, at, until_ns); }
+        if (backup_is_unavailable(st)) {
+            st = leave_out(self, i, st);
+        } else {
+            i++;
+        }
     }
     return st;
+}
+
+// Lets homes exchange the commits that were acknowledged before the backup began.
+static enum status pin_after_replication(struct saving *self) {
+    size_t first = 0;  // homes have the highest ids
+    while (first < json_array_size(self->keyspaces) &&
+           !shard_is_home(session_of(self, first).keyspace)) {
+        first++;
+    }
+    if (first == json_array_size(self->keyspaces)) { return STATUS_OK; }
+    (void)json_object_set_new(self->cluster, "positions",
+                              backup_home_positions(self->order->session,
+                                                    self->only != NULL ? self->only : "",
+                                                    self->timestamp));
+    return pin_from(self, first, 0);
 }
 
 // A pin that cannot be released expires.
@@ -96,7 +140,10 @@ static enum status list_keyspaces(struct saving *self) {
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
-        if (fnmatch(STAGING_NAMES, it->name, 0) == 0) {
+        char name[BACKUP_NAME_SIZE];
+        (void)backup_home_base(it->name, name);
+        if (self->only != NULL && strcmp(name, self->only) != 0) { continue; }
+        if (self->only == NULL && backup_is_staging(name)) {
             cli_warn(self->cli, "skipping keyspace %s of an unfinished restore", it->name);
             continue;
         }
@@ -136,27 +183,51 @@ static enum status read_catalog(struct saving *self) {
     return STATUS_OK;
 }
 
-static enum status begin_anew(struct saving *self) {
-    char id[BACKUP_ID_SIZE];
+static enum status describe(struct saving *self) {
     adopt(self,
           json_pack("{s:i,s:s,s:[],s:{},s:[],s:[]}", "format", BACKUP_FORMAT_PLAIN, "cluster_id",
                     self->cluster_id, "keyspaces", "settings", "grants", "tokens"));
-    enum status st = list_keyspaces(self);
-    if (st == STATUS_OK) { st = pin_from(self, 0); }
-    if (st == STATUS_OK) { st = read_catalog(self); }
+    return list_keyspaces(self);
+}
+
+static enum status begin_anew(struct saving *self) {
+    char id[BACKUP_ID_SIZE];
+    enum status st = describe(self);
+    if (st == STATUS_OK) { st = pin_from(self, 0, 0); }
+    if (st == STATUS_OK) { st = pin_after_replication(self); }
+    if (st == STATUS_OK && self->only == NULL) { st = read_catalog(self); }
     backup_id_make(BACKUP_CLUSTER_PREFIX "all", self->timestamp, self->pin, id);
     cli_json_string(self->cluster, "id", id);
     cli_json_timestamp(self->cluster, "timestamp", self->timestamp);
     (void)json_object_set_new(self->cluster, "pin", backup_json_from_number(self->pin));
-    if (st == STATUS_OK) {
-        st = backup_cluster_write(self->order->shelf->store, self->cluster, &self->err);
-    }
+    if (st == STATUS_OK) { st = write_file(self); }
     if (st != STATUS_OK) { give_up(self); }
     return st;
 }
 
-// Leaves self->cluster NULL if there is nothing to continue.
-static enum status resume(struct saving *self) {
+// Without a CLUSTER file, the newest backup of a home has the timestamp and the pin.
+static enum status adopt_homes(struct saving *self) {
+    const struct backup_shelf *shelf = self->order->shelf;
+    const struct backup_manifest *newest = NULL;
+    for (size_t i = 0; i < shelf->count; i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        char name[BACKUP_NAME_SIZE];
+        if (strcmp(backup_home_target(it, name), self->only) == 0 &&
+            !backup_is_foreign(it, self->cluster_id) &&
+            (newest == NULL || newest->finished || it->timestamp > newest->timestamp)) {
+            newest = it;
+        }
+    }
+    if (newest == NULL || newest->finished) { return STATUS_OK; }
+    const enum status st = describe(self);
+    cli_json_string(self->cluster, "id", newest->id);
+    cli_json_timestamp(self->cluster, "timestamp", newest->timestamp);
+    self->pin = newest->pin;
+    self->timestamp = newest->timestamp;
+    return st;
+}
+
+static void adopt_cluster(struct saving *self) {
     json_t *list = json_array();
     if (backup_cluster_list(self->order->shelf, list, &self->err) != STATUS_OK) {
         cli_warn(self->cli, "%s", self->err.message);
@@ -168,7 +239,13 @@ static enum status resume(struct saving *self) {
         break;
     }
     json_decref(list);
-    const enum status st = pin_from(self, 0);
+}
+
+// Leaves self->cluster NULL if there is nothing to continue.
+static enum status resume(struct saving *self) {
+    enum status st = self->only != NULL ? adopt_homes(self) : STATUS_OK;
+    if (self->only == NULL) { adopt_cluster(self); }
+    if (st == STATUS_OK) { st = pin_from(self, 0, self->timestamp); }
     if (st != STATUS_SNAPSHOT_TOO_OLD && st != STATUS_NOT_FOUND) { return st; }
     cli_warn(self->cli, "restarting backup %s: %s", backup_json_text(self->cluster, "id"),
              self->err.message);
@@ -188,6 +265,7 @@ static enum status save(struct saving *self, size_t place) {
     order.pin = self->pin;
     order.timestamp = self->timestamp;
     order.takes_pin = true;
+    order.positions = json_object_get(self->cluster, "positions");
     const enum status st =
         before != NULL ? STATUS_OK : backup_create(self->cli, &order, &backup, &self->err);
     if (st == STATUS_OK) {
@@ -204,34 +282,50 @@ static enum status save(struct saving *self, size_t place) {
 
 static enum status save_all(struct saving *self) {
     uint64_t pinned_ns = progress_now_ns();
-    for (size_t i = 0; i < json_array_size(self->keyspaces); i++) {
+    for (size_t i = 0; i < json_array_size(self->keyspaces);) {
+        const struct session session = session_of(self, i);
         enum status st = save(self, i);
+        // The store may be what is unavailable.
+        if (backup_is_unavailable(st) &&
+            backup_is_unavailable(backup_missing_probe(&session, 0, &(struct err){0}))) {
+            st = leave_out(self, i, st);
+        } else {
+            i++;
+        }
         if (st == STATUS_OK && progress_now_ns() > pinned_ns + RENEW_NS) {
-            st = pin_from(self, i + 1);
+            st = pin_from(self, i, self->timestamp);
             pinned_ns = progress_now_ns();
         }
         if (st != STATUS_OK) { return st; }
     }
     cli_json_bool(self->cluster, "finished", true);
-    return backup_cluster_write(self->order->shelf->store, self->cluster, &self->err);
+    return write_file(self);
 }
 
 static void report(const struct saving *self) {
-    const char *id = backup_json_text(self->cluster, "id");
+    const char *id = self->only == NULL ? backup_json_text(self->cluster, "id") : NULL;
     const size_t count = json_array_size(self->backups);
     char text[TEXT_SIZE];
     if (self->cli->format == CLI_TABLE) {
-        (void)fprintf(self->cli->out, "backup %s: %zu keyspace%s at %s\n", id, count, plural(count),
-                      text_format_timestamp(self->timestamp, text));
+        struct buf missing;
+        buf_init(&missing, TEXT_BUF_MAX);
+        (void)fprintf(self->cli->out, "%s %s: %zu %s%s at %s%s\n",
+                      id != NULL ? "backup" : "keyspace", id != NULL ? id : self->only, count,
+                      id != NULL ? "keyspace" : "home", plural(count),
+                      text_format_timestamp(self->timestamp, text),
+                      backup_missing_text(self->cluster, &missing));
+        buf_deinit(&missing);
         return;
     }
-    json_t *object = json_pack("{s:s,s:O}", "id", id, "backups", self->backups);
+    json_t *object = json_pack("{s:s*,s:O,s:o}", "id", id, "backups", self->backups, "missing",
+                               backup_missing_names(self->cluster));
     cli_json_timestamp(object, "timestamp", self->timestamp);
     cli_print_json(self->cli, object);
 }
 
-enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order) {
-    struct saving self = {cli, order, .backups = json_array()};
+enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order,
+                                    const char *only) {
+    struct saving self = {cli, order, only, .backups = json_array()};
     enum status st = backup_origin_ask(order->session, self.cluster_id, &self.err);
     if (st == STATUS_OK && order->resume) { st = resume(&self); }
     if (st == STATUS_OK && self.cluster == NULL) { st = begin_anew(&self); }
@@ -241,7 +335,9 @@ enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create 
     if (st == STATUS_SNAPSHOT_TOO_OLD) { give_up(&self); }
     const char *hint = self.cluster != NULL ? backup_create_hint(st) : NULL;
     if (self.unavailable) { hint = BACKUP_CREATE_LOST_SHARD; }
+    const enum cli_exit saved =
+        json_object_get(self.cluster, "missing") != NULL ? CLI_PARTIAL : CLI_OK;
     json_decref(self.cluster);
     json_decref(self.backups);
-    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, hint);
+    return st == STATUS_OK ? saved : cli_fail_err(cli, &self.err, hint);
 }

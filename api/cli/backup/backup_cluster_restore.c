@@ -5,6 +5,7 @@
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_cluster.h"
 #include "api/cli/backup/backup_home.h"
+#include "api/cli/backup/backup_missing.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/backup_resume.h"
@@ -95,7 +96,7 @@ static enum status find_members(struct restoring *self) {
         self->members[i] =
             backup_cluster_member(self->shelf, self->cluster, json_array_get(keyspaces, i));
     }
-    self->missing = json_array();
+    self->missing = backup_missing_warn(self->cli, self->shelf, self->cluster, self->members);
     return backup_cluster_check(self->shelf, self->cluster, &self->err);
 }
 
@@ -136,7 +137,7 @@ static enum status check_no_replace(struct restoring *self) {
     }
     self->replaced = 0;
     for (size_t i = 0; st == STATUS_OK && self->members[i] != NULL; i++) {
-        const char *name = self->members[i]->keyspace;
+        const char *name = backup_home_target(self->members[i], (char[BACKUP_NAME_SIZE]){0});
         struct session target = self->session;
         struct backup_staging staging = {0};
         st = backup_keyspace_id(&target, name, &target.keyspace, &self->err);
@@ -294,7 +295,7 @@ enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf 
     self.incomplete = json_array();
     if (st == STATUS_OK) { st = find_members(&self); }
     if (st == STATUS_OK) {
-        st = backup_home_check_all(self.members, args_flag(&cli->args, "replace"), &self.err);
+        backup_home_group(shelf, self.members, args_has(&cli->args, "until") ? at : 0);
     }
     if (st == STATUS_OK) { st = check_target(&self); }
     const char *hint =

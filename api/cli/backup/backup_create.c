@@ -4,6 +4,7 @@
 #include "api/cli/backup/backup_create.h"
 
 #include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_home_wait.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/format/backup_folder.h"
@@ -15,6 +16,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
+#include "dataplane/shard/shard_home.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -89,6 +91,24 @@ static enum status choose_parent(struct creating *self) {
     return STATUS_OK;
 }
 
+// A home's backup should have every commit that any home acknowledged before the backup began.
+static enum status note_positions(struct creating *self) {
+    struct backup_manifest *backup = self->backup;
+    json_t *positions = json_incref((json_t *)self->order->positions);
+    enum status st = STATUS_OK;
+    if (self->order->timestamp == 0) {
+        json_decref(positions);
+        positions =
+            backup_home_positions(self->order->session, backup->keyspace, backup->timestamp);
+        backup->timestamp = 0;
+        st = pin(self, backup);
+    }
+    (void)json_object_set(backup->definition, "positions",
+                          json_object_get(positions, backup->keyspace));
+    json_decref(positions);
+    return st;
+}
+
 static enum status begin_anew(struct creating *self) {
     const struct backup_create *order = self->order;
     struct backup_manifest *backup = self->backup;
@@ -101,6 +121,7 @@ static enum status begin_anew(struct creating *self) {
         backup->compressed || backup->store->key.size > 0 || backup->store->advisory_locks;
     enum status st = choose_parent(self);
     if (st == STATUS_OK) { st = pin(self, backup); }
+    if (st == STATUS_OK && shard_is_home(backup->keyspace_id)) { st = note_positions(self); }
     backup_id_make(backup->keyspace, backup->timestamp, backup->pin, backup->id);
     memcpy(backup->folder, backup->id, sizeof(backup->id));
     if (st == STATUS_OK) { st = backup_folder_lock(backup, self->err); }
@@ -227,7 +248,9 @@ static enum status copy(struct creating *self) {
         progress_show(&progress, self->backup->state.rows, 0);
     }
     progress_end(&progress);
-    home_warn_of_omitted(self->cli, self->backup->keyspace, backup_live_rows_with_others(live));
+    const uint64_t omitted = backup_live_rows_with_others(live);
+    home_warn_of_omitted(self->cli, self->backup->keyspace, omitted);
+    if (omitted > 0) { cli_json_u64(self->backup->definition, "rows_with_others", omitted); }
     live->close(live);
     if (self->parent != NULL) { self->parent->close(self->parent); }
     return st == STATUS_OK ? backup_writer_finish(self->writer, self->err) : st;
@@ -277,6 +300,7 @@ static enum status save_records(struct creating *self) {
     json_t *earlier = json_incref(backup->definition);
     enum status st = backup_definition_read(self->order->session, &backup->definition, self->err);
     if (st == STATUS_OK) { backup_definition_merge_topics(backup->definition, earlier); }
+    (void)json_object_set(backup->definition, "positions", json_object_get(earlier, "positions"));
     json_decref(earlier);
     struct backup_manifest view = backup_manifest_records(backup);
     records->outcomes_after = outcomes_after(self);

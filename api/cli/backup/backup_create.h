@@ -8,9 +8,9 @@
 
 #include "api/cli/backup/backup_live.h"
 
-#define BACKUP_CREATE_LOST_SHARD                                                                 \
-    "if `lightcone cluster status` shows a lost shard, back up the other keyspaces one by one; " \
-    "restore this one with --replace --swap, or delete it"
+#define BACKUP_CREATE_LOST_SHARD                                                                  \
+    "if `lightcone cluster status` shows a lost shard, recover it, or restore the keyspace with " \
+    "--replace --swap"
 
 #define BACKUP_TO_OPTION                                                                     \
     {                                                                                        \
@@ -35,7 +35,8 @@ struct backup_create {
     // holds. Only a backup of that timestamp is resumed.
     uint64_t pin;
     uint64_t timestamp;
-    bool takes_pin;  // the backup renews that pin, and releases it when it is finished
+    bool takes_pin;           // the backup renews that pin, and releases it when it is finished
+    const json_t *positions;  // with `pin`: from backup_home_positions, before that timestamp
 };
 // The caller ends *out, whatever the status. out->id is empty if there is nothing to resume.
 NODISCARD enum status backup_create(struct cli *cli, const struct backup_create *order,

@@ -15,6 +15,38 @@ enum { VOTERS_DEFAULT = 3 };
 
 // --- Reading
 
+// A follower may have connected before the cluster was upgraded, so this asks again.
+static bool marks_stocks(const struct session *session) {
+    const Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
+    if (session->cluster_version >= CLUSTER_VERSION_HOME_RESTORE) { return true; }
+    Lightcone__V1__ClusterStatusResponse *status =
+        backup_call(session, "ClusterStatus", &request.base, &(struct err){0});
+    const bool marks = status != NULL && status->cluster_version >= CLUSTER_VERSION_HOME_RESTORE;
+    backup_call_free(status);
+    return marks;
+}
+
+static json_t *list_homes(const Lightcone__V1__KeyspaceListResponse *list, uint32_t home) {
+    json_t *homes = json_array();
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        if (shard_keyspace_serial(it->id) != shard_keyspace_serial(home)) { continue; }
+        (void)json_array_append_new(
+            homes, json_pack("{s:I,s:s}", "id", (json_int_t)it->id, "name", it->name));
+    }
+    return homes;
+}
+
+void backup_definition_homes(const json_t *definition, struct backup_homes *out) {
+    const json_t *homes = json_object_get(json_object_get(definition, "home"), "homes");
+    for (out->count = 0; out->count < json_array_size(homes) && out->count < SHARD_HOMES_MAX;
+         out->count++) {
+        const json_t *it = json_array_get(homes, out->count);
+        out->items[out->count] =
+            backup_home_named((uint32_t)backup_json_number(it, "id"), backup_json_text(it, "name"));
+    }
+}
+
 // Returns the session's keyspace as `keyspace list` shows it, or NULL and the error.
 static json_t *find_keyspace(const struct session *session, struct err *err) {
     const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
@@ -26,6 +58,12 @@ static json_t *find_keyspace(const struct session *session, struct err *err) {
         if (list->keyspaces[i]->id == session->keyspace) {
             found = admin_json_keyspace(list->keyspaces[i]);
         }
+    }
+    if (found != NULL && shard_is_home(session->keyspace)) {
+        (void)json_object_set_new(found, "home",
+                                  json_pack("{s:o,s:b}", "homes",
+                                            list_homes(list, session->keyspace), "stocks",
+                                            marks_stocks(session)));
     }
     backup_call_free(list);
     if (found == NULL) { (void)err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
@@ -53,8 +91,9 @@ static enum status read_topics(const struct session *session, const char *keyspa
 enum status backup_definition_read(const struct session *session, json_t **out, struct err *err) {
     json_t *keyspace = find_keyspace(session, err);
     if (keyspace == NULL) { return err->status; }
-    json_t *definition = json_pack("{s:O*,s:[],s:[]}", "policy",
-                                   json_object_get(keyspace, "policy"), "topics", "grants");
+    json_t *definition =
+        json_pack("{s:O*,s:O*,s:[],s:[]}", "policy", json_object_get(keyspace, "policy"), "home",
+                  json_object_get(keyspace, "home"), "topics", "grants");
     enum status st = read_topics(session, backup_json_text(keyspace, "name"),
                                  json_object_get(definition, "topics"), err);
     if (st == STATUS_OK) {
@@ -152,6 +191,17 @@ uint32_t backup_definition_topic_id(const json_t *definition, const char *name) 
     return 0;
 }
 
+void backup_definition_map_topics(const json_t *from, const json_t *to,
+                                  uint32_t out[COMMAND_TOPICS_MAX]) {
+    const json_t *topics = json_object_get(from, "topics");
+    memset(out, 0, COMMAND_TOPICS_MAX * sizeof(*out));
+    // Deleted topics come last, and yield to the one that has reused their slot.
+    for (size_t i = json_array_size(topics); i > 0; i--) {
+        out[command_topic_slot(id_at(topics, i - 1))] =
+            backup_definition_topic_id(to, backup_json_text(json_array_get(topics, i - 1), "name"));
+    }
+}
+
 void backup_definition_merge_topics(json_t *definition, const json_t *other) {
     const json_t *topics = json_object_get(other, "topics");
     json_t *merged = json_array();  // the present array may be shared
@@ -199,7 +249,8 @@ enum status backup_definition_add_topics(const struct session *session, const js
     if (json_array_size(topics) == 0) { return STATUS_OK; }
     json_t *keyspace = find_keyspace(session, err);
     if (keyspace == NULL) { return err->status; }
-    const char *name = backup_json_text(keyspace, "name");
+    char name[BACKUP_NAME_SIZE];
+    (void)backup_home_base(backup_json_text(keyspace, "name"), name);
     json_t *present = json_pack("{s:[]}", "topics");
     enum status st = read_topics(session, name, json_object_get(present, "topics"), err);
     for (size_t i = 0; i < json_array_size(topics) && st == STATUS_OK; i++) {
@@ -219,8 +270,9 @@ enum status backup_definition_add_grants(const struct session *session, const js
     if (json_array_size(grants) == 0) { return STATUS_OK; }
     json_t *keyspace = find_keyspace(session, err);
     if (keyspace == NULL) { return err->status; }
-    const enum status st =
-        backup_grants_add(session, grants, backup_json_text(keyspace, "name"), err);
+    char name[BACKUP_NAME_SIZE];
+    const enum status st = backup_grants_add(
+        session, grants, backup_home_base(backup_json_text(keyspace, "name"), name), err);
     json_decref(keyspace);
     return st;
 }

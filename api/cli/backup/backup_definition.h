@@ -7,7 +7,9 @@
 // See:        docs/how-to/backup.md; tests/e2e/backup_contents_test.py
 #pragma once
 
+#include "api/cli/backup/backup_home.h"
 #include "api/cli/session/session.h"
+#include "txn/command/command_topic.h"
 
 // Replaces *out with the present definition of the session's keyspace.
 NODISCARD enum status backup_definition_read(const struct session *session, json_t **out,
@@ -27,9 +29,15 @@ NODISCARD enum status backup_definition_add_topics(const struct session *session
 NODISCARD enum status backup_definition_add_grants(const struct session *session,
                                                    const json_t *definition, struct err *err);
 
+// Lists the homes that a home's keyspace had; none for ordinary keyspaces and in older backups.
+void backup_definition_homes(const json_t *definition, struct backup_homes *out);
+
 // Returns the name of a topic; NULL beyond the last. Ids count from 1.
 const char *backup_definition_topic(const json_t *definition, uint32_t id);
 // Returns 0 if there is no such topic.
 uint32_t backup_definition_topic_id(const json_t *definition, const char *name);
+// Stores, by a topic's slot in `from`, the id of the topic with that name in `to`, or 0.
+void backup_definition_map_topics(const json_t *from, const json_t *to,
+                                  uint32_t out[COMMAND_TOPICS_MAX]);
 // Adds the topics of the same keyspace at another time whose ids the definition lacks.
 void backup_definition_merge_topics(json_t *definition, const json_t *other);

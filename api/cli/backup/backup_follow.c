@@ -55,7 +55,7 @@ static enum status add_changes(struct segment *self, struct lc_watch *watch, str
         backup_segment_add(&self->writer, BACKUP_ENTRY_ROW,
                            &(struct backup_row){row->key, row->value, row->version,
                                                 MUTANT(LOG_UNTYPED) ? 0 : row->type, !row->found,
-                                                lc_row_expires_at(row)});
+                                                lc_row_expires_at(row), lc_row_is_stock(row)});
     }
     if (changes.resolved > self->resolved) {
         self->resolved = changes.resolved;

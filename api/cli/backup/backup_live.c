@@ -158,8 +158,12 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     }
     *out = (struct backup_row){0};
     if (st != STATUS_OK || row == NULL) { return st; }
-    *out = (struct backup_row){row->key, row->value, row->version, row->type,
-                               .expires_at = lc_row_expires_at(row)};
+    *out = (struct backup_row){row->key,
+                               row->value,
+                               row->version,
+                               row->type,
+                               .expires_at = lc_row_expires_at(row),
+                               .stock = lc_row_is_stock(row)};
     buf_reset(&self->after);
     text_add(&self->after, row->key);
     if (lc_row_others(row, NULL, 0) > 0) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/backup_origin.h"
 
+#include "api/cli/backup/backup_home.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/mutant.h"
 
@@ -30,7 +31,11 @@ static bool is_mixed(const struct backup_shelf *shelf, const char *keyspace) {
     const char *first = "";
     for (size_t i = 0; i < shelf->count; i++) {
         const struct backup_manifest *it = &shelf->items[i];
-        if (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0) { continue; }
+        char name[BACKUP_NAME_SIZE];
+        if (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0 &&
+            strcmp(backup_home_target(it, name), keyspace) != 0) {
+            continue;
+        }
         if (first[0] == '\0') { first = it->cluster_id; }
         if (backup_is_foreign(it, first)) { return true; }
     }

@@ -24,6 +24,9 @@ struct backup_source *backup_records_changed(const struct session *session,
 struct backup_source *backup_records_open(const struct backup_shelf *shelf,
                                           const struct backup_manifest *backup);
 
+// Opens the outcomes among the records. Closing it leaves them open.
+struct backup_source *backup_records_outcomes(struct backup_source *records);
+
 // Adds a state to the session's keyspace, which must have the topics of of->definition. Skips
 // `gone` records, and may be repeated. Below cluster version 11 it only warns.
 // CLOCK_AHEAD: the cluster's time is below of->timestamp.

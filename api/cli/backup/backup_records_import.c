@@ -21,6 +21,7 @@ struct importing {
     struct buf start;  // of the range that is being sent
     struct buf end;    // empty = unbounded
     json_t *saved;     // of->definition, with the deleted topics that were needed so far
+    uint32_t topics[COMMAND_TOPICS_MAX];  // the target's ids, by saved slot
     struct cli *cli;
     struct err *err;
 };
@@ -123,6 +124,13 @@ static enum status send_batch(struct importing *self) {
     return st;
 }
 
+static enum status map_topics(struct importing *self) {
+    const enum status st =
+        backup_definition_read(self->session, &self->target.definition, self->err);
+    backup_definition_map_topics(self->saved, self->target.definition, self->topics);
+    return st;
+}
+
 // Creates a message's topic if it was deleted around the time that is restored (backup_topics.h).
 static enum status add_deleted_topic(struct importing *self, uint32_t id) {
     if (backup_definition_topic(self->saved, id) != NULL) { return STATUS_OK; }
@@ -138,12 +146,18 @@ static enum status add_deleted_topic(struct importing *self, uint32_t id) {
         enum status st = backup_definition_add_topics(self->session, definition, false, self->err);
         backup_definition_merge_topics(self->saved, definition);
         json_decref(definition);
-        if (st == STATUS_OK) {
-            st = backup_definition_read(self->session, &self->target.definition, self->err);
-        }
+        if (st == STATUS_OK) { st = map_topics(self); }
         return st == STATUS_OK ? pass_backup_time(self) : st;
     }
     return STATUS_OK;
+}
+
+// Older clusters cannot store an origin, and recognize a retry only if no id has changed.
+static struct command_origin origin_of(const struct importing *self,
+                                       const struct command_fact *fact) {
+    return self->session->cluster_version >= CLUSTER_VERSION_OUTCOME_ORIGIN
+               ? command_origin_after(&fact->origin, self->of->keyspace_id, self->topics)
+               : (struct command_origin){0};
 }
 
 static enum status add(struct importing *self, const struct backup_row *row) {
@@ -153,7 +167,11 @@ static enum status add(struct importing *self, const struct backup_row *row) {
         return err_set(self->err, STATUS_CORRUPT, "cannot decode a record in the backup");
     }
     uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
-    if (fact.topic != 0) {
+    uint8_t value[COMMAND_FACT_VALUE_SIZE_MAX];
+    if (fact.topic == 0) {
+        fact.origin = origin_of(self, &fact);
+        record.value = command_fact_value(&fact, value);
+    } else {
         const enum status st = add_deleted_topic(self, fact.topic & ~COMMAND_TOPIC_DEAD);
         if (st != STATUS_OK) { return st; }
         const char *name = backup_definition_topic(self->saved, fact.topic & ~COMMAND_TOPIC_DEAD);
@@ -163,8 +181,8 @@ static enum status add(struct importing *self, const struct backup_row *row) {
             return err_set(self->err, STATUS_NOT_FOUND, "the topic of a saved message is missing");
         }
         fact.topic = id | (fact.topic & COMMAND_TOPIC_DEAD);
-        record.key = command_fact_key(&fact, key);
     }
+    record.key = command_fact_key(&fact, key);
     struct codec_writer w;
     codec_writer_init(&w, &self->batch);
     command_record_encode(&w, &record);
@@ -175,6 +193,7 @@ static enum status add(struct importing *self, const struct backup_row *row) {
 static enum status import(struct importing *self, struct backup_source *records) {
     struct progress progress;
     enum status st = backup_describe(self->session, &self->target, self->err);
+    backup_definition_map_topics(self->saved, self->target.definition, self->topics);
     if (st == STATUS_OK && json_array_size(json_object_get(self->of->definition, "topics")) > 0) {
         st = pass_backup_time(self);
     }
@@ -197,6 +216,11 @@ enum status backup_records_import(struct cli *cli, const struct session *session
         cli_warn(cli, "warning: outbox messages and transaction outcomes are not restored "
                       "below cluster version 11");
         return STATUS_OK;
+    }
+    if (!backup_has_version(session, CLUSTER_VERSION_OUTCOME_ORIGIN) &&
+        of->keyspace_id != session->keyspace) {
+        cli_warn(cli, "warning: below cluster version 12, retrying a restored commit fails with "
+                      "INVALID_ARGUMENT; `lightcone txn status` shows its outcome");
     }
     if (of->records.inexact) {
         cli_warn(cli, "warning: backup %s: " BACKUP_RECORDS_INEXACT, of->id);

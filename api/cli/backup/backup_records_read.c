@@ -83,3 +83,41 @@ struct backup_source *backup_records_open(const struct backup_shelf *shelf,
     *self = (struct stored){{next, rewind_stored, close_stored}, shelf, backup, .current = backup};
     return &self->source;
 }
+
+// --- Outcomes alone
+
+struct outcomes {
+    struct backup_source source;  // first
+    struct backup_source *records;
+};
+
+static bool is_message(const struct backup_row *row) {
+    const struct command_record record = {.key = row->key, .value = row->value};
+    struct command_fact fact;
+    return command_fact_decode(&record, &fact) == STATUS_OK && fact.topic != 0;
+}
+
+static enum status next_outcome(struct backup_source *source, struct backup_row *out,
+                                struct err *err) {
+    struct backup_source *records = ((struct outcomes *)source)->records;
+    enum status st = STATUS_OK;
+    do {
+        st = records->next(records, out, err);
+    } while (st == STATUS_OK && out->key.size > 0 && is_message(out));
+    return st;
+}
+
+static void rewind_outcomes(struct backup_source *source) {
+    struct backup_source *records = ((struct outcomes *)source)->records;
+    records->rewind(records);
+}
+
+static void close_outcomes(struct backup_source *source) {
+    mem_free(source);
+}
+
+struct backup_source *backup_records_outcomes(struct backup_source *records) {
+    struct outcomes *self = mem_alloc(sizeof(*self));
+    *self = (struct outcomes){{next_outcome, rewind_outcomes, close_outcomes}, records};
+    return &self->source;
+}

@@ -367,7 +367,7 @@ enum cli_exit backup_replace(struct cli *cli, const struct backup_restore *order
                        .target.session = *target,
                        .staging.session = *target,
                        .snapshot.pin = hash64_u64(staging->id) | 1,
-                       .report.in_place = true};
+                       .report = {.in_place = true, .other_homes = order->other_homes}};
     self.staging.session.keyspace = staging->id;
     self.restore.sealed = true;  // by the first step
     const enum cli_exit exit =

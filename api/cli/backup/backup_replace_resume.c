@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides what an order does about an earlier restore of its keyspace.
 #include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_home_restore.h"
 #include "api/cli/backup/backup_replace.h"
 #include "api/cli/backup/backup_report.h"
 #include "api/cli/base/text.h"
@@ -100,6 +101,7 @@ static enum cli_exit take_over(struct cli *cli, const struct backup_restore *ord
                                uint64_t timestamp, const struct session *target,
                                struct backup_staging *staging) {
     struct err err = {0};
+    if (shard_is_home(staging->id)) { return backup_home_abort(cli, order, target, staging); }
     if (!staging->sealed && abandon(order, target, staging, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone keyspace list");
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/backup_report.h"
 
+#include "api/cli/backup/backup_home_peers.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/plural.h"
 
@@ -9,10 +10,24 @@
 #include <string.h>
 
 static void add_shell_word(struct buf *line, const char *word) {
-    text_add_string(line, " ");
+    text_add_string(line, word[0] != '\0' ? " " : " ''");
     for (const unsigned char *it = (const void *)word; *it != '\0'; it++) {
         const bool plain = isalnum(*it) || *it > SCHAR_MAX || strchr("+,-./:=@_", *it) != NULL;
         text_addf(line, "%s%c", plain ? "" : "\\", *it);
+    }
+}
+
+static void add_option(struct buf *line, const struct args *args,
+                       const struct args_option *option) {
+    if (option->kind != ARGS_LIST) {
+        text_addf(line, " --%s", option->name);
+        if (option->kind != ARGS_FLAG) { add_shell_word(line, args_text_of(args, option)); }
+        return;
+    }
+    const char *value = NULL;
+    for (size_t i = 0; (value = args_list(args, option->name, i)) != NULL; i++) {
+        text_addf(line, " --%s", option->name);
+        add_shell_word(line, value);
     }
 }
 
@@ -37,8 +52,7 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
     for (uint32_t i = 0; i < cli->command->options.count; i++) {
         const struct args_option *option = &cli->command->options.options[i];
         if (!args_has(args, option->name) || strcmp(option->name, time) == 0) { continue; }
-        text_addf(&hint, " --%s", option->name);
-        if (option->kind != ARGS_FLAG) { add_shell_word(&hint, args_text_of(args, option)); }
+        add_option(&hint, args, option);
     }
     text_addf(&hint, "%s; lightcone backup restore --into %s --abort",
               order->resume ? "" : " --resume", order->into);
@@ -47,17 +61,35 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
     return exit;
 }
 
+static void print_dead_letters(struct cli *cli, const struct backup_report *report) {
+    if (report->dead_letters == 0) { return; }
+    (void)fprintf(cli->out, "outbox messages of undone commits, now dead letters: %" PRIu64 "\n",
+                  report->dead_letters);
+}
+
+static void print_homes(struct cli *cli, const char *name, const struct backup_report *report) {
+    (void)fprintf(cli->out, "active-active, with homes in ");
+    for (size_t i = 0; i < report->homes->count; i++) {
+        (void)fprintf(cli->out, "%s%s", i > 0 ? ", " : "", report->homes->items[i].region);
+    }
+    (void)fprintf(cli->out, "; stocks: %" PRIu64 "\n", report->stocks);
+    print_dead_letters(cli, report);
+    if (!report->swapped) { return; }
+    (void)fprintf(cli->out,
+                  "reconnect its clients: those that stay with an old home get NOT_FOUND\n");
+    (void)fprintf(
+        cli->out,
+        "the replaced keyspace is kept for a day: lightcone keyspace restore %s --name NAME\n",
+        name);
+}
+
 static void print_in_place(struct cli *cli, const struct backup_report *report) {
     char text[TEXT_SIZE];
     (void)fprintf(cli->out, "rows changed: %" PRIu64 "; unavailable for %s\n", report->rows_changed,
                   units_format_duration(report->fenced_us * 1000, text));
     (void)fprintf(cli->out, "to undo this restore, use --from live --at %s\n",
                   text_format_timestamp(report->previous, text));
-    if (report->dead_letters > 0) {
-        (void)fprintf(cli->out,
-                      "outbox messages of undone commits, now dead letters: %" PRIu64 "\n",
-                      report->dead_letters);
-    }
+    print_dead_letters(cli, report);
     if (report->requeued > 0) {
         (void)fprintf(cli->out,
                       "dead letters of an undone restore, now pending again: %" PRIu64 "\n",
@@ -76,6 +108,10 @@ static void print_text(struct cli *cli, const struct backup_restore *order,
         (void)fprintf(cli->out, "rows that have since expired: %" PRIu64 "\n", plan->rows_expired);
     }
     if (report->in_place) { print_in_place(cli, report); }
+    if (report->homes != NULL) { print_homes(cli, order->into, report); }
+    if (order->of != NULL) {
+        backup_home_print_losses(cli->out, order->of->keyspace, report->other_homes);
+    }
     backup_locks_print(&report->locks, cli->out);
 }
 
@@ -95,6 +131,17 @@ static json_t *to_json(const struct backup_restore *order, const struct backup_p
     cli_json_u64(object, "bytes", plan->bytes);
     cli_json_bool(object, "in_place", report->in_place);
     backup_locks_json(&report->locks, object);
+    if (report->other_homes != NULL) {
+        (void)json_object_set(object, "other_homes", report->other_homes);
+    }
+    if (report->homes != NULL) {
+        json_t *regions = cli_json_array(object, "homes");
+        for (size_t i = 0; i < report->homes->count; i++) {
+            (void)json_array_append_new(regions, json_string(report->homes->items[i].region));
+        }
+        cli_json_u64(object, "stocks", report->stocks);
+        cli_json_u64(object, "dead_letters", report->dead_letters);
+    }
     if (report->in_place) {
         cli_json_u64(object, "rows_changed", report->rows_changed);
         cli_json_u64(object, "dead_letters", report->dead_letters);

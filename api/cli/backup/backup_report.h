@@ -6,6 +6,7 @@
 // See:        docs/how-to/restore.md; tests/e2e/replace_test.py
 #pragma once
 
+#include "api/cli/backup/backup_home.h"
 #include "api/cli/backup/backup_locks.h"
 #include "api/cli/backup/backup_plan.h"
 #include "api/cli/backup/backup_restore.h"
@@ -24,7 +25,12 @@ struct backup_report {
     uint64_t dead_letters;
     uint64_t requeued;
     uint64_t fenced_us;
-    uint64_t previous;  // the last timestamp at which the keyspace had its previous rows
+    uint64_t previous;    // the last timestamp at which the keyspace had its previous rows
+    json_t *other_homes;  // of an active-active source; see backup_home_peers.h. May be NULL
+    // Of an active-active result.
+    const struct backup_homes *homes;
+    uint64_t stocks;
+    bool swapped;
 };
 
 void backup_report_print(struct cli *cli, const struct backup_restore *order,

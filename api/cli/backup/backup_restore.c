@@ -9,6 +9,9 @@
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_home.h"
+#include "api/cli/backup/backup_home_peers.h"
+#include "api/cli/backup/backup_home_regions.h"
+#include "api/cli/backup/backup_home_restore.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_replace.h"
@@ -25,12 +28,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum {
-    OUTSTANDING = 8192,
-    RETRY_MS = 120000,
-    CUTS_MAX = 4095,
-    CUTS_SIZE_MAX = 900 << 10,
-};
+enum { OUTSTANDING = 8192, RETRY_MS = 120000 };
 
 struct restoring {
     struct cli *cli;
@@ -51,20 +49,6 @@ struct restoring {
 
 // --- The keyspace
 
-// Takes every n-th cut where a new keyspace cannot have them all.
-static size_t choose_cuts(const struct backup_manifest *of, ProtobufCBinaryData *out) {
-    size_t size = 0;
-    size_t count = 0;
-    for (size_t i = 0; i < of->cut_count; i++) {
-        size += of->cuts[i]->size;
-    }
-    const size_t stride = 1 + of->cut_count / (CUTS_MAX + 1) + 2 * (size / CUTS_SIZE_MAX);
-    for (size_t i = stride - 1; i < of->cut_count; i += stride) {
-        out[count++] = (ProtobufCBinaryData){of->cuts[i]->size, of->cuts[i]->data};
-    }
-    return count;
-}
-
 static const json_t *placement(const struct restoring *self) {
     if (self->order->ignore_policy) { return NULL; }
     return self->target.keyspace != 0 ? self->replaced.definition : self->order->of->definition;
@@ -75,7 +59,7 @@ static enum status create(struct restoring *self) {
     request.name = self->name;
     request.replicas = self->order->replicas;
     request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
-    request.n_splits = choose_cuts(self->order->of, request.splits);
+    request.n_splits = backup_staging_cuts(self->order->of, 1, request.splits);
     const enum status st =
         backup_definition_create(self->cli, &self->session, placement(self), request, &self->err);
     mem_free(request.splits);
@@ -84,6 +68,12 @@ static enum status create(struct restoring *self) {
 
 static enum status check_name(struct restoring *self) {
     const char *into = self->order->into;
+    if (strchr(into, '@') != NULL) {
+        return err_set(
+            &self->err, STATUS_INVALID_ARGUMENT,
+            "--into: a single home cannot go back in time; give the keyspace's name without the "
+            "region");
+    }
     const size_t size = strspn(into, "abcdefghijklmnopqrstuvwxyz0123456789_-");
     if (size == 0 || size >= BACKUP_NAME_SIZE || into[size] != '\0') {
         return err_set(&self->err, STATUS_INVALID_ARGUMENT,
@@ -190,6 +180,7 @@ static enum status step(struct restoring *self) {
         st = self->order->rows->next(self->order->rows, &self->row, &self->err);
     } while (st == STATUS_OK && !self->in_place &&
              backup_locks_skip(&self->report.locks, &self->row, &(struct backup_row){0}));
+    self->row.stock = false;  // here any counter can have a minimum
     return st;
 }
 
@@ -302,6 +293,15 @@ static enum status read_back(struct restoring *self) {
 
 // --- The end
 
+// In a cluster without regions, one ordinary keyspace takes the outboxes of all homes.
+static enum status merge_homes(struct restoring *self) {
+    const struct backup_homes to = {1, {backup_home_named(self->session.keyspace, self->name)}};
+    self->report.other_homes = json_array();
+    return backup_home_merge(&(struct backup_home_merge){self->cli, self->order, &self->session,
+                                                         &to, .report = self->report.other_homes},
+                             &self->err);
+}
+
 // A keyspace that is replaced keeps its own grants and topic settings. If it is the source and
 // stays in place, its outbox and outcomes are newer than the saved ones.
 static enum status add_contents(struct restoring *self) {
@@ -312,7 +312,9 @@ static enum status add_contents(struct restoring *self) {
         st = backup_definition_add_topics(&self->session, self->replaced.definition, true,
                                           &self->err);
     }
-    if (st == STATUS_OK && order->records != NULL && (self->foreign || !self->in_place)) {
+    if (st == STATUS_OK && order->all_homes) {
+        st = merge_homes(self);
+    } else if (st == STATUS_OK && order->records != NULL && (self->foreign || !self->in_place)) {
         st =
             backup_records_import(self->cli, &self->session, order->of, order->records, &self->err);
     }
@@ -376,8 +378,14 @@ static struct backup_plan plan_of(const struct restoring *self) {
 static enum cli_exit restore(struct restoring *self) {
     const struct pipeline_options options = {.outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS};
     struct pipeline *pipeline = NULL;
-    enum status st = backup_home_check_target(&self->session, self->order->into, &self->err);
-    if (st == STATUS_OK) { st = check_name(self); }
+    struct backup_homes regions = {0};
+    enum status st = check_name(self);
+    if (st == STATUS_OK) {
+        st = backup_home_regions(self->cli, &self->session, self->order, &regions, &self->err);
+    }
+    if (regions.count > 0) {
+        return backup_home_restore(self->cli, self->order, &self->session, &regions);
+    }
     if (st == STATUS_OK) { st = find_target(self); }
     if (st == STATUS_OK && self->order->resume) {
         st = backup_resume_check(self->cli, &self->target, self->order, &self->err);
@@ -402,7 +410,11 @@ static enum cli_exit restore(struct restoring *self) {
     if (st != STATUS_OK) {
         return backup_replace_fail(self->cli, self->order, &self->target, &staging, &self->err);
     }
-    if (self->in_place) { return backup_replace(self->cli, self->order, &self->target, &staging); }
+    if (self->in_place) {
+        struct backup_restore order = *self->order;
+        order.other_homes = self->report.other_homes;
+        return backup_replace(self->cli, &order, &self->target, &staging);
+    }
     backup_report_print(self->cli, self->order, &staging.plan, &self->report);
     return CLI_OK;
 }
@@ -416,6 +428,7 @@ enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order
     if (exit != CLI_OK) { return exit; }
     exit = restore(&self);
     backup_locks_reset(&self.report.locks);
+    json_decref(self.report.other_homes);
     backup_manifest_deinit(&self.replaced);
     session_close(&self.session);
     return exit;

@@ -13,7 +13,11 @@
 struct backup_restore {
     const struct backup_manifest *of;  // names the source; has its cuts, retention and ttl
     struct backup_source *rows;
-    struct backup_source *records;  // NULL = none
+    struct backup_source *records;       // NULL = none
+    const struct backup_shelf *shelf;    // NULL for a live source
+    const struct backup_manifest *base;  // in the shelf: `of` before a log was replayed
+    bool all_homes;       // the source is an active-active keyspace, and not just this home of it
+    json_t *other_homes;  // for the report of an in-place restore, as in backup_report
     bool ignore_policy;
     const char *into;
     uint32_t replicas;  // 0 = as for a new keyspace

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // `backup restore --from live`. The pin's id is its timestamp, so that a later run finds it.
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_home.h"
+#include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_staging.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/retain.h"
 #include "api/client/lightcone_stream.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <string.h>
@@ -75,10 +79,12 @@ static enum status pin_past(const struct session *source, struct backup_manifest
 }
 
 static bool may_be_resumed(const struct session *session, const struct backup_restore *order) {
-    char name[BACKUP_NAME_SIZE];
+    char names[2][BACKUP_NAME_SIZE];
     uint32_t id = 0;
-    backup_staging_name(order, name);
-    return lc_keyspace(session->client, name, &id, &(struct err){0}) != STATUS_NOT_FOUND;
+    backup_staging_name(order, names[0]);
+    backup_staging_home_name(order, BACKUP_NAME_SIZE, names[1]);
+    return lc_keyspace(session->client, names[0], &id, &(struct err){0}) != STATUS_NOT_FOUND ||
+           lc_keyspace(session->client, names[1], &id, &(struct err){0}) != STATUS_NOT_FOUND;
 }
 
 static enum cli_exit restore(struct cli *cli, const struct session *source,
@@ -95,12 +101,22 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     if (st == STATUS_OK && !order.allow_empty) { st = check_existed(source, &moment, &err); }
     order.of = &moment;
     order.rows = backup_live_open(source, &moment, SLICE_EMPTY);
+    // Messages stay with the source, whose consumers go on delivering them.
+    struct backup_manifest outbox = {.timestamp = moment.timestamp};
+    struct backup_source *records = backup_records_of(source, &outbox);
+    struct backup_source *outcomes = backup_records_outcomes(records);
+    if (!args_flag(&cli->args, "rows-only") &&
+        source->cluster_version >= CLUSTER_VERSION_BACKUP_RECORDS) {
+        order.records = outcomes;
+    }
     const enum cli_exit exit =
         st == STATUS_OK
             ? backup_restore(cli, &order)
             : cli_fail_err(cli, &err, st == STATUS_SNAPSHOT_TOO_OLD ? "restore a backup" : NULL);
     home_warn_of_omitted(cli, moment.keyspace, backup_live_rows_with_others(order.rows));
     order.rows->close(order.rows);
+    outcomes->close(outcomes);
+    records->close(records);
     if (exit == CLI_OK || !may_be_resumed(source, &order)) {
         (void)!retain_release(source, moment.pin, &err);  // otherwise it expires
     }
@@ -108,15 +124,33 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     return exit;
 }
 
+// The first run may have read another home than the nearest. The session then moves to that one.
+static enum status find_unfinished(struct session *source, struct backup_unfinished *out,
+                                   struct err *err) {
+    if (!out->order.all_homes) { return backup_staging_find_live(source, out, err); }
+    const char *name = out->source;
+    struct backup_homes homes;
+    enum status st = backup_home_list(source, name, &homes, err);
+    for (size_t i = 0; st == STATUS_OK && i < homes.count && out->staging == 0; i++) {
+        struct session home = *source;
+        home.keyspace = homes.items[i].id;
+        out->source = homes.items[i].name;
+        if (homes.items[i].reachable) { st = backup_staging_find_live(&home, out, err); }
+        if (out->staging != 0) { source->keyspace = home.keyspace; }
+    }
+    out->source = name;
+    return st;
+}
+
 enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *order,
                                   const char *source, uint64_t at, bool adopt) {
     struct backup_unfinished found = {source, *order, .timestamp = at};
     struct session session;
     struct err err = {0};
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = source, .needs_full_name = true}, &session);
+    enum cli_exit exit = session_open(cli, &(struct session_options){.keyspace = source}, &session);
     if (exit != CLI_OK) { return exit; }
-    enum status st = adopt ? backup_staging_find_live(&session, &found, &err) : STATUS_OK;
+    found.order.all_homes = session.home != NULL && strchr(source, '@') == NULL;
+    enum status st = adopt ? find_unfinished(&session, &found, &err) : STATUS_OK;
     if (st == STATUS_OK && found.timestamp == 0) {
         st = err_set(&err, STATUS_NOT_FOUND,
                      "found no unfinished restore of %.63s; if one was still "

@@ -2,6 +2,7 @@
 #include "api/cli/backup/backup_resume.h"
 
 #include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_home.h"
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/format/backup_log.h"
 #include "api/cli/base/text.h"
@@ -22,7 +23,8 @@ enum status backup_resume_record(const struct session *staging, struct backup_pl
     Lightcone__V1__KeyspaceFenceResponse *opened = NULL;
     struct buf note;
     if (staging->cluster_version < CLUSTER_VERSION_FENCE) { return STATUS_OK; }
-    plan.target = request.keyspace_id = request.restore = staging->keyspace;
+    plan.target = request.keyspace_id = staging->keyspace;
+    request.restore = shard_keyspace_serial(staging->keyspace);
     buf_init(&note, TEXT_BUF_MAX);
     backup_plan_encode(&plan, &note);
     request.note = (ProtobufCBinaryData){note.size, note.data};
@@ -70,6 +72,8 @@ static bool has_begun(const json_t *unfinished, struct backup_restore order, uin
     source.timestamp = at;
     order.of = &source;
     backup_staging_name(&order, name);
+    if (json_object_get(unfinished, name) != NULL) { return true; }
+    backup_staging_home_name(&order, BACKUP_NAME_SIZE, name);
     return json_object_get(unfinished, name) != NULL;
 }
 
@@ -119,9 +123,10 @@ enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_shelf
 // --- All keyspaces
 
 // Sets *out if a restore of the keyspace with this id, or a later one, is unfinished.
-static enum status is_restoring(const struct session *session, const char *name, uint32_t since,
-                                bool *out, struct err *err) {
-    json_t *unfinished = backup_staging_list(session, name, err);
+static enum status is_restoring(const struct session *session, const struct backup_manifest *member,
+                                uint32_t since, bool *out, struct err *err) {
+    char name[BACKUP_NAME_SIZE];
+    json_t *unfinished = backup_staging_list(session, backup_home_target(member, name), err);
     if (unfinished == NULL) { return err->status; }
     for (void *it = json_object_iter(unfinished); it != NULL;
          it = json_object_iter_next(unfinished, it)) {
@@ -139,10 +144,11 @@ static enum status find_newest(const struct session *session, const struct backu
     for (size_t i = 0; all->members[i] != NULL && st == STATUS_OK; i++) {
         struct finished last = {0};
         struct session target = *session;
+        char name[BACKUP_NAME_SIZE];
         target.notice =
-            &(struct session_notice){all->cli, all->members[i]->keyspace,
+            &(struct session_notice){all->cli, backup_home_target(all->members[i], name),
                                      .advice = all->swap ? NULL : BACKUP_RESTORE_LOST_SHARD};
-        st = backup_keyspace_id(session, all->members[i]->keyspace, &target.keyspace, err);
+        st = backup_keyspace_id(session, name, &target.keyspace, err);
         if (st == STATUS_OK) { st = find_finished(&target, all->swap, &last, err); }
         if (last.restore <= newest->restore) { continue; }
         if ((last.plan.flags & BACKUP_PLAN_ALL) != 0) {
@@ -181,9 +187,9 @@ enum status backup_resume_count(const struct session *session, const struct back
     }
     enum status st = find_newest(session, all, &newest, &count, err);
     if (st != STATUS_OK || count == 0) { return st; }
-    st = is_restoring(session, all->members[0]->keyspace, newest.restore + 1, &restarted, err);
+    st = is_restoring(session, all->members[0], newest.restore + 1, &restarted, err);
     if (st != STATUS_OK || restarted) { return st; }
-    st = is_restoring(session, all->members[count - 1]->keyspace, newest.restore, &cleaning, err);
+    st = is_restoring(session, all->members[count - 1], newest.restore, &cleaning, err);
     count -= cleaning;
     if (has_time(all, &newest.plan)) {
         *out = count;

@@ -3,6 +3,7 @@
 
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_home.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/session/retain.h"
@@ -14,7 +15,7 @@
 #include <string.h>
 
 #define PREFIX "restoring-%.40s-"
-enum { HASH_DIGITS = 8, NAME_KEPT = 40 };
+enum { HASH_DIGITS = 8, NAME_KEPT = 40, CUTS_MAX = 4095, CUTS_SIZE_MAX = 900 << 10 };
 enum { SWAP = 1, INCLUDE_LOCKS = 2, KEEP_EFFECTS = 4, REPLICAS = 8, OPTIONS_END = 64 };
 
 static uint32_t hash_of(const char *into, const char *source, uint64_t timestamp) {
@@ -32,6 +33,35 @@ void backup_staging_name(const struct backup_restore *order, char out[BACKUP_NAM
     (void)snprintf(out, BACKUP_NAME_SIZE, PREFIX "%08" PRIx32, order->into, number);
 }
 
+static size_t short_prefix(const char *target, char out[BACKUP_NAME_SIZE]) {
+    return (size_t)snprintf(out, BACKUP_NAME_SIZE, "restoring-%.4s%08" PRIx32 "-", target,
+                            hash_of(target, "", 0));
+}
+
+void backup_staging_home_name(const struct backup_restore *order, size_t region_size,
+                              char out[BACKUP_NAME_SIZE]) {
+    char full[BACKUP_NAME_SIZE];
+    backup_staging_name(order, full);
+    memcpy(out, full, sizeof(full));
+    if (strlen(order->into) >= NAME_KEPT || strlen(full) + 1 + region_size >= BACKUP_NAME_SIZE) {
+        memcpy(out + short_prefix(order->into, out), strrchr(full, '-') + 1, HASH_DIGITS + 1);
+    }
+}
+
+size_t backup_staging_cuts(const struct backup_manifest *of, size_t copies,
+                           ProtobufCBinaryData *out) {
+    size_t size = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < of->cut_count; i++) {
+        size += of->cuts[i]->size;
+    }
+    const size_t stride = 1 + copies * of->cut_count / (CUTS_MAX + 1) + 2 * (size / CUTS_SIZE_MAX);
+    for (size_t i = stride - 1; i < of->cut_count; i += stride) {
+        out[count++] = (ProtobufCBinaryData){of->cuts[i]->size, of->cuts[i]->data};
+    }
+    return count;
+}
+
 static Lightcone__V1__KeyspaceListResponse *list_keyspaces(const struct session *session,
                                                            struct err *err) {
     const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
@@ -43,8 +73,12 @@ enum status backup_keyspace_id(const struct session *session, const char *name, 
     Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(session, err);
     if (list == NULL) { return err->status; }
     *out = 0;
-    for (size_t i = 0; i < list->n_keyspaces; i++) {
-        if (strcmp(list->keyspaces[i]->name, name) == 0) { *out = list->keyspaces[i]->id; }
+    for (size_t i = 0; i < list->n_keyspaces && *out == 0; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        if (strcmp(it->name, name) == 0 ||
+            (it->home != NULL && strcmp(it->home->keyspace, name) == 0)) {
+            *out = it->id;
+        }
     }
     backup_call_free(list);
     return STATUS_OK;
@@ -52,8 +86,12 @@ enum status backup_keyspace_id(const struct session *session, const char *name, 
 
 static bool is_named_for(const char *name, const char *target) {
     char prefix[BACKUP_NAME_SIZE];
-    const size_t size = (size_t)snprintf(prefix, sizeof(prefix), PREFIX, target);
-    return strncmp(name, prefix, size) == 0 && strlen(name + size) == HASH_DIGITS &&
+    size_t size = (size_t)snprintf(prefix, sizeof(prefix), PREFIX, target);
+    if (strchr(name, '@') != NULL &&
+        (strlen(target) >= NAME_KEPT || strncmp(name, prefix, size) != 0)) {
+        size = short_prefix(target, prefix);
+    }
+    return strncmp(name, prefix, size) == 0 && strcspn(name + size, "@") == HASH_DIGITS &&
            strspn(name + size, "0123456789abcdef") == HASH_DIGITS;
 }
 
@@ -68,7 +106,9 @@ json_t *backup_staging_list(const struct session *session, const char *target, s
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
         if (is_named_for(it->name, target)) {
-            (void)json_object_set_new(found, it->name, json_integer(it->id));
+            char name[BACKUP_NAME_SIZE];
+            (void)json_object_set_new(found, backup_home_base(it->name, name),
+                                      json_integer(shard_keyspace_serial(it->id)));
         }
     }
     backup_call_free(list);
@@ -80,7 +120,10 @@ static enum status look(const struct session *session, uint32_t keyspace,
                         struct backup_staging *out, struct err *err) {
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
-    if (keyspace == 0 || session->cluster_version < CLUSTER_VERSION_FENCE) { return STATUS_OK; }
+    if (keyspace == 0 || shard_is_home(keyspace) ||
+        session->cluster_version < CLUSTER_VERSION_FENCE) {
+        return STATUS_OK;
+    }
     request.keyspace_id = keyspace;
     enum status st = retain_fence(session, &request, &fence, err);
     if (st != STATUS_OK) { return st; }
@@ -106,11 +149,12 @@ enum status backup_staging_find(const struct session *target, const char *name,
             struct backup_staging found = {.id = it->id};
             st = look(target, it->id, &found, err);
             // A truncated name may belong to another target.
-            const bool fits = found.sealed ? found.plan.target == target->keyspace
-                                           : out->id == 0 && strlen(name) < NAME_KEPT;
+            const bool fits =
+                found.sealed ? found.plan.target == target->keyspace
+                             : out->id == 0 && (strlen(name) < NAME_KEPT || shard_is_home(it->id));
             if (fits) { *out = found; }
         }
-        if (it->id == out->id) { (void)snprintf(out->name, sizeof(out->name), "%s", it->name); }
+        if (it->id == out->id) { (void)backup_home_base(it->name, out->name); }
     }
     backup_call_free(list);
     return st;
@@ -119,7 +163,9 @@ enum status backup_staging_find(const struct session *target, const char *name,
 // The pin of --from live has its timestamp as its id.
 static void match_pins(const Lightcone__V1__ShardRetainResponse *shard,
                        const Lightcone__V1__Keyspace *staging, struct backup_unfinished *out) {
-    const uint32_t number = (uint32_t)strtoul(strrchr(staging->name, '-') + 1, NULL, 16);
+    char name[BACKUP_NAME_SIZE];
+    const uint32_t number =
+        (uint32_t)strtoul(strrchr(backup_home_base(staging->name, name), '-') + 1, NULL, 16);
     struct backup_restore *order = &out->order;
     for (size_t i = 0; i < shard->n_pins; i++) {
         const uint32_t options = number - hash_of(order->into, out->source, shard->pins[i]->id);
@@ -189,6 +235,7 @@ enum status backup_staging_delete(const struct session *session,
     request.keyspace = (char *)staging->name;  // spares a copy that was undeleted meanwhile
     request.keyspace_id = staging->id;
     request.new_name = (char *)new_name;
+    request.force = true;  // no client writes to an unreachable staging home
     request.by = by;
     const enum status st = backup_call_only(session, "KeyspaceDelete", &request.base, err);
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;

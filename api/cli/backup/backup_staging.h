@@ -17,14 +17,21 @@ struct backup_staging {
     struct backup_plan plan;  // if sealed
 };
 
-// Sets *out to 0 if no keyspace has the name. Unlike lc_keyspace, it uses no cache.
+// Sets *out to 0 if no keyspace has the name. A bare name finds the first home. Unlike lc_keyspace,
+// it uses no cache.
 NODISCARD enum status backup_keyspace_id(const struct session *session, const char *name,
                                          uint32_t *out, struct err *err);
 
 void backup_staging_name(const struct backup_restore *order, char out[BACKUP_NAME_SIZE]);
+// Shortens that name if it leaves no room for "@" and a region of this length.
+void backup_staging_home_name(const struct backup_restore *order, size_t region_size,
+                              char out[BACKUP_NAME_SIZE]);
+// Stores the source's split keys, or every n-th if `copies` new keyspaces cannot have them all.
+size_t backup_staging_cuts(const struct backup_manifest *of, size_t copies,
+                           ProtobufCBinaryData *out);
 // Returns a hash of the source's cluster and keyspace.
 uint32_t backup_staging_source(const struct backup_manifest *of);
-// Returns the ids of a target's staging keyspaces by name, or NULL and the error.
+// Returns the serial numbers of a target's staging keyspaces by name, or NULL and the error.
 json_t *backup_staging_list(const struct session *session, const char *target, struct err *err);
 // Finds the unfinished restore of a keyspace: the one that fences it, else a sealed one, else any.
 // The session's keyspace is the target, or 0 if none has the name.

@@ -73,6 +73,10 @@ static int by_key(const void *left, const void *right) {
 static struct lc_mutation mutation_of(const struct pipeline_row *row, bool deletes) {
     if (deletes) { return (struct lc_mutation){.kind = LC_DELETE, .key = row->key}; }
     if (row->type == 0) { return lifetime_put(row->lifetime, row->key, row->value); }
+    if (row->adds) {
+        return (struct lc_mutation){
+            LC_MERGE, row->key, .merge = {row->type, .has_min = row->stock, .amount = row->amount}};
+    }
     // A typed row keeps its own expiry time, but takes no default TTL.
     const uint64_t expires_at = row->lifetime.kind == LIFETIME_UNTIL ? row->lifetime.amount : 0;
     return lc_mutation_assign_until(row->key, row->type, row->value, expires_at);

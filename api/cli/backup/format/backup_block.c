@@ -13,7 +13,8 @@ void backup_row_encode(struct buf *out, const struct backup_row *row) {
     struct codec_writer w;
     codec_writer_init(&w, out);
     const uint32_t ends = row->expires_at != 0 ? BACKUP_ENDS : 0;
-    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)(row->type | ends));
+    const uint32_t stock = row->stock ? BACKUP_STOCK : 0;
+    codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)(row->type | ends | stock));
     codec_put_slice(&w, row->key);
     codec_put_varint(&w, row->version);
     codec_put_slice(&w, row->value);
@@ -25,12 +26,15 @@ void backup_row_decode(struct codec_reader *r, struct backup_row *out) {
     *out = (struct backup_row){0};
     const uint8_t type = codec_get_u8(r);
     out->gone = type == BACKUP_GONE;
-    out->type = out->gone ? 0 : type & ~(uint32_t)BACKUP_ENDS;
+    out->type = out->gone ? 0 : type & ~(uint32_t)(BACKUP_ENDS | BACKUP_STOCK);
+    out->stock = !out->gone && (type & BACKUP_STOCK) != 0;
     out->key = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
     out->version = codec_get_varint(r);
     out->value = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
     if (!out->gone && (type & BACKUP_ENDS) != 0) { out->expires_at = codec_get_varint(r); }
-    if (out->key.size == 0 || out->type > LC_REGISTER) { codec_fail(r); }
+    if (out->key.size == 0 || out->type > LC_REGISTER || (out->stock && out->type != LC_COUNTER)) {
+        codec_fail(r);
+    }
 }
 
 void backup_codec_init(struct backup_codec *self, const struct backup_manifest *backup,

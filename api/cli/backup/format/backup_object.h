@@ -19,6 +19,7 @@ enum {
     BACKUP_BLOCK_HEAD_SIZE = 8,
     BACKUP_BLOCK_SIZE = 256 << 10,  // a block ends with the row that reaches it
     BACKUP_BLOCK_SIZE_MAX = 32 << 20,
+    BACKUP_STOCK = 32,  // added to the type
     BACKUP_ENDS = 64,
     BACKUP_GONE = 255,
 };

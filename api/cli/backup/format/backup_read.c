@@ -26,7 +26,7 @@ void backup_row_digest(struct digest *digest, const struct backup_row *row) {
 
 bool backup_rows_equal(const struct backup_row *a, const struct backup_row *b) {
     return slice_equal(a->key, b->key) && a->type == b->type && slice_equal(a->value, b->value) &&
-           a->expires_at == b->expires_at;
+           a->expires_at == b->expires_at && a->stock == b->stock;
 }
 
 bool backup_digests_equal(const struct digest *a, const struct digest *b) {

@@ -19,11 +19,12 @@ struct backup_row {
     enum lc_merge_type type;  // 0 = a plain value
     bool gone;                // in an incremental backup: its parent has the key
     uint64_t expires_at;      // 0 = never
+    bool stock;               // of an active-active keyspace; its type is LC_COUNTER
 };
 
 // Adds key, type, value and end. Versions are left out: a restore gives rows new ones.
 void backup_row_digest(struct digest *digest, const struct backup_row *row);
-// Compares what the digest covers.
+// Compares what the digest covers, and `stock`, which older backups lack.
 bool backup_rows_equal(const struct backup_row *a, const struct backup_row *b);
 bool backup_digests_equal(const struct digest *a, const struct digest *b);
 

@@ -108,6 +108,7 @@ message Change {
   MergeType type = 7;
   bool expired = 8;
   repeated OtherValue others = 9;
+  bool stock = 10;
 }
 message WatchResponse {
   repeated Change changes = 1;
@@ -158,6 +159,7 @@ message ScanRow {
   MergeType type = 4;
   fixed64 expires_at = 5;
   repeated OtherValue others = 9;
+  bool stock = 10;
 }
 message ScanResponse {
   ResponseHeader header = 1;

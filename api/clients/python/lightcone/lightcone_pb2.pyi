@@ -256,13 +256,14 @@ class Certificate(_message.Message):
     def __init__(self, method: _Optional[_Union[CertificateMethod, str]] = ..., shard: _Optional[int] = ..., config_epoch: _Optional[int] = ..., term: _Optional[int] = ..., index: _Optional[int] = ..., timestamp: _Optional[int] = ..., closed: _Optional[int] = ..., age_us: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ["deleted", "expired", "expires_at", "key", "old", "others", "timestamp", "type", "value"]
+    __slots__ = ["deleted", "expired", "expires_at", "key", "old", "others", "stock", "timestamp", "type", "value"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OLD_FIELD_NUMBER: _ClassVar[int]
     OTHERS_FIELD_NUMBER: _ClassVar[int]
+    STOCK_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
@@ -272,10 +273,11 @@ class Change(_message.Message):
     key: bytes
     old: ReadRow
     others: _containers.RepeatedCompositeFieldContainer[OtherValue]
+    stock: bool
     timestamp: int
     type: MergeType
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ...) -> None: ...
 
 class ClusterInitRequest(_message.Message):
     __slots__ = ["replicas"]
@@ -1819,20 +1821,22 @@ class ScanResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ..., missing: _Optional[_Union[MissingRange, _Mapping]] = ..., partial_token: _Optional[bytes] = ...) -> None: ...
 
 class ScanRow(_message.Message):
-    __slots__ = ["expires_at", "key", "others", "type", "value", "version"]
+    __slots__ = ["expires_at", "key", "others", "stock", "type", "value", "version"]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OTHERS_FIELD_NUMBER: _ClassVar[int]
+    STOCK_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     expires_at: int
     key: bytes
     others: _containers.RepeatedCompositeFieldContainer[OtherValue]
+    stock: bool
     type: MergeType
     value: bytes
     version: int
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expires_at: _Optional[int] = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expires_at: _Optional[int] = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ...) -> None: ...
 
 class Setting(_message.Message):
     __slots__ = ["default_value", "help", "name", "value"]

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_missing.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_home.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/cli/session/fan_out.h"
+#include "api/cli/session/retain.h"
+#include "dataplane/base/system_time.h"
+
+#include <string.h>
+
+enum { PROBE_MS = 5000, PAUSE_NS = 200000000 };
+
+static enum status probe_range(void *ctx, const struct fan_range *range, struct err *err) {
+    const struct session *session = ctx;
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    Lightcone__V1__ShardRetainResponse *shard = NULL;
+    request.keyspace_id = session->keyspace;
+    request.key = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
+    enum status st = STATUS_OK;
+    do {
+        Lightcone__V1__ShardRetainResponse *before = shard;
+        shard = NULL;
+        st = retain_ask(session->client, &request, PROBE_MS, &shard, err);
+        backup_call_free(before);
+        if (shard == NULL) { return st; }
+        request.key = shard->next;
+    } while (fan_range_continues(range, slice_make(request.key.data, request.key.len)));
+    backup_call_free(shard);
+    return st;
+}
+
+enum status backup_missing_probe(const struct session *session, uint64_t until_ns,
+                                 struct err *err) {
+    for (;; system_sleep_ns(PAUSE_NS)) {
+        const enum status st = fan_out(session, probe_range, (void *)session, err);
+        if (!backup_is_unavailable(st) || progress_now_ns() > until_ns) { return st; }
+        session_note_retry(session, err);
+    }
+}
+
+void backup_missing_add(json_t *cluster, size_t place, const struct err *why) {
+    json_t *keyspaces = json_object_get(cluster, "keyspaces");
+    json_t *missing = json_object_get(cluster, "missing");
+    if (missing == NULL) { missing = cli_json_array(cluster, "missing"); }
+    cli_json_string(json_array_get(keyspaces, place), "reason", why->message);
+    (void)json_array_append(missing, json_array_get(keyspaces, place));
+    (void)json_array_remove(keyspaces, place);
+}
+
+json_t *backup_missing_names(const json_t *cluster) {
+    const json_t *missing = json_object_get(cluster, "missing");
+    json_t *names = json_array();
+    for (size_t i = 0; i < json_array_size(missing); i++) {
+        (void)json_array_append(names, json_object_get(json_array_get(missing, i), "name"));
+    }
+    return names;
+}
+
+const char *backup_missing_text(const json_t *cluster, struct buf *out) {
+    const json_t *missing = json_object_get(cluster, "missing");
+    for (size_t i = 0; i < json_array_size(missing); i++) {
+        text_addf(out, ", %s%s", i == 0 ? "without " : "",
+                  backup_json_text(json_array_get(missing, i), "name"));
+    }
+    return text_string(out);
+}
+
+static bool is_of(const struct backup_manifest *backup, const json_t *cluster, uint32_t keyspace) {
+    return shard_keyspace_serial(backup->keyspace_id) == shard_keyspace_serial(keyspace) &&
+           strcmp(backup->cluster_id, backup_json_text(cluster, "cluster_id")) == 0;
+}
+
+static void warn(struct cli *cli, const struct backup_shelf *shelf, const json_t *cluster,
+                 uint32_t keyspace, const char *name) {
+    const struct backup_manifest *newest = NULL;
+    char time[TEXT_SIZE];
+    for (size_t i = 0; i < shelf->count; i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        if (it->finished && is_of(it, cluster, keyspace)) { newest = it; }
+    }
+    if (newest == NULL) {
+        cli_warn(
+            cli,
+            "warning: keyspace %s was unavailable during the backup, and has no other backup here",
+            name);
+        return;
+    }
+    cli_warn(cli,
+             "warning: keyspace %s was unavailable during the backup, and is not restored; for its "
+             "state at %s, restore with --backup %s --into %s",
+             name, text_format_timestamp(newest->timestamp, time), newest->id, name);
+}
+
+json_t *backup_missing_warn(struct cli *cli, const struct backup_shelf *shelf,
+                            const json_t *cluster, const struct backup_manifest *const *members) {
+    const json_t *missing = json_object_get(cluster, "missing");
+    json_t *names = json_array();
+    uint32_t previous = 0;  // the homes of a keyspace are listed together
+    for (size_t i = 0; i < json_array_size(missing); i++) {
+        const json_t *it = json_array_get(missing, i);
+        const uint32_t id = (uint32_t)backup_json_number(it, "id");
+        const struct backup_manifest *const *member = members;
+        char name[BACKUP_NAME_SIZE];
+        while (*member != NULL && !is_of(*member, cluster, id)) {
+            member++;
+        }
+        if (*member != NULL || shard_keyspace_serial(id) == previous) { continue; }
+        previous = shard_keyspace_serial(id);
+        warn(cli, shelf, cluster, id, backup_home_base(backup_json_text(it, "name"), name));
+        (void)json_array_append_new(names, json_string(name));
+    }
+    return names;
+}

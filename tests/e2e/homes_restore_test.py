@@ -1,0 +1,302 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An active-active keyspace comes back as one, under its own name, and the restore says what was lost."""
+import json
+import pathlib
+import subprocess
+import tempfile
+
+import grpc
+import lightcone
+from active_case import ActiveCase, place
+from cluster import LIGHTCONE, Cluster, cli, wait
+from stubs import pb, rpc
+
+ROWS = {b"k": b"v", b"n": b"-3", b"seats": b"80", b"set": b"\1a\1b", b"sold-out": b"0"}
+SALE = b"order-0000000042"
+
+
+def sell(db: lightcone.Database) -> int:
+    return db.commit(lightcone.add("seats", -1, min=0), lightcone.put("k", "v"), lightcone.emit("mails", "k", "us"), txn_id=SALE)
+
+
+def crc32c(data: bytes) -> int:
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+    return crc ^ 0xFFFFFFFF
+
+
+class RestoreCase(ActiveCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.eu.create_topic("mails")
+        self.cli("grant", "add", "ann", "writer", self.name)
+        self.eu.commit(lightcone.add("n", -3), lightcone.add_element("set", "a"), lightcone.emit("mails", "k", "eu"))
+        self.us.commit(lightcone.add("seats", 81, min=0), lightcone.add("sold-out", 0, min=0), lightcone.add_element("set", "b"))
+        self.sold_at = sell(self.connect("us", self.in_us))
+
+    def reconnect(self) -> None:
+        self.eu, self.us = self.connect("eu"), self.connect("us")
+
+    def erase(self) -> None:
+        self.cli("keyspace", "delete", self.name)
+        self.cli("keyspace", "erase", self.name)
+
+    def restore(self, *words: object, **options: object) -> str:
+        output = self.cli("backup", "restore", self.folder, "--into", self.name, *words, **options)
+        self.reconnect()
+        return output
+
+    def show(self, region: str, dead: bool = False) -> list:
+        request = pb.OutboxShowRequest(keyspace=f"{self.name}@{region}", topic="mails", dead=dead)
+        return list(rpc.OutboxStub(self.nodes["eu"].channel).Show(request, timeout=60).effects)
+
+    def messages(self, region: str, dead: bool = False) -> list[bytes]:
+        return sorted(it.effect.payload for it in self.show(region, dead))
+
+    def check_rows(self, rows: dict[bytes, bytes] = ROWS) -> None:
+        """The restore returns only when every home is complete, so there is nothing to wait for."""
+        self.assertNotRegex(self.cli("keyspace", "show", self.name), "catching up|copying")
+        self.assertEqual([dict(db.scan()) for db in (self.eu, self.us)], [rows, rows])
+
+    def check_sells_once(self, seats: int = 80) -> None:
+        with self.partitioned():
+            for db in self.eu, self.us:
+                db.add("seats", -seats // 2, min=0)
+                self.assertRaises(lightcone.ConditionFailed, db.add, "seats", -1, min=0)
+        self.assertEqual(self.us.get("seats"), b"0")
+        self.eu.add("n", -1)
+        self.assertRaisesRegex(lightcone.FailedPrecondition, "stock", self.eu.add, "sold-out", 1)
+
+    def spawn(self, *words: object, region: str = "eu") -> subprocess.Popen[str]:
+        line = [LIGHTCONE, "--address", self.nodes[region].rpc, *map(str, words)]
+        process = self.enterContext(subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True))
+        self.addCleanup(process.kill)
+        return process
+
+
+class KeyspaceTest(RestoreCase):
+    # Regression: each home became an unrelated ordinary keyspace with the whole stock.
+    def test_it_returns_with_its_types_messages_outcomes_and_grants(self) -> None:
+        self.assertIn("2 homes", self.cli("backup", "create", self.name, "--to", self.folder, "--alert-after", "1d"))
+        self.assertEqual(self.cli("backup", "status").count(f"{self.name}@"), 2)
+        self.erase()
+        output = self.restore()
+        self.assertIn("homes in eu, us; stocks: 2", output)
+        self.assertNotIn("lost", output)
+        self.check_rows()
+        self.assertEqual(sell(self.connect("us", self.in_us)), self.sold_at)
+        self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu"], [b"us"]])
+        self.assertRegex(self.cli("grant", "list"), f"ann.*{self.name}")
+        self.check_sells_once()
+
+    def test_other_regions_get_each_message_once_and_all_outcomes(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.name = "x" * 50 + self.name
+        self.restore("--homes", "eu,ap")
+        self.assertEqual([self.messages("eu"), self.messages("ap")], [[b"eu", b"us"], []])
+        for region in "eu", "ap":
+            self.assertEqual(sell(self.connect(region, f"{self.name}@{region}")), self.sold_at)
+        self.assertEqual(dict(self.connect("ap").scan()), ROWS)
+
+    def test_writes_that_only_another_home_had_are_reported(self) -> None:
+        self.converge()
+        with self.partitioned():
+            self.us.commit(lightcone.add("seats", -5, min=0), lightcone.delete("n"), lightcone.put("new", ""))
+            for region in "us", "eu":
+                self.cli("backup", "create", f"{self.name}@{region}", "--to", self.folder, region=region)
+        self.erase()
+        output = self.restore()
+        self.assertIn(f"lost: writes of {self.in_us} that had not reached {self.in_eu}, in up to 3 rows: n new seats\n", output)
+        self.assertIn("may be for sale again: 1", output)
+        self.assertIn(f"home {self.in_us} was last saved at", output)
+        self.check_rows()
+        self.restore("--keyspace", self.in_us, "--replace")
+        self.assertEqual(self.us.get("seats"), b"75")
+
+    def test_a_point_in_time_comes_from_the_log_that_reaches_it(self) -> None:
+        followers = [self.spawn("--format", "json", "backup", "follow", name, "--to", self.folder, "--interval", "1s")
+                     for name in (self.in_us, self.in_eu)]
+
+        def saved(follower: subprocess.Popen[str], timestamp: int) -> None:
+            next(line for line in follower.stdout if int(json.loads(line).get("saved_until", 0)) >= timestamp)
+        for follower in followers:
+            saved(follower, 1)
+        first = self.eu.commit(lightcone.emit("mails", "k", "eu2"), lightcone.add("late", 4, min=0))
+        self.converge()
+        saved(followers[1], first)
+        followers[1].kill()
+        moment = self.us.commit(lightcone.add("seats", -10, min=0), lightcone.emit("mails", "k", "us2"))
+        saved(followers[0], self.us.commit(lightcone.put("k", "bad"), lightcone.emit("mails", "k", "bad")))
+        followers[0].kill()
+        self.erase()
+        self.assertIn(f"home {self.in_eu} was last saved at", self.restore("--until", moment))
+        self.check_rows(ROWS | {b"seats": b"70", b"late": b"4"})
+        self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu", b"eu2"], [b"us", b"us2"]])
+        self.eu.add("late", -1, min=0)
+        self.check_sells_once(70)
+
+    def test_an_interrupted_restore_counts_nothing_twice(self) -> None:
+        counters = {b"%c%04d" % (letter, number): b"7" for letter in b"cz" for number in range(1500)}
+        self.eu.commit(*(lightcone.add(key, 7) for key in counters))
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.erase()
+        for ending in "--abort", "--resume":
+            run = self.spawn("backup", "restore", self.folder, "--into", self.name, "--rate", "2KB")
+            wait(lambda: "restoring-" in self.cli("keyspace", "list"), 60)
+            staging = next(it["name"] for it in self.json("keyspace", "list")["keyspaces"] if it["name"].startswith("restoring-"))
+            wait(lambda: cli("kv", "get", staging, "c0000", address=self.nodes["eu"].rpc, check=False).returncode == 0, 60)
+            run.kill()
+            self.assertIn("already started", self.cli("backup", "restore", self.folder, "--into", self.name, code=1))
+            self.cli("backup", "restore", *([self.folder] if ending == "--resume" else []), "--into", self.name, ending)
+            self.assertNotIn("restoring-", self.cli("keyspace", "list"))
+        self.reconnect()
+        self.check_rows(ROWS | counters)
+
+    def test_values_that_no_single_home_can_hold_are_spread(self) -> None:
+        with self.partitioned():
+            for db, letter in (self.eu, b"e"), (self.us, b"u"):
+                db.add("huge", 10 ** 17)
+                for number in range(50):
+                    db.commit(lightcone.add_element("big", letter * 1000 + b"%d" % number))
+        rows = dict(self.eu.scan())
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.erase()
+        self.assertIn("too large for so few homes", self.cli("backup", "restore", self.folder, "--into", self.name, "--homes", "eu", code=1))
+        self.cli("backup", "restore", "--into", self.name, "--abort")
+        self.restore()
+        self.check_rows(rows)
+
+    def test_an_ordinary_keyspace_becomes_active_active(self) -> None:
+        self.converge()
+        self.cli("backup", "restore", self.in_eu, "--from", "live", "--at", "now", "--into", f"{self.name}-plain")
+        self.cli("backup", "create", f"{self.name}-plain", "--to", self.folder)
+        self.assertIn("has --regions eu", self.cli("backup", "restore", self.folder, "--into", self.name, "--replace", code=1))
+        self.restore("--replace", "--homes", "eu,us", "--stocks", "se", "--stocks", "so")
+        self.check_rows()
+        self.check_sells_once()
+
+
+class ReplaceTest(RestoreCase):
+    def test_a_bad_deploy_is_undone(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.cli("outbox", "skip", self.in_eu, "mails", "k", self.show("eu")[0].position)
+        home = self.connect("us", self.in_us)
+        bad = (lightcone.add("seats", -30, min=0), lightcone.put("k", "bad"), lightcone.emit("mails", "k", "bad"))
+        undone_at = home.commit(*bad, txn_id=b"bad-deploy-00001")
+        self.assertIn("use --replace", self.cli("backup", "restore", self.folder, "--into", self.name, code=1))
+        before = self.us
+        self.assertIn("now dead letters: 1", self.restore("--replace"))
+        self.assertRaises(lightcone.NotFound, before.put, "k", "late")
+        self.check_rows()
+        self.assertEqual(home.commit(*bad, txn_id=b"bad-deploy-00001"), undone_at)
+        self.assertEqual([self.messages("eu"), self.messages("us"), self.messages("us", dead=True)], [[], [b"us"], [b"bad"]])
+        self.assertRegex(self.cli("grant", "list"), f"ann.*{self.name}")
+        # A watch cannot continue from the old keyspace: it would miss what the restore removed.
+        for region in "eu", "us":
+            request = pb.ReadRequest(keyspace=f"{self.name}@{region}", keys=[b"k"], consistency=pb.CONSISTENCY_AT, at=undone_at)
+            self.assertRaisesRegex(grpc.RpcError, "OUT_OF_RANGE|FAILED_PRECONDITION", self.nodes[region].data_service.Read, request, timeout=60)
+        self.check_sells_once()
+        self.cli("keyspace", "restore", self.name, "--name", f"{self.name}-old")
+        self.assertEqual(self.connect("us", f"{self.name}-old").get("k"), b"bad")
+
+    def test_a_past_state_needs_no_backup(self) -> None:
+        self.converge()
+        moment = self.eu.put("k", "v")
+        wait(lambda: self.us.put("k", "bad") > moment)
+        self.cli("backup", "restore", self.name, "--from", "live", "--at", moment, "--into", self.name, "--replace")
+        self.reconnect()
+        self.check_rows()
+        self.assertEqual(sell(self.connect("us", self.in_us)), self.sold_at)
+        self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu"], [b"us"]])
+        self.check_sells_once()
+
+
+class ClusterTest(RestoreCase):
+    def test_a_cluster_is_replaced_resumed_and_moved(self) -> None:
+        self.cli("keyspace", "create", "shop")
+        self.cli("backup", "create", "--all", "--to", self.folder)
+        self.eu.put("k", "bad")
+        self.spawn("backup", "follow", "--all", "--to", self.enterContext(tempfile.TemporaryDirectory()))  # must not pin the staging homes
+        report = json.JSONDecoder().raw_decode(self.cli("--format", "json", "backup", "restore", self.folder, "--all", "--replace"))[0]
+        self.assertEqual([(it["keyspace"], it.get("homes")) for it in report["keyspaces"]], [("shop", None), (self.name, ["eu", "us"])])
+        self.reconnect()
+        self.check_rows()
+        self.eu.put("k", "kept")
+        for options in ["--resume"], ["--resume", "--replace"]:
+            self.assertEqual(self.cli("backup", "restore", self.folder, "--all", *options).count("skipping"), 2)
+        self.assertEqual(self.eu.get("k"), b"kept")
+
+        for region, options, home in ("us", [], "@us"), ("mars", ["--ignore-policy"], "@mars"), ("", ["--ignore-policy"], ""):
+            other = Cluster(1)
+            place(other, (region or '""',))
+            with other, self.subTest(region):
+                address = other.found().nodes[0].rpc
+                if options:
+                    self.assertIn("--homes", cli("backup", "restore", str(self.folder), "--all", address=address, check=False, timeout=180).stderr)
+                cli("backup", "restore", str(self.folder), "--all", "--resume", *options, address=address, timeout=180)
+                with lightcone.connect(f"lightcone://{address}/{self.name}{home}", timeout=60) as db:
+                    self.assertEqual((sell(db), dict(db.scan())), (self.sold_at, ROWS))
+                shown = rpc.OutboxStub(other.nodes[0].channel).Show(pb.OutboxShowRequest(keyspace=self.name + home, topic="mails"), timeout=60)
+                self.assertEqual(sorted(it.effect.payload for it in shown.effects), [b"eu", b"us"])
+
+
+class OlderBackupTest(RestoreCase):
+    """Release 0.3 ran at cluster version 11, and its manifests said nothing about homes."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = Cluster(len(cls.REGIONS), extra="dev_max_cluster_version: 11")
+        cls.nodes = place(cls.cluster, cls.REGIONS)
+        cls.enterClassContext(cls.cluster).found(deadline=90)
+
+    def test_stocks_are_named_by_the_operator(self) -> None:
+        self.cli("backup", "create", "--all", "--to", self.folder)
+        for file in self.folder.glob("*/MANIFEST"):
+            manifest = json.loads(file.read_text())
+            del manifest["crc32c"], manifest["definition"]["home"], manifest["definition"]["positions"]
+            manifest["crc32c"] = crc32c(json.dumps(manifest, separators=(",", ":"), sort_keys=True).encode())
+            file.write_text(json.dumps(manifest))
+        self.assertIn("requires cluster version 12", self.cli("backup", "restore", self.folder, "--all", "--replace", code=1))
+        for node in self.cluster.nodes:
+            node.stop()
+            node.config.write_text(node.config.read_text().replace("dev_max_cluster_version: 11", ""))
+            node.start()
+        wait(lambda: cli("cluster", "upgrade", address=self.nodes["eu"].rpc, check=False).returncode == 0, 90)
+        wait(lambda: "unreachable" not in self.cli("keyspace", "list", "--lag"), 90)
+        self.erase()
+        self.assertRegex(self.cli("backup", "restore", self.folder, "--all"), "2 became plain counters.*--stocks PREFIX")
+        self.restore("--replace", "--stocks", "s")
+        self.check_rows()
+        self.assertEqual(sell(self.connect("us", self.in_us)), self.sold_at)
+        self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu"], [b"us"]])
+        self.check_sells_once()
+
+
+class LostRegionTest(RestoreCase):
+    # Regression: one unreachable home made `backup create --all` save nothing.
+    def test_the_rest_is_saved_and_restored(self) -> None:
+        self.cli("keyspace", "create", "shop")
+        self.cli("keyspace", "create", "us-only", "--regions", "us", "--voters", "1")
+        earlier = self.json("backup", "create", "us-only", "--to", self.folder)["backup"]["id"]
+        self.converge()
+        self.nodes["us"].kill()
+        missing = f"without us-only, {self.in_us}"
+        self.assertIn(missing, self.cli("backup", "create", "--all", "--to", self.folder, code=4))
+        self.cli("backup", "prune", self.folder, "--keep", "1")
+        for verb in "list", "verify":
+            self.assertIn(missing, self.cli("backup", verb, self.folder))
+        self.assertEqual(self.json("backup", "list", self.folder)["cluster_backups"][0]["missing"], ["us-only", self.in_us])
+        refusal = self.cli("backup", "restore", self.folder, "--keyspace", self.name, "--into", self.name, "--replace", code=1)
+        self.assertIn("--replace --swap", refusal)
+        output = self.cli("backup", "restore", self.folder, "--all", "--replace", "--swap", code=4)
+        for text in (f"--backup {earlier} --into us-only", f"home {self.in_us} could not be read", "lost: its outbox messages",
+                     "region us has no live node"):
+            self.assertIn(text, output)
+        self.eu = self.connect("eu")
+        self.assertEqual((dict(self.eu.scan()), self.messages("eu")), (ROWS, [b"eu"]))
+        self.eu.add("seats", -80, min=0)
+        self.cli("keyspace", "alter", self.name, "--homes", "eu,ap")
