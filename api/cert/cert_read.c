@@ -4,6 +4,7 @@
 #include "dataplane/tls/tls_set.h"
 
 #include <errno.h>
+#include <string.h>
 #include <sys/stat.h>
 
 struct reading {
@@ -36,6 +37,17 @@ static bool is_old(const struct reading *self, X509 *ca) {
            !descends_from(self, self->current, ca);
 }
 
+static bool is_listed(const struct reading *self, X509 *certificate) {
+    struct cert_info info;
+    cert__describe(certificate, self->now_s, &info);
+    bool found = false;
+    for (size_t i = 0; self->out != NULL && i < self->out->count && !found; i++) {
+        found = strcmp(self->out->items[i].sha256, info.sha256) == 0;
+    }
+    cert__info_deinit(&info);
+    return found;
+}
+
 static void add_leaf(struct reading *self, const char *folder, enum tls_kind kind,
                      STACK_OF(X509) * chain) {
     static const enum cert_state states[] = {
@@ -56,6 +68,11 @@ static void add_leaf(struct reading *self, const char *folder, enum tls_kind kin
     struct cert_info *info = add(self, sk_X509_value(chain, 0),
                                  cert__path(folder, tls_files[kind].certificate, path), state);
     if (info != NULL) { info->problem = problem; }
+    // An intermediate CA may expire before the certificate that it signed.
+    for (int i = 1; i < sk_X509_num(chain); i++) {
+        X509 *ca = sk_X509_value(chain, i);
+        if (!is_listed(self, ca)) { (void)add(self, ca, path, CERT_VALID); }
+    }
 }
 
 static enum status read_leaves(void *ctx, const char *folder, struct err *err) {

@@ -17,6 +17,7 @@ import time
 import unittest
 
 from cluster import LIGHTCONE, free_ports
+from secure import Pki
 
 DAY = 86400
 
@@ -344,6 +345,20 @@ class BadInputTest(CertCase):
                 (self.certs / "ca.key").write_text(key)
                 (self.certs / name).write_text(content)
                 self.refused(["node", "n2"], 1, text)
+
+
+class ChainTest(CertCase):
+    def test_an_intermediate_in_the_certificate_file_is_listed_once(self):
+        # Regression: only the first certificate of node.crt was listed, although its intermediate expired sooner.
+        root = Pki(self.home / "root")
+        team = Pki(self.home / "team", parent=root)
+        for name in "n1", "n2":
+            folder = shutil.copytree(team.node(name), self.certs / name)
+            (folder / "node.crt").write_text((folder / "node.crt").read_text() + team.ca)
+            (folder / "ca.crt").write_text(root.ca)
+        (self.certs / "ca.crt").write_text(root.ca)
+        self.assertEqual(sorted((it["name"], it["state"]) for it in self.listed("show", self.certs)),
+                         [(name, "valid") for name in ("CA root", "CA team", "n1", "n2")])
 
 
 if __name__ == "__main__":
