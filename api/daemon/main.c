@@ -44,6 +44,7 @@ struct arguments {
 static const char USAGE[] =
     "usage: lightconed --config node.yaml [--set KEY=VALUE]... [--pollers N]\n"
     "       lightconed dev [--data DIR] [--rpc HOST:PORT] [--peer HOST:PORT] [--http HOST:PORT]\n"
+    "                      [--set KEY=VALUE]...\n"
     "       lightconed --version\n\n"
     "Runs one node of a Lightcone cluster.\n\n"
     "  --config FILE     configuration file; optional if --set is used\n"
@@ -59,7 +60,8 @@ static const char USAGE[] =
     "  --http HOST:PORT  listen address for metrics and health probes\n\n"
     "Examples:\n"
     "  lightconed --config /etc/lightcone/node.yaml\n"
-    "  lightconed dev --data ./data        # keeps the data\n";
+    "  lightconed dev --data ./data        # keeps the data\n"
+    "  lightconed dev --rpc 0.0.0.0:7401 --set insecure=true   # in a container\n";
 
 static int usage(const char *what, const char *argument) {
     (void)fprintf(stderr, "lightconed: %s%s%s\n%s", what, argument != NULL ? ": " : "",
@@ -100,9 +102,6 @@ static int parse(int argc, const char **argv, struct arguments *out) {
     }
     if (result == 0 && out->dev && out->config != NULL) {
         result = usage("--config cannot be used with dev", NULL);
-    }
-    if (result == 0 && out->dev && out->sets != NULL) {
-        result = usage("--set cannot be used with dev", NULL);
     }
     _Static_assert(RPC_POLLERS_MAX == 8, "the message names the limit");
     if (result == 0 && out->pollers > RPC_POLLERS_MAX) {
@@ -165,6 +164,14 @@ static void copy(char *out, size_t size, const char *text) {
     (void)snprintf(out, size, "%s", text);
 }
 
+// A container's port is usually published on the same port of its host.
+static void advertise_published_port(struct node_config *config) {
+    const char *port = strrchr(config->listen_rpc, ':');
+    if (config->advertise_rpc[0] == '\0' && node_config_is_wildcard(config->listen_rpc)) {
+        (void)snprintf(config->advertise_rpc, sizeof(config->advertise_rpc), "127.0.0.1%s", port);
+    }
+}
+
 // One node, no configuration: the data directory is a new temporary one unless it is named.
 static enum status dev_config(const struct arguments *arguments, struct node_config *config,
                               bool *out_temporary, struct err *err) {
@@ -179,11 +186,15 @@ static enum status dev_config(const struct arguments *arguments, struct node_con
     }
     copy(config->listen_peer, sizeof(config->listen_peer),
          arguments->peer != NULL ? arguments->peer : "127.0.0.1:0");
-    *out_temporary = arguments->data == NULL;
-    if (arguments->data != NULL) {
-        copy(config->data_dir, sizeof(config->data_dir), arguments->data);
-        return node_config_check(config, err);
+    copy(config->data_dir, sizeof(config->data_dir),
+         arguments->data != NULL ? arguments->data : "");
+    for (char **set = arguments->sets; set != NULL && *set != NULL; set++) {
+        const enum status st = node_config_set(*set, config, err);
+        if (st != STATUS_OK) { return st; }
     }
+    advertise_published_port(config);
+    *out_temporary = arguments->data == NULL && config->data_dir[0] == '\0';
+    if (!*out_temporary) { return node_config_check(config, err); }
     const char *base = getenv("TMPDIR");
     (void)snprintf(config->data_dir, sizeof(config->data_dir), "%s/lightcone-dev-XXXXXX",
                    base != NULL ? base : "/tmp");
@@ -195,10 +206,14 @@ static enum status dev_config(const struct arguments *arguments, struct node_con
 
 static void announce(const struct node_config *config, const struct daemon *daemon,
                      bool temporary) {
-    (void)printf("lightconed: running one insecure node on loopback; clients dial %s; "
-                 "data in %s%s\n",
-                 daemon_rpc_address(daemon), config->data_dir,
-                 temporary ? " (removed on exit)" : "");
+    const bool has_tls = config->tls_dir[0] != '\0';
+    (void)printf("lightconed: running one %s; clients dial %s; data in %s%s\n",
+                 has_tls            ? "node with TLS"
+                 : config->insecure ? "insecure node"
+                                    : "insecure node on loopback",
+                 config->advertise_rpc[0] != '\0' ? config->advertise_rpc
+                                                  : daemon_rpc_address(daemon),
+                 config->data_dir, temporary ? " (removed on exit)" : "");
     (void)fflush(stdout);
 }
 

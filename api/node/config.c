@@ -319,7 +319,7 @@ static enum status set_list(const struct config__setting *setting, const char *t
     return st;
 }
 
-static enum status set_one(const char *pair, struct node_config *config, struct err *err) {
+enum status node_config_set(const char *pair, struct node_config *config, struct err *err) {
     const char *sign = strchr(pair, '=');
     if (sign == NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "--set: \"%.*s\" is not KEY=VALUE",
@@ -356,7 +356,7 @@ static enum status parse(struct slice text, const struct node_config_source *sou
     if (st == STATUS_OK) { st = with_parser(text, &walk, load_document); }
     if (st != STATUS_OK) { config__explain_characters(text, err); }
     for (size_t i = 0; st == STATUS_OK && source->sets != NULL && source->sets[i] != NULL; i++) {
-        st = set_one(source->sets[i], &config, err);
+        st = node_config_set(source->sets[i], &config, err);
     }
     if (st != STATUS_OK) { return st; }
     st = node_config_check(&config, err);

@@ -94,6 +94,11 @@ struct node_config_source {
 };
 NODISCARD enum status node_config_gather(const struct node_config_source *source,
                                          struct node_config *out, struct err *err);
+// Applies one "section.key=value". The caller runs node_config_check afterward.
+NODISCARD enum status node_config_set(const char *text, struct node_config *config,
+                                      struct err *err);
+// Returns whether a listen address stands for all interfaces.
+bool node_config_is_wildcard(const char *address);
 
 // The memory budgets that have no setting of their own.
 struct node_config_memory {

@@ -495,12 +495,15 @@ static enum status config_check_setting(const struct config__setting *setting,
     return STATUS_INVALID_ARGUMENT;
 }
 
+bool node_config_is_wildcard(const char *address) {
+    return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0 ||
+           strncmp(address, ":::", 3) == 0 || strncmp(address, "*:", 2) == 0;
+}
+
 // Nobody can dial "every address of that machine".
 static enum status config_check_advertise(const char *name, const char *listen,
                                           const char *advertise, struct err *err) {
-    bool wildcard = strncmp(listen, "0.0.0.0:", 8) == 0 || strncmp(listen, "[::]:", 5) == 0 ||
-                    strncmp(listen, ":::", 3) == 0 || strncmp(listen, "*:", 2) == 0;
-    if (!wildcard || advertise[0] != '\0') { return STATUS_OK; }
+    if (!node_config_is_wildcard(listen) || advertise[0] != '\0') { return STATUS_OK; }
     return err_set(err, STATUS_INVALID_ARGUMENT,
                    "advertise.%s: required because listen.%s is a wildcard address (%.64s)", name,
                    name, listen);

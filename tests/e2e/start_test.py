@@ -299,6 +299,30 @@ class RocksdbLogTest(StoreTest):
 
 
 class DevTest(unittest.TestCase):
+    # Regression: a wildcard address needed advertise.rpc, but dev rejected --set.
+    def test_a_wildcard_address_needs_only_insecure(self):
+        isolated = ["unshare", "--net", "--map-root-user", "sh", "-ec", 'ip link set lo up; exec "$@"', "-"]
+        if subprocess.run([*isolated, "true"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("network namespaces are unavailable")
+
+        def first_line(*more):
+            with subprocess.Popen([*isolated, LIGHTCONED, "dev", "--rpc", "0.0.0.0:7401", "--set", "log.level=error", *more],
+                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+                line = next(it for it in process.stdout if it.startswith("lightconed:"))
+                process.terminate()
+            return line
+        self.assertIn("needs insecure: true", first_line())
+        self.assertIn("one insecure node; clients dial 127.0.0.1:7401;", first_line("--set", "insecure=true"))
+
+    def test_a_data_directory_from_set_is_kept(self):
+        data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "data"
+        words = [LIGHTCONED, "dev", "--rpc", "127.0.0.1:0", "--set", "insecure=true", "--set", f"data_dir={data}"]
+        with subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
+            line = process.stdout.readline()
+            process.terminate()
+        self.assertRegex(line, f"one insecure node; clients dial .*; data in {data}$")
+        self.assertTrue((data / "identity").exists())
+
     # Regression: `lightconed dev` reported readiness before it was registered in the catalog.
     def test_a_node_without_configuration_is_usable_at_once_and_leaves_nothing(self):
         with tempfile.TemporaryDirectory(prefix="lightcone-dev-test-") as base:
