@@ -47,7 +47,9 @@ static enum cli_exit finish(struct cli *cli, struct bundle *bundle) {
     if (bundle_finish(bundle, &manifest, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, NULL);
     }
-    if (cli->format == CLI_JSON) {
+    if (bundle->archive.stream != NULL) {
+        json_decref(manifest);
+    } else if (cli->format == CLI_JSON) {
         cli_json_bytes(manifest, "path", slice_from_string(bundle->archive.path));
         cli_print_json(cli, manifest);
     } else {
@@ -59,8 +61,11 @@ static enum cli_exit finish(struct cli *cli, struct bundle *bundle) {
 
 static enum cli_exit run(struct cli *cli) {
     const char *path = args_text(&cli->args, "output");
-    if (path != NULL && (path[0] == '\0' || strcmp(path, "-") == 0)) {
+    if (path != NULL && path[0] == '\0') {
         return cli_usage(cli, "--output: expected a file name");
+    }
+    if (path != NULL && strcmp(path, "-") == 0 && cli->out_terminal) {
+        return cli_usage(cli, "--output -: standard output is a terminal; redirect it to a file");
     }
     if (args_flag(&cli->args, "offline") && cli->args.operand_count == 0) {
         return cli_usage(cli, "--offline requires log files");
@@ -83,7 +88,8 @@ static const struct args_option options[] = {
     {.name = "output",
      .kind = ARGS_TEXT,
      .placeholder = "FILE",
-     .help = "archive to create; must not exist (default: lightcone-debug-TIME.tar.gz)"},
+     .help = "archive to create, which must not exist, or - for standard output (default: "
+             "lightcone-debug-TIME.tar.gz)"},
     REPORT_WINDOW_OPTIONS,
     {.name = "offline", .kind = ARGS_FLAG, .help = "use only the log files, and contact no node"},
 };

@@ -127,6 +127,17 @@ class FilesTest(unittest.TestCase):
             report = json.loads(run("report", "--format", "json", *arguments))
             self.assertEqual((report["totals"]["lines"], report["notes"]), (1, []))
 
+    def test_the_archive_can_go_to_standard_output(self) -> None:
+        def listed(*arguments: str) -> tuple[int, int, bool]:
+            command = [LIGHTCONE, "--address", self.nowhere, "debug", "bundle", "--output", "-", *arguments]
+            done = subprocess.run(command, cwd=self.folder, capture_output=True, check=False)
+            tar = subprocess.run(["tar", "-tz"], input=done.stdout, capture_output=True, check=False)
+            return done.returncode, tar.returncode, b"manifest.json" in tar.stdout
+        self.assertEqual(listed("--offline", "log"), (0, 0, True))
+        self.assertEqual(listed("--offline", "log", "--format", "json"), (0, 0, True))
+        self.assertEqual(listed("--offline", "log", "/dev/null/typo"), (1, 2, False))
+        self.assertEqual(os.listdir(self.folder), ["log"])
+
     def test_json_output(self) -> None:
         result = json.loads(self.start("--format", "json", self.log).communicate(timeout=60)[0])
         self.assertEqual((result["path"], result["missing"]), (str(self.output), [{"name": "cluster", "why": "no response"}]))

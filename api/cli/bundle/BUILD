@@ -16,6 +16,7 @@ lightcone_cc_library(
         "//api/proto:lightcone",
         "//dataplane/base",
         "//deploy/bazel/sys:jansson",
+        "//deploy/bazel/sys:openssl",
     ],
 )
 

@@ -27,7 +27,7 @@ static const struct rule LOG_TEXTS[] = {
     {"raft.election.* raft.leader.*", "reason"},
     {"members.changed", "reason voters learners leaving"},
     {"rpc.pool_full", "pool"},
-    {"rpc.slow", "method keyspace status waited holder txn"},
+    {"rpc.slow", "method keyspace status waited"},
     {"peer.silent", "state reason region"},
     {"node.clock.* replicas.degraded", "state"},
     {"node.alive", "peers cluster region"},

@@ -76,13 +76,18 @@ static enum status result(const struct archive *self, struct err *err) {
     return err_set(err, STATUS_IO, "cannot write %.150s: %s", self->path, strerror(self->error));
 }
 
+static int close_output(struct archive *self, bool keeps) {
+    return self->stream != NULL ? 0 : output_close(&self->output, keeps);
+}
+
 enum status archive_open(struct archive *self, struct err *err) {
-    self->error = output_create(&self->output, self->path);
+    self->error = self->stream != NULL ? 0 : output_create(&self->output, self->path);
     if (self->error != 0) { return result(self, err); }
-    self->gzip = gzdopen(dup(fileno(self->output.file)), "wb");
+    self->gzip =
+        gzdopen(dup(fileno(self->stream != NULL ? self->stream : self->output.file)), "wb");
     if (self->gzip == NULL) {
         set_error(self, errno);
-        (void)output_close(&self->output, false);
+        (void)close_output(self, false);
     }
     return result(self, err);
 }
@@ -110,12 +115,14 @@ void archive_add_file(struct archive *self, const char *name, FILE *file) {
 enum status archive_close(struct archive *self, struct err *err) {
     put(self, ZEROS, sizeof(ZEROS));
     if (gzclose(self->gzip) != Z_OK) { set_error(self, errno); }
-    const int error = output_close(&self->output, self->error == 0);
+    const int error = close_output(self, self->error == 0);
     if (error != 0) { set_error(self, error); }
     return result(self, err);
 }
 
 void archive_discard(struct archive *self) {
+    // What a stream has received cannot be taken back, but it must not look complete.
+    if (self->stream != NULL) { put_header(self, "incomplete", BLOCK_SIZE); }
     (void)gzclose(self->gzip);
-    (void)output_close(&self->output, false);
+    (void)close_output(self, false);
 }

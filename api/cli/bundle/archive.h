@@ -15,6 +15,7 @@ enum { ARCHIVE_NAME_SIZE = 64 };
 struct archive {
     // Set by the caller before archive_open.
     const char *path;
+    FILE *stream;  // if not NULL, it gets the archive, and `path` only names it
     char directory[ARCHIVE_NAME_SIZE];
     uint64_t modified_s;
     // Private.

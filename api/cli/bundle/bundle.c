@@ -11,6 +11,7 @@
 #include "dataplane/base/release.h"
 #include "dataplane/base/system_time.h"
 
+#include <string.h>
 #include <unistd.h>
 
 enum { ORIGINS_MAX = 1024 };
@@ -33,6 +34,10 @@ enum status bundle_open(struct bundle *self, const char *path, struct err *err) 
                        archive->directory, i);
     }
     archive->path = path != NULL ? path : self->default_path;
+    if (strcmp(archive->path, "-") == 0) {
+        archive->path = "standard output";
+        archive->stream = self->cli->out;
+    }
     archive->modified_s = now_us / 1000000;
     const enum status st = archive_open(archive, err);
     if (st != STATUS_OK) { return st; }

@@ -26,7 +26,7 @@ struct bundle {
     json_t *manifest;
 };
 
-// Without a path, the file is named after the current time.
+// Without a path, the file is named after the current time. "-" is standard output.
 NODISCARD enum status bundle_open(struct bundle *self, const char *path, struct err *err);
 // Adds the report and the manifest, and publishes the file. The caller owns *out_manifest.
 NODISCARD enum status bundle_finish(struct bundle *self, json_t **out_manifest, struct err *err);

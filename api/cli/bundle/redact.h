@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // redact.h - copies log lines, metrics and Admin responses without their private parts.
 // Invariants: a value that allowlist.h denies becomes REDACTED. A line that does not parse is
-//             dropped. Redacting a log line again changes nothing.
+//             dropped. Transaction ids become hashes. Redacting a log line again changes nothing.
 // Ownership:  inputs are borrowed; the caller owns the returned JSON.
-// Thread:     pure.
+// Thread:     the main thread.
 // See:        api/cli/bundle/README.md; tests/unit/api/cli/bundle_redact_test.c
 #pragma once
 

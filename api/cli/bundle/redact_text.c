@@ -5,6 +5,9 @@
 #include "api/cli/bundle/allowlist.h"
 #include "api/cli/bundle/redact.h"
 
+#include <openssl/hmac.h>
+#include <openssl/rand.h>
+
 #include <errno.h>
 #include <string.h>
 
@@ -80,6 +83,34 @@ static void add_fatal_reason(struct slice value, struct buf *out) {
     text_addf(out, REDACTED "%s%s\"", cause != NULL ? ": " : "", cause != NULL ? cause : "");
 }
 
+static bool is_txn_id(struct slice event, struct slice name) {
+    return slice_equal(event, SLICE_LITERAL("rpc.slow")) &&
+           (slice_equal(name, SLICE_LITERAL("txn")) || slice_equal(name, SLICE_LITERAL("holder")));
+}
+
+// An application may choose ids that hold its data, such as order numbers. A hash still links a
+// waiter to its holder. The key is random and discarded, so that short ids cannot be guessed.
+static void add_txn_hash(struct slice value, struct buf *out) {
+    enum { HASH_SIZE = 8 };
+    static uint8_t key[32];
+    static bool has_key;
+    struct slice rest = value;
+    if (skip(&rest, "hash-") &&
+        take_span(&rest, "0123456789abcdef").size == 2 * (size_t)HASH_SIZE && rest.size == 0) {
+        text_add(out, value);
+        return;
+    }
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    has_key = has_key || RAND_bytes(key, sizeof(key)) == 1;
+    if (!has_key ||
+        HMAC(EVP_sha256(), key, sizeof(key), value.data, value.size, digest, NULL) == NULL) {
+        text_add_string(out, REDACTED);
+        return;
+    }
+    text_add_string(out, "hash-");
+    text_hex(out, slice_make(digest, HASH_SIZE));
+}
+
 // Returns the event, or nothing if the line is to be dropped. The first release wrote no `hlc`.
 static struct slice take_head(struct slice *rest) {
     if (!skip(rest, "ts=") || take_span(rest, "0123456789-:.TZ").size == 0) { return SLICE_EMPTY; }
@@ -101,6 +132,8 @@ static bool add_field(struct slice event, struct slice *rest, struct buf *out) {
     text_add(out, slice_make(name.data, name.size + strlen("=")));
     if (!spans_lines && allowlist_log_field(event, name, value)) {
         text_add(out, value);
+    } else if (is_txn_id(event, name)) {
+        add_txn_hash(value, out);
     } else if (slice_equal(event, SLICE_LITERAL("node.fatal"))) {
         add_fatal_reason(value, out);
     } else {

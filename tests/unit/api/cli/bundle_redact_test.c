@@ -30,7 +30,7 @@ static void expect(const char *line, const char *expected) {
 static void test_listed_fields_are_kept(void **state) {
     (void)state;
     const char *const lines[] = {
-        HEAD "rpc.slow method=Commit keyspace=shop@eu ms=12 status=OK waited=lock lock_ms=9 txn=0a",
+        HEAD "rpc.slow method=Commit keyspace=shop@eu ms=12 status=OK waited=lock lock_ms=9",
         HEAD "node.skew.changed node=1 from=ok to=quarantined why=\"5 ms ahead\" skew_ms=-200",
         HEAD "transport.connected peer=2 remote=[::1]:1 direction=in truncated=true",
         "ts=2026-11-20T12:00:00.123456Z level=info event=node.ready",
@@ -48,6 +48,26 @@ static void test_other_fields_are_redacted(void **state) {
            HEAD "shard.unsafe_recovery by=" REDACTED " reason=" REDACTED " last=3");
     expect(HEAD "node.address peer=ann:pw@host:1 rpc=s3://pw reason=lc_12_ab",
            HEAD "node.address peer=" REDACTED " rpc=" REDACTED " reason=" REDACTED);
+}
+
+// Regression: ids that an application had chosen appeared as they were.
+static void test_transaction_ids_are_hashed(void **state) {
+    (void)state;
+    const struct slice line =
+        SLICE_LITERAL(HEAD "rpc.slow txn=6f7264657221 holder=6f7264657221 txn=6f7264657222");
+    char hashes[3][17];
+    struct buf out;
+    buf_init(&out, TEXT_BUF_MAX);
+    assert_true(redact_log_line(line, &out));
+    assert_int_equal(sscanf(text_string(&out),
+                            HEAD "rpc.slow txn=hash-%16s holder=hash-%16s txn=hash-%16s", hashes[0],
+                            hashes[1], hashes[2]),
+                     3);
+    assert_null(strstr(text_string(&out), "6f72646572"));
+    assert_string_equal(hashes[0], hashes[1]);
+    assert_string_not_equal(hashes[0], hashes[2]);
+    expect(text_string(&out), text_string(&out));
+    buf_deinit(&out);
 }
 
 static void test_a_fatal_error_keeps_its_location_and_cause(void **state) {
@@ -129,6 +149,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_listed_fields_are_kept),
         cmocka_unit_test(test_other_fields_are_redacted),
+        cmocka_unit_test(test_transaction_ids_are_hashed),
         cmocka_unit_test(test_a_fatal_error_keeps_its_location_and_cause),
         cmocka_unit_test(test_other_lines_are_dropped),
         cmocka_unit_test(test_lines_that_ran_together_leak_nothing),
