@@ -20,10 +20,12 @@ spec:
     - name: admin
       image: lightcone:0.4
       command: [sleep, infinity]
+      workingDir: /tmp
       env:
         # This service also resolves to nodes that are not ready.
         - {name: LIGHTCONE_ADDRESS, value: "lightcone-peers:7401"}
         - {name: LIGHTCONE_CERTS, value: /certs}
+        - {name: TMPDIR, value: /tmp}
       resources:
         requests: {cpu: 10m, memory: 64Mi}
       securityContext:
@@ -32,6 +34,10 @@ spec:
         capabilities: {drop: [ALL]}
       volumeMounts:
         - {name: certs, mountPath: /certs, readOnly: true}
+        # For the temporary files of `report`, `debug bundle` and `backup restore --until`.
+        - {name: scratch, mountPath: /tmp}
   volumes:
+    - name: scratch
+      emptyDir: {}
     - name: certs
       secret: {secretName: lightcone-root, defaultMode: 288} # 0440

@@ -32,6 +32,8 @@ metadata:
   labels: {app.kubernetes.io/name: lightcone}
 spec:
   maxUnavailable: 1
+  # Lets `rollout` deliver a fix while several pods are crashing.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: node}
 ---

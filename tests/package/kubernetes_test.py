@@ -67,7 +67,7 @@ class Pods(unittest.TestCase):
         self.follow("a user for an application")
         self.cluster.command("kubectl create secret generic app --from-file=certs/app")
         admin = self.cluster.pods["lightcone-admin"]
-        volumes = [{"name": "certs", "secret": {"secretName": "app", "defaultMode": 0o440}}]
+        volumes = [{"name": "certs", "secret": {"secretName": "app", "defaultMode": 0o440}}, {"name": "scratch", "emptyDir": {}}]
         self.cluster.create({"name": "app", "labels": {}}, {**admin.spec, "volumes": volumes}, {})
         app = (*self.cluster.pods["app"].enter(), "lightcone", "--address", "lightcone.db.svc:7401", "--timeout", PATIENCE_S * 1000)
         run(*app, "kv", "import", "shop", "-", input="key,value\n" + "".join(f"{key},{value}\n" for key, value in ROWS.items()))

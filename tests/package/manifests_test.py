@@ -16,7 +16,8 @@ MANIFESTS = {(each["kind"], each["metadata"]["name"]): each
 API_VERSIONS = {"Service": "v1", "Pod": "v1", "StatefulSet": "apps/v1", "Deployment": "apps/v1", "PodDisruptionBudget": "policy/v1"}
 SCALARS = {"str": (str,), "int": (int,), "bool": (bool,), "object": (int, str)}
 # Fields that are newer than the models of Kubernetes 1.22, with their values.
-NEWER = {("V1TopologySpreadConstraint", "nodeTaintsPolicy"): ("Honor", "Ignore")}
+NEWER = {("V1TopologySpreadConstraint", "nodeTaintsPolicy"): ("Honor", "Ignore"),
+         ("V1PodDisruptionBudgetSpec", "unhealthyPodEvictionPolicy"): ("IfHealthyBudget", "AlwaysAllow")}
 SET = MANIFESTS["StatefulSet", "lightcone"]["spec"]
 NODE, ADMIN = SET["template"], MANIFESTS["Pod", "lightcone-admin"]
 BACKUP = MANIFESTS["Deployment", "lightcone-backup-shop"]
@@ -81,6 +82,17 @@ class Manifests(unittest.TestCase):
 
     def test_the_budget_leaves_a_majority(self):
         self.assertLess(2 * MANIFESTS["PodDisruptionBudget", "lightcone"]["spec"]["maxUnavailable"], SET["replicas"])
+
+    # Regression: the budget refused to evict either of two crashing pods, so no fix could reach them.
+    def test_a_pod_that_is_not_ready_may_be_evicted(self):
+        self.assertEqual(MANIFESTS["PodDisruptionBudget", "lightcone"]["spec"]["unhealthyPodEvictionPolicy"], "AlwaysAllow")
+
+    # Regression: commands that need temporary files failed on the read-only root.
+    def test_the_administrators_pod_can_write_temporary_files(self):
+        (container,) = ADMIN["spec"]["containers"]
+        scratch = {volume["name"] for volume in ADMIN["spec"]["volumes"] if "emptyDir" in volume}
+        writable = {mount["mountPath"] for mount in container["volumeMounts"] if mount["name"] in scratch and not mount.get("readOnly")}
+        self.assertLessEqual({next(it["value"] for it in container["env"] if it["name"] == "TMPDIR"), container["workingDir"]}, writable)
 
     # Regression: a rolling update deleted one pod while another was down.
     def test_kubernetes_restarts_no_pod_for_an_update(self):

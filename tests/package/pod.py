@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A pod of one container, run from its specification as a kubelet would, and the two kinds of volume that it mounts."""
+"""A pod of one container, run from its specification as a kubelet would, and the volumes that it mounts."""
 import os
 import pathlib
 import re
@@ -78,15 +78,20 @@ class Pod:
 
     def project(self, secrets: dict[str, dict[str, bytes]]) -> None:
         for volume in self.spec["volumes"]:
+            if "emptyDir" in volume:
+                (self.folder / volume["name"]).mkdir(exist_ok=True)
+                (self.folder / volume["name"]).chmod(0o777)
+                continue
             source = volume["secret"]
             project_secret(self.folder / volume["name"], secrets[source["secretName"]], source.get("defaultMode", 0o644),
                            self.spec["securityContext"]["fsGroup"])
 
     def start(self, image: Image, claims: dict[str, pathlib.Path]) -> None:
         mounts = [f"{self.folder / name}:/etc/{name}:ro" for name in ("hosts", "resolv.conf")]
+        writable = {*claims, *(volume["name"] for volume in self.spec["volumes"] if "emptyDir" in volume)}
         for mount in self.container["volumeMounts"]:
             source = claims.get(mount["name"], self.folder / mount["name"])
-            mounts.append(f"{source}:{mount['mountPath']}:{'ro' if mount.get('readOnly') or mount['name'] not in claims else 'rw'}")
+            mounts.append(f"{source}:{mount['mountPath']}:{'ro' if mount.get('readOnly') or mount['name'] not in writable else 'rw'}")
         words: list[str] = self.container.get("command", image.entrypoint)
         words = words + self.container.get("args", [] if "command" in self.container else image.command)
         words = [re.sub(r"\$\((\w+)\)", lambda found: self.environment()[str(found[1])], word) for word in words]

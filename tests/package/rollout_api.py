@@ -100,7 +100,7 @@ class RolloutApi(abc.ABC):
 
     def evict(self, name: str, uid: str) -> tuple[int, str]:
         pods = self.statuses()
-        if sum(other == name or pod.terminating or not pod.ready for other, pod in pods.items()) > self.max_unavailable:
+        if pods[name].ready and sum(other == name or pod.terminating or not pod.ready for other, pod in pods.items()) > self.max_unavailable:
             return 1, "Error from server (TooManyRequests): the disruption budget is used up"
         if pods[name].uid != uid:
             return 1, "Error from server (Conflict): the UID differs"

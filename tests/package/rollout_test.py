@@ -72,6 +72,11 @@ class Rollout(unittest.TestCase):
         self.first.ready = self.first.running = False
         self.expect("0 wait wait " + replacing(2, 1), "replacing lightcone-0")
 
+    def test_two_crashed_pods_get_the_update(self):
+        for pod in list(self.model.statuses().values())[:2]:
+            pod.ready = pod.running = False
+        self.expect("1 0 wait wait " + replacing(2), "replacing lightcone-0")
+
     def test_it_stops_nothing_without_its_safeguards(self):
         self.model.during_check = lambda: False
         self.expect("check", "cannot check the cluster's health", code=1)
