@@ -23,11 +23,22 @@ tests:
   - name: NoLeader
     interval: 30s
     input_series:
-      - {series: 'lightcone_shards_without_leader{instance="a"}', values: '1x40'}
-      - {series: 'lightcone_shards_without_leader{instance="b"}', values: '0x40'}
+      # Node a is isolated. Then b, which reaches c, lacks a leader too. Then all three are isolated.
+      - {series: 'lightcone_shards_without_leader{instance="a"}', values: '9x40'}
+      - {series: 'lightcone_shards_without_leader{instance="b"}', values: '0x9 1x9 0x9 9x9'}
+      - {series: 'lightcone_shards_without_leader{instance="c"}', values: '0x29 9x9'}
+      - {series: 'lightcone_peer_up{instance="a",peer="2"}', values: '0x40'}
+      - {series: 'lightcone_peer_up{instance="a",peer="3"}', values: '0x40'}
+      - {series: 'lightcone_peer_up{instance="b",peer="1"}', values: '0x40'}
+      - {series: 'lightcone_peer_up{instance="b",peer="3"}', values: '1x29 0x9'}
+      - {series: 'lightcone_peer_up{instance="c",peer="1"}', values: '0x40'}
+      - {series: 'lightcone_peer_up{instance="c",peer="2"}', values: '1x29 0x9'}
     promql_expr_test:
-      - {expr: &NoLeader 'count by (instance) (ALERTS{alertname="NoLeader",alertstate="firing"})', eval_time: 0s, exp_samples: []}
-      - {expr: *NoLeader, eval_time: 30s, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: &NoLeader 'count by (instance) (ALERTS{alertname="NoLeader",alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - {expr: *NoLeader, eval_time: 5m, exp_samples: []}
+      - {expr: *NoLeader, eval_time: 5m30s, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: *NoLeader, eval_time: 14m, exp_samples: []}
+      - {expr: *NoLeader, eval_time: 15m30s, exp_samples: [{labels: '{}', value: 1}]}
   - name: FewVoters
     interval: 30s
     input_series:
