@@ -72,7 +72,8 @@ static const char *name_of(const struct txn_show_names *names, uint32_t id) {
 
 const char *txn_show_keyspace(const struct txn_show_names *names, uint32_t id) {
     const char *name = id == 0 ? "(catalogue)" : name_of(names, id);
-    return name != NULL ? name : "?";
+    if (name != NULL) { return name; }
+    return names->list != NULL ? "(deleted)" : "?";
 }
 
 struct slice txn_show_user_key(ProtobufCBinaryData key) {

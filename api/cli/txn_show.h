@@ -16,7 +16,7 @@ struct txn_show_names {
 };
 void txn_show_names_init(struct txn_show_names *self, struct session *session);
 void txn_show_names_deinit(struct txn_show_names *self);
-// Returns "(catalogue)" for 0, and "?" for an id that is not known.
+// Returns "(catalogue)" for 0, "(deleted)" for an id that is not listed, and "?" without a list.
 const char *txn_show_keyspace(const struct txn_show_names *names, uint32_t id);
 // Returns a full key without its keyspace's prefix.
 struct slice txn_show_user_key(ProtobufCBinaryData key);

@@ -111,6 +111,41 @@ __attribute__((format(printf, 4, 5))) static void report(struct node_verdict *se
                                                   CHECKS[check].command, self->until_s[check]});
 }
 
+static const char *keyspace_of(const struct catalog *catalog, struct shard_id id) {
+    const struct shard_descriptor *shard = catalog_shard(catalog, id);
+    if (shard_id_equal(id, SHARD_CATALOG)) { return "the catalog"; }
+    if (shard == NULL) { return "an erased keyspace"; }
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(catalog, shard_keyspace_of(bytes_slice(shard->start)));
+    return keyspace != NULL ? keyspace->name : "an erased keyspace";
+}
+
+// Returns " (in shop, carts)" for the named shards.
+static const char *name_keyspaces(const struct catalog *catalog, const struct node_shards *shards,
+                                  char out[TEXT_SIZE]) {
+    enum { NAMES_MAX = 3 };
+    const char *names[NAMES_MAX] = {NULL};
+    uint32_t count = 0;
+    bool has_more = false;
+    for (uint32_t i = 0; i < shards->count && i < NODE_SURVEY_NAMED; i++) {
+        const char *name = keyspace_of(catalog, shards->first[i]);
+        bool is_new = true;
+        for (uint32_t k = 0; k < count; k++) {
+            is_new = is_new && strcmp(names[k], name) != 0;
+        }
+        has_more |= is_new && count == NAMES_MAX;
+        if (is_new && count < NAMES_MAX) { names[count++] = name; }
+    }
+    size_t size = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        size += (size_t)snprintf(out + size, TEXT_SIZE - size, "%s%.70s", i > 0 ? ", " : " (in ",
+                                 names[i]);
+    }
+    (void)snprintf(out + size, TEXT_SIZE - size, "%s)",
+                   has_more || shards->count > NODE_SURVEY_NAMED ? ", ..." : "");
+    return out;
+}
+
 static void report_shards(struct node_verdict *self, enum node_check check,
                           enum node_severity severity, const struct node_shards *shards,
                           const char *what) {
@@ -121,8 +156,10 @@ static void report_shards(struct node_verdict *self, enum node_check check,
         size += (size_t)snprintf(ids + size, sizeof(ids) - size, "%s%" PRIu64, i > 0 ? ", " : "",
                                  shards->first[i].v);
     }
-    report(self, check, severity, "%" PRIu32 " shard%s %s: %s%s", shards->count,
-           plural(shards->count), what, ids, shards->count > NODE_SURVEY_NAMED ? ", ..." : "");
+    report(self, check, severity, "%" PRIu32 " shard%s %s: %s%s%s", shards->count,
+           plural(shards->count), what, ids, shards->count > NODE_SURVEY_NAMED ? ", ..." : "",
+           severity == NODE_CRITICAL ? name_keyspaces(self->catalog, shards, (char[TEXT_SIZE]){0})
+                                     : "");
 }
 
 // --- Nodes and regions
@@ -428,6 +465,7 @@ static void check_grants(struct node_verdict *self, const struct node *node) {
 void node_verdict_check(struct node_verdict *self, struct node *node,
                         const struct node_survey *survey) {
     const struct catalog *catalog = node_core_catalog(node->core);
+    self->catalog = catalog;
     if (catalog_node_count(catalog) == 0) {
         report(self, NODE_CHECK_NODES, NODE_CRITICAL,
                "node %" PRIu32 " has not received the catalog yet", node->self.id.v);

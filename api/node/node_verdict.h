@@ -53,6 +53,7 @@ struct node_verdict {
     enum node_severity worst;
     uint32_t problems[NODE_CHECK_COUNT];  // findings above a notice
     uint64_t until_s[NODE_CHECK_COUNT];
+    const struct catalog *catalog;  // private
 };
 
 // Runs the checks. The node has a core, and the survey is complete.

@@ -231,6 +231,26 @@ class OtherClustersTest(PageCase):
         browser.shows("#verdict", "^Healthy$")
         self.assert_kept_to_itself()
 
+    def test_a_leaderless_shard_comes_first_and_names_its_keyspace(self) -> None:
+        # Regression: the shards of a deleted keyspace, shown as "?", and healthy ones hid it.
+        cluster = self.enterContext(Cluster(3)).found()
+        for name, shards, replicas in ("healthy", 10, 3), ("old", 36, 1), ("shop", 3, 1):
+            cluster.create(name, shards, replicas)
+        cli("keyspace", "delete", "old", address=cluster.addresses)
+        lost = cluster.nodes[2]
+        cli("cluster", "settings", "balance=off", address=cluster.addresses)
+        self.open(cluster.addresses)
+        lost.kill()
+        browser.shows(".verdict", r"without a leader: [\d, ]+ \(in shop\)")
+        browser.shows("#slow", r"shop.*no reachable leader.*\(catalog\)")
+        browser.shows("#shard-rows", r"(?s)\A(?:(?!healthy).)*shop")
+
+    def test_a_keyspace_with_too_few_voters_says_so(self) -> None:
+        cluster = self.enterContext(Cluster(1)).found()
+        cli("keyspace", "create", "shop", address=cluster.addresses)
+        self.open(cluster.addresses)
+        browser.shows("[data-keyspace=shop] .voters", "^1 of 3$")
+
     def test_the_placement_names_read_regions_and_the_read_age(self) -> None:
         cluster = self.enterContext(Cluster(1)).found()
         cluster.create("far", 1, 1, policy=pb.Policy(read_regions="region1", max_read_age_ms=1500))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lists the shards a page at a time. Only the shards on that page are asked for their frontiers.
+// Lists the shards a page at a time, leaderless ones first. Only the shards on that page are asked for their frontiers.
 import { h, badge, empty, show, swatch, table } from './dom.js';
 import { feed, listener } from './feed.js';
 import { count, duration, key, keyBytes, largest, plain, rate, span } from './format.js';
@@ -48,7 +48,7 @@ function choose(shards) {
   view.inputs = inputs;
   view.all = merged(...inputs);
   const chosen = FILTERS[only.value]?.[1] ?? (shard => shard.leader === Number(only.value));
-  view.matching = view.all.filter(chosen).filter(matcher(find.value));
+  view.matching = view.all.filter(chosen).filter(matcher(find.value)).sort((a, b) => !b.leader - !a.leader);
   view.leads = new Map();
   for (const shard of view.all) view.leads.set(shard.leader, (view.leads.get(shard.leader) ?? 0) + 1);
   paintMap(view.all, new Set(view.matching));

@@ -47,13 +47,28 @@ function placement(policy) {
   return plain(parts.join(' · '));
 }
 
+// Maps each keyspace to the number of voters of its least replicated shard.
+function fewestVoters() {
+  const fewest = new Map();
+  for (const { keyspace, replicas } of feed('shards').data?.shards ?? []) {
+    fewest.set(keyspace, Math.min(fewest.get(keyspace) ?? Infinity, replicas.filter(it => it.role === 'voter').length));
+  }
+  return fewest;
+}
+
+function voters(keyspace, fewest) {
+  const wanted = keyspace.policy?.voters ?? keyspace.replicas;
+  return fewest.get(keyspace.name) < wanted ? badge('warn', `${fewest.get(keyspace.name)} of ${wanted}`) : wanted;
+}
+
 export function drawKeyspaces() {
   panel('keyspaces', 'Keyspaces', 'keyspace list --sizes', feed('keyspaces'), ({ keyspaces }) => {
     if (!keyspaces.length) return empty('No keyspaces are visible to you.');
+    const fewest = fewestVoters();
     const largestFirst = [...keyspaces].sort((a, b) => b.size_mib - a.size_mib);
     return [table(['Keyspace', '>Shards', '>Size', '>Voters', '>TTL', 'Placement'], largestFirst.slice(0, KEYSPACES_SHOWN).map(
       it => h('tr', { 'data-keyspace': it.name }, h('td.strong', it.name), h('td.number', count(it.shards)),
-        h('td.number', it.size_mib ? size(it.size_mib * 2 ** 20) : '0 MiB'), h('td.number', it.policy?.voters ?? it.replicas),
+        h('td.number', it.size_mib ? size(it.size_mib * 2 ** 20) : '0 MiB'), h('td.number.voters', voters(it, fewest)),
         h('td.number', it.ttl_ms ? span(it.ttl_ms) : '–'), h('td.prose', it.home ? 'active-active home' : placement(it.policy))))),
     keyspaces.length > KEYSPACES_SHOWN && h('p.caveat', `and ${count(keyspaces.length - KEYSPACES_SHOWN)} more`)];
   });

@@ -10,6 +10,7 @@ const ROWS = { operations: 100, slow: 10, hot: 5, outbox: 100 };
 const CLOSED_AGE_US_MIN = 500000; // a younger closed timestamp is usual
 
 const entries = n => `${count(n)} ${n === 1 ? 'entry' : 'entries'}`;
+const keyspaceOf = it => (it.keyspace === '(catalogue)' ? '(catalog)' : it.keyspace);
 const more = (items, shown, open = false) => items.length > shown && h('p.caveat', `and ${count(items.length - shown)}${open ? '+' : ''} more`);
 
 export function drawOperations() {
@@ -39,8 +40,9 @@ function troubles(shard) {
 export function drawSlow() {
   panel('slow', 'Slow and unhealthy shards', 'shard list --worst', feed('worst'), ({ shards }) => {
     if (!shards.length) return empty('No slow, blocked or lagging shards.');
-    return [table(['Shard', 'Keyspace', 'Leader', '>Slowest', 'Problem'], shards.slice(0, ROWS.slow).map(shard => h('tr',
-      h('td', shardLink(shard.id)), h('td', shard.keyspace), h('td', swatch(shard.leader), shard.leader || 'none'),
+    const deletedLast = [...shards].sort((a, b) => (a.keyspace === '(deleted)') - (b.keyspace === '(deleted)'));
+    return [table(['Shard', 'Keyspace', 'Leader', '>Slowest', 'Problem'], deletedLast.slice(0, ROWS.slow).map(shard => h('tr',
+      h('td', shardLink(shard.id)), h('td', keyspaceOf(shard)), h('td', swatch(shard.leader), shard.leader || 'none'),
       h('td.number', shard.slowest_us ? duration(shard.slowest_us) : '–'), h('td.prose', troubles(shard))))), more(shards, ROWS.slow)];
   });
 }
@@ -50,7 +52,7 @@ export function drawHot() {
     if (!shards.length) return empty('No requests.');
     const total = it => it.reads_per_second + it.writes_per_second;
     const top = largest([...shards, ...keys], total);
-    const row = (it, what) => h('tr', h('td', shardLink(it.shard)), h('td', it.keyspace), what,
+    const row = (it, what) => h('tr', h('td', shardLink(it.shard)), h('td', keyspaceOf(it)), what,
       h('td.number', rate(it.reads_per_second)), h('td.number', rate(it.writes_per_second)),
       h('td.chart', bar(['rest', total(it) / top], ['main', it.writes_per_second / top])));
     return [table(['Shard', 'Keyspace', 'Key', '>Reads/s', '>Writes/s', ''], [
