@@ -18,3 +18,9 @@ script_test(
     ],
     tags = ["full"],
 )
+
+script_test(
+    name = "recovery_test",
+    src = "recovery.py",
+    tags = ["full"],
+)
