@@ -67,6 +67,7 @@ static const struct access_method METHODS[] = {
     {OUTBOX "Subscribe", ACCESS_DATA, .holds_keys = true},
     {OUTBOX "Amend", ACCESS_DATA, .change = REQUEST(outbox_amend)},
     {ADMIN "KeyHistory", .level = ACCESS_DATA},
+    {ADMIN "NodeRescue", .level = ACCESS_DATA},
 
     {ADMIN "NodeList", .level = ACCESS_OPERATOR},
     {ADMIN "NodeShow", .level = ACCESS_OPERATOR},

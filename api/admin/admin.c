@@ -104,6 +104,8 @@ static const struct admin_method ADMIN_METHODS[] = {
      ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/TxnTrace", &lightcone__v1__txn_trace_request__descriptor,
      admin__txn_trace, ADMIN_NEEDS_CATALOG},
+    {"/lightcone.v1.Admin/NodeRescue", &lightcone__v1__node_rescue_request__descriptor,
+     admin__node_rescue, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/KeyHistory", &lightcone__v1__key_history_request__descriptor,
      admin__key_history, ADMIN_NEEDS_CATALOG},
     {"/lightcone.v1.Admin/RecordExport", &lightcone__v1__record_export_request__descriptor,

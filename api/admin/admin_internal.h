@@ -194,6 +194,8 @@ NODISCARD enum status admin__sign_recovery(struct admin_call *call, const char *
                                            const char *reason, struct shard_recovery *recovery,
                                            struct err *err);
 void admin__shard_unsafe_recover(struct admin_call *call);
+// admin_rescue.c
+void admin__node_rescue(struct admin_call *call);
 // Returns NULL for a shard that was never recovered.
 Lightcone__V1__ShardRecovery *admin__recovery(struct admin_call *call,
                                               const struct shard_descriptor *shard);

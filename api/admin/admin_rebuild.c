@@ -1,104 +1,109 @@
 // SPDX-License-Identifier: Apache-2.0
 // ClusterUnsafeRecover. A confirmation plans again, and proceeds only if the token is the same.
-#include "api/admin/admin_internal.h"
-#include "controlplane/catalog/catalog_merge.h"
+#include "api/admin/admin_remains.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_rebuild.h"
 
-// Returns whether the rebuild left the shard, or the one that must absorb it, to former peers.
-static bool was_lost(const struct catalog *catalog, const struct catalog_rebuild *order,
-                     const struct shard_descriptor *shard) {
-    while (shard->merge == SHARD_MERGE_CEDED) {
-        shard = catalog_shard_before(catalog, bytes_slice(shard->start));
+struct rebuilding {
+    struct node_plan plan;  // first
+    struct admin_call *call;
+    Lightcone__V1__ClusterUnsafeRecoverResponse response;
+};
+
+static void describe_order(struct admin_call *call, const struct catalog_rebuild *order,
+                           Lightcone__V1__ClusterUnsafeRecoverResponse *out) {
+    out->survivor = order->recovery.survivor.v;
+    out->token = order->token;
+    out->survivors = admin__alloc(call, order->kept.count * sizeof(*out->survivors));
+    for (; out->n_survivors < order->kept.count; out->n_survivors++) {
+        out->survivors[out->n_survivors] = order->kept.nodes[out->n_survivors].v;
     }
-    for (uint32_t i = 0; i < shard->replica_count; i++) {
-        if (catalog_rebuild_is_former(order, shard->replicas[i].node)) { return true; }
-    }
-    return false;
 }
 
-static Lightcone__V1__KeyspaceRemains *remains_of(struct admin_call *call,
-                                                  const struct node_rebuild_plan *plan,
-                                                  const struct catalog_keyspace *keyspace,
-                                                  uint64_t *lost) {
-    Lightcone__V1__KeyspaceRemains *out = admin__alloc(call, sizeof(*out));
-    struct hlc_ts closed = HLC_MAX;
-    lightcone__v1__keyspace_remains__init(out);
-    out->name = admin__text(call, keyspace->name);
-    out->lost_shards = lost;
-    for (uint32_t i = 0; i < catalog_shard_count(plan->catalog); i++) {
-        const struct shard_descriptor *shard = catalog_shard_at(plan->catalog, i);
-        if (admin__shard_keyspace(shard) != keyspace->id) { continue; }
-        out->shard_count++;
-        if (plan->shards[i].lost) {
-            lost[out->n_lost_shards++] = shard->id.v;
-        } else {
-            closed = hlc_smaller(closed, plan->shards[i].closed);
-        }
-    }
-    out->complete_until = hlc_equal(closed, HLC_MAX) ? 0 : closed.v;
-    return out;
-}
-
-static void add_keyspaces(struct admin_call *call, const struct node_rebuild_plan *plan,
-                          Lightcone__V1__ClusterUnsafeRecoverResponse *out) {
+static void describe_plan(struct rebuilding *self) {
+    const struct node_plan *plan = &self->plan;
+    Lightcone__V1__ClusterUnsafeRecoverResponse *out = &self->response;
     const uint32_t count = catalog_keyspace_count(plan->catalog);
-    uint64_t *lost = admin__alloc(call, catalog_shard_count(plan->catalog) * sizeof(*lost));
-    out->keyspaces = admin__alloc(call, count * sizeof(Lightcone__V1__KeyspaceRemains *));
+    describe_order(self->call, &plan->order, out);
+    out->catalog_complete_until = plan->catalog_closed.v;
+    out->clock = hlc_from_wall(node_core_machine_time_us(admin__core(self->call))).v;
+    if (plan->cluster_version < CLUSTER_VERSION_RANGE_RECOVERY) {
+        out->upgrades_to = CLUSTER_VERSION_RANGE_RECOVERY;
+    }
+    out->keyspaces = admin__alloc(self->call, count * sizeof(Lightcone__V1__KeyspaceRemains *));
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_keyspace *keyspace = catalog_keyspace_at(plan->catalog, i);
         if (catalog_keyspace_is_deleted(keyspace)) { continue; }
-        out->keyspaces[out->n_keyspaces] = remains_of(call, plan, keyspace, lost);
+        out->keyspaces[out->n_keyspaces++] = admin__remains(self->call, plan, keyspace);
+    }
+}
+
+// --- Progress ---
+
+static bool has_lost_quorum(const struct catalog *catalog, const struct shard_descriptor *shard) {
+    int32_t margin = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        if (shard->replicas[i].role != SHARD_VOTER) { continue; }
+        margin += catalog_node_is_gone(catalog, shard->replicas[i].node) ? -1 : 1;
+    }
+    return margin <= 0;
+}
+
+static Lightcone__V1__KeyspaceRemains *lost_shards_of(struct admin_call *call,
+                                                      const struct catalog_keyspace *keyspace,
+                                                      uint64_t *lost) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    Lightcone__V1__KeyspaceRemains *out = ADMIN_NEW(call, keyspace_remains);
+    out->name = admin__text(call, keyspace->name);
+    out->lost_shards = lost;
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
+        if (admin__shard_keyspace(shard) != keyspace->id) { continue; }
+        out->shard_count++;
+        if (has_lost_quorum(catalog, shard)) { lost[out->n_lost_shards++] = shard->id.v; }
+    }
+    return out;
+}
+
+static void add_lost_shards(struct admin_call *call,
+                            Lightcone__V1__ClusterUnsafeRecoverResponse *out) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const uint32_t count = catalog_keyspace_count(catalog);
+    uint64_t *lost = admin__alloc(call, catalog_shard_count(catalog) * sizeof(*lost));
+    out->keyspaces = admin__alloc(call, count * sizeof(Lightcone__V1__KeyspaceRemains *));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        if (catalog_keyspace_is_deleted(keyspace)) { continue; }
+        out->keyspaces[out->n_keyspaces] = lost_shards_of(call, keyspace, lost);
         lost += out->keyspaces[out->n_keyspaces++]->n_lost_shards;
     }
 }
 
-static void reply_plan(struct admin_call *call, const struct node_rebuild_plan *plan) {
-    Lightcone__V1__ClusterUnsafeRecoverResponse response =
-        LIGHTCONE__V1__CLUSTER_UNSAFE_RECOVER_RESPONSE__INIT;
-    response.survivor = plan->order.recovery.survivor.v;
-    response.token = plan->order.token;
-    response.catalog_complete_until = plan->shards[0].closed.v;
-    response.clock = hlc_from_wall(node_core_machine_time_us(admin__core(call))).v;
-    if (catalog_cluster_version(plan->catalog) < CLUSTER_VERSION_REBUILD) {
-        response.upgrades_to = CLUSTER_VERSION_REBUILD;
-    }
-    add_keyspaces(call, plan, &response);
-    admin__reply(call, &response.base);
-}
-
 static bool is_finished(struct admin_call *call) {
-    const struct node_core *core = admin__core(call);
-    return !node_core_is_rebuilding(core) &&
-           node_core_cluster_version(core) >= CLUSTER_VERSION_REBUILD;
+    struct node_core *core = admin__core(call);
+    return !node_core_is_rebuilding(core) && !node_core_awaits_survivors(core) &&
+           node_core_all_hold(core, catalog_version(node_core_catalog(core)));
 }
 
 static void reply_progress(struct admin_call *call) {
-    const struct catalog_rebuild *order = &node_cluster(call->admin->node)->rebuild;
     Lightcone__V1__ClusterUnsafeRecoverResponse response =
         LIGHTCONE__V1__CLUSTER_UNSAFE_RECOVER_RESPONSE__INIT;
-    response.survivor = order->recovery.survivor.v;
-    response.token = order->token;
+    describe_order(call, &node_cluster(call->admin->node)->rebuild, &response);
     response.finished = is_finished(call);
-    if (response.finished) {
-        struct node_rebuild_plan result = {.catalog = node_core_catalog(admin__core(call))};
-        const uint32_t count = catalog_shard_count(result.catalog);
-        result.shards = admin__alloc(call, count * sizeof(*result.shards));
-        for (uint32_t i = 0; i < count; i++) {
-            result.shards[i].lost =
-                was_lost(result.catalog, order, catalog_shard_at(result.catalog, i));
-        }
-        add_keyspaces(call, &result, &response);
-    }
+    if (response.finished) { add_lost_shards(call, &response); }
     admin__reply(call, &response.base);
 }
+
+// --- The call ---
 
 static bool is_stored(struct admin_call *call) {
     return node_store_rebuild_result(call->admin->node) != NULL;
 }
 
 static void on_stored(struct admin_call *call) {
+    const struct rebuilding *self = call->progress;
     const struct err *result = node_store_rebuild_result(call->admin->node);
     if (result == NULL) {
         admin__fail(call, STATUS_DEADLINE_EXCEEDED, NULL,
@@ -106,24 +111,29 @@ static void on_stored(struct admin_call *call) {
     } else if (result->status != STATUS_OK) {
         admin__fail(call, result->status, NULL, result->message);
     } else {
-        reply_progress(call);
+        admin__reply(call, &self->response.base);
     }
 }
 
-static enum status confirm(struct admin_call *call, struct catalog_rebuild *order,
-                           struct err *err) {
+static void planned(struct node_plan *plan, enum status st, const char *text) {
+    struct rebuilding *self = (struct rebuilding *)plan;
+    struct admin_call *call = self->call;
     const Lightcone__V1__ClusterUnsafeRecoverRequest *request = (const void *)call->request;
-    if (request->confirm != order->token) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "this is not the token of the current plan; review the plan again");
+    const bool confirms = plan->confirms;
+    if (st == STATUS_OK && confirms && request->confirm != plan->token) {
+        st = STATUS_FAILED_PRECONDITION;
+        text = "this is not the token of the current plan; review the plan again";
     }
-    const enum status st =
-        admin__sign_recovery(call, request->by, request->reason, &order->recovery, err);
-    if (st != STATUS_OK) { return st; }
-    order->recovery.since = hlc_from_wall(node_core_machine_time_us(admin__core(call)));
-    node_store_rebuild(call->admin->node, order);
-    admin__wait(call, is_stored, on_stored);
-    return STATUS_OK;
+    if (st == STATUS_OK) { describe_plan(self); }
+    if (st == STATUS_OK && confirms) { node_store_rebuild(call->admin->node, plan); }
+    node_plan_deinit(plan);
+    if (st != STATUS_OK) {
+        admin__fail(call, st, NULL, text);
+    } else if (confirms) {
+        admin__wait(call, is_stored, on_stored);
+    } else {
+        admin__reply(call, &self->response.base);
+    }
 }
 
 // After another loss of the quorum, the old token must not report success.
@@ -136,20 +146,24 @@ static bool is_repeat(struct admin_call *call, uint64_t token) {
 
 void admin__cluster_unsafe_recover(struct admin_call *call) {
     const Lightcone__V1__ClusterUnsafeRecoverRequest *request = (const void *)call->request;
-    struct catalog_gone gone;
-    if (!admin__take_gone(call, request->gone, request->n_gone, &gone)) { return; }
+    struct rebuilding *self = admin__alloc(call, sizeof(*self));
+    *self = (struct rebuilding){{SHARD_CATALOG, .confirms = request->confirm != 0, .done = planned},
+                                call,
+                                LIGHTCONE__V1__CLUSTER_UNSAFE_RECOVER_RESPONSE__INIT};
+    struct shard_recovery *signature = &self->plan.signature;
+    struct err err = {0};
+    if (!admin__take_gone(call, request->gone, request->n_gone, &self->plan.gone)) { return; }
     if (is_repeat(call, request->confirm)) {
         admin__wait_before(call, is_finished, reply_progress);
         return;
     }
-    struct node_rebuild_plan plan;
-    struct err err = {0};
-    enum status st = node_core_plan_rebuild(admin__core(call), &gone, &plan, &err);
-    if (st == STATUS_OK && request->confirm == 0) {
-        reply_plan(call, &plan);
-    } else if (st == STATUS_OK) {
-        st = confirm(call, &plan.order, &err);
+    if (self->plan.confirms &&
+        admin__failed(call,
+                      admin__sign_recovery(call, request->by, request->reason, signature, &err),
+                      &err)) {
+        return;
     }
-    if (st != STATUS_OK) { admin__fail(call, st, NULL, err.message); }
-    node_rebuild_plan_deinit(&plan);
+    signature->since = hlc_from_wall(node_core_machine_time_us(admin__core(call)));
+    call->progress = self;
+    node_core_plan(admin__core(call), &self->plan);
 }

@@ -2,8 +2,10 @@
 // admin_recover.c - a shard without a majority is recovered.
 //
 // A confirmation plans again, and goes on only when the plan has the token that the operator saw.
+// Below cluster version 12 the planner is node_recover.h, and from then on node_plan.h.
 
 #include "api/admin/admin_permit.h"
+#include "api/admin/admin_remains.h"
 #include "controlplane/node/node_recover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
@@ -54,12 +56,15 @@ static void reply(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
+static void log_order(uint64_t shard, const Lightcone__V1__ShardRecovery *recovery) {
+    LOG_WARN("shard.unsafe_recovery", LOG_U64("shard", shard),
+             LOG_U64("survivor", recovery->survivor), LOG_U64("last", recovery->last_index),
+             LOG_STR("by", recovery->by), LOG_STR("reason", recovery->reason));
+}
+
 static void reply_ordered(struct admin_call *call) {
     const struct catalog_recover *order = &((struct recovering *)call->progress)->plan.order;
-    LOG_WARN("shard.unsafe_recovery", LOG_U64("shard", order->shard.v),
-             LOG_U64("survivor", order->recovery.survivor.v),
-             LOG_U64("last", order->recovery.last_index), LOG_STR("by", order->recovery.by),
-             LOG_STR("reason", order->recovery.reason));
+    log_order(order->shard.v, recovery_of(call, &order->recovery));
     reply(call);
 }
 
@@ -105,6 +110,120 @@ static void planned(struct node_recover_call *plan, enum status st, const char *
     }
 }
 
+// --- From every survivor ---
+
+struct salvaging {
+    struct node_plan plan;  // first
+    struct admin_call *call;
+    Lightcone__V1__ShardUnsafeRecoverResponse response;
+};
+
+// The recovery of the shard itself if it remains, or else of the first range.
+static const struct node_range *main_range(const struct node_plan *plan) {
+    const struct node_range *found = NULL;
+    for (uint32_t i = 0; i < plan->tiling.count; i++) {
+        const struct node_range *it = &plan->tiling.ranges[i];
+        if (it->fate != NODE_FATE_RECOVERED) { continue; }
+        if (found == NULL || shard_id_equal(it->shard, plan->shard)) { found = it; }
+    }
+    ASSERT(found != NULL);
+    return found;
+}
+
+static void add_replicas(struct salvaging *self, struct shard_id shard) {
+    const struct node_inventory *all = &self->plan.inventory;
+    Lightcone__V1__ShardUnsafeRecoverResponse *response = &self->response;
+    response->remains =
+        admin__alloc(self->call, all->count * sizeof(Lightcone__V1__ShardRemains *));
+    for (const struct node_copy *it = all->copies; it != all->copies + all->count; it++) {
+        if (!shard_id_equal(it->shard, shard) || it->kind >= NODE_COPY_REMOVED) { continue; }
+        Lightcone__V1__ShardRemains *out = ADMIN_NEW(self->call, shard_remains);
+        out->node = it->node.v;
+        out->health = admin__health(it->kind == NODE_COPY_DAMAGED ? RAFT_DAMAGED
+                                    : it->kind == NODE_COPY_EMPTY ? RAFT_HOLLOW
+                                                                  : RAFT_WHOLE);
+        out->last_term = it->last_term;
+        out->last_index = it->last_index;
+        out->commit = it->commit;
+        response->remains[response->n_remains++] = out;
+    }
+}
+
+static void describe_plan(struct salvaging *self) {
+    const struct node_plan *plan = &self->plan;
+    const struct node_range *range = main_range(plan);
+    Lightcone__V1__ShardUnsafeRecoverResponse *out = &self->response;
+    struct shard_recovery recovery = plan->signature;
+    recovery.survivor = range->copy->node;
+    recovery.epoch = plan->epoch;
+    recovery.last_term = range->copy->last_term;
+    recovery.last_index = range->copy->last_index;
+    out->recovery = recovery_of(self->call, &recovery);
+    out->token = plan->token;
+    out->keyspace =
+        admin__remains(self->call, plan, catalog_keyspace_by_id(plan->catalog, plan->keyspace));
+    add_replicas(self, range->copy->shard);
+    const struct shard_descriptor all = {.start = plan->tiling.ranges[0].start,
+                                         .end = plan->tiling.ranges[plan->tiling.count - 1].end};
+    const uint32_t count = catalog_shard_count(plan->catalog);
+    out->replaces = admin__alloc(self->call, count * sizeof(*out->replaces));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct shard_descriptor *it = catalog_shard_at(plan->catalog, i);
+        if (shard_descriptor_overlaps(it, &all)) { out->replaces[out->n_replaces++] = it->id.v; }
+    }
+}
+
+static void reply_salvaged(struct admin_call *call) {
+    struct salvaging *self = call->progress;
+    log_order(self->plan.shard.v, self->response.recovery);
+    self->response.catalog_version = call->version;
+    admin__reply(call, &self->response.base);
+}
+
+static void salvage_planned(struct node_plan *plan, enum status st, const char *text) {
+    struct salvaging *self = (struct salvaging *)plan;
+    struct admin_call *call = self->call;
+    const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
+    if (st == STATUS_OK && plan->confirms && request->confirm != plan->token) {
+        st = STATUS_FAILED_PRECONDITION;
+        text = "the plan has changed; review it again";
+    }
+    if (st == STATUS_OK) {
+        describe_plan(self);
+        st = buf_append(&call->payload, buf_slice(&plan->command));
+        text = "the plan is too large for one request";
+    }
+    node_plan_deinit(plan);
+    if (st != STATUS_OK) {
+        admin__fail(call, st, NULL, text);
+    } else if (plan->confirms) {
+        admin__change(call, reply_salvaged);
+    } else {
+        admin__reply(call, &self->response.base);
+    }
+}
+
+static void salvage(struct admin_call *call, const struct catalog_gone *gone) {
+    const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
+    struct salvaging *self = admin__alloc(call, sizeof(*self));
+    *self = (struct salvaging){
+        {{request->shard}, *gone, request->confirm != 0, .done = salvage_planned},
+        call,
+        LIGHTCONE__V1__SHARD_UNSAFE_RECOVER_RESPONSE__INIT};
+    struct shard_recovery *signature = &self->plan.signature;
+    struct err err = {0};
+    if (self->plan.confirms) {
+        const enum status st =
+            admin__sign_recovery(call, request->by, request->reason, signature, &err);
+        if (admin__failed(call, st, &err)) { return; }
+        signature->since = hlc_from_wall(node_core_wall_us(admin__core(call)));
+    }
+    call->progress = self;
+    node_core_plan(admin__core(call), &self->plan);
+}
+
+// --- The call ---
+
 bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t count,
                       struct catalog_gone *out) {
     if (count > CATALOG_NODES_MAX) {
@@ -121,10 +240,16 @@ void admin__shard_unsafe_recover(struct admin_call *call) {
     const Lightcone__V1__ShardUnsafeRecoverRequest *request = (const void *)call->request;
     struct recovering *self = admin__alloc(call, sizeof(*self));
     if (!admin__take_gone(call, request->gone, request->n_gone, &self->plan.order.gone)) { return; }
+    call->version = 0;
+    if (request->shard != SHARD_CATALOG.v &&
+        catalog_cluster_version(node_core_catalog(admin__core(call))) >=
+            CLUSTER_VERSION_RANGE_RECOVERY) {
+        salvage(call, &self->plan.order.gone);
+        return;
+    }
     self->call = call;
     self->plan.order.shard.v = request->shard;
     self->plan.done = planned;
     call->progress = self;
-    call->version = 0;
     node_core_plan_recovery(admin__core(call), &self->plan);
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Rebuilds a cluster from a lone survivor. The node plans and does the work, so the CLI may be
+// Rebuilds a cluster from its survivors. The nodes plan and do the work, so the CLI may be
 // interrupted at any time.
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/remains.h"
 #include "api/cli/session/operation.h"
 
 #include <inttypes.h>
@@ -14,25 +15,20 @@ enum { GONE_MAX = 64, TOKEN_DIGITS = 16, HEXADECIMAL = 16, DECIMAL = 10 };
 
 // --- Output
 
+static struct remains remains_of(const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
+    return (struct remains){answer->keyspaces, answer->n_keyspaces};
+}
+
 static void print_json(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
-    json_t *keyspaces = json_array();
-    for (size_t i = 0; i < answer->n_keyspaces; i++) {
-        const Lightcone__V1__KeyspaceRemains *remains = answer->keyspaces[i];
-        json_t *lost = json_array();
-        for (size_t k = 0; k < remains->n_lost_shards; k++) {
-            (void)json_array_append_new(lost, json_integer((json_int_t)remains->lost_shards[k]));
-        }
-        json_t *item = json_pack("{s:s,s:i,s:o}", "name", remains->name, "shards",
-                                 (int)remains->shard_count, "lost_shards", lost);
-        if (!answer->finished) {
-            cli_json_timestamp(item, "complete_until", remains->complete_until);
-        }
-        (void)json_array_append_new(keyspaces, item);
+    json_t *survivors = json_array();
+    for (size_t i = 0; i < answer->n_survivors; i++) {
+        (void)json_array_append_new(survivors, json_integer(answer->survivors[i]));
     }
-    json_t *object = json_pack("{s:b,s:o,s:o}", "finished", answer->finished, "token",
-                               json_sprintf("%016" PRIx64, answer->token), "keyspaces", keyspaces);
+    json_t *object = json_pack("{s:b,s:o,s:o,s:o}", "finished", answer->finished, "token",
+                               json_sprintf("%016" PRIx64, answer->token), "keyspaces",
+                               remains_json(remains_of(answer)), "survivors", survivors);
     cli_json_u64(object, "survivor", answer->survivor);
-    if (!answer->finished) {
+    if (answer->clock != 0) {
         cli_json_timestamp(object, "catalog_complete_until", answer->catalog_complete_until);
         cli_json_timestamp(object, "clock", answer->clock);
         cli_json_u64(object, "upgrades_to", answer->upgrades_to);
@@ -40,67 +36,25 @@ static void print_json(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecove
     cli_print_json(cli, object);
 }
 
-static void print_lost(FILE *out, const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
-    bool any = false;
-    for (size_t i = 0; i < answer->n_keyspaces; i++) {
-        const Lightcone__V1__KeyspaceRemains *remains = answer->keyspaces[i];
-        if (remains->n_lost_shards == 0) { continue; }
-        any = true;
-        (void)fprintf(out, "Lost shards of keyspace %s:", remains->name);
-        for (size_t k = 0; k < remains->n_lost_shards; k++) {
-            (void)fprintf(out, "%s %" PRIu64, k > 0 ? "," : "", remains->lost_shards[k]);
-        }
-        (void)fputc('\n', out);
-    }
-    if (!any) { return; }
-    (void)fputs("The survivor has no copy of them, so their keys stay unavailable. Restore such a\n"
-                "keyspace with `backup restore --replace --swap`, or delete it.\n",
-                out);
-}
-
-static void print_restores(FILE *out, const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
-    bool any = false;
-    for (size_t i = 0; i < answer->n_keyspaces; i++) {
-        const char *name = answer->keyspaces[i]->name;
-        if (!slice_has_prefix(slice_from_string(name), SLICE_LITERAL("restoring-"))) { continue; }
-        any = true;
-        (void)fprintf(out, "Unfinished restore: %s\n", name);
-    }
-    if (!any) { return; }
-    (void)fputs("The target of such a restore may be fenced or partly restored. After the\n"
-                "recovery, run `backup restore --into KEYSPACE --abort`, and restore again.\n",
-                out);
-}
-
 static const char *time_text(uint64_t timestamp, char out[TEXT_SIZE]) {
     return timestamp != 0 ? text_format_timestamp(timestamp, out) : "unknown";
 }
 
-static void print_keyspaces(struct cli *cli,
-                            const Lightcone__V1__ClusterUnsafeRecoverResponse *plan) {
-    static const struct table_column columns[] = {{.title = "KEYSPACE"},
-                                                  {.title = "SHARDS", .right = true},
-                                                  {.title = "LOST", .right = true},
-                                                  {.title = "COMPLETE UNTIL"}};
-    char text[TEXT_SIZE];
-    struct table table;
-    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < plan->n_keyspaces; i++) {
-        const Lightcone__V1__KeyspaceRemains *remains = plan->keyspaces[i];
-        table_cell(&table, "%s", remains->name);
-        table_cell(&table, "%" PRIu32, remains->shard_count);
-        table_cell(&table, "%zu", remains->n_lost_shards);
-        table_cell(&table, "%s", time_text(remains->complete_until, text));
+// Prints "1" or "s 1, 2", to follow the word "node".
+static void print_survivors(FILE *out, const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
+    if (answer->n_survivors < 2) { (void)fprintf(out, " %" PRIu32, answer->survivor); }
+    for (size_t i = 0; answer->n_survivors > 1 && i < answer->n_survivors; i++) {
+        (void)fprintf(out, "%s %" PRIu32, i > 0 ? "," : "s", answer->survivors[i]);
     }
-    cli_print_table(cli, &table);
 }
 
 static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResponse *plan) {
     char text[TEXT_SIZE];
-    (void)fprintf(cli->out, "Node %" PRIu32 " would become the whole cluster.\n\n", plan->survivor);
-    print_keyspaces(cli, plan);
-    print_lost(cli->out, plan);
-    print_restores(cli->out, plan);
+    (void)fputs("Node", cli->out);
+    print_survivors(cli->out, plan);
+    (void)fputs(" would become the whole cluster.\n\n", cli->out);
+    remains_print_table(cli, remains_of(plan));
+    remains_print_advice(cli->out, remains_of(plan));
     (void)fprintf(
         cli->out,
         "\n- Later commits may be lost, even acknowledged ones. A later transaction across\n"
@@ -109,7 +63,7 @@ static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecove
         "  Later changes may be undone, so revoked tokens and grants may work again.\n",
         time_text(plan->catalog_complete_until, text));
     (void)fprintf(cli->out,
-                  "- The node's clock becomes the cluster's time: %s\n"
+                  "- The survivors' clocks set the cluster's time. This node's shows: %s\n"
                   "  If it is ahead, keys and history expire early.\n",
                   time_text(plan->clock, text));
     if (plan->upgrades_to != 0) {
@@ -119,7 +73,7 @@ static void print_plan(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecove
                       plan->upgrades_to);
     }
     (void)fprintf(cli->out,
-                  "- If the other nodes are running, they continue as a second cluster. With\n"
+                  "- If the lost nodes are running, they continue as a second cluster. With\n"
                   "  --force, you confirm that they are off and will stay off.\n"
                   "\n"
                   "To proceed, add: --confirm %016" PRIx64 " --force --reason TEXT\n",
@@ -132,12 +86,11 @@ static void print(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResp
     } else if (!answer->finished) {
         print_plan(cli, answer);
     } else {
-        (void)fprintf(cli->out,
-                      "The cluster was recovered from node %" PRIu32
-                      ".\nTake a backup, then join new nodes with empty data directories.\n",
-                      answer->survivor);
-        print_lost(cli->out, answer);
-        print_restores(cli->out, answer);
+        (void)fputs("The cluster was recovered from node", cli->out);
+        print_survivors(cli->out, answer);
+        (void)fputs(".\nTake a backup, then join new nodes with empty data directories.\n",
+                    cli->out);
+        remains_print_advice(cli->out, remains_of(answer));
     }
 }
 
@@ -189,16 +142,26 @@ static enum cli_exit run(struct cli *cli) {
     };
     const uint64_t end_ns =
         progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000);
+    // Only the first response to a confirmation has the plan, which says what is lost.
+    Lightcone__V1__ClusterUnsafeRecoverResponse *plan = NULL;
+    bool done = false;
     do {
         ProtobufCMessage *message = NULL;
         exit = session_direct(cli, &call, &message);
-        if (exit != CLI_OK) { return exit; }
-        const Lightcone__V1__ClusterUnsafeRecoverResponse *answer = (const void *)message;
-        const bool done = request.confirm == 0 || answer->finished;
-        if (done) { print(cli, answer); }
-        protobuf_c_message_free_unpacked(message, NULL);
-        if (done) { return CLI_OK; }
-    } while (progress_now_ns() < end_ns);
+        if (exit != CLI_OK) { break; }
+        Lightcone__V1__ClusterUnsafeRecoverResponse *answer = (void *)message;
+        done = request.confirm == 0 || answer->finished;
+        if (plan != NULL && plan->clock != 0) {
+            plan->finished = answer->finished;
+            protobuf_c_message_free_unpacked(message, NULL);
+        } else {
+            lightcone__v1__cluster_unsafe_recover_response__free_unpacked(plan, NULL);
+            plan = answer;
+        }
+    } while (!done && progress_now_ns() < end_ns);
+    if (done) { print(cli, plan); }
+    lightcone__v1__cluster_unsafe_recover_response__free_unpacked(plan, NULL);
+    if (done || exit != CLI_OK) { return exit; }
     return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, "the node is still recovering",
                          "check its log; run the same command to keep waiting");
 }
@@ -207,14 +170,14 @@ static const struct args_option options[] = {
     {.name = "gone",
      .kind = ARGS_TEXT,
      .placeholder = "A,B",
-     .help = "ids of all other nodes; they can never rejoin the cluster"},
+     .help = "ids of the permanently lost nodes; they can never rejoin the cluster"},
     {.name = "confirm",
      .kind = ARGS_TEXT,
      .placeholder = "TOKEN",
      .help = "execute the plan that printed this token"},
     {.name = "force",
      .kind = ARGS_FLAG,
-     .help = "confirm that the other nodes are off and will stay off"},
+     .help = "confirm that the lost nodes are off and will stay off"},
     {.name = "reason",
      .kind = ARGS_TEXT,
      .placeholder = "TEXT",
@@ -234,12 +197,13 @@ const struct cli_command commands_cluster_recover = {
     .noun = "cluster",
     .verb = "unsafe-recover",
     .operands = "",
-    .summary = "rebuild from one node; may lose writes",
+    .summary = "rebuild from survivors; may lose writes",
     .details =
         "Recovers a cluster whose catalog has permanently lost its quorum. If you can restart a "
-        "lost node, do that instead. Point --address at the surviving node. Without --confirm, the "
-        "command only prints a plan that shows what may be lost. Once confirmed, the recovery "
-        "cannot be undone, and the node completes it even after a restart.",
+        "lost node, do that instead. Point --address at any surviving node, and keep the others "
+        "running: each shard without a quorum continues from its most recent copy. Without "
+        "--confirm, the command only prints a plan that shows what may be lost. Once confirmed, "
+        "the recovery cannot be undone, and the nodes complete it even after a restart.",
     .examples = "  lightcone cluster unsafe-recover --gone 2,3\n"
                 "  lightcone cluster unsafe-recover --gone 2,3 --confirm TOKEN --force \\\n"
                 "    --reason fire\n",

@@ -4,6 +4,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/formats/output.h"
 #include "api/cli/formats/writer.h"
+#include "api/cli/rescue.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/range.h"
 #include "dataplane/base/assert.h"
@@ -21,14 +22,19 @@ struct export {
     uint64_t rows_with_others;
 };
 
-static enum cli_exit write_row(void *ctx, const struct lc_row *row) {
+static enum cli_exit write_plain_row(void *ctx, const struct rows_row *row) {
     struct export *self = ctx;
-    self->write_error = writer_add(
-        &self->writer, &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type,
-                                          .expires_at = lc_row_expires_at(row)});
-    self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
+    self->write_error = writer_add(&self->writer, row);
     progress_show(&self->progress, self->writer.count, 0);
     return self->write_error == 0 ? CLI_OK : CLI_FAILED;
+}
+
+static enum cli_exit write_row(void *ctx, const struct lc_row *row) {
+    struct export *self = ctx;
+    self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
+    return write_plain_row(self,
+                           &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type,
+                                              .expires_at = lc_row_expires_at(row)});
 }
 
 static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit exit) {
@@ -60,9 +66,10 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
                               .read = {at != 0 ? LC_AT : LC_STRONG, .at = at},
                               .row = write_row,
                               .ctx = &export};
-    if (args_flag(&cli->args, "rescue")) {
+    struct rescue rescue = {write_plain_row, .ctx = &export};
+    const bool rescues = args_flag(&cli->args, "rescue");
+    if (rescues) {
         walk.one_snapshot = false;
-        walk.read.consistency = LC_ANY;
         cli_warn(cli, "this is not a consistent snapshot: commits may be missing or partial");
     }
     if (session.cluster_version < CLUSTER_VERSION_5) {
@@ -73,14 +80,15 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
             walk.one_snapshot || at != 0 ? "" : ", and a consistent snapshot requires --at");
     }
     home_warn_if_incomplete(cli, session.client, session.home);
-    exit = range_walk(cli, &session, range, &walk);
+    exit = rescues ? rescue_walk(cli, &session, range, &rescue)
+                   : range_walk(cli, &session, range, &walk);
     if (exit == CLI_OK) { export.write_error = writer_finish(&export.writer); }
     progress_end(&export.progress);
     exit = report(cli, &export, exit);
     if (exit == CLI_OK) { home_warn_of_omitted(cli, session.home, export.rows_with_others); }
     writer_deinit(&export.writer);
     session_close(&session);
-    return exit;
+    return exit == CLI_OK && rescue.missing > 0 ? CLI_PARTIAL : exit;
 }
 
 // The options override the file name.
@@ -133,9 +141,9 @@ static enum cli_exit run_range(struct cli *cli, const struct range *range) {
     int error = output_open(&output, path);
     if (error == 0) {
         exit = export_to(cli, range, at, format, output.file);
-        error = output_close(&output, exit == CLI_OK);
+        error = output_close(&output, exit == CLI_OK || exit == CLI_PARTIAL);
     }
-    if (error == 0 || exit != CLI_OK) { return exit; }
+    if (error == 0 || (exit != CLI_OK && exit != CLI_PARTIAL)) { return exit; }
     struct err err = {0};
     (void)err_set(&err, STATUS_IO, "%.150s: %s", path, strerror(error));
     return cli_fail_err(cli, &err, NULL);
@@ -158,8 +166,8 @@ static const struct args_option options[] = {
      .help = "export the state at this time; accepts the same formats as `kv get --at`"},
     {.name = "rescue",
      .kind = ARGS_FLAG,
-     .help = "export without a quorum, from any available replica of each shard; commits may "
-             "be missing"},
+     .help = "export without a quorum: what this node holds, and the rest from any replica; "
+             "commits may be missing; exits with 4 if a key range is"},
     {.name = "format",
      .kind = ARGS_CHOICE,
      .placeholder = "FORMAT",

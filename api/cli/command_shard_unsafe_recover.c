@@ -3,6 +3,7 @@
 // plans, and only a run that is given this token orders anything.
 #include "api/cli/base/progress.h"
 #include "api/cli/commands.h"
+#include "api/cli/remains.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/operation.h"
 #include "dataplane/base/checksum.h"
@@ -16,13 +17,15 @@ enum { SHARDS_MAX = 4096, TOKEN_SIZE = 17, PAUSE_NS = 50000000 };
 
 struct item {
     uint64_t shard;
-    Lightcone__V1__ShardUnsafeRecoverResponse *plan;  // NULL: refused
+    Lightcone__V1__ShardUnsafeRecoverResponse *plan;  // NULL: refused, or part of another
+    const struct item *part_of;                       // whose plan replaces this shard too
     struct err refusal;
 };
 
 struct recovering {
     struct cli *cli;
     struct lc_client *client;
+    Lightcone__V1__MapGetResponse *map;
     struct shard_order_nodes gone;
     struct item *items;
     size_t count;
@@ -65,6 +68,11 @@ static bool lacks_majority(const struct recovering *self, const Lightcone__V1__M
 
 static enum cli_exit find_shards(struct recovering *self) {
     struct cli *cli = self->cli;
+    Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    struct err err = {0};
+    if (lc_admin_map_get(self->client, 0, &request, &self->map, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, NULL);
+    }
     if (cli->args.operand_count > 0) {
         self->items = mem_alloc_array(cli->args.operand_count, sizeof(*self->items));
         enum cli_exit exit = CLI_OK;
@@ -74,19 +82,13 @@ static enum cli_exit find_shards(struct recovering *self) {
         }
         return exit;
     }
-    Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    Lightcone__V1__MapGetResponse *map = NULL;
-    struct err err = {0};
-    if (lc_admin_map_get(self->client, 0, &request, &map, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, NULL);
-    }
+    const Lightcone__V1__MapGetResponse *map = self->map;
     self->items = mem_alloc_array(map->n_shards + 1, sizeof(*self->items));
     for (size_t i = 0; i < map->n_shards; i++) {
         if (lacks_majority(self, map, map->shards[i])) {
             self->items[self->count++].shard = map->shards[i]->id;
         }
     }
-    lightcone__v1__map_get_response__free_unpacked(map, NULL);
     return CLI_OK;
 }
 
@@ -117,10 +119,20 @@ static void ask(struct recovering *self, struct item *item) {
     if (self->refused == NULL) { self->refused = item; }
 }
 
+static const struct item *find_replacer(const struct recovering *self, const struct item *item) {
+    for (const struct item *it = self->items; it != item; it++) {
+        for (size_t i = 0; it->plan != NULL && i < it->plan->n_replaces; i++) {
+            if (it->plan->replaces[i] == item->shard) { return it; }
+        }
+    }
+    return NULL;
+}
+
 static void plan(struct recovering *self) {
     uint64_t token = 0;
     for (size_t i = 0; i < self->count; i++) {
-        ask(self, &self->items[i]);
+        self->items[i].part_of = find_replacer(self, &self->items[i]);
+        if (self->items[i].part_of == NULL) { ask(self, &self->items[i]); }
         if (self->items[i].plan == NULL) { continue; }
         token += hash64_u64(self->items[i].plan->token);
         self->planned++;
@@ -128,13 +140,26 @@ static void plan(struct recovering *self) {
     (void)snprintf(self->token, sizeof(self->token), "%016" PRIx64, token);
 }
 
-static bool has_recovered(const struct recovering *self, const struct item *item) {
+static bool has_reported(const struct recovering *self, uint64_t shard, uint64_t config_epoch) {
     Lightcone__V1__ShardShowResponse *show = NULL;
     struct err err = {0};
-    const bool has = shard_order_show(self->client, item->shard, &show, &err) == STATUS_OK &&
-                     show->shard->config_epoch >= item->plan->recovery->config_epoch;
+    const bool has = shard_order_show(self->client, shard, &show, &err) == STATUS_OK &&
+                     show->shard->config_epoch >= config_epoch;
     lightcone__v1__shard_show_response__free_unpacked(show, NULL);
     return has;
+}
+
+static bool has_recovered(const struct recovering *self, const struct item *item) {
+    const Lightcone__V1__KeyspaceRemains *keyspace = item->plan->keyspace;
+    const uint64_t epoch = item->plan->recovery->config_epoch;
+    for (size_t i = 0; keyspace != NULL && i < keyspace->n_ranges; i++) {
+        const Lightcone__V1__RangeRemains *range = keyspace->ranges[i];
+        if (range->fate == LIGHTCONE__V1__RANGE_FATE__RANGE_FATE_RECOVERED &&
+            !has_reported(self, range->shard, epoch)) {
+            return false;
+        }
+    }
+    return keyspace != NULL || has_reported(self, item->shard, epoch);
 }
 
 static enum cli_exit confirm(struct recovering *self) {
@@ -167,6 +192,10 @@ static enum cli_exit confirm(struct recovering *self) {
 static json_t *item_json(const struct item *item) {
     json_t *object = json_object();
     cli_json_u64(object, "shard", item->shard);
+    if (item->part_of != NULL) {
+        cli_json_u64(object, "recovered_with", item->part_of->shard);
+        item = item->part_of;
+    }
     if (item->plan == NULL) {
         cli_json_string(object, "refused", item->refusal.message);
         return object;
@@ -188,6 +217,11 @@ static json_t *item_json(const struct item *item) {
 }
 
 static void print_item(struct cli *cli, const struct item *item, bool ordered) {
+    if (item->part_of != NULL) {
+        (void)fprintf(cli->out, "shard %" PRIu64 " %s recovered with shard %" PRIu64 "\n",
+                      item->shard, ordered ? "is" : "would be", item->part_of->shard);
+        return;
+    }
     if (item->plan == NULL) {
         (void)fprintf(cli->out, "refused: %s\n", item->refusal.message);
         return;
@@ -205,16 +239,55 @@ static void print_item(struct cli *cli, const struct item *item, bool ordered) {
     }
 }
 
+// A shard without a quorum whose recovery was refused stays unavailable.
+static void add_refused(const struct recovering *self, const struct item *item,
+                        struct remains_sum *sum) {
+    for (size_t i = 0; i < self->map->n_shards; i++) {
+        const Lightcone__V1__Shard *shard = self->map->shards[i];
+        if (shard->id != item->shard || !lacks_majority(self, self->map, shard)) { continue; }
+        const struct admin_json_range range = admin_json_range_of(shard);
+        for (size_t k = 0; k < self->map->n_keyspaces; k++) {
+            if (self->map->keyspaces[k]->id != range.keyspace) { continue; }
+            remains_sum_add_lost(sum, self->map->keyspaces[k]->name, shard->id, range.start,
+                                 range.unbounded ? SLICE_EMPTY : range.end);
+        }
+    }
+}
+
+static void add_plans(const struct recovering *self, struct remains_sum *sum) {
+    for (size_t i = 0; i < self->count; i++) {
+        const Lightcone__V1__ShardUnsafeRecoverResponse *plan = self->items[i].plan;
+        if (plan != NULL && plan->keyspace != NULL) { remains_sum_add(sum, plan->keyspace); }
+    }
+}
+
+// A refusal has its own way out.
+static void print_advice(const struct recovering *self) {
+    struct remains_sum sum = {0};
+    add_plans(self, &sum);
+    remains_print_advice(self->cli->out, (struct remains){sum.keyspaces, sum.count});
+    remains_sum_deinit(&sum);
+}
+
 static void print(const struct recovering *self, bool ordered) {
     struct cli *cli = self->cli;
     json_t *shards = json_array();
+    struct remains_sum sum = {0};
+    add_plans(self, &sum);
     for (size_t i = 0; i < self->count; i++) {
-        (void)json_array_append_new(shards, item_json(&self->items[i]));
-        if (cli->format != CLI_JSON) { print_item(cli, &self->items[i], ordered); }
+        const struct item *item = &self->items[i];
+        if (item->plan == NULL && item->part_of == NULL) { add_refused(self, item, &sum); }
+        (void)json_array_append_new(shards, item_json(item));
+        if (cli->format != CLI_JSON) { print_item(cli, item, ordered); }
+    }
+    const struct remains remains = {sum.keyspaces, sum.count};
+    if (cli->format != CLI_JSON && sum.count > 0) {
+        remains_print_table(cli, remains);
+        print_advice(self);
     }
     if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:b,s:s,s:O}", "ordered", ordered, "token", self->token,
-                                      "shards", shards));
+        cli_print_json(cli, json_pack("{s:b,s:s,s:O,s:o}", "ordered", ordered, "token", self->token,
+                                      "shards", shards, "keyspaces", remains_json(remains)));
     } else if (self->count == 0) {
         (void)fprintf(cli->out, "every shard has a quorum without these nodes\n");
     } else if (!ordered) {
@@ -226,6 +299,7 @@ static void print(const struct recovering *self, bool ordered) {
             self->token);
     }
     json_decref(shards);
+    remains_sum_deinit(&sum);
 }
 
 static enum cli_exit recover(struct recovering *self) {
@@ -265,6 +339,7 @@ static enum cli_exit run(struct cli *cli) {
         lightcone__v1__shard_unsafe_recover_response__free_unpacked(self.items[i].plan, NULL);
     }
     mem_free(self.items);
+    lightcone__v1__map_get_response__free_unpacked(self.map, NULL);
     session_close(&session);
     return exit;
 }
@@ -292,7 +367,8 @@ const struct cli_command commands_shard_unsafe_recover = {
     .summary = "recover from quorum loss; may lose writes",
     .details =
         "If you can restart a lost node, do that instead. The replica with the longest log becomes "
-        "the shard's only member, and the cluster then adds new replicas. Without SHARD, recovers "
+        "the shard's only member, and the cluster then adds new replicas. A replica that missed a "
+        "split or a merge brings its own key range back. Without SHARD, recovers "
         "every shard that has lost its quorum. Without --confirm, only prints the plan.",
     .examples = "  lightcone shard unsafe-recover --gone 3,4\n"
                 "  lightcone shard unsafe-recover --gone 3,4 --confirm TOKEN --reason fire\n",

@@ -456,9 +456,10 @@ bool identity_cluster(const struct identity *self, struct join_cluster *out_clus
 
 // Older binaries would not understand the order.
 static void require_version_for_rebuild(struct identity *self) {
-    if (self->cluster.rebuild.token != 0 && self->needed_version < CLUSTER_VERSION_REBUILD) {
-        self->needed_version = CLUSTER_VERSION_REBUILD;
-    }
+    const struct catalog_rebuild *order = &self->cluster.rebuild;
+    const uint32_t needed =
+        order->kept.count > 0 ? CLUSTER_VERSION_RANGE_RECOVERY : CLUSTER_VERSION_REBUILD;
+    if (order->token != 0 && self->needed_version < needed) { self->needed_version = needed; }
 }
 
 enum status identity_found(struct identity *self, const struct join_cluster *cluster,

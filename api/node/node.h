@@ -102,7 +102,8 @@ uint32_t node_expected_count(const struct node *self);
 // nodes, and with 0 while a seed is silent.
 NODISCARD enum status node_init_cluster(struct node *self, uint32_t replicas, struct err *err);
 
+struct node_plan;
 // Loop: commits to rebuilding the cluster, in the turn of the plan (node_rebuild.h).
-void node_store_rebuild(struct node *self, const struct catalog_rebuild *order);
+void node_store_rebuild(struct node *self, const struct node_plan *plan);
 // Loop: returns the result of that write, or NULL while it is under way.
 const struct err *node_store_rebuild_result(const struct node *self);

@@ -15,6 +15,7 @@
 // answers. So the file is written without a sync, and one that does not decode is forgotten.
 
 #include "api/node/node_internal.h"
+#include "controlplane/catalog/catalog_adopt.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
@@ -168,8 +169,11 @@ bool node__is_removed(void *ctx, struct node_id node) {
 void node__on_refused(void *ctx, struct node_id peer, enum transport_refusal refusal) {
     // Every node of a rebuilt cluster names itself, so a refusal without a name is a former peer's.
     const struct node *self = ctx;
-    const bool distrusted =
-        peer.v == 0 ? self->cluster.rebuild.token != 0 : node__is_removed(ctx, peer);
+    const bool was_rebuilt =
+        self->cluster.rebuild.token != 0 ||
+        (self->core != NULL &&
+         catalog_generation(catalog_version(node_core_catalog(self->core))) > 0);
+    const bool distrusted = peer.v == 0 ? was_rebuilt : node__is_removed(ctx, peer);
     if (distrusted && !MUTANT(FORMER_PEER_STOPS)) { return; }
     bool is_old = refusal == TRANSPORT_REFUSAL_OLD_BOOT || refusal == TRANSPORT_REFUSAL_OLD_COPY;
     if (is_old) { stop_as_old_copy(ctx); }

@@ -23,13 +23,13 @@ static void on_stored(struct worker_job *job) {
              LOG_STR("by", recovery->by), LOG_STR("reason", recovery->reason));
     node->cluster.rebuild = self->order;
     node->peers.is_pruned = false;
-    transport_set_version_min(node->transport, CLUSTER_VERSION_REBUILD);
+    transport_set_version_min(node->transport, CLUSTER_VERSION_RANGE_RECOVERY);
 }
 
-void node_store_rebuild(struct node *self, const struct catalog_rebuild *order) {
-    node_core_rebuild_begin(self->core);
-    self->rebuild_job =
-        (struct node_rebuild_job){{.run = store, .done = on_stored}, self, *order, .running = true};
+void node_store_rebuild(struct node *self, const struct node_plan *plan) {
+    node_core_rebuild_begin(self->core, plan);
+    self->rebuild_job = (struct node_rebuild_job){
+        {.run = store, .done = on_stored}, self, plan->order, .running = true};
     const enum status st = worker_submit(self->metadata_writer, &self->rebuild_job.job, self->loop);
     ASSERT(st == STATUS_OK);  // one job at a time, and the worker outlives the loop's work
 }

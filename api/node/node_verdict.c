@@ -241,6 +241,16 @@ static void check_peers(struct node_verdict *self, struct node *node) {
     }
 }
 
+// Only a notice: no placement avoids it with two regions, and it must not fail `--check`.
+static void check_catalog_region(struct node_verdict *self, const struct catalog *catalog) {
+    const char *region = node_survey_catalog_region(catalog);
+    if (region == NULL) { return; }
+    report(self, NODE_CHECK_REGIONS, NODE_NOTICE,
+           "the catalog loses its quorum with region %s, which then takes `cluster "
+           "unsafe-recover`; spread the nodes over three regions",
+           region);
+}
+
 // --- Shards
 
 static void check_policy(struct node_verdict *self, const struct catalog *catalog,
@@ -473,6 +483,7 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     if (!self->local) { check_peers(self, node); }
     check_node(self, node->core, node->self.id);
     if (!self->local) { check_shards(self, catalog, survey); }
+    if (!self->local) { check_catalog_region(self, catalog); }
     check_quorum(self, node->core);
     check_replicas(self, node, survey);
     check_rebuild(self, node, survey);

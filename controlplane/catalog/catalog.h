@@ -222,9 +222,11 @@ enum catalog_command_kind {
     CATALOG_COMMAND_KIND_COUNT,
     CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
     CATALOG_REPORT_SPLIT,
-    CATALOG_REBUILD,    // catalog_rebuild.h
-    CATALOG_MERGE,      // catalog_merge.h
-    CATALOG_SET_HOMES,  // catalog_homes.h
+    CATALOG_REBUILD,              // catalog_rebuild.h
+    CATALOG_MERGE,                // catalog_merge.h
+    CATALOG_SET_HOMES,            // catalog_homes.h
+    CATALOG_RECOVER_RANGES = 48,  // from version 12 on, like the next; catalog_adopt.h
+    CATALOG_REPLACE,
 };
 
 // state and version of the node are not part of the command. A certificate needs version 9.

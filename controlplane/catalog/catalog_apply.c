@@ -151,11 +151,20 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
     if (command->kind == CATALOG_RECOVER_SHARD) {
         return catalog__apply_recover(self, &command->recover, err);
     }
+    if (command->kind == CATALOG_ALTER_TOPIC) {
+        return catalog__apply_alter_topic(self, &command->alter_topic, err);
+    }
     if (command->kind == CATALOG_DELETE_TOPIC) {
         return catalog__apply_delete_topic(self, &command->delete_topic, err);
     }
     if (command->kind == CATALOG_SET_HOMES) {
         return catalog__apply_set_homes(self, &command->set_homes, err);
+    }
+    if (command->kind == CATALOG_RECOVER_RANGES) {
+        return catalog__apply_recover_ranges(self, &command->recover_ranges, err);
+    }
+    if (command->kind == CATALOG_REPLACE) {
+        return catalog__apply_replace(self, command->replace, err);
     }
     if (command->kind == CATALOG_REBUILD) {
         return catalog__apply_rebuild(self, &command->rebuild, err);
@@ -226,9 +235,6 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
             st = catalog__apply_create_topic(self, &decoded.create_topic, &err);
             break;
         case CATALOG_ALTER_TOPIC:
-            st = catalog__apply_alter_topic(self, &decoded.alter_topic, &err);
-            id = self->version;
-            break;
         case CATALOG_DELETE_TOPIC:
         case CATALOG_SET:
         case CATALOG_SET_NODE_STATE:
@@ -236,6 +242,8 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
         case CATALOG_ALTER_KEYSPACE:
         case CATALOG_RETIRE_KEYSPACE:
         case CATALOG_RECOVER_SHARD:
+        case CATALOG_RECOVER_RANGES:
+        case CATALOG_REPLACE:
         case CATALOG_REBUILD:
         case CATALOG_MERGE:
         case CATALOG_SET_HOMES:

@@ -153,6 +153,10 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
         catalog__recover_decode(&r, &out->recover);
     } else if (kind == CATALOG_SET_HOMES) {
         catalog__set_homes_decode(&r, &out->set_homes);
+    } else if (kind == CATALOG_RECOVER_RANGES) {
+        catalog__recover_ranges_decode(&r, &out->recover_ranges);
+    } else if (kind == CATALOG_REPLACE) {
+        out->replace = codec_get_raw(&r, codec_remaining(&r));
     } else if (kind == CATALOG_REBUILD) {
         catalog__rebuild_decode(&r, &out->rebuild);
     } else if (kind == CATALOG_CHANGE_ACCESS) {
@@ -176,6 +180,8 @@ void catalog__command_deinit(struct catalog__command *self) {
     self->steer = NULL;
     if (self->rebuild.shards != NULL) { shard_map_destroy(self->rebuild.shards); }
     self->rebuild.shards = NULL;
+    shard_map_destroy(self->recover_ranges.shards);
+    self->recover_ranges.shards = NULL;
 }
 
 enum status catalog_result_decode(struct slice encoded, struct catalog_result *out) {

@@ -24,6 +24,11 @@
 enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2, DELTA_FORMAT_SETTINGS = 3 };
 enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20 };  // added to the format
 
+// Such a copy may have changes that the rebuilt catalog never saw, so it is replaced as a whole.
+static bool precedes_rebuild(uint64_t copy, uint64_t version) {
+    return catalog_generation(copy) < catalog_generation(version) && !MUTANT(REBUILD_MENDS_CATALOG);
+}
+
 static void put_removals(const struct catalog *self, struct codec_writer *w) {
     catalog__removals_encode(w, &self->removals);
     codec_put_varint(w, self->node_count);
@@ -49,6 +54,7 @@ static void put_shards(const struct catalog *self, uint64_t since, struct codec_
 }
 
 void catalog_encode_delta(const struct catalog *self, uint64_t since, struct codec_writer *w) {
+    if (precedes_rebuild(since, self->version)) { since = 0; }
     const bool versioned = self->cluster_version > CLUSTER_VERSION_1;
     const bool settings = self->settings.version > since;
     const uint8_t plain = versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT;
@@ -259,6 +265,9 @@ static enum status take(struct catalog *self, struct catalog_delta_head *head,
     const bool follows = head->since <= self->version && head->version > self->version;
     if (head->since > self->version) { MARK("catalog.delta.gap"); }
     if (!follows && is_shrinking(self, head)) { return STATUS_OK; }
+    if (head->since == 0 && precedes_rebuild(self->version, head->version)) {
+        catalog__reset(self);
+    }
     if (head->removals.version > self->removals.version) { take_removals(self, head); }
     if (head->forgotten > self->version && !MUTANT(MERGE_MISSED)) { catalog__clear_shards(self); }
     const enum status st = catalog_delta_walk(self, self, head, r);
@@ -307,4 +316,17 @@ bool catalog_delta_group(struct slice delta, struct shard_descriptor *out) {
     mem_free(head.removals.shards);
     catalog__access_deinit(&head.access);
     return out->id.v != 0;
+}
+
+struct catalog *catalog_copy(const struct catalog *self) {
+    struct catalog *copy = catalog_create();
+    struct buf delta;
+    buf_init(&delta, INT32_MAX);
+    struct codec_writer w = codec_rewrite(&delta);
+    catalog_encode_delta(self, 0, &w);
+    ASSERT(w.status == STATUS_OK);
+    const enum status st = catalog_apply_delta(copy, buf_slice(&delta));
+    ASSERT(st == STATUS_OK);
+    buf_deinit(&delta);
+    return copy;
 }

@@ -10,6 +10,7 @@
 
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_adopt_internal.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
@@ -153,6 +154,8 @@ struct catalog__command {
     struct catalog_set_homes set_homes;
     struct catalog_recover recover;
     struct catalog__rebuild rebuild;
+    struct catalog__recover_ranges recover_ranges;
+    struct slice replace;
     struct catalog_access_change access;
     struct catalog_steer *steer;  // owned
     struct slice *splits;         // owned; views into the input

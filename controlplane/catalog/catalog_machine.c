@@ -378,7 +378,7 @@ static uint64_t machine_applied(void *ctx, struct shard_id shard) {
 }
 
 // The node's copy becomes like what came in. Its address stays: others hold it.
-static void machine_replace(struct catalog *to, struct catalog *from) {
+void catalog__assign(struct catalog *to, struct catalog *from) {
     const uint64_t digest = catalog_digest(from);
     enum status st = STATUS_OK;
     catalog__reset(to);
@@ -408,7 +408,7 @@ static void machine_publish_if_caught_up(struct catalog_machine *self) {
     struct catalog *served = self->config.catalog;
     if (self->state == served) { return; }
     if (self->state->version < served->version && !MUTANT(CATALOG_STEPS_BACK)) { return; }
-    machine_replace(served, self->state);
+    catalog__assign(served, self->state);
     machine_free_own_state(self);
 }
 
@@ -441,6 +441,10 @@ static void machine_end(void *ctx) {
     if (self->applied == self->applied_stored) { return; }
     uint64_t version = self->state->version;
     engine_batch_clear(self->batch);
+    // After REPLACE, an object may differ from the stored one whatever its version.
+    if (catalog_generation(version) != catalog_generation(self->version_stored)) {
+        self->version_stored = 0;
+    }
     if (version != self->version_stored) {
         machine_put_objects(self);
         self->digest = catalog_digest(self->state);
@@ -659,21 +663,20 @@ void catalog_machine_destroy(struct catalog_machine *self) {
     mem_free(self);
 }
 
+void catalog_machine_begin_empty(struct catalog_machine *self, struct node_id member) {
+    ingest_free(self);
+    machine_drop(self);
+    machine_write(self);
+    self->state = catalog_create();
+    catalog_bootstrap(self->state, &member, 1, CLUSTER_VERSION_1);
+    self->hollow = false;
+    self->config.catalog->machine_fed = true;
+}
+
 const struct state_machine *catalog_machine_port(struct catalog_machine *self) {
     return &self->port;
 }
 
 struct catalog *catalog_machine_copy(const struct catalog_machine *self) {
-    if (self->state != self->config.catalog) { return NULL; }
-    struct catalog *copy = catalog_create();
-    struct buf delta;
-    struct codec_writer w;
-    buf_init(&delta, INT32_MAX);
-    codec_writer_init(&w, &delta);
-    catalog_encode_delta(self->state, 0, &w);
-    ASSERT(w.status == STATUS_OK);
-    const enum status st = catalog_apply_delta(copy, buf_slice(&delta));
-    ASSERT(st == STATUS_OK);
-    buf_deinit(&delta);
-    return copy;
+    return catalog_copy(self->state);
 }

@@ -11,13 +11,13 @@
 #include "dataplane/base/mutant.h"
 
 #define VERSION_LEAP (UINT64_C(1) << 32)
-enum { ID_LEAP = 1 << 16 };
 
 void catalog_rebuild_put(struct codec_writer *w, const struct catalog_rebuild *self) {
     if (self->token == 0) { return; }
     codec_put_u64(w, self->token);
     codec_put_u32(w, self->first_new_node);
     shard_recovery_encode(w, &self->recovery);
+    if (self->kept.count > 0) { catalog_gone_encode(w, &self->kept); }
 }
 
 void catalog_rebuild_get(struct codec_reader *r, struct catalog_rebuild *out) {
@@ -25,6 +25,7 @@ void catalog_rebuild_get(struct codec_reader *r, struct catalog_rebuild *out) {
     out->token = codec_get_u64(r);
     out->first_new_node = codec_get_u32(r);
     shard_recovery_decode(r, &out->recovery);
+    if (codec_remaining(r) > 0) { catalog_gone_decode(r, &out->kept); }
     if (out->token == 0 || out->first_new_node <= out->recovery.survivor.v ||
         out->first_new_node > INT32_MAX) {
         codec_fail(r);
@@ -32,6 +33,9 @@ void catalog_rebuild_get(struct codec_reader *r, struct catalog_rebuild *out) {
 }
 
 bool catalog_rebuild_is_former(const struct catalog_rebuild *self, struct node_id node) {
+    for (uint32_t i = 0; i < self->kept.count; i++) {
+        if (node_id_equal(self->kept.nodes[i], node)) { return false; }
+    }
     return node.v != 0 && node.v < self->first_new_node &&
            !node_id_equal(node, self->recovery.survivor);
 }
@@ -78,9 +82,9 @@ static const struct shard_descriptor *next_in(const struct shard_map *map,
     return shard_map_at_or_after(map, before != NULL ? bytes_slice(before->end) : SLICE_EMPTY);
 }
 
-static bool is_valid(const struct catalog *self, const struct shard_descriptor *shard) {
+bool catalog__fits_keyspace(const struct catalog *self, const struct shard_descriptor *shard) {
     if (shard->id.v < CATALOG_FIRST_DATA_SHARD || shard->id.v >= SHARD_SPLIT_ID_MAX ||
-        shard->replica_count != 1 || shard->start->size < SHARD_KEYSPACE_PREFIX_SIZE ||
+        shard->replica_count == 0 || shard->start->size < SHARD_KEYSPACE_PREFIX_SIZE ||
         shard->end->size == 0 || shard->merge == SHARD_MERGE_ABSORBED ||
         (shard->merge != SHARD_MERGE_NONE && shard->start->size == SHARD_KEYSPACE_PREFIX_SIZE)) {
         return false;
@@ -126,7 +130,8 @@ static enum status complete(const struct catalog *self, const struct catalog__re
     uint64_t next_id = self->next_shard;
     size_t valid = 0;
     for (const struct shard_descriptor *it = next_in(command->shards, NULL);
-         it != NULL && is_valid(self, it); it = next_in(command->shards, it)) {
+         it != NULL && it->replica_count == 1 && catalog__fits_keyspace(self, it);
+         it = next_in(command->shards, it)) {
         valid++;
         if (it->id.v >= next_id) { next_id = it->id.v + 1; }
     }
@@ -134,7 +139,7 @@ static enum status complete(const struct catalog *self, const struct catalog__re
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "a surviving shard does not match its keyspace");
     }
-    next_id += MUTANT(IDS_SAME) ? 0 : ID_LEAP;
+    next_id += MUTANT(IDS_SAME) ? 0 : CATALOG_REBUILD_ID_LEAP;
     for (uint32_t i = 0; i < self->shard_count; i++) {
         add_lost_parts(command->shards, &self->shards[i], &next_id);
     }
@@ -196,11 +201,21 @@ static void replace_nodes(struct catalog *self, const struct catalog_rebuild *or
             node->state = CATALOG_NODE_LIVE;
             node->intent = (struct catalog_intent){.boot = 0};
             node->version = self->version;
-        } else if (!node->fenced) {
+        } else if (!node->fenced && catalog_rebuild_is_former(order, node->id)) {
             catalog__fence_node(self, node, &order->recovery);
         }
     }
     self->next_node = order->first_new_node;
+}
+
+void catalog__leap(struct catalog *self, const struct catalog_rebuild *order) {
+    const uint32_t leap = MUTANT(IDS_SAME) ? 0 : CATALOG_REBUILD_ID_LEAP;
+    self->version += VERSION_LEAP;
+    self->next_keyspace += leap;
+    self->access.version = self->version;
+    self->access.last_grant += leap;
+    self->access.last_token += leap;
+    replace_nodes(self, order);
 }
 
 enum status catalog__apply_rebuild(struct catalog *self, const struct catalog__rebuild *command,
@@ -215,16 +230,10 @@ enum status catalog__apply_rebuild(struct catalog *self, const struct catalog__r
     }
     const enum status st = complete(self, command, &self->next_shard, err);
     if (st != STATUS_OK) { return st; }
-    const uint32_t leap = MUTANT(IDS_SAME) ? 0 : ID_LEAP;
-    self->version += VERSION_LEAP;
-    self->next_keyspace += leap;
-    self->access.version = self->version;
-    self->access.last_grant += leap;
-    self->access.last_token += leap;
+    catalog__leap(self, order);
     if (self->cluster_version < CLUSTER_VERSION_REBUILD) {
         self->cluster_version = CLUSTER_VERSION_REBUILD;
     }
-    replace_nodes(self, order);
     replace_shards(self, command->shards);
     for (uint32_t i = 0; i < self->keyspace_count; i++) {
         catalog__detach_homes(self, self->keyspaces[i].id);

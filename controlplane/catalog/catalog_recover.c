@@ -98,11 +98,12 @@ void catalog__fence_node(const struct catalog *self, struct catalog_node *node,
     node->version = self->version;
 }
 
-static void fence(struct catalog *self, const struct catalog_recover *command) {
+void catalog__fence_gone(struct catalog *self, const struct catalog_gone *gone,
+                         const struct shard_recovery *recovery) {
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct catalog_node *node = &self->nodes[i];
-        if (node->fenced || !catalog_gone_has(self, &command->gone, node->id)) { continue; }
-        catalog__fence_node(self, node, &command->recovery);
+        if (node->fenced || !catalog_gone_has(self, gone, node->id)) { continue; }
+        catalog__fence_node(self, node, recovery);
     }
 }
 
@@ -121,7 +122,7 @@ enum status catalog__apply_recover(struct catalog *self, const struct catalog_re
         changed.target_count = 0;
         changed.targets_epoch = 0;
         changed.map_version = ++self->version;
-        fence(self, command);
+        catalog__fence_gone(self, &command->gone, &command->recovery);
         const struct slice start = bytes_slice(shard->start);
         if (shard_key_is_in_home(start)) { catalog__detach_homes(self, shard_keyspace_of(start)); }
         // The lost nodes must never form a second majority beside the survivor.

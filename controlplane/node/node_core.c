@@ -252,6 +252,7 @@ static void upkeep(void *ctx) {
     node_core__read_age_check(self);
     node_core__detours_check(self);
     node_core__orphans_check(self);
+    node_core__infer_commits(self);
 }
 
 static void start_tasks(struct node_core *self) {
@@ -341,6 +342,7 @@ fail:
 void node_core_destroy(struct node_core *self) {
     node_core__recoveries_end(self);
     timer_stop(&self->timers, &self->rebuild.timer);
+    bytes_unref(self->rebuild.command);
     timer_stop(&self->timers, &self->erase.timer);
     timer_stop(&self->timers, &self->status_timer);
     node_core__streams_deinit(self);

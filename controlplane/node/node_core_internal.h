@@ -9,6 +9,7 @@
 #include "controlplane/node/node_core.h"
 #include "controlplane/node/node_corruption.h"
 #include "controlplane/node/node_grants.h"
+#include "controlplane/node/node_recovery_internal.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/replica/replica_members.h"
@@ -71,9 +72,10 @@ struct node_seal {
 enum node_rebuild_phase { NODE_REBUILD_NONE, NODE_REBUILD_STORING, NODE_REBUILD_RUNNING };
 
 struct node_rebuild {
-    struct replica_proposal proposal;  // first
-    bool proposed;
     enum node_rebuild_phase phase;
+    struct bytes *command;  // the planned REPLACE; NULL = a crash has lost it
+    bool planning;
+    uint64_t plan_due_ns;
     struct timer timer;
 };
 
@@ -158,7 +160,9 @@ struct node_core {
     struct node_reopen *reopen;
     struct node_homes *homes;
     struct node_recover_call *recoveries;  // that are being planned here
+    struct node_plan *plans;               // likewise
     struct timer recover_timer;
+    uint64_t infer_due_ns;
     struct node_rebuild rebuild;
     struct node_grants grants;
     uint64_t told_version;  // of the catalogue: the latest that this node said it holds
@@ -338,19 +342,7 @@ uint64_t node_core__retention_us(void *ctx, struct slice key);
 
 // node_recover.c
 enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body);
-// Has the replica here go on alone, if the catalogue orders that.
-void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at);
 void node_core__recoveries_end(struct node_core *self);
-
-// node_rebuild.c
-// Continues config.rebuild, if that is this node's order and unfinished.
-void node_core__rebuild_resume(struct node_core *self);
-bool node_core__rebuild_ignores(const struct node_core *self, struct node_id peer);
-// Returns whether the replica is complete, and has ever received an entry.
-bool node_core__has_copy(const struct replica *replica);
-// Returns false for an entry that is truncated or unreadable. The caller unrefs it.
-bool node_core__read_entry(const struct node_core *self, struct shard_id shard, uint64_t index,
-                           struct log_entry *out);
 
 // node_split.c
 void node_core__splits_create(struct node_core *self);

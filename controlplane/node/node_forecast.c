@@ -6,6 +6,7 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_recover.h"
 #include "dataplane/shard/shard_merge.h"
 
 // The right shard may have to absorb its own neighbor first.
@@ -13,7 +14,7 @@ static bool can_absorb(const struct node_core *self, const struct shard_absorb *
     const struct replica *right = replica_table_find(self->table, absorb->right);
     if (right != NULL && replica_is_ceded(right)) { return true; }
     struct log_entry entry;
-    if ((right != NULL && !node_core__has_copy(right)) ||
+    if ((right != NULL && !replica_has_copy(right)) ||
         !node_core__read_entry(self, absorb->right, absorb->index, &entry)) {
         return false;
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The recovery of a shard without a majority. Any node plans it, by asking all others; the order
-// goes into the catalogue; the survivor finds it there, so nothing depends on the planner's life.
+// Plans the recovery of a shard below cluster version 12, when nodes of earlier releases may have
+// to take part. It cannot change ranges. node_plan.c takes over after `cluster upgrade`.
 //
 //   PEER_RECOVER  u8 0 | varint call | varint shard | the gone nodes
 //                 u8 1 | varint call | what the node holds
@@ -19,6 +19,8 @@
 #include "dataplane/replica/replica_recover.h"
 
 #include <inttypes.h>
+
+#define UPGRADE_FIRST "; to use it, first run `cluster upgrade --without` the lost nodes"
 
 enum { ROUND_NS = 250000000, ROUNDS_MAX = 8 };
 // All flags but the first arise only from CLUSTER_VERSION_SHARD_MERGES on.
@@ -53,7 +55,7 @@ static void describe(const struct node_core *self, struct shard_id shard,
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
     const struct node_forecast forecast =
-        node_core__has_copy(replica)
+        replica_has_copy(replica)
             ? node_core__forecast(self, shard)
             : (struct node_forecast){.epoch = replica_descriptor(replica)->epoch};
     out->incarnation = f.incarnation;
@@ -237,13 +239,14 @@ static enum status check_merge(const struct node_recover_call *self,
         }
         if (it->absorb_logged && best != NULL && !best->cedes && !MUTANT(RECOVER_WITHOUT_CEDE)) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
-                           "the most recent replica, on node %u, missed a merge and cannot be used",
+                           "the most recent replica, on node %u, missed a merge" UPGRADE_FIRST,
                            best->node.v);
         }
         if (it->blocked.right.v != 0 && !reaches(best, &it->blocked)) {
             return err_set(
                 err, STATUS_FAILED_PRECONDITION,
-                "node %u cannot finish a merge: it has no up-to-date replica of shard %" PRIu64,
+                "node %u cannot finish a merge: it has no up-to-date replica of shard %" PRIu64
+                    UPGRADE_FIRST,
                 it->node.v, it->blocked.right.v);
         }
     }
@@ -267,12 +270,12 @@ static enum status check_survivor(const struct node_recover_call *self,
                        "the shard's membership has just changed; try again");
     }
     if (best->epoch == shard->epoch) { return STATUS_OK; }
-    return err_set(err, STATUS_FAILED_PRECONDITION,
-                   best->epoch > shard->epoch
-                       ? "a merge or a split on node %u has not reached the catalog yet; try again"
-                       : "the most recent replica, on node %u, missed a split or a merge "
-                         "and cannot be used",
-                   best->node.v);
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        best->epoch > shard->epoch
+            ? "a merge or a split on node %u has not reached the catalog yet; try again"
+            : "the most recent replica, on node %u, missed a split or a merge" UPGRADE_FIRST,
+        best->node.v);
 }
 
 static uint64_t next_epoch(const struct node_recover_call *self,
@@ -404,6 +407,9 @@ static void take_answer(struct node_core *self, uint64_t id, const struct node_r
 }
 
 enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body) {
+    if (body.size > 0 && body.data[0] >= NODE_PLAN_QUESTION) {
+        return node_core__on_plan(self, from, body);
+    }
     struct codec_reader r;
     codec_reader_init(&r, body);
     const bool answer = codec_get_u8(&r) != 0;
@@ -431,26 +437,9 @@ enum status node_core__on_recover(struct node_core *self, struct node_id from, s
     return STATUS_OK;
 }
 
-// --- The survivor ---
-
-static void on_again(void *ctx) {
-    node_core__place_again(ctx);
-}
-
-void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at) {
-    struct shard_recovery order;
-    if (!shard_recovery_is_pending(at, &order) ||
-        !node_id_equal(order.survivor, self->config.self.id) ||
-        replica_table_go_alone(self->table, at, &order) != STATUS_UNAVAILABLE) {
-        return;
-    }
-    self->recover_timer.fire = on_again;
-    self->recover_timer.ctx = self;
-    timer_by(&self->timers, &self->recover_timer, env_now(self->config.env) + ROUND_NS);
-}
-
 void node_core__recoveries_end(struct node_core *self) {
     timer_stop(&self->timers, &self->recover_timer);
+    node_core__plans_end(self);
     while (self->recoveries != NULL) {
         end(self->recoveries, STATUS_UNAVAILABLE, "the node is stopping");
     }

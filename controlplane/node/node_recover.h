@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node_recover.h - plans the recovery of a shard whose majority is lost for good.
+// node_recover.h - plans the recovery of a shard whose majority is lost, below cluster version 12.
 // Invariants: a plan changes nothing; it is refused unless every member has answered or is gone, no
 //             node hears a gone one, and the living cannot elect a leader; the same remains give
 //             the same token.

@@ -22,9 +22,11 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
 
-// A replica that has moved to the lost nodes is the last copy of its shard.
-static bool keeps_all_replicas(const struct node_core *self) {
-    return node_core_is_rebuilding(self) && !MUTANT(REBUILD_REMOVES);
+// Until the survivor of a recovery has reported, any replica may be the last copy of its shard.
+static bool keeps_replicas(const struct node_core *self, const struct shard_descriptor *at) {
+    return (node_core_is_rebuilding(self) ||
+            shard_recovery_is_pending(at, &(struct shard_recovery){0})) &&
+           !MUTANT(REBUILD_REMOVES);
 }
 
 // A committed configuration without this incarnation, not earlier than the one that was to bring
@@ -33,7 +35,7 @@ static bool keeps_all_replicas(const struct node_core *self) {
 bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
                            uint64_t incarnation) {
     const struct shard_replica *mine = shard_descriptor_replica(at, self->config.self.id);
-    if (keeps_all_replicas(self)) { return false; }
+    if (keeps_replicas(self, at)) { return false; }
     return at->config_epoch >= incarnation && (mine == NULL || mine->incarnation > incarnation);
 }
 
@@ -61,7 +63,7 @@ static uint64_t incarnation_here(struct node_core *self, const struct shard_desc
     struct log_bounds bounds = bounds_of(self, at->id);
     uint64_t wanted = mine == NULL ? 0 : mine->incarnation;
     uint64_t written = written_by(&bounds);
-    if (keeps_all_replicas(self) && written > bounds.removed_incarnation) { return written; }
+    if (keeps_replicas(self, at) && written > bounds.removed_incarnation) { return written; }
     uint64_t here = written > wanted ? written : wanted;
     return here > bounds.removed_incarnation ? here : 0;
 }

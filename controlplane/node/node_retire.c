@@ -46,9 +46,17 @@ static bool is_awaited(const struct node_core *self, struct slice start) {
     return epoch != 0 && epoch < left->epoch;
 }
 
+// The survivor may have yet to absorb the replica, or may fail and leave it as the last copy.
+static bool is_being_recovered(const struct node_core *self, struct slice start) {
+    const struct shard_descriptor *holder = catalog_shard_holding(self->catalog, start);
+    return holder != NULL && shard_recovery_is_pending(holder, &(struct shard_recovery){0}) &&
+           !MUTANT(REBUILD_RETIRES);
+}
+
 static bool retire(struct node_core *self, struct shard_id id, struct slice start) {
     if (replica_table_is_retiring(self->table, id)) { return true; }
-    if (is_awaited(self, start) || replica_table_retire(self->table, id) != STATUS_OK) {
+    if (is_awaited(self, start) || is_being_recovered(self, start) ||
+        replica_table_retire(self->table, id) != STATUS_OK) {
         return false;
     }
     MARK("node.retires_absorbed");
@@ -61,7 +69,7 @@ static bool retire(struct node_core *self, struct shard_id id, struct slice star
 
 bool node_core__retire_absorbed(struct node_core *self) {
     // A rebuild undoes a merge that this node has missed.
-    if (node_core_precedes_rebuild(self) && !MUTANT(REBUILD_RETIRES)) { return false; }
+    if (node_core_is_rebuilding(self) && !MUTANT(REBUILD_RETIRES)) { return false; }
     bool waits = false;
     for (uint32_t i = replica_table_count(self->table); i > 0; i--) {
         const struct shard_descriptor *here =

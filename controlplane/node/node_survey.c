@@ -11,6 +11,8 @@
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_merge.h"
 
+#include <string.h>
+
 #define PASS_NS UINT64_C(1000000000)
 // A look at a shard misses the processor's caches, and takes about 2 us: this keeps passes at half
 // a percent of a core, however many shards there are.
@@ -229,4 +231,36 @@ bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t
 void node_survey_all(struct node_core *core, struct node_survey *out) {
     *out = (struct node_survey){0};
     advance(out, core, catalog_shard_count(core->catalog));
+}
+
+static bool has_other_region(const struct catalog *catalog, const char *region) {
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(catalog, i);
+        if (node->state != CATALOG_NODE_DECOMMISSIONED && strcmp(node->region, region) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *node_survey_catalog_region(const struct catalog *catalog) {
+    const struct shard_descriptor *group = catalog_shard(catalog, SHARD_CATALOG);
+    const char *regions[SHARD_MEMBERS_MAX];
+    uint32_t voters = 0;
+    for (uint32_t i = 0; group != NULL && i < group->replica_count; i++) {
+        const struct catalog_node *node = catalog_node(catalog, group->replicas[i].node);
+        if (group->replicas[i].role != SHARD_VOTER) { continue; }
+        regions[voters++] = node != NULL ? node->region : "";
+    }
+    for (uint32_t i = 0; i < voters; i++) {
+        uint32_t others = 0;
+        for (uint32_t k = 0; k < voters; k++) {
+            others += strcmp(regions[k], regions[i]) != 0;
+        }
+        if (others <= voters / 2 && regions[i][0] != '\0' &&
+            has_other_region(catalog, regions[i])) {
+            return regions[i];
+        }
+    }
+    return NULL;
 }

@@ -56,3 +56,6 @@ struct node_survey {
 bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns);
 // Makes a whole pass at once, and sets no gauge.
 void node_survey_all(struct node_core *core, struct node_survey *out);
+
+// In a cluster of several regions, returns one without which the catalog has no quorum, or NULL.
+const char *node_survey_catalog_region(const struct catalog *catalog);

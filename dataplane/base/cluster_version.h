@@ -94,4 +94,6 @@ enum cluster_version {
     CLUSTER_VERSION_HOME_QUORUM = CLUSTER_VERSION_12,    // a new home starts with a live quorum
     CLUSTER_VERSION_HOME_STATES = CLUSTER_VERSION_12,    // initializing and removed homes; heirs
     CLUSTER_VERSION_ORPHANS = CLUSTER_VERSION_12,        // replicas left by a rollback are removed
+
+    CLUSTER_VERSION_RANGE_RECOVERY = CLUSTER_VERSION_12,  // recovery from every survivor
 };

@@ -11,6 +11,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
+#include "dataplane/shard/shard_recovery.h"
 
 #include <string.h>
 
@@ -83,7 +84,10 @@ static void apply_one(struct replica *self, const struct log_entry *entry) {
         return;
     }
     replica__applied(self, entry, &result);
-    if (merges) { replica__follow_ceded(self); }
+    const bool reshapes = entry->kind == LOG_ENTRY_COMMAND &&
+                          shard_reshape_decode(entry->payload, &(struct shard_reshape){0});
+    if (reshapes) { replica__follow_range(self); }
+    if (merges || reshapes) { replica__follow_ceded(self); }
 }
 
 // The end of a job brings a turn, and so does the side channel's timer.

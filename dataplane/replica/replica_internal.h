@@ -250,7 +250,6 @@ struct replica_table {
     bool any_deferred;
     struct replica_retiring *retiring;
     uint32_t retiring_count;
-    bool holds_proposals;
     uint64_t sequence_high;  // largest log sequence of any replica that was removed
 
     // Snapshots.

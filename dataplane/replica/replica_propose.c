@@ -18,7 +18,7 @@ static enum status propose_admit(const struct replica *self,
                                  const struct replica_proposal *proposal) {
     const struct replica_table_config *config = &self->table->config;
     if (!raft_is_leader(self->raft)) { return STATUS_NOT_LEADER; }
-    if (!replica__ready(self) || self->table->holds_proposals) { return STATUS_UNAVAILABLE; }
+    if (!replica__ready(self)) { return STATUS_UNAVAILABLE; }
     if (proposal->shard_epoch != self->descriptor.epoch) { return STATUS_STALE_SHARD_MAP; }
     if (!replica__has_room(self, proposal)) { return STATUS_NO_SPACE; }
     bool full = self->pending_count >= config->pending_max ||

@@ -5,6 +5,7 @@
 #include "dataplane/replica/replica_recover.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
@@ -17,80 +18,121 @@ uint64_t replica_last_term(const struct replica *self) {
     return raft_last_term(self->raft);
 }
 
-// Makes the entry CONFIG that names this node alone. The caller unrefs it.
-static struct log_entry lone_entry(const struct replica *self, uint64_t epoch, uint64_t last) {
+// `entry` is a template for the first one. Commands get the timestamps just above its ceiling.
+static void submit(struct replica_table *self, struct shard_id shard,
+                   const struct replica_takeover *takeover, struct log_entry entry,
+                   struct log_write write) {
+    const uint64_t epoch = takeover->epoch;
     const struct raft_membership members = {
-        epoch, 1, {{.node = self->table->config.self, .incarnation = epoch, .role = RAFT_VOTER}}};
+        epoch, 1, {{.node = self->config.self, .incarnation = epoch, .role = RAFT_VOTER}}};
+    struct log_entry *entries = mem_alloc_array(takeover->command_count + 1, sizeof(*entries));
     struct buf encoded;
-    struct codec_writer w;
     buf_init(&encoded, MEMBERSHIP_SIZE_MAX);
-    codec_writer_init(&w, &encoded);
+    struct codec_writer w = codec_rewrite(&encoded);
     raft_membership_encode(&w, &members);
     ASSERT(w.status == STATUS_OK);
-    struct log_entry entry = {.index = last + 1,
-                              .term = raft_term(self->raft) +
-                                      (MUTANT(RECOVER_OLD_EPOCH) ? 1 : SHARD_RECOVERY_LEAP),
-                              .shard_epoch = self->descriptor.epoch,
-                              .closed = self->closed,
-                              .ceiling = hlc_larger(self->ceiling_log, self->closed),
-                              .kind = LOG_ENTRY_CONFIG,
-                              .payload = buf_slice(&encoded)};
-    log_entry_seal(&entry);
-    buf_deinit(&encoded);
-    return entry;
-}
-
-// With `truncates`, the unapplied entries are discarded.
-static enum status reopen_alone(struct replica *replica, const struct shard_descriptor *descriptor,
-                                uint64_t epoch, bool truncates) {
-    struct replica_table *self = replica->table;
-    struct replica_frontiers f;
-    replica_frontiers(replica, &f);
-    if (f.snapshot_in || !replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
-    const uint64_t last = truncates ? replica->applied : f.last;
-    struct log_entry entry = lone_entry(replica, epoch, last);
-    const struct log_hard_state hard = {entry.term, .commit = min_u64(f.commit, last),
-                                        .incarnation = epoch};
-    replica__close(replica);
-    const struct log_write write = {descriptor->id,
-                                    ++self->sequence_high,
-                                    .truncate_from = entry.index <= f.last ? entry.index : 0,
-                                    .hard_state = &hard,
-                                    .entries = &entry,
-                                    .entry_count = 1};
+    entry.kind = LOG_ENTRY_CONFIG;
+    entry.payload = buf_slice(&encoded);
+    entries[0] = entry;
+    for (uint32_t i = 0; i < takeover->command_count; i++) {
+        entry.index++;
+        entry.kind = LOG_ENTRY_COMMAND;
+        entry.timestamp.v = ++entry.ceiling.v;
+        entry.shard_epoch = takeover->commands[i].shard_epoch;
+        entry.payload = takeover->commands[i].payload;
+        entries[i + 1] = entry;
+    }
+    write.shard = shard;
+    write.sequence = ++self->sequence_high;
+    write.entries = entries;
+    write.entry_count = takeover->command_count + 1;
+    for (uint32_t i = 0; i < write.entry_count; i++) {
+        log_entry_seal(&entries[i]);
+    }
     self->config.log->submit(self->config.log->ctx, &write, 1);
-    LOG_WARN("replica.goes_alone", LOG_U64("shard", descriptor->id.v),
-             LOG_U64("last", entry.index - 1), LOG_U64("config_epoch", epoch));
-    log_entry_unref(&entry);
-    return replica_table_open_as(self, descriptor, epoch, false);
+    LOG_WARN("replica.goes_alone", LOG_U64("shard", shard.v), LOG_U64("last", entries[0].index - 1),
+             LOG_U64("config_epoch", epoch));
+    for (uint32_t i = 0; i < write.entry_count; i++) {
+        log_entry_unref(&entries[i]);
+    }
+    mem_free(entries);
+    buf_deinit(&encoded);
 }
 
 enum status replica_table_go_alone(struct replica_table *self,
                                    const struct shard_descriptor *descriptor,
-                                   const struct shard_recovery *order) {
+                                   const struct replica_takeover *takeover) {
     struct replica *replica = replica_table_find(self, descriptor->id);
-    if (replica != NULL && replica->incarnation == order->epoch) { return STATUS_OK; }
-    // It may have gone alone already, by an order that this one has replaced.
-    if (replica == NULL || replica->incarnation < order->incarnation ||
-        replica->incarnation > order->epoch || replica->hollow) {
-        return STATUS_FAILED_PRECONDITION;
+    ASSERT(replica != NULL && !replica->hollow);
+    ASSERT(takeover->epoch >= replica->incarnation);
+    struct replica_frontiers f;
+    replica_frontiers(replica, &f);
+    if (f.snapshot_in || !replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
+    const uint64_t from = MUTANT(APPLIED_ONLY) ? 1 : takeover->discards_from;
+    const uint64_t last = from != 0 ? max_u64(from - 1, replica->applied) : f.last;
+    const struct log_entry entry = {
+        .index = last + 1,
+        .term = raft_term(replica->raft) + (MUTANT(RECOVER_OLD_EPOCH) ? 1 : SHARD_RECOVERY_LEAP),
+        .shard_epoch = replica->descriptor.epoch,
+        .closed = replica->closed,
+        .ceiling =
+            hlc_larger(hlc_larger(replica->ceiling_log, replica->timestamp_log), replica->closed)};
+    const struct log_hard_state hard = {entry.term, .commit = min_u64(f.commit, last),
+                                        .incarnation = takeover->epoch};
+    replica__close(replica);
+    submit(self, descriptor->id, takeover, entry,
+           (struct log_write){.truncate_from = last < f.last ? last + 1 : 0, .hard_state = &hard});
+    return replica_table_open_as(self, descriptor, takeover->epoch, false);
+}
+
+enum status replica_table_begin_alone(struct replica_table *self,
+                                      const struct shard_descriptor *descriptor,
+                                      const struct replica_takeover *takeover) {
+    ASSERT(replica_table_find(self, descriptor->id) == NULL);
+    // Terms leap like epochs, so twice the epoch is beyond those of the former members.
+    const struct log_entry entry = {.index = 1,
+                                    .term = 2 * takeover->epoch,
+                                    .shard_epoch = descriptor->epoch,
+                                    .ceiling = self->config.hlc->last};
+    const struct log_hard_state hard = {entry.term, .incarnation = takeover->epoch};
+    submit(self, descriptor->id, takeover, entry, (struct log_write){.hard_state = &hard});
+    return replica_table_open_as(self, descriptor, takeover->epoch, false);
+}
+
+void replica_table_close(struct replica_table *self, struct shard_id shard) {
+    replica__close(replica_table_find(self, shard));
+}
+
+bool replica_has_copy(const struct replica *self) {
+    // A replica that waits at an ABSORB may claim to be hollow, but keeps its state.
+    return (replica_health(self) == RAFT_WHOLE && replica_last_term(self) > 0) ||
+           self->absorbing.entry.right.v != 0;
+}
+
+// A leader closes only timestamps below all that it has yet to apply, and each entry carries the
+// closed timestamp of its leader, whose log this one equals up to that entry.
+void replica_infer_commit(struct replica *self) {
+    const struct log_store *log = self->table->config.log;
+    if (self->hollow || MUTANT(COMMIT_NOT_INFERRED)) { return; }
+    struct hlc_ts closed = HLC_ZERO;
+    struct raft_event event = {.type = RAFT_EVENT_COMMITTED};
+    for (uint64_t index = raft_last_index(self->raft); index > raft_commit_index(self->raft);
+         index--) {
+        struct log_entry entry = {0};
+        uint32_t count = 0;
+        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
+                      &count) != STATUS_OK) {
+            return;
+        }
+        const bool applied = entry.timestamp.v != 0 && !hlc_before(closed, entry.timestamp);
+        closed = hlc_larger(closed, entry.closed);
+        event.u.committed.index = index;
+        event.u.committed.term = entry.term;
+        log_entry_unref(&entry);
+        if (applied) {
+            (void)!replica__step(self, &event);
+            replica__mark_dirty(self);
+            return;
+        }
     }
-    ASSERT(order->epoch > replica->incarnation);
-    return reopen_alone(replica, descriptor, order->epoch, MUTANT(APPLIED_ONLY));
-}
-
-struct shard_id replica_awaited_shard(const struct replica *self) {
-    return self->absorbing.entry.right;
-}
-
-enum status replica_table_abandon_absorb(struct replica_table *self,
-                                         const struct shard_descriptor *descriptor) {
-    struct replica *replica = replica_table_find(self, descriptor->id);
-    ASSERT(replica->absorbing.index == replica->applied + 1);
-    ASSERT(replica_members(replica)->count == 1);
-    return reopen_alone(replica, descriptor, replica->incarnation, true);
-}
-
-void replica_table_hold_proposals(struct replica_table *self, bool hold) {
-    self->holds_proposals = hold;
 }

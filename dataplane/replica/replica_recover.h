@@ -13,19 +13,34 @@
 
 uint64_t replica_last_term(const struct replica *self);
 
-// Makes the replica the only voter, and opens it anew by the descriptor. No effect once it is.
-// FAILED_PRECONDITION: it is not whole, or another than the order names. UNAVAILABLE: a snapshot or
-// a flush has to end first. Never from a callback of that replica.
+struct replica_command {
+    uint64_t shard_epoch;
+    struct slice payload;
+};
+
+// How a log changes as its replica becomes the only voter.
+struct replica_takeover {
+    uint64_t epoch;          // its new incarnation and config_epoch
+    uint64_t discards_from;  // an unapplied index; 0 = the whole log is kept
+    uint32_t command_count;  // these are applied before it serves
+    const struct replica_command *commands;
+};
+
+// Makes the complete replica the only voter, and opens it again by the descriptor. UNAVAILABLE: a
+// snapshot or a flush has to end first. Never from a callback of that replica.
 NODISCARD enum status replica_table_go_alone(struct replica_table *self,
                                              const struct shard_descriptor *descriptor,
-                                             const struct shard_recovery *order);
+                                             const struct replica_takeover *takeover);
+// Does the same for a shard that has no log here, and whose state machine is empty.
+NODISCARD enum status replica_table_begin_alone(struct replica_table *self,
+                                                const struct shard_descriptor *descriptor,
+                                                const struct replica_takeover *takeover);
+// Closes the replica and keeps its log, so that it can be opened on another state.
+void replica_table_close(struct replica_table *self, struct shard_id shard);
 
-// Returns the right shard of the committed ABSORB at which the replica has stopped; 0 = none.
-struct shard_id replica_awaited_shard(const struct replica *self);
-// Discards the log from that ABSORB on, and reopens the replica, which must have gone alone. This
-// loses committed entries. UNAVAILABLE as above.
-NODISCARD enum status replica_table_abandon_absorb(struct replica_table *self,
-                                                   const struct shard_descriptor *descriptor);
+// Returns whether the replica is complete, and has ever received an entry.
+bool replica_has_copy(const struct replica *self);
 
-// While they are held, every leader on this node answers proposals with UNAVAILABLE.
-void replica_table_hold_proposals(struct replica_table *self, bool hold);
+// Commits the entries that a later entry shows to have been applied by its leader. The stored
+// commit index may be far behind them, and no leader may be left to raise it.
+void replica_infer_commit(struct replica *self);

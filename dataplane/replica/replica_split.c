@@ -19,7 +19,7 @@
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
 
-enum { RIGHT_INDEX = 10, RIGHT_TERM = 1, LAG_MAX = 4096, MEMBERSHIP_SIZE_MAX = 4096 };
+enum { LAG_MAX = 4096, MEMBERSHIP_SIZE_MAX = 4096 };
 
 // A SPLIT that was applied in this turn.
 struct replica_halves {
@@ -165,9 +165,9 @@ static void encode_base(const struct replica *self, const struct log_entry *entr
     codec_writer_init(&w, &encoded);
     raft_membership_encode(&w, &members);
     ASSERT(w.status == STATUS_OK);
-    struct replica_snapshot_header base = {.term = RIGHT_TERM,
-                                           .index = RIGHT_INDEX,
-                                           .index_term = RIGHT_TERM,
+    struct replica_snapshot_header base = {.term = REPLICA_RIGHT_TERM,
+                                           .index = REPLICA_RIGHT_INDEX,
+                                           .index_term = REPLICA_RIGHT_TERM,
                                            .ceiling = entry->ceiling,
                                            .committed = entry->ceiling,
                                            .timestamp = entry->timestamp,
@@ -193,7 +193,7 @@ bool replica__apply_split(struct replica *self, const struct log_entry *entry,
     shard_split_describe(&split, self->descriptor.epoch + 1, bytes_slice(self->descriptor.end),
                          &halves.right);
     halves.incarnation = right_incarnation(self, &halves.right);
-    struct state_split order = {entry, &split, .index = RIGHT_INDEX};
+    struct state_split order = {entry, &split, .index = REPLICA_RIGHT_INDEX};
     if (halves.incarnation != 0) {
         encode_base(self, entry, &halves.right);
         order.base = buf_slice(&table->chunk);

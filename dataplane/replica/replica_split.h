@@ -12,6 +12,7 @@
 #include "dataplane/replica/replica.h"
 
 struct replica_table;
+enum { REPLICA_RIGHT_INDEX = 10, REPLICA_RIGHT_TERM = 1 };  // where the log of a right half begins
 
 // Checks the members of a shard that this replica leads. FAILED_PRECONDITION while they change.
 // ABORTED_RETRY while a voter that is alive lags: it would need a snapshot of each half.

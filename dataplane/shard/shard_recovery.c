@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // A descriptor holds the record encoded, so a shard that was never recovered pays one pointer.
+//
+//   RESHAPE  0x3a | varint epoch | slice end
 #include "dataplane/shard/shard_recovery.h"
 
 #include "dataplane/base/assert.h"
 
 #include <string.h>
+
+enum { RESHAPE_FORMAT = 0x3a };
 
 void shard_recovery_encode(struct codec_writer *w, const struct shard_recovery *self) {
     codec_put_u32(w, self->survivor.v);
@@ -78,4 +82,19 @@ struct bytes *shard_recovery_merge(const struct shard_descriptor *left,
     other.incarnation = 0;
     other.epoch = 0;
     return shard_recovery_record(&other);
+}
+
+void shard_reshape_encode(struct codec_writer *w, const struct shard_reshape *self) {
+    codec_put_u8(w, RESHAPE_FORMAT);
+    codec_put_varint(w, self->epoch);
+    codec_put_slice(w, self->end);
+}
+
+bool shard_reshape_decode(struct slice payload, struct shard_reshape *out) {
+    if (payload.size == 0 || payload.data[0] != RESHAPE_FORMAT) { return false; }
+    struct codec_reader r;
+    codec_reader_init(&r, slice_make(payload.data + 1, payload.size - 1));
+    out->epoch = codec_get_varint(&r);
+    out->end = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
+    return codec_finish(&r) == STATUS_OK;
 }

@@ -41,3 +41,12 @@ bool shard_recovery_is_pending(const struct shard_descriptor *shard, struct shar
 // A record inherited from the right shard has incarnation and epoch 0, so it is never pending.
 struct bytes *shard_recovery_merge(const struct shard_descriptor *left,
                                    const struct shard_descriptor *right);
+
+// The entry RESHAPE, which only a recovery writes. It raises the epoch of a shard, drops its keys
+// from `end` on, aborts its prepared transactions and undoes its CEDE. It applies in any epoch.
+struct shard_reshape {
+    uint64_t epoch;
+    struct slice end;
+};
+void shard_reshape_encode(struct codec_writer *w, const struct shard_reshape *self);
+bool shard_reshape_decode(struct slice payload, struct shard_reshape *out);

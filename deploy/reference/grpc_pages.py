@@ -33,7 +33,7 @@ TOPICS = {
     "contention": ("Lock contention", "Admin.TxnList Admin.TxnWhy"),
     "tracing": ("Transaction tracing", "Admin.TxnTrace"),
     "backup": ("Backup and restore", "Admin.ShardRetain Admin.Record* Admin.KeyspaceFence"),
-    "recovery": ("Recovery from quorum loss", "Admin.*UnsafeRecover ShardRecovery"),
+    "recovery": ("Recovery from quorum loss", "Admin.*UnsafeRecover Admin.NodeRescue ShardRecovery"),
     "access": ("Access control", "Admin.Grant* Admin.Token* Admin.WhoAmI"),
 }
 # Field numbers in descriptor.proto, which make up the path of a comment.

@@ -132,6 +132,7 @@ SLOW = {
         "StreamTest",
         "TransactionTest",
     ],
+    "disaster_test": ["TwoRegionsTest"],
     "metrics_test": ["ScaleTest"],
     "operations_test": ["OperationsTest.test_every_founder_is_lost_for_good_in_turn"],
     "outbox_test": [

@@ -349,7 +349,7 @@ class MembershipTest(HomesCase):
         for action in ("was removed by force", "went to region1", "was restored", "was removed and erased"):
             self.assertIn(f"keyspace {self.name} in region3 {action}", report)
 
-    def test_a_rebuilt_cluster_detaches_its_homes(self) -> None:
+    def test_a_rebuilt_cluster_keeps_its_intact_home(self) -> None:
         self.create()
         self.write(2, b"kept")
         self.arrives(1, b"kept")
@@ -358,10 +358,8 @@ class MembershipTest(HomesCase):
         self.node(3).kill()
         wait(lambda: self.run_cli(recover, check=False).returncode == 0, 60, "a plan")
         self.run_cli(f"{recover} --confirm {self.ask(recover)['token']} --force --reason fire")
-        self.refused("keyspace alter NAME --homes region1", "unsafe recovery")
         self.run_cli("keyspace alter NAME --homes region1 --force")
-        self.assertEqual([home["state"] for home in self.homes().values()], ["detached"])
-        self.refused("keyspace alter NAME --homes region1,region2", "copy the data to a new")
+        self.assertEqual([home["state"] for home in self.homes().values()], ["serving"])
         self.arrives(1, b"kept")
         self.write(1, b"new")
 

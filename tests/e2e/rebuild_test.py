@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`cluster unsafe-recover` rebuilds a cluster from its last node."""
+"""`cluster unsafe-recover` rebuilds a cluster from its last nodes."""
 import json
 import os
 import pathlib
@@ -88,6 +88,8 @@ class RebuildTest(unittest.TestCase):
         self.assertEqual((keyspace["name"], keyspace["shards"], keyspace["lost_shards"]), ("t", 3, []))
         self.refused(f"cluster unsafe-recover {confirm} --force", "not the token")
 
+        self.assertEqual([(it["start"], it["end"], it["state"], it["node"]) for it in keyspace["ranges"]],
+                         [("", "A", "recovered", 1), ("A", "a", "recovered", 1), ("a", None, "recovered", 1)])
         self.assertIn("recovered from node 1", self.recover())
         accounts = balances(self.command(f"kv export t --at {keyspace['complete_until']}").stdout)
         self.assertEqual((len(accounts), sum(accounts)), (12, 0))
@@ -197,9 +199,9 @@ class RebuildTest(unittest.TestCase):
         wait(lambda: "without dev_max_cluster_version" in self.command("cluster unsafe-recover --gone 2,3", check=False).stderr)
         self.survivor.config.write_text(self.survivor.config.read_text().replace(cap, ""))
         self.restart()
-        self.assertEqual(self.plan()["upgrades_to"], 11)
+        self.assertEqual(self.plan()["upgrades_to"], 12)
         self.recover()
         self.replicate()
         self.survivor = self.cluster.nodes[-1]
-        self.assertEqual(self.survivor.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=10).cluster_version, 11)
+        self.assertEqual(self.survivor.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=10).cluster_version, 12)
         self.expect_row()

@@ -158,6 +158,7 @@ ROWS = [
     (OUTBOX + "Tally", READERS | OPERATORS, pb.OutboxTallyRequest(keyspace="shop")),
     (OUTBOX + "Amend", WRITERS, pb.OutboxAmendRequest(keyspace="shop", amendment=pb.AMENDMENT_SKIP, effects=[effect(b"k")])),
     (ADMIN + "KeyHistory", READERS, pb.KeyHistoryRequest(keyspace="shop", key=b"k")),
+    (ADMIN + "NodeRescue", READERS, pb.NodeRescueRequest(keyspace="shop")),
     (ADMIN + "TopicList", READERS | OPERATORS, pb.TopicListRequest(keyspace="shop")),
     *((ADMIN + name, USERS, b"") for name in ("WhoAmI", "ClusterStatus", "MapGet", "KeyspaceList", "TopicList")),
     *((ADMIN + name, OPERATORS, b"") for name in (

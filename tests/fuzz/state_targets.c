@@ -330,8 +330,8 @@ static void put_command(struct buf *out, struct buf *command) {
 }
 
 static void encode_rebuild(struct codec_writer *w) {
-    const struct catalog_rebuild order = {
-        1, CATALOG_REBUILD_NODE_LEAP, {{1}, 1, .epoch = SHARD_RECOVERY_LEAP}};
+    const struct catalog_rebuild order = {1, CATALOG_REBUILD_NODE_LEAP,
+                                          .recovery = {{1}, 1, .epoch = SHARD_RECOVERY_LEAP}};
     struct shard_descriptor shard = {{99},
                                      bytes_copy(SLICE_LITERAL("\0\0\0\1k")),
                                      bytes_copy(SLICE_LITERAL("\0\0\0\1m")),

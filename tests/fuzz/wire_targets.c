@@ -169,7 +169,8 @@ static void seed_join(const struct fuzz_seeds *seeds) {
     fuzz_seed_buf(seeds, &buf);
     cluster.version = cluster.founded_version = CLUSTER_VERSION_REBUILD;
     cluster.rebuild = (struct catalog_rebuild){
-        1, CATALOG_REBUILD_NODE_LEAP, {{1}, 1, .epoch = SHARD_RECOVERY_LEAP, .reason = "fire"}};
+        1, CATALOG_REBUILD_NODE_LEAP,
+        .recovery = {{1}, 1, .epoch = SHARD_RECOVERY_LEAP, .reason = "fire"}};
     join_welcome_encode(&w, &cluster);
     ASSERT(join_welcome_decode(buf_slice(&buf), &cluster) == STATUS_OK);
     fuzz_seed_buf(seeds, &buf);

@@ -164,6 +164,7 @@ def admin(side: Side, method: str) -> str:
         "ShardTransferLeader": {"shard": 16, "target_node": 2},
         "TxnWhy": {"txn_id": os.urandom(16)},
         "TxnTrace": {"txn_id": os.urandom(16)},
+        "NodeRescue": {"keyspace": "shop"},
         "KeyHistory": {"keyspace": "shop", "key": KEYS[0]},
         "RecordExport": {"keyspace_id": 1, "at": 1},
         "RecordImport": {"keyspace_id": 1},

@@ -385,8 +385,14 @@ lightcone_cc_test(
 lightcone_cc_library(
     name = "fleet",
     testonly = True,
-    srcs = ["fleet.c"],
-    hdrs = ["fleet.h"],
+    srcs = [
+        "fleet.c",
+        "fleet_recovery.c",
+    ],
+    hdrs = [
+        "fleet.h",
+        "fleet_recovery.h",
+    ],
     deps = [
         "//controlplane/node:node_core",
         "//dataplane/base",
@@ -567,6 +573,38 @@ lightcone_cc_test(
         "//dataplane/obs",
     ],
 )
+
+lightcone_cc_test(
+    name = "survivors_test",
+    size = "medium",
+    srcs = ["survivors_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
+    ],
+)
+
+[lightcone_cc_test(
+    name = name,
+    size = "medium",
+    srcs = ["disasters_test.c"],
+    args = [seeds],
+    env = {"LIGHTCONE_SEEDS": "$(seeds)"} if name == "fresh_disasters_test" else {},
+    tags = ["sim"] + tags,
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+    ],
+) for name, seeds, tags in [
+    ("disasters_test", "1..400", ["full"]),
+    ("fresh_disasters_test", "1..20", ["manual"]),
+]]
 
 lightcone_cc_test(
     name = "progress_test",

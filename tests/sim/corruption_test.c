@@ -4,12 +4,11 @@
 #include "controlplane/node/node_data_repair.h"
 #include "controlplane/node/node_log_rebuild.h"
 #include "controlplane/node/node_operations.h"
-#include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "storage/engine/engine_fault.h"
 #include "tests/sim/disk/sim_engine.h"
-#include "tests/sim/fleet.h"
+#include "tests/sim/fleet_recovery.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -289,9 +288,10 @@ static void test_an_unreadable_snapshot_is_retried_with_backoff(void **state) {
 
 static enum status plan_recovery(struct err *err) {
     const struct catalog_gone gone = {.count = 2, .nodes = {{1}, {2}}};
-    struct node_rebuild_plan plan;
-    const enum status st = node_core_plan_rebuild(fleet->nodes[3].core, &gone, &plan, err);
-    node_rebuild_plan_deinit(&plan);
+    struct fleet_plan plan = {0};
+    const enum status st = fleet_plan(fleet, 3, SHARD_CATALOG, &gone, &plan);
+    *err = plan.result;
+    fleet_plan_deinit(&plan);
     return st;
 }
 

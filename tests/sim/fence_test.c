@@ -5,11 +5,10 @@
 
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_rebuild.h"
 #include "controlplane/node/node_split.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
-#include "tests/sim/fleet.h"
+#include "tests/sim/fleet_recovery.h"
 #include "txn/watch/watch.h"
 
 #include <setjmp.h>
@@ -457,17 +456,16 @@ static void fall_behind(struct slice key) {
 
 static void rebuild(void) {
     const struct catalog_gone gone = {.count = 2, .nodes = {{2}, {3}}};
-    struct node_rebuild_plan plan;
+    struct fleet_plan plan = {0};
     fleet_run(fleet, 100);
     fleet_stop(fleet, 2);
     fleet_stop(fleet, 3);
     fleet_run(fleet, SETTLE_MS);
     gateway = 1;
-    assert_int_equal(node_core_plan_rebuild(core(), &gone, &plan, &(struct err){0}), STATUS_OK);
-    plan.order.recovery.since = hlc_from_wall(fleet_true_time_us(fleet));
-    node_core_rebuild_begin(core());
-    node_core_rebuild_stored(core(), &plan.order);
-    node_rebuild_plan_deinit(&plan);
+    assert_int_equal(fleet_plan(fleet, 1, SHARD_CATALOG, &gone, &plan), STATUS_OK);
+    assert_int_not_equal(node_plan_restored(&plan.plan, 1).v, 0);
+    assert_int_equal(fleet_confirm(fleet, &plan), STATUS_OK);
+    fleet_plan_deinit(&plan);
     fleet_run(fleet, SETTLE_MS);
 }
 

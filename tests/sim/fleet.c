@@ -3,6 +3,7 @@
 // has no judges: its user states what must hold.
 #include "tests/sim/fleet.h"
 
+#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_data_repair.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
@@ -323,7 +324,7 @@ enum status fleet_order(struct fleet *self, uint32_t through) {
 }
 
 uint32_t fleet_join(struct fleet *self, uint32_t through) {
-    const uint32_t first_new = self->nodes[through].rebuild.first_new_node;
+    const uint32_t first_new = catalog_node_next(fleet_catalog(self, through));
     if (first_new > self->count) { self->count = first_new - 1; }
     struct catalog_register_node command = {describe(self, self->count + 1)};
     struct codec_writer w = fleet_writer(self);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovers as the Admin service does, through any node and under all faults. Recoveries that lose
-// entries are the matter of fleet_test.c: no judge of histories holds after one.
+// entries are the matter of disasters_test.c: no judge of histories holds after one.
 #include "tests/sim/losses.h"
 
 #include "controlplane/catalog/catalog_removal.h"
@@ -180,6 +180,34 @@ static void planned(struct node_recover_call *plan, enum status st, const char *
     propose(self, planner);
 }
 
+static void salvage_planned(struct node_plan *plan, enum status st, const char *text) {
+    struct sim_losses *self =
+        (struct sim_losses *)((char *)plan - offsetof(struct sim_losses, salvage));
+    struct sim_node *planner = self->planner;
+    (void)text;
+    self->planner = NULL;
+    if (st != STATUS_OK) { return; }
+    SIM_NOTE(self->world, planner, SIM_TRACE_FAULT, "recover", plan->shard.v, plan->tiling.count,
+             0);
+    struct codec_writer w = writer(self);
+    codec_put_raw(&w, buf_slice(&plan->command));
+    self->recoveries++;
+    propose(self, planner);
+}
+
+// Frozen plans keep the planner that they were written with.
+static void start_plan(struct sim_losses *self, struct node_core *core) {
+    if (self->world->plan.id < SIM_PLAN_V12 ||
+        catalog_cluster_version(node_core_catalog(core)) < CLUSTER_VERSION_RANGE_RECOVERY) {
+        node_core_plan_recovery(core, &self->plan);
+        return;
+    }
+    node_plan_deinit(&self->salvage);
+    self->salvage =
+        (struct node_plan){self->plan.order.shard, self->plan.order.gone, .done = salvage_planned};
+    node_core_plan(core, &self->salvage);
+}
+
 static void recover(struct sim_losses *self, const struct catalog *catalog) {
     const uint32_t count = catalog_shard_count(catalog);
     const uint32_t first = (uint32_t)prng_below(&self->prng, count);
@@ -203,7 +231,7 @@ static void recover(struct sim_losses *self, const struct catalog *catalog) {
     }
     self->planner = planner;
     self->planner_core = planner->core;
-    node_core_plan_recovery(planner->core, &self->plan);
+    start_plan(self, planner->core);
     sim_node_touch(planner);
 }
 
@@ -363,6 +391,7 @@ void sim_losses_init(struct sim_losses *self, struct sim_world *world) {
 void sim_losses_deinit(struct sim_losses *self) {
     sim_world_cancel(self->world, &self->step);
     sim_call_deinit(&self->call);
+    node_plan_deinit(&self->salvage);
 }
 
 void sim_losses_start(struct sim_losses *self) {

@@ -8,11 +8,13 @@
 // See:        tests/sim/README.md "Faults"
 #pragma once
 
+#include "controlplane/node/node_plan.h"
 #include "controlplane/node/node_recover.h"
 #include "tests/sim/clients.h"
 
 struct sim_losses {
     struct node_recover_call plan;  // first
+    struct node_plan salvage;       // from cluster version 12 on
     struct sim_world *world;
     struct prng prng;
     struct sim_event step;

@@ -4,12 +4,11 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_ready.h"
-#include "controlplane/node/node_rebuild.h"
 #include "controlplane/node/node_recover.h"
 #include "controlplane/node/node_survey.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
-#include "tests/sim/fleet.h"
+#include "tests/sim/fleet_recovery.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -124,14 +123,15 @@ static void expect_healthy(uint64_t value) {
     assert_int_equal(fleet_get(fleet, 1, HIGH), value);
     assert_true(listed(1, RIGHT) == NULL || listed(1, RIGHT)->merge == SHARD_MERGE_NONE);
     struct codec_writer w = fleet_writer(fleet);
-    catalog_plan_merge_encode(&w, (struct shard_id){RIGHT}, 1);
+    catalog_plan_merge_encode(&w, (struct shard_id){RIGHT},
+                              listed(1, RIGHT) != NULL ? listed(1, RIGHT)->epoch : 1);
     OK(fleet_order(fleet, 1));
     AWAIT(listed(1, RIGHT) == NULL && listed(1, LEFT)->replica_count == 3)
     assert_int_equal(fleet_get(fleet, 1, HIGH), value);
     put_both(1, value + 1);
 }
 
-// --- Shard recovery ---
+// --- Shard recovery, as it is planned below cluster version 12 ---
 
 static struct plan {
     struct node_recover_call call;
@@ -240,23 +240,18 @@ struct outcome {
 
 // With `crash_ms`, node 1 crashes that long into the rebuild.
 static struct outcome rebuild(uint32_t crash_ms) {
-    struct node_rebuild_plan made;
-    struct err err;
-    OK(node_core_plan_rebuild(fleet->nodes[1].core, &(struct catalog_gone){4, {{2}, {3}, {4}, {5}}},
-                              &made, &err));
-    struct outcome outcome = {.left_closed = made.shards[1].closed};
-    for (uint32_t i = 0; i < catalog_shard_count(made.catalog); i++) {
-        outcome.lost += made.shards[i].lost;
-    }
-    fleet->nodes[1].rebuild = made.order;
-    node_core_rebuild_begin(fleet->nodes[1].core);
-    node_core_rebuild_stored(fleet->nodes[1].core, &made.order);
-    node_rebuild_plan_deinit(&made);
+    struct fleet_plan made = {0};
+    OK(fleet_plan(fleet, 1, SHARD_CATALOG, &(struct catalog_gone){4, {{2}, {3}, {4}, {5}}}, &made));
+    const struct node_copy *left = fleet_plan_range(&made, LOW)->copy;
+    const struct outcome outcome = {fleet_plan_count(&made, NODE_FATE_LOST),
+                                    left != NULL ? left->closed : HLC_ZERO};
+    OK(fleet_confirm(fleet, &made));
+    fleet_plan_deinit(&made);
     if (crash_ms > 0) {
         fleet_run(fleet, crash_ms);
         crash(1);
     }
-    AWAIT(!node_core_is_rebuilding(fleet->nodes[1].core))
+    AWAIT(fleet_is_recovered(fleet, 1))
     assert_int_not_equal(fleet_join(fleet, 1), 0);
     assert_int_not_equal(fleet_join(fleet, 1), 0);
     return outcome;
@@ -319,7 +314,7 @@ static uint32_t unabsorbed(void) {
     return survey.unabsorbed.count;
 }
 
-static void test_a_ceded_shard_without_its_left_is_reported(void **state) {
+static void test_a_ceded_shard_without_its_left_serves_again(void **state) {
     (void)state;
     begin();
     start_merge(0);
@@ -327,9 +322,10 @@ static void test_a_ceded_shard_without_its_left_is_reported(void **state) {
     AWAIT(replica_is_ceded(fleet_replica(fleet, 1, RIGHT)))
     assert_int_equal(unabsorbed(), 0);
     lose_from(2, false);
-    assert_int_equal(rebuild(0).lost, 2);
-    assert_int_equal(listed(1, RIGHT)->merge, SHARD_MERGE_CEDED);
     AWAIT(unabsorbed() == 1)
+    assert_int_equal(rebuild(0).lost, 1);
+    assert_int_equal(fleet_get(fleet, 1, HIGH), 1);
+    assert_int_equal(unabsorbed(), 0);
 }
 
 // --- Readiness ---
@@ -363,7 +359,7 @@ int main(void) {
         TEST(test_rebuild_at_any_step_of_a_merge),
         TEST(test_rebuild_with_a_log_that_lags),
         TEST(test_rebuild_keeps_a_right_shard_without_its_left),
-        TEST(test_a_ceded_shard_without_its_left_is_reported),
+        TEST(test_a_ceded_shard_without_its_left_serves_again),
         TEST(test_a_merge_hides_no_lagging_replica),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

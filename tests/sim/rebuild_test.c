@@ -5,10 +5,9 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_health.h"
-#include "controlplane/node/node_rebuild.h"
 #include "controlplane/node/node_split.h"
 #include "dataplane/obs/log.h"
-#include "tests/sim/fleet.h"
+#include "tests/sim/fleet_recovery.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,8 +23,7 @@
 enum { LOW = CATALOG_FIRST_DATA_SHARD, HIGH, SECOND = 1000, KEY_COUNT = 4 };
 
 static struct fleet *fleet;
-static struct node_rebuild_plan plan;
-static struct err err;
+static struct fleet_plan plan;
 
 // The last one is in HIGH, the others are in LOW.
 static struct slice key(uint32_t index) {
@@ -67,7 +65,7 @@ static void expect_all(uint32_t through, uint64_t value) {
 
 static int teardown(void **state) {
     (void)state;
-    node_rebuild_plan_deinit(&plan);
+    fleet_plan_deinit(&plan);
     if (fleet != NULL) { fleet_destroy(fleet); }
     fleet = NULL;
     return 0;
@@ -107,33 +105,32 @@ static enum status make_plan(uint32_t survivor) {
     for (uint32_t id = 1; id <= fleet->count; id++) {
         if (id != survivor && fleet->nodes[id].fleet != NULL) { gone.nodes[gone.count++].v = id; }
     }
-    node_rebuild_plan_deinit(&plan);
-    return node_core_plan_rebuild(core(survivor), &gone, &plan, &err);
+    return fleet_plan(fleet, survivor, SHARD_CATALOG, &gone, &plan);
 }
 
 static void expect_refusal(uint32_t survivor, const char *words) {
     assert_int_equal(make_plan(survivor), STATUS_FAILED_PRECONDITION);
-    if (strstr(err.message, words) == NULL) { fail_msg("\"%s\" lacks \"%s\"", err.message, words); }
+    if (strstr(plan.result.message, words) == NULL) {
+        fail_msg("\"%s\" lacks \"%s\"", plan.result.message, words);
+    }
 }
 
 static uint32_t lost_count(void) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < catalog_shard_count(plan.catalog); i++) {
-        count += plan.shards[i].lost;
-    }
-    return count;
+    return fleet_plan_count(&plan, NODE_FATE_LOST);
+}
+
+static struct hlc_ts complete_until(uint32_t index) {
+    return fleet_plan_range(&plan, key(index))->copy->closed;
 }
 
 static void confirm(uint32_t survivor) {
-    if (make_plan(survivor) != STATUS_OK) { fail_msg("%s", err.message); }
-    fleet->nodes[survivor].rebuild = plan.order;
-    node_core_rebuild_begin(core(survivor));
-    node_core_rebuild_stored(core(survivor), &plan.order);
+    if (make_plan(survivor) != STATUS_OK) { fail_msg("%s", plan.result.message); }
+    assert_int_equal(fleet_confirm(fleet, &plan), STATUS_OK);
 }
 
 static void finish(uint32_t survivor) {
     fleet->nodes[survivor].flushes = true;
-    for (uint32_t ms = 0; node_core_is_rebuilding(core(survivor)); ms += FLEET_STEP_MS) {
+    for (uint32_t ms = 0; !fleet_is_recovered(fleet, survivor); ms += FLEET_STEP_MS) {
         assert_true(ms < 20 * SECOND);
         fleet_run(fleet, FLEET_STEP_MS);
     }
@@ -211,18 +208,22 @@ static void test_rebuild_is_refused_with_its_cause(void **state) {
     crash(1);
     expect_refusal(1, "has just started");
     fleet_run(fleet, 4 * SECOND);
-    expect_refusal(4, "no complete replica of the catalog");
+    assert_int_equal(
+        fleet_plan(fleet, 1, SHARD_CATALOG, &(struct catalog_gone){2, {{2}, {3}}}, &plan),
+        STATUS_FAILED_PRECONDITION);
+    assert_non_null(strstr(plan.result.message, "--gone 2,3,4"));
     confirm(1);
     expect_refusal(1, "in progress");
     finish(1);
-    expect_refusal(1, "leads the catalog");
+    expect_refusal(1, "has its quorum");
 }
 
 static void test_rebuild_that_was_not_stored_changes_nothing(void **state) {
     (void)state;
     begin(true);
     lose_all_but(1, false);
-    node_core_rebuild_begin(core(1));
+    assert_int_equal(make_plan(1), STATUS_OK);
+    node_core_rebuild_begin(core(1), &plan.plan);
     fleet_start(fleet, 2);
     assert_int_equal(fleet_get(fleet, 2, key(0)), UINT64_MAX);
     node_core_rebuild_stored(core(1), NULL);
@@ -239,8 +240,8 @@ static void test_rebuild_commits_the_whole_log(void **state) {
     put_all(1, 2);
     put_all(1, 3);
     rebuild(1, true);
-    assert_int_equal(catalog_shard_count(plan.catalog), 3);
-    assert_true(hlc_before(before, plan.shards[1].closed));
+    assert_int_equal(fleet_plan_count(&plan, NODE_FATE_RECOVERED), 2);
+    assert_true(hlc_before(before, complete_until(0)));
     assert_int_not_equal(shard_map_find(catalog_shard_map(fleet_catalog(fleet, 1)), key(0))->term,
                          0);
     (void)expect_repair(1, 3);
@@ -256,7 +257,7 @@ static void test_rebuild_continues_after_a_crash_at_any_step(void **state) {
         lose_all_but(1, false);
         confirm(1);
         fleet_run(fleet, ms);
-        finished = !node_core_is_rebuilding(core(1));
+        finished = fleet_is_recovered(fleet, 1);
         crash(1);
         finish(1);
         expect_all(1, 1);
@@ -364,36 +365,38 @@ static void test_rebuild_plans_for_a_removed_right_half(void **state) {
 }
 
 // Goal: the survivor got the left half by a snapshot, and neither the right half nor its report.
+// Release 0.3 wrote this command, and its logs may still be replayed.
 static void test_rebuild_leaves_no_gap_between_shards(void **state) {
     (void)state;
     begin(true);
     lose_all_but(1, false);
     assert_int_equal(make_plan(1), STATUS_OK);
+    plan.plan.order.kept.count = 0;
+    struct catalog *catalog = catalog_copy(fleet_catalog(fleet, 1));
     struct shard_map *kept = shard_map_create();
-    struct shard_descriptor left = *catalog_shard(plan.catalog, (struct shard_id){LOW});
+    struct shard_descriptor left = *catalog_shard(catalog, (struct shard_id){LOW});
     left.end = bytes_copy(key(1));
     left.epoch++;
-    catalog_rebuild_keep(kept, &left, &plan.order.recovery);
+    catalog_rebuild_keep(kept, &left, &plan.plan.order.recovery);
     struct codec_writer w = fleet_writer(fleet);
-    catalog_rebuild_encode(&w, &plan.order, kept);
+    catalog_rebuild_encode(&w, &plan.plan.order, kept);
     for (size_t size = 0; size < fleet->payload.size; size++) {
         assert_int_equal(
-            catalog_apply(plan.catalog, slice_make(fleet->payload.data, size), &fleet->answer),
+            catalog_apply(catalog, slice_make(fleet->payload.data, size), &fleet->answer),
             STATUS_INVALID_ARGUMENT);
     }
-    assert_int_equal(catalog_apply(plan.catalog, buf_slice(&fleet->payload), &fleet->answer),
-                     STATUS_OK);
-    const uint64_t digest = catalog_digest(plan.catalog);
-    assert_int_equal(catalog_apply(plan.catalog, buf_slice(&fleet->payload), &fleet->answer),
-                     STATUS_OK);
-    assert_int_equal(catalog_digest(plan.catalog), digest);
-    assert_int_equal(catalog_shard_count(plan.catalog), 4);
+    assert_int_equal(catalog_apply(catalog, buf_slice(&fleet->payload), &fleet->answer), STATUS_OK);
+    const uint64_t digest = catalog_digest(catalog);
+    assert_int_equal(catalog_apply(catalog, buf_slice(&fleet->payload), &fleet->answer), STATUS_OK);
+    assert_int_equal(catalog_digest(catalog), digest);
+    assert_int_equal(catalog_shard_count(catalog), 4);
     for (uint32_t i = 0; i < KEY_COUNT; i++) {
-        assert_int_equal(shard_map_find(catalog_shard_map(plan.catalog), key(i))->replica_count,
+        assert_int_equal(shard_map_find(catalog_shard_map(catalog), key(i))->replica_count,
                          i == 0 ? 1 : 3);
     }
     bytes_unref(left.end);
     shard_map_destroy(kept);
+    catalog_destroy(catalog);
 }
 
 static void on_commit(struct router_call *call, const struct router_result *result) {
@@ -448,7 +451,7 @@ static void test_rebuild_names_a_consistent_time(void **state) {
     assert_int_equal(fleet_get(fleet, 1, key(0)), 1);
     assert_int_equal(fleet_get(fleet, 1, key(3)), 2);
     const struct command_snapshot snapshot = {
-        .consistency = COMMAND_AT, .at = hlc_smaller(plan.shards[1].closed, plan.shards[2].closed)};
+        .consistency = COMMAND_AT, .at = hlc_smaller(complete_until(0), complete_until(3))};
     assert_int_equal(fleet_get_at(fleet, 1, key(0), snapshot), 1);
     assert_int_equal(fleet_get_at(fleet, 1, key(3), snapshot), 1);
 }

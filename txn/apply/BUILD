@@ -44,6 +44,8 @@ lightcone_cc_library(
         "apply_record.h",
         "apply_records.c",
         "apply_recover.c",
+        "apply_reshape.c",
+        "apply_reshape.h",
         "apply_resolve.c",
         "apply_retain.c",
         "apply_size.c",

@@ -17,6 +17,7 @@
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
+#include "txn/apply/apply_reshape.h"
 #include "txn/command/command_act.h"
 
 enum { SPACE_KEY = 1 };
@@ -532,6 +533,11 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
                     struct apply_result *out) {
     ASSERT(shard->epoch != 0);
     ASSERT(hlc_before(shard->timestamp, entry->timestamp));
+    struct shard_reshape reshape;
+    if (shard_reshape_decode(entry->payload, &reshape)) {
+        out->status = apply__reshape(self, shard, &reshape, entry->timestamp);
+        return;
+    }
     if ((entry->shard_epoch != shard->epoch || shard->held.ceded) && !MUTANT(EPOCH_UNCHECKED)) {
         MARK("apply.other_epoch");
         out->status = STATUS_STALE_SHARD_MAP;

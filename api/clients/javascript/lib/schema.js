@@ -560,6 +560,7 @@ service Admin {
   rpc TxnWhy(TxnWhyRequest) returns (TxnWhyResponse);
   rpc TxnTrace(TxnTraceRequest) returns (TxnTraceResponse);
   rpc KeyHistory(KeyHistoryRequest) returns (KeyHistoryResponse);
+  rpc NodeRescue(NodeRescueRequest) returns (NodeRescueResponse);
   rpc RecordExport(RecordExportRequest) returns (RecordExportResponse);
   rpc RecordImport(RecordImportRequest) returns (RecordImportResponse);
   rpc MapGet(MapGetRequest) returns (MapGetResponse);
@@ -1420,6 +1421,34 @@ message ShardUnsafeRecoverResponse {
   repeated ShardRemains remains = 2;
   fixed64 token = 3;
   uint64 catalog_version = 4;
+  KeyspaceRemains keyspace = 5;
+  repeated uint64 replaces = 6;
+}
+enum RangeFate {
+  RANGE_FATE_UNSPECIFIED = 0;
+  RANGE_FATE_INTACT = 1;
+  RANGE_FATE_RECOVERED = 2;
+  RANGE_FATE_LOST = 3;
+}
+message RangeRemains {
+  uint64 shard = 1;
+  bytes start = 2;
+  bytes end = 3;
+  RangeFate fate = 4;
+  uint32 node = 5;
+  fixed64 complete_until = 6;
+}
+message NodeRescueRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  bytes start = 3;
+  bytes end = 4;
+}
+message NodeRescueResponse {
+  bool held = 1;
+  repeated ScanRow rows = 2;
+  bytes resume = 3;
+  bool omits_others = 4;
 }
 message ClusterUnsafeRecoverRequest {
   repeated uint32 gone = 1;
@@ -1432,6 +1461,10 @@ message KeyspaceRemains {
   uint32 shard_count = 2;
   repeated uint64 lost_shards = 3;
   fixed64 complete_until = 4;
+  repeated RangeRemains ranges = 5;
+  bool detached = 6;
+  string other_homes = 7;
+  bool restore_cut = 8;
 }
 message ClusterUnsafeRecoverResponse {
   uint32 survivor = 1;
@@ -1441,6 +1474,7 @@ message ClusterUnsafeRecoverResponse {
   fixed64 catalog_complete_until = 5;
   fixed64 clock = 6;
   uint32 upgrades_to = 7;
+  repeated uint32 survivors = 8;
 }
 message ShardPlaceRequest {
   uint64 shard = 1;

@@ -80,6 +80,10 @@ RAFT_ROLE_FOLLOWER: RaftRole
 RAFT_ROLE_LEADER: RaftRole
 RAFT_ROLE_PRECANDIDATE: RaftRole
 RAFT_ROLE_UNSPECIFIED: RaftRole
+RANGE_FATE_INTACT: RangeFate
+RANGE_FATE_LOST: RangeFate
+RANGE_FATE_RECOVERED: RangeFate
+RANGE_FATE_UNSPECIFIED: RangeFate
 REPLICA_HEALTH_DAMAGED: ReplicaHealth
 REPLICA_HEALTH_HOLLOW: ReplicaHealth
 REPLICA_HEALTH_OUTRUN: ReplicaHealth
@@ -372,11 +376,12 @@ class ClusterUnsafeRecoverRequest(_message.Message):
     def __init__(self, gone: _Optional[_Iterable[int]] = ..., confirm: _Optional[int] = ..., by: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class ClusterUnsafeRecoverResponse(_message.Message):
-    __slots__ = ["catalog_complete_until", "clock", "finished", "keyspaces", "survivor", "token", "upgrades_to"]
+    __slots__ = ["catalog_complete_until", "clock", "finished", "keyspaces", "survivor", "survivors", "token", "upgrades_to"]
     CATALOG_COMPLETE_UNTIL_FIELD_NUMBER: _ClassVar[int]
     CLOCK_FIELD_NUMBER: _ClassVar[int]
     FINISHED_FIELD_NUMBER: _ClassVar[int]
     KEYSPACES_FIELD_NUMBER: _ClassVar[int]
+    SURVIVORS_FIELD_NUMBER: _ClassVar[int]
     SURVIVOR_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     UPGRADES_TO_FIELD_NUMBER: _ClassVar[int]
@@ -385,9 +390,10 @@ class ClusterUnsafeRecoverResponse(_message.Message):
     finished: bool
     keyspaces: _containers.RepeatedCompositeFieldContainer[KeyspaceRemains]
     survivor: int
+    survivors: _containers.RepeatedScalarFieldContainer[int]
     token: int
     upgrades_to: int
-    def __init__(self, survivor: _Optional[int] = ..., token: _Optional[int] = ..., finished: bool = ..., keyspaces: _Optional[_Iterable[_Union[KeyspaceRemains, _Mapping]]] = ..., catalog_complete_until: _Optional[int] = ..., clock: _Optional[int] = ..., upgrades_to: _Optional[int] = ...) -> None: ...
+    def __init__(self, survivor: _Optional[int] = ..., token: _Optional[int] = ..., finished: bool = ..., keyspaces: _Optional[_Iterable[_Union[KeyspaceRemains, _Mapping]]] = ..., catalog_complete_until: _Optional[int] = ..., clock: _Optional[int] = ..., upgrades_to: _Optional[int] = ..., survivors: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ClusterUpgradeRequest(_message.Message):
     __slots__ = ["without"]
@@ -1039,16 +1045,24 @@ class KeyspaceListResponse(_message.Message):
     def __init__(self, keyspaces: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceRemains(_message.Message):
-    __slots__ = ["complete_until", "lost_shards", "name", "shard_count"]
+    __slots__ = ["complete_until", "detached", "lost_shards", "name", "other_homes", "ranges", "restore_cut", "shard_count"]
     COMPLETE_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    DETACHED_FIELD_NUMBER: _ClassVar[int]
     LOST_SHARDS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    OTHER_HOMES_FIELD_NUMBER: _ClassVar[int]
+    RANGES_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_CUT_FIELD_NUMBER: _ClassVar[int]
     SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
     complete_until: int
+    detached: bool
     lost_shards: _containers.RepeatedScalarFieldContainer[int]
     name: str
+    other_homes: str
+    ranges: _containers.RepeatedCompositeFieldContainer[RangeRemains]
+    restore_cut: bool
     shard_count: int
-    def __init__(self, name: _Optional[str] = ..., shard_count: _Optional[int] = ..., lost_shards: _Optional[_Iterable[int]] = ..., complete_until: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., shard_count: _Optional[int] = ..., lost_shards: _Optional[_Iterable[int]] = ..., complete_until: _Optional[int] = ..., ranges: _Optional[_Iterable[_Union[RangeRemains, _Mapping]]] = ..., detached: bool = ..., other_homes: _Optional[str] = ..., restore_cut: bool = ...) -> None: ...
 
 class KeyspaceRetireRequest(_message.Message):
     __slots__ = ["by", "force", "keyspace", "keyspace_id", "new_name"]
@@ -1263,6 +1277,30 @@ class NodeLogResponse(_message.Message):
     node: int
     skipped: bool
     def __init__(self, node: _Optional[int] = ..., lines: _Optional[bytes] = ..., next_cursor: _Optional[int] = ..., skipped: bool = ..., disk_error: _Optional[str] = ...) -> None: ...
+
+class NodeRescueRequest(_message.Message):
+    __slots__ = ["end", "keyspace", "keyspace_id", "start"]
+    END_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    end: bytes
+    keyspace: str
+    keyspace_id: int
+    start: bytes
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
+
+class NodeRescueResponse(_message.Message):
+    __slots__ = ["held", "omits_others", "resume", "rows"]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    OMITS_OTHERS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    held: bool
+    omits_others: bool
+    resume: bytes
+    rows: _containers.RepeatedCompositeFieldContainer[ScanRow]
+    def __init__(self, held: bool = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., resume: _Optional[bytes] = ..., omits_others: bool = ...) -> None: ...
 
 class NodeSetting(_message.Message):
     __slots__ = ["name", "value"]
@@ -1591,6 +1629,22 @@ class PutExpiring(_message.Message):
     ttl_ms: int
     value: bytes
     def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., expires_at: _Optional[int] = ...) -> None: ...
+
+class RangeRemains(_message.Message):
+    __slots__ = ["complete_until", "end", "fate", "node", "shard", "start"]
+    COMPLETE_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    FATE_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    complete_until: int
+    end: bytes
+    fate: RangeFate
+    node: int
+    shard: int
+    start: bytes
+    def __init__(self, shard: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., fate: _Optional[_Union[RangeFate, str]] = ..., node: _Optional[int] = ..., complete_until: _Optional[int] = ...) -> None: ...
 
 class ReadRequest(_message.Message):
     __slots__ = ["at", "at_least", "consistency", "hlc", "ignore_fence", "keys", "keyspace", "keyspace_id", "max_staleness_us", "partial", "shard_timeout_ms"]
@@ -2211,16 +2265,20 @@ class ShardUnsafeRecoverRequest(_message.Message):
     def __init__(self, shard: _Optional[int] = ..., gone: _Optional[_Iterable[int]] = ..., confirm: _Optional[int] = ..., by: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class ShardUnsafeRecoverResponse(_message.Message):
-    __slots__ = ["catalog_version", "recovery", "remains", "token"]
+    __slots__ = ["catalog_version", "keyspace", "recovery", "remains", "replaces", "token"]
     CATALOG_VERSION_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     RECOVERY_FIELD_NUMBER: _ClassVar[int]
     REMAINS_FIELD_NUMBER: _ClassVar[int]
+    REPLACES_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     catalog_version: int
+    keyspace: KeyspaceRemains
     recovery: ShardRecovery
     remains: _containers.RepeatedCompositeFieldContainer[ShardRemains]
+    replaces: _containers.RepeatedScalarFieldContainer[int]
     token: int
-    def __init__(self, recovery: _Optional[_Union[ShardRecovery, _Mapping]] = ..., remains: _Optional[_Iterable[_Union[ShardRemains, _Mapping]]] = ..., token: _Optional[int] = ..., catalog_version: _Optional[int] = ...) -> None: ...
+    def __init__(self, recovery: _Optional[_Union[ShardRecovery, _Mapping]] = ..., remains: _Optional[_Iterable[_Union[ShardRemains, _Mapping]]] = ..., token: _Optional[int] = ..., catalog_version: _Optional[int] = ..., keyspace: _Optional[_Union[KeyspaceRemains, _Mapping]] = ..., replaces: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class SkewPeer(_message.Message):
     __slots__ = ["age_us", "agrees", "error_us", "measured", "node", "offset_us", "physics_violations", "round_trip_us"]
@@ -2981,6 +3039,9 @@ class ClosedHold(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class ReplicaHealth(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class RangeFate(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class ShardMergeState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):

@@ -558,7 +558,7 @@ static void test_identity_keeps_the_order_to_rebuild(void **state) {
                                    .members = {{{1}, 1, "a:1"}},
                                    .founded_version = 1,
                                    .version = 1};
-    const struct catalog_rebuild order = {7, 1004, {{1}, 1, 2, .reason = "fire"}};
+    const struct catalog_rebuild order = {7, 1004, {{1}, 1, 2, .reason = "fire"}, {2, {{1}, {3}}}};
     struct err err;
     assert_int_equal(identity_found(identity, &cluster, &err), STATUS_OK);
     assert_int_equal(identity_keep_rebuild(identity, &order, &err), STATUS_OK);
@@ -569,6 +569,8 @@ static void test_identity_keeps_the_order_to_rebuild(void **state) {
                      STATUS_NOT_SUPPORTED);
     identity_close(identity);
     assert_int_equal(cluster.rebuild.first_new_node, 1004);
+    assert_true(catalog_rebuild_is_former(&cluster.rebuild, (struct node_id){2}));
+    assert_false(catalog_rebuild_is_former(&cluster.rebuild, (struct node_id){3}));
     assert_string_equal(cluster.rebuild.recovery.reason, "fire");
 }
 

@@ -320,7 +320,7 @@ static void test_a_rebuild_detaches_all_homes(void **state) {
     (void)state;
     struct shard_map *kept = shard_map_create();
     catalog_rebuild_keep(kept, catalog_shard_at(catalog, 1), &RECOVERY);
-    catalog_rebuild_encode(fresh(), &(struct catalog_rebuild){1, 1000, RECOVERY}, kept);
+    catalog_rebuild_encode(fresh(), &(struct catalog_rebuild){1, 1000, .recovery = RECOVERY}, kept);
     shard_map_destroy(kept);
     assert_int_equal(apply(), STATUS_OK);
     assert_int_equal(catalog_homes(follower, EU).count, 1);

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// NodeRescue. It bypasses the router, whose shard map may show splits and merges that this node's
+// replicas have missed, and reads what a replica has applied rather than what it has closed.
+#include "api/admin/admin_permit.h"
+#include "controlplane/catalog/catalog_merge.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/replica/replica_recover.h"
+#include "storage/mvcc/mvcc.h"
+
+#include <string.h>
+
+enum { ROWS_MAX = 10000, PAGE_SIZE_MAX = 2 << 20, ROW_OVERHEAD = 40 };
+
+struct page {
+    struct admin_call *call;
+    Lightcone__V1__NodeRescueResponse response;
+    size_t size;
+    bool full;
+};
+
+static ProtobufCBinaryData copy_of(struct admin_call *call, struct slice bytes) {
+    ASSERT(bytes.size == 0 || bytes.data != NULL);
+    ProtobufCBinaryData out = {bytes.size, admin__alloc(call, bytes.size)};
+    if (bytes.size > 0) { memcpy(out.data, bytes.data, bytes.size); }
+    return out;
+}
+
+static bool add_row(void *ctx, struct slice key, const struct mvcc_version *version) {
+    struct page *self = ctx;
+    if (shard_key_is_progress(key)) { return true; }
+    self->full = self->response.n_rows == ROWS_MAX || self->size >= PAGE_SIZE_MAX;
+    if (self->full) {
+        self->response.resume = copy_of(self->call, shard_user_key(key));
+        return false;
+    }
+    Lightcone__V1__ScanRow *row = ADMIN_NEW(self->call, scan_row);
+    row->key = copy_of(self->call, shard_user_key(key));
+    row->value = copy_of(self->call, version->value);
+    row->version = version->ts.v;
+    row->expires_at = version->expires.v;
+    if (version->kind >= MVCC_TYPED) {
+        row->type = (Lightcone__V1__MergeType)(version->kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
+    }
+    self->response.rows[self->response.n_rows++] = row;
+    self->response.omits_others |= version->meta.size > 0;
+    self->size += key.size + version->value.size + ROW_OVERHEAD;
+    return true;
+}
+
+static struct slice lower(struct slice a, struct slice b) {
+    return slice_compare(a, b) < 0 ? a : b;
+}
+
+// Returns the replica that holds the key, or NULL. Lowers `end` to where that answer changes.
+static const struct replica *find_holder(struct node_core *core, struct slice key,
+                                         struct slice *end) {
+    const struct replica_table *table = node_core_table(core);
+    for (uint32_t i = 0; i < replica_table_count(table); i++) {
+        const struct replica *replica = replica_table_at(table, i);
+        const struct shard_descriptor *here = replica_descriptor(replica);
+        if (!replica_has_copy(replica)) { continue; }
+        if (shard_descriptor_contains(here, key)) {
+            *end = lower(*end, bytes_slice(here->end));
+            return replica;
+        }
+        if (slice_compare(key, bytes_slice(here->start)) < 0) {
+            *end = lower(*end, bytes_slice(here->start));
+        }
+    }
+    // Another node may have this shard, and not the next.
+    const struct shard_descriptor *shard = catalog_shard_holding(node_core_catalog(core), key);
+    if (shard != NULL) { *end = lower(*end, bytes_slice(shard->end)); }
+    return NULL;
+}
+
+static enum status read_rows(struct page *self, const struct replica *replica, struct slice start,
+                             struct slice end) {
+    struct apply *apply = node_core_apply(admin__core(self->call));
+    struct mvcc_reader *reader = mvcc_reader_create_bounded(apply_store(apply));
+    const struct mvcc_scan scan = {start, end, apply_latest(apply, replica_shard(replica)),
+                                   .visit = add_row, .ctx = self};
+    self->response.held = true;
+    self->response.rows = admin__alloc(self->call, ROWS_MAX * sizeof(Lightcone__V1__ScanRow *));
+    const enum status st = mvcc_scan(reader, &scan);
+    mvcc_reader_destroy(reader);
+    return st;
+}
+
+void admin__node_rescue(struct admin_call *call) {
+    const Lightcone__V1__NodeRescueRequest *request = (const void *)call->request;
+    const struct catalog_keyspace *keyspace =
+        admin__keyspace_granted(call, request->keyspace, request->keyspace_id);
+    struct slice start;
+    struct slice end;
+    uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
+    if (keyspace == NULL || !admin__full_key(call, keyspace->id, request->start, "start", &start) ||
+        !admin__full_key(call, keyspace->id, request->end, "end", &end)) {
+        return;
+    }
+    shard_keyspace_prefix(keyspace->id + 1, next);
+    if (request->end.len == 0) { end = slice_make(next, sizeof(next)); }
+    if (!admin__permit(call, access_span_of_range(start, end), ACCESS_READ)) { return; }
+    if (slice_compare(start, end) >= 0) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "end", "must be greater than start");
+        return;
+    }
+    struct page page = {call, .response = LIGHTCONE__V1__NODE_RESCUE_RESPONSE__INIT};
+    struct slice limit = end;
+    const struct replica *replica = find_holder(admin__core(call), start, &limit);
+    const enum status st = replica != NULL ? read_rows(&page, replica, start, limit) : STATUS_OK;
+    if (st != STATUS_OK) {
+        admin__fail(call, st, NULL, "cannot read the store; see docs/how-to/corruption.md");
+        return;
+    }
+    if (!page.full && !slice_equal(limit, end)) {
+        page.response.resume = copy_of(call, shard_user_key(limit));
+    }
+    admin__reply(call, &page.response.base);
+}

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+// A node of release 0.3 sends no ranges, and neither does any node once a recovery has finished.
+#include "api/cli/remains.h"
+
+#include "api/cli/base/text.h"
+#include "dataplane/base/mem.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#define RECOVERED LIGHTCONE__V1__RANGE_FATE__RANGE_FATE_RECOVERED
+#define LOST      LIGHTCONE__V1__RANGE_FATE__RANGE_FATE_LOST
+
+static size_t count_of(const Lightcone__V1__KeyspaceRemains *keyspace,
+                       Lightcone__V1__RangeFate fate) {
+    size_t count = 0;
+    for (size_t i = 0; i < keyspace->n_ranges; i++) {
+        count += keyspace->ranges[i]->fate == fate;
+    }
+    return count;
+}
+
+static json_t *range_json(const Lightcone__V1__RangeRemains *range) {
+    json_t *object = json_object();
+    cli_json_u64(object, "shard", range->shard);
+    cli_json_bytes(object, "start", slice_make(range->start.data, range->start.len));
+    if (range->end.len == 0) {
+        cli_json_string(object, "end", NULL);
+    } else {
+        cli_json_bytes(object, "end", slice_make(range->end.data, range->end.len));
+    }
+    cli_json_string(object, "state",
+                    range->fate == RECOVERED ? "recovered"
+                    : range->fate == LOST    ? "lost"
+                                             : "intact");
+    if (range->fate == RECOVERED) {
+        cli_json_u64(object, "node", range->node);
+        cli_json_timestamp(object, "complete_until", range->complete_until);
+    } else if (range->node != 0) {
+        cli_json_u64(object, "rescue_node", range->node);
+    }
+    return object;
+}
+
+static json_t *keyspace_json(const Lightcone__V1__KeyspaceRemains *keyspace) {
+    json_t *lost = json_array();
+    json_t *ranges = json_array();
+    for (size_t i = 0; i < keyspace->n_lost_shards; i++) {
+        (void)json_array_append_new(lost, json_integer((json_int_t)keyspace->lost_shards[i]));
+    }
+    for (size_t i = 0; i < keyspace->n_ranges; i++) {
+        (void)json_array_append_new(ranges, range_json(keyspace->ranges[i]));
+    }
+    json_t *object =
+        json_pack("{s:s,s:i,s:o,s:o,s:b,s:b}", "name", keyspace->name, "shards",
+                  (int)keyspace->shard_count, "lost_shards", lost, "ranges", ranges, "detached",
+                  keyspace->detached, "restore_cut", keyspace->restore_cut);
+    cli_json_timestamp(object, "complete_until", keyspace->complete_until);
+    cli_json_string(object, "other_homes",
+                    keyspace->other_homes[0] != '\0' ? keyspace->other_homes : NULL);
+    return object;
+}
+
+json_t *remains_json(struct remains remains) {
+    json_t *list = json_array();
+    for (size_t i = 0; i < remains.count; i++) {
+        (void)json_array_append_new(list, keyspace_json(remains.keyspaces[i]));
+    }
+    return list;
+}
+
+void remains_print_table(struct cli *cli, struct remains remains) {
+    static const struct table_column columns[] = {{.title = "KEYSPACE"},
+                                                  {.title = "SHARDS", .right = true},
+                                                  {.title = "RECOVERED", .right = true},
+                                                  {.title = "LOST", .right = true},
+                                                  {.title = "COMPLETE UNTIL"}};
+    char text[TEXT_SIZE];
+    struct table table;
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    for (size_t i = 0; i < remains.count; i++) {
+        const Lightcone__V1__KeyspaceRemains *it = remains.keyspaces[i];
+        const size_t recovered = count_of(it, RECOVERED);
+        table_cell(&table, "%s", it->name);
+        table_cell(&table, "%" PRIu32, it->shard_count);
+        table_cell(&table, "%zu", recovered);
+        table_cell(&table, "%zu", it->n_lost_shards);
+        table_cell(&table, "%s",
+                   it->n_lost_shards == it->shard_count ? "-"
+                   : it->n_ranges > 0 && recovered == 0 ? "now"
+                   : it->complete_until == 0            ? "unknown"
+                                             : text_format_timestamp(it->complete_until, text));
+    }
+    cli_print_table(cli, &table);
+}
+
+static void print_rescues(FILE *out, const Lightcone__V1__KeyspaceRemains *keyspace) {
+    for (size_t i = 0; i < keyspace->n_ranges; i++) {
+        const Lightcone__V1__RangeRemains *range = keyspace->ranges[i];
+        if (range->fate != LOST || range->node == 0) { continue; }
+        (void)fprintf(out,
+                      "  Node %" PRIu32 " has rows of shard %" PRIu64
+                      ". Before you confirm, save them there: kv export %s --rescue\n",
+                      range->node, range->shard, keyspace->name);
+    }
+}
+
+static void print_lost(FILE *out, const Lightcone__V1__KeyspaceRemains *keyspace) {
+    const int base = (int)strcspn(keyspace->name, "@");
+    (void)fprintf(out, "Lost shards of keyspace %s:", keyspace->name);
+    for (size_t i = 0; i < keyspace->n_lost_shards; i++) {
+        (void)fprintf(out, "%s %" PRIu64, i > 0 ? "," : "", keyspace->lost_shards[i]);
+    }
+    (void)fputc('\n', out);
+    print_rescues(out, keyspace);
+    if (keyspace->name[base] == '\0') {
+        (void)fputs("  Their keys stay unavailable. Afterward, restore the keyspace with\n"
+                    "  `backup restore --replace --swap`, or delete it.\n",
+                    out);
+    } else if (keyspace->other_homes[0] != '\0') {
+        (void)fprintf(out,
+                      "  Writes that only this home had are lost. Afterward, remove it:\n"
+                      "  keyspace alter %.*s --homes %s --force\n",
+                      base, keyspace->name, keyspace->other_homes);
+    } else {
+        (void)fputs("  Their keys stay unavailable in this home: see \"Lost homes\" in\n"
+                    "  docs/how-to/disaster-recovery.md.\n",
+                    out);
+    }
+}
+
+void remains_print_advice(FILE *out, struct remains remains) {
+    for (size_t i = 0; i < remains.count; i++) {
+        const Lightcone__V1__KeyspaceRemains *it = remains.keyspaces[i];
+        if (it->n_lost_shards > 0) { print_lost(out, it); }
+        if (it->detached) {
+            (void)fprintf(out,
+                          "Detached home: %s\n"
+                          "  It serves, but never replicates again. To use several regions, see\n"
+                          "  \"Unsafe recovery\" in docs/how-to/active-active-operations.md.\n",
+                          it->name);
+        }
+        if (it->restore_cut) {
+            (void)fprintf(out,
+                          "Recent restore: %s\n"
+                          "  It may be only partly restored. Afterward, restore it again with\n"
+                          "  `backup restore --replace --swap`.\n",
+                          it->name);
+        }
+        if (slice_has_prefix(slice_from_string(it->name), SLICE_LITERAL("restoring-"))) {
+            (void)fprintf(out,
+                          "Unfinished restore: %s\n"
+                          "  Its target may be fenced or partly restored. Afterward, restore the\n"
+                          "  target again with `backup restore --replace --swap`, and delete this\n"
+                          "  keyspace.\n",
+                          it->name);
+        }
+    }
+}
+
+// --- Sums ---
+
+static Lightcone__V1__KeyspaceRemains *sum_of(struct remains_sum *self, char *name) {
+    for (size_t i = 0; i < self->count; i++) {
+        if (strcmp(self->keyspaces[i]->name, name) == 0) { return self->keyspaces[i]; }
+    }
+    Lightcone__V1__KeyspaceRemains *sum = mem_alloc(sizeof(*sum));
+    lightcone__v1__keyspace_remains__init(sum);
+    sum->name = name;
+    self->keyspaces =
+        mem_realloc(self->keyspaces, (self->count + 1) * sizeof(Lightcone__V1__KeyspaceRemains *));
+    return self->keyspaces[self->count++] = sum;
+}
+
+static struct slice start_of(const Lightcone__V1__RangeRemains *range) {
+    return slice_make(range->start.data, range->start.len);
+}
+
+static void add_range(Lightcone__V1__KeyspaceRemains *sum,
+                      const Lightcone__V1__RangeRemains *range) {
+    if (range->fate == RECOVERED &&
+        (count_of(sum, RECOVERED) == 0 || range->complete_until < sum->complete_until)) {
+        sum->complete_until = range->complete_until;
+    }
+    if (range->fate == LOST) {
+        sum->lost_shards =
+            mem_realloc(sum->lost_shards, (sum->n_lost_shards + 1) * sizeof(*sum->lost_shards));
+        sum->lost_shards[sum->n_lost_shards++] = range->shard;
+    }
+    sum->ranges =
+        mem_realloc(sum->ranges, (sum->n_ranges + 1) * sizeof(Lightcone__V1__RangeRemains *));
+    size_t at = sum->n_ranges++;
+    for (; at > 0 && slice_compare(start_of(range), start_of(sum->ranges[at - 1])) < 0; at--) {
+        sum->ranges[at] = sum->ranges[at - 1];
+    }
+    sum->ranges[at] = mem_alloc(sizeof(*range));
+    *sum->ranges[at] = *range;
+    sum->shard_count++;
+}
+
+void remains_sum_add(struct remains_sum *self, const Lightcone__V1__KeyspaceRemains *part) {
+    Lightcone__V1__KeyspaceRemains *sum = sum_of(self, part->name);
+    sum->detached |= part->detached;
+    sum->restore_cut |= part->restore_cut;
+    for (size_t i = 0; i < part->n_ranges; i++) {
+        add_range(sum, part->ranges[i]);
+    }
+}
+
+void remains_sum_add_lost(struct remains_sum *self, char *keyspace, uint64_t shard,
+                          struct slice start, struct slice end) {
+    Lightcone__V1__RangeRemains range = LIGHTCONE__V1__RANGE_REMAINS__INIT;
+    range.shard = shard;
+    range.start = (ProtobufCBinaryData){start.size, (uint8_t *)start.data};
+    range.end = (ProtobufCBinaryData){end.size, (uint8_t *)end.data};
+    range.fate = LOST;
+    add_range(sum_of(self, keyspace), &range);
+}
+
+void remains_sum_deinit(struct remains_sum *self) {
+    for (size_t i = 0; i < self->count; i++) {
+        Lightcone__V1__KeyspaceRemains *sum = self->keyspaces[i];
+        for (size_t k = 0; k < sum->n_ranges; k++) {
+            mem_free(sum->ranges[k]);
+        }
+        mem_free(sum->ranges);
+        mem_free(sum->lost_shards);
+        mem_free(sum);
+    }
+    mem_free(self->keyspaces);
+}

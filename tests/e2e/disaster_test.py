@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Recovery keeps every survivor, also one that missed splits and merges, and reports what is lost."""
+import json
+import unittest
+
+from cluster import Cluster, cli, wait
+from stubs import pb
+
+
+class DisasterCase(unittest.TestCase):
+    def command(self, line, via=None, check=True):
+        return cli(*line.split(), address=(via or self.via).rpc, check=check)
+
+    def ask(self, line, via=None):
+        return json.loads(self.command(f"--format json {line}", via).stdout)
+
+    def plan(self, line):
+        wait(lambda: self.command(line, check=False).returncode == 0, 60, "a plan")
+        return self.ask(line)
+
+    def rows(self, line, via=None):
+        return {row["key"]: row["value"] for row in map(json.loads, self.command(line, via, check=False).stdout.splitlines())}
+
+    def await_equal_logs(self):
+        def is_replicated(shard):
+            return len({it.last for it in self.via.admin.ShardShow(pb.ShardShowRequest(shard=shard.id), timeout=10).replicas}) == 1
+        wait(lambda: all(map(is_replicated, self.via.admin.MapGet(pb.MapGetRequest(), timeout=10).shards)), 60, "equal logs")
+
+    def states(self, keyspace):
+        return [(it["start"], it["end"], it["state"]) for it in keyspace["ranges"]]
+
+
+class MissedRangesTest(DisasterCase):
+    # Regression: a survivor that had missed a split or a merge was refused, and a rescue of its rows timed out.
+    def test_a_survivor_that_missed_a_split_and_a_merge(self):
+        cluster = self.enterContext(Cluster(5)).found(replicas=5)
+        node = cluster.node_ids()
+        self.via = node[1]
+        self.command("cluster settings balance=off disks.low_percent=0 disks.full_percent=0")
+        cluster.create("t", 4, splits=[b"g", b"n", b"t"])
+        for shard, voters in zip(cluster.shards("t", self.via), ("4", "3,4,5", "3,4,5", "3,4,5")):
+            if {it.node for it in shard.replicas} != set(map(int, voters.split(","))):
+                self.command(f"shard place {shard.id} --voters {voters} --wait")
+        for key in "ahovz":
+            self.command(f"kv put t {key} kept")
+        self.await_equal_logs()
+        self.command("cluster settings repair=off")
+        node[3].stop()
+        self.command("shard merge 17")
+        self.command("shard split 19 w")
+        written = int(self.ask("kv put t z lost")["timestamp"])
+        node[4].kill()
+        node[5].kill()
+        node[3].start()
+
+        kept = dict.fromkeys("hovz", "kept")
+        wait(lambda: self.rows("kv export t --rescue --timeout 1000", node[3]) == kept, 60, "the rescued rows")
+        rescue = self.command("kv export t --rescue --timeout 1000", node[3], check=False)
+        self.assertEqual(rescue.returncode, 4)
+        self.assertIn('keys from "" to "g" are missing', rescue.stderr)
+
+        recover = "shard unsafe-recover --gone 4,5"
+        wait(lambda: sum("refused" in it for it in self.plan(recover)["shards"]) == 1, 60, "a plan for all but one shard")
+        done = self.command(f"--format json {recover} --confirm {self.plan(recover)['token']} --reason fire", check=False)
+        (keyspace,) = json.loads(done.stdout)["keyspaces"]
+        self.assertEqual(self.states(keyspace), [("", "g", "lost"), ("g", "n", "recovered"), ("n", "t", "recovered"), ("t", None, "recovered")])
+        self.assertLess(int(keyspace["complete_until"]), written)
+        self.assertEqual(self.rows("kv export t --start g"), kept)
+        self.command("kv put t z new")
+
+
+class TwoRegionsTest(DisasterCase):
+    # Regression: the recovery of the catalog kept one node, and lost the shards that only its neighbors had.
+    def test_the_region_with_the_catalog_is_lost(self):
+        cluster = Cluster(5)
+        for node in cluster.nodes:
+            node.config.write_text(node.config.read_text().replace(f"region{node.number}", "eu" if node.number < 3 else "us"))
+        self.enterContext(cluster).found(replicas=1)
+        self.via = cluster.nodes[-1]
+        lost = [number for number, node in cluster.node_ids().items() if node.number < 3]
+        self.command("cluster settings catalog.voters_max=1 disks.low_percent=0 disks.full_percent=0")
+        self.command("keyspace create carts --everywhere --homes eu,us --split-at g --split-at n")
+        self.command("keyspace create prices --replicas 1 --regions eu --read-regions us --split-at g --split-at n")
+        wait(lambda: all(len(it.replicas) == 2 for it in cluster.shards("prices", self.via)), 60, "read replicas")
+        kept = dict.fromkeys("aho", "kept")
+        for key in kept:
+            self.command(f"kv put carts@eu {key} kept")
+            self.command(f"kv put prices {key} kept")
+        wait(lambda: self.rows("kv export carts@us") == kept, 60, "the rows in the other home")
+        self.await_equal_logs()
+        self.assertIn("the catalog loses its quorum with region eu", self.command("cluster status").stdout)
+        for node in cluster.nodes[:2]:
+            node.kill()
+
+        recover = f"cluster unsafe-recover --gone {lost[0]},{lost[1]}"
+        plan = self.plan(recover)
+        self.assertEqual(len(plan["survivors"]), 3)
+        self.assertEqual({it["name"]: {state for *_, state in self.states(it)} for it in plan["keyspaces"]},
+                         {"carts@eu": {"lost"}, "carts@us": {"intact"}, "prices": {"recovered"}})
+        (advice,) = (line for line in self.command(recover).stdout.splitlines() if "keyspace alter" in line)
+        result = self.ask(f"{recover} --confirm {plan['token']} --force --reason fire")
+        self.assertEqual([it["ranges"] for it in result["keyspaces"]], [it["ranges"] for it in plan["keyspaces"]])
+        self.command(advice)
+        for node in cluster.nodes[2:]:
+            self.assertEqual((self.rows("kv export carts", node), self.rows("kv export prices", node)), (kept, kept))
+        self.command("kv put prices a new")
+        self.assertNotIn("detached", self.command("keyspace show carts").stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()
