@@ -82,6 +82,7 @@ enum cluster_version {
 
     CLUSTER_VERSION_PRIVILEGE = CLUSTER_VERSION_12,      // forwarded requests of root are marked
     CLUSTER_VERSION_INIT_CONSENT = CLUSTER_VERSION_12,   // nodes agree on who bootstraps
+    CLUSTER_VERSION_RIVALS_END = CLUSTER_VERSION_12,     // a FORGET may drop a record's rivals
     CLUSTER_VERSION_RANGE_STAGES = CLUSTER_VERSION_12,   // a stage may be for another range
     CLUSTER_VERSION_NAME_TIMES = CLUSTER_VERSION_12,     // keyspaces record when they were named
     CLUSTER_VERSION_BACKUP_ALERT = CLUSTER_VERSION_12,   // shards record the time of backups

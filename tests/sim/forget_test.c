@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The records of a cross-shard transaction whose gateway died between COMMIT and FORGET.
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_split.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
@@ -43,21 +44,20 @@ static void on_commit(struct router_call *call, const struct router_result *resu
     assert_int_equal(result->status, STATUS_OK);
 }
 
-static void commit_and_crash(void) {
-    const struct command_mutation puts[] = {{COMMAND_PUT, .key = KEY("a")},
-                                            {COMMAND_PUT, .key = KEY("n")}};
+static void commit_and_crash(struct slice low, struct slice high) {
+    const struct command_mutation puts[] = {{COMMAND_PUT, .key = low}, {COMMAND_PUT, .key = high}};
     struct codec_writer w = fleet_writer(fleet);
     command_commit_encode(
         &w, &(struct command_commit){.txn = txn, .mutation_count = 2, .mutations = puts});
     struct router_call call = {COMMAND_COMMIT,
-                               KEY("a"),
-                               KEY("n"),
+                               low,
+                               high,
                                buf_slice(&fleet->payload),
                                .deadline_ns = fleet->now_ns + 1000000000,
                                .done = on_commit};
     gateway_start(node_core_gateway(fleet->nodes[GATEWAY].core), &call);
     fleet->nodes[GATEWAY].touched = true;
-    while (count_records(KEY("a")) + count_records(KEY("n")) < 2 * NODES) {
+    while (count_records(low) + count_records(high) < 2 * NODES) {
         fleet_run(fleet, FLEET_STEP_MS);
     }
     fleet_stop(fleet, GATEWAY);
@@ -70,15 +70,15 @@ static void commit_and_crash(void) {
 
 static int setup(void **state) {
     (void)state;
-    const struct slice split = SLICE_LITERAL("m");
+    const struct slice splits[] = {SLICE_LITERAL("m"), SLICE_LITERAL("q"), SLICE_LITERAL("w")};
     fleet = fleet_create(NODES);
     struct codec_writer w = fleet_writer(fleet);
-    catalog_create_keyspace_encode(&w, &(struct catalog_create_keyspace){"t", .shard_count = 2,
-                                                                         .split_count = 1,
-                                                                         .splits = &split});
+    catalog_create_keyspace_encode(&w, &(struct catalog_create_keyspace){"t", .shard_count = 4,
+                                                                         .split_count = 3,
+                                                                         .splits = splits});
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
     fleet_run(fleet, 4000);
-    commit_and_crash();
+    commit_and_crash(KEY("a"), KEY("n"));
     return 0;
 }
 
@@ -140,11 +140,30 @@ static void test_records_expire_after_a_split(void **state) {
     assert_int_equal(count_records(KEY("g")), 0);
 }
 
+// Regression: the merge joined two commits with one id in a record that never expired.
+static void test_a_reused_id_expires_after_a_merge(void **state) {
+    (void)state;
+    commit_and_crash(KEY("r"), KEY("x"));
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_plan_merge_encode(&w, shard_of(KEY("r")), 1);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 5000);
+    assert_true(shard_id_equal(shard_of(KEY("n")), shard_of(KEY("r"))));
+    assert_int_equal(count_records(KEY("n")), NODES);
+    for (uint32_t pass = 0; pass < 3; pass++) {
+        collect_garbage_for(PASS_DISTANCE_MS);
+        assert_int_equal(fleet_put(fleet, 1, KEY("n"), 1), STATUS_OK);
+    }
+    assert_int_equal(count_records(KEY("x")), 0);
+    assert_int_equal(count_records(KEY("n")), 0);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_records_expire_without_their_gateway),
         TEST(test_records_expire_after_a_split),
+        TEST(test_a_reused_id_expires_after_a_merge),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -103,14 +103,24 @@ bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slic
     return apply__record_is_dead(age->kept_us, &record, age->now);
 }
 
+static struct hlc_ts newest_rival(const struct apply_record *record) {
+    struct hlc_ts newest = HLC_ZERO;
+    for (size_t end = APPLY_RIVAL_SIZE; end <= record->rivals.size; end += APPLY_RIVAL_SIZE) {
+        const uint64_t commit = codec_load_u64(record->rivals.data + end - sizeof(commit));
+        newest = hlc_larger(newest, (struct hlc_ts){commit});
+    }
+    return newest;
+}
+
 bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
                            struct apply_unforgotten *out) {
     struct apply_record record;
     if (apply__record_decode(value, &record) != STATUS_OK) { return false; }
     place(age->start, age->end, &record);
     out->attempt = record.attempt;
-    out->commit = record.commit;
-    return record.state == COMMAND_TXN_COMMITTED && !record.forgotten &&
+    out->commit = hlc_larger(record.commit, newest_rival(&record));
+    const bool waits = record.state == COMMAND_TXN_COMMITTED && !record.forgotten;
+    return record.state != COMMAND_TXN_PREPARED && (waits || record.has_rivals) &&
            apply__is_old(age->kept_us, record.ended, age->now);
 }
 
@@ -214,7 +224,7 @@ void apply__record_encode(struct codec_writer *w, const struct apply_record *rec
     codec_put_raw(w, tail_of(record));
 }
 
-// Only an ABSORB changes the rivals of an id, so the store has them whatever the batch holds.
+// The store has the current rivals, because an entry first writes out earlier changes to its ids.
 static void put_with_rivals(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                             struct apply_record record) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
@@ -233,10 +243,10 @@ static void put_with_rivals(struct apply *self, const struct apply_shard *shard,
     buf_deinit(&before);
 }
 
-void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                       const struct apply_record *record) {
+static void put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                const struct apply_record *record, bool keeps_rivals) {
     ASSERT((record->state == COMMAND_TXN_PREPARED) == (record->prepare.size > 0));
-    if (shard->has_rivals && !MUTANT(RIVALS_OVERWRITTEN)) {
+    if (keeps_rivals) {
         put_with_rivals(self, shard, txn, *record);
     } else {
         uint8_t key[APPLY_OUTCOME_KEY_SIZE];
@@ -252,6 +262,33 @@ void apply__record_put(struct apply *self, const struct apply_shard *shard, stru
     struct apply_record decided = *record;
     decided.anchor = SLICE_EMPTY;  // it lies in the lock, which goes
     apply_decided_put_record(&self->decided, txn, &decided);
+}
+
+void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                       const struct apply_record *record) {
+    put(self, shard, txn, record, shard->has_rivals && !MUTANT(RIVALS_OVERWRITTEN));
+}
+
+static bool are_rivals_resolved(struct apply *self, const struct apply_shard *shard,
+                                struct txn_id txn, struct hlc_ts resolved) {
+    struct apply_record stored = {0};
+    struct buf value;
+    (void)record_read(self, shard, txn, &value, &stored);
+    const struct hlc_ts newest = newest_rival(&stored);
+    buf_deinit(&value);
+    return !MUTANT(RIVALS_STAY) && (!hlc_before(resolved, newest) || MUTANT(RIVAL_FORGOTTEN_EARLY));
+}
+
+void apply__record_forget(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                          struct apply_record record, struct hlc_ts resolved) {
+    const bool waits = record.state == COMMAND_TXN_COMMITTED && !record.forgotten;
+    record.forgotten |= waits;
+    if (record.has_rivals && are_rivals_resolved(self, shard, txn, resolved)) {
+        record.has_rivals = false;
+        put(self, shard, txn, &record, false);
+    } else if (waits) {
+        apply__record_put(self, shard, txn, &record);
+    }
 }
 
 void apply__locks_clear(struct apply *self, struct apply_shard *shard) {

@@ -43,6 +43,10 @@ bool apply__record_touched(const struct apply *self, struct shard_id shard, stru
 void apply__settle_id(struct apply *self, struct shard_id shard, struct txn_id txn);
 void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                        const struct apply_record *record);
+// Applies FORGET to a record from apply__record_find. It loses its rivals if none is above
+// `resolved`.
+void apply__record_forget(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                          struct apply_record record, struct hlc_ts resolved);
 // Marks a record as forgotten whose anchor lies in another shard by now: FORGET goes there.
 void apply__record_place(const struct apply_shard *shard, struct apply_record *record);
 // True when no later entry of the shard can count it.
@@ -59,7 +63,8 @@ struct apply__age apply__age_of(const struct apply *self, const struct apply_sha
                                 struct hlc_ts now);
 // Tells whether a stored outcome or record counts for no entry after `now`.
 bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value);
-// Tells whether only a missing FORGET keeps the stored record. Sets out->attempt and out->commit.
+// Tells whether only a missing FORGET keeps the stored record. Sets out->attempt, and sets
+// out->commit to its newest commit, which may be a rival's.
 bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
                            struct apply_unforgotten *out);
 // Returns the timestamp at which the stored record shows the attempt committed, or zero.

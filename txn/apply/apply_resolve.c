@@ -209,10 +209,10 @@ static void on_abort(struct resolving *self, bool probe) {
 
 static void on_forget(struct resolving *self) {
     tell(self, COMMAND_TXN_NONE, COMMAND_REASON_NONE);
-    const bool its = self->recorded && self->order == 0;
-    if (!its || self->record.state != COMMAND_TXN_COMMITTED || self->record.forgotten) { return; }
-    self->record.forgotten = true;
-    apply__record_put(self->apply, self->shard, self->item->txn, &self->record);
+    if (self->recorded && self->order == 0) {
+        apply__record_forget(self->apply, self->shard, self->item->txn, self->record,
+                             self->item->commit);
+    }
 }
 
 static void on_settle(struct resolving *self) {

@@ -198,10 +198,15 @@ void command_resolve_begin(struct codec_writer *w, uint32_t count) {
     codec_put_varint(w, count);
 }
 
+static bool has_fitting_commit(const struct command_resolution *item) {
+    return item->decision == COMMAND_DECIDE_FORGET ||
+           (item->decision == COMMAND_DECIDE_COMMIT) == (item->commit.v != 0);
+}
+
 void command_resolution_encode(struct codec_writer *w, const struct command_resolution *self) {
     ASSERT(self->decision >= COMMAND_DECIDE_COMMIT && self->decision < COMMAND_DECISION_COUNT);
     ASSERT(!txn_id_is_zero(self->txn));
-    ASSERT((self->decision == COMMAND_DECIDE_COMMIT) == (self->commit.v != 0));
+    ASSERT(has_fitting_commit(self));
     put_id(w, self->txn);
     put_attempt(w, self->attempt);
     codec_put_u64(w, self->begin.v);
@@ -241,8 +246,7 @@ enum status command_resolve_next(struct command_resolve_reader *self,
     self->left--;
     const bool settles = item.decision == COMMAND_DECIDE_SETTLE;
     // A decided timestamp is adopted by clocks: not the last one there is.
-    const bool commit_ok = (item.decision == COMMAND_DECIDE_COMMIT) == (item.commit.v != 0) &&
-                           !hlc_equal(item.commit, HLC_MAX);
+    const bool commit_ok = has_fitting_commit(&item) && !hlc_equal(item.commit, HLC_MAX);
     if (txn_id_is_zero(item.txn) || (item.attempt.number == 0 && !settles) || !commit_ok) {
         codec_fail(r);
     }

@@ -100,7 +100,8 @@ struct command_resolution {
     struct txn_attempt attempt;
     struct hlc_ts begin;
     enum command_decision decision;
-    struct hlc_ts commit;  // COMMIT: c
+    // COMMIT: c. FORGET: zero, or all commits up to this one are resolved in the whole keyspace.
+    struct hlc_ts commit;
     // ABORT at the home: the id ends with this outcome (CONDITION_FAILED, RESOURCE_EXHAUSTED),
     // which a repeat is told again; OK = none, another attempt may follow.
     enum status outcome;

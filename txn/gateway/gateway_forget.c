@@ -122,14 +122,14 @@ static void on_done(struct router_call *call, const struct router_result *result
 
 // The call fails if the shard's range has changed, so a walk leaves no gap.
 static void send_forgets(struct gateway *gateway, const struct shard_descriptor *shard,
-                         const struct item *items, uint32_t count) {
+                         const struct item *items, uint32_t count, struct hlc_ts resolved) {
     struct gateway_forget *self = gateway->forget;
     struct codec_writer w = codec_rewrite(&self->payload);
     command_resolve_begin(&w, count);
     for (uint32_t i = 0; i < count; i++) {
-        command_resolution_encode(&w,
-                                  &(struct command_resolution){items[i].txn, items[i].attempt,
-                                                               .decision = COMMAND_DECIDE_FORGET});
+        command_resolution_encode(&w, &(struct command_resolution){
+                                          items[i].txn, items[i].attempt,
+                                          .decision = COMMAND_DECIDE_FORGET, .commit = resolved});
     }
     bytes_unref(self->key);
     self->key = bytes_ref(shard->start);
@@ -162,7 +162,7 @@ static void walk_on(struct gateway *gateway) {
     bytes_unref(self->next_key);
     self->next_key = has_more ? bytes_ref(shard->end) : NULL;
     self->is_forgetting = false;
-    send_forgets(gateway, shard, &nothing, 1);
+    send_forgets(gateway, shard, &nothing, 1, HLC_ZERO);
 }
 
 static void step(struct gateway *gateway) {
@@ -188,7 +188,9 @@ static void step(struct gateway *gateway) {
         return;
     }
     self->is_forgetting = true;
-    send_forgets(gateway, shard, batch->items, batch->count);
+    const bool ends_rivals = env_has_version(gateway->config.env, CLUSTER_VERSION_RIVALS_END);
+    send_forgets(gateway, shard, batch->items, batch->count,
+                 ends_rivals ? batch->newest : HLC_ZERO);
 }
 
 // --- The gateway's hooks ---

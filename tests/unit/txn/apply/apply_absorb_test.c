@@ -409,6 +409,51 @@ static void test_two_transactions_with_one_id_stay_atomic(void **state) {
     assert_int_equal(resolve('b', 2, 1, COMMAND_DECIDE_PROBE), COMMAND_TXN_ABORTED);
 }
 
+static void forget_up_to(char at, uint64_t txn, uint64_t attempt, struct hlc_ts resolved) {
+    struct codec_writer w = codec_rewrite(&message);
+    command_resolve_begin(&w, 1);
+    command_resolution_encode(&w, &(struct command_resolution){.txn = fixture_id(txn),
+                                                               .attempt = {attempt, 7},
+                                                               .decision = COMMAND_DECIDE_FORGET,
+                                                               .commit = resolved});
+    assert_int_equal(submit(at, buf_slice(&message)).status, STATUS_OK);
+}
+
+static void note_unforgotten(void *ctx, const struct apply_unforgotten *found) {
+    *(struct apply_unforgotten *)ctx = *found;
+}
+
+// Regression: the record stayed forever. After a split it kept its closed space, and so no later
+// record of either half was dropped.
+static void test_rivals_go_once_they_are_resolved(void **state) {
+    (void)state;
+    prepare(1, 1, "bz");
+    const struct hlc_ts before = lazy.clock;
+    commit_part(1, 2, "yz");
+    merge('m');
+    (void)resolve('b', 1, 1, COMMAND_DECIDE_ABORT);
+    assert_int_equal(split('m'), STATUS_OK);
+    pass_hours('a', 25);
+    forget_up_to('y', 1, 1, before);
+    assert_int_equal(resolve('y', 1, 2, COMMAND_DECIDE_PROBE), COMMAND_TXN_COMMITTED);
+    collect(100);
+    collect(100);
+    pass_hours('a', 1);
+    pass_hours('y', 1);
+    struct apply_unforgotten found = {0};
+    apply_on_unforgotten(eager.apply, (struct apply_unforgotten_sink){note_unforgotten, &found});
+    for (struct apply_sweep *sweep; (sweep = apply_sweep_begin(eager.apply)) != NULL;) {
+        while (!apply_sweep_is_over(sweep)) {
+            (void)apply_sweep_step(sweep);
+        }
+        apply_sweep_end(eager.apply, sweep);
+    }
+    assert_true(hlc_before(before, found.commit));
+    forget_up_to('y', 1, found.attempt.number, found.commit);
+    restart();
+    assert_int_equal(state_of('y', 1), COMMAND_TXN_NONE);
+}
+
 // --- Garbage ---
 
 static void test_the_union_has_the_higher_gc_threshold(void **state) {
@@ -660,6 +705,7 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_two_transactions_with_one_id_stay_atomic, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_rivals_go_once_they_are_resolved, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_union_has_the_higher_gc_threshold, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_filters_wait_for_a_flush_that_covers_the_absorb, setup,

@@ -116,9 +116,21 @@ static void test_one_walk_serves_all_shards_of_a_keyspace(void **state) {
     struct command_resolution item;
     (void)world_resolve(world, WORLD_B, &item);
     assert_true(txn_attempt_equal(item.attempt, (struct txn_attempt){50, 6}));
+    assert_int_equal(item.commit.v, COMMIT_TS);
     world_resolved(world, WORLD_B, COMMAND_DECIDE_FORGET, COMMAND_TXN_NONE, 0);
     world_resolved(world, WORLD_C, COMMAND_DECIDE_FORGET, COMMAND_TXN_NONE, 0);
     assert_int_equal(world->call_count, 0);
+}
+
+static void test_a_forget_has_no_timestamp_before_the_upgrade(void **state) {
+    (void)state;
+    static uint32_t version = CLUSTER_VERSION_RIVALS_END - 1;
+    world->env.cluster_version = &version;
+    report(WORLD_B, 1);
+    answer_whole_walk(COMMIT_TS);
+    struct command_resolution item;
+    (void)world_resolve(world, WORLD_B, &item);
+    assert_int_equal(item.commit.v, 0);
 }
 
 static void test_a_record_stays_while_a_shard_may_be_prepared(void **state) {
@@ -158,6 +170,7 @@ int main(void) {
         TEST(test_a_prepare_after_a_day_has_an_unknown_outcome),
         TEST(test_an_abort_after_an_hour_is_retried),
         TEST(test_one_walk_serves_all_shards_of_a_keyspace),
+        TEST(test_a_forget_has_no_timestamp_before_the_upgrade),
         TEST(test_a_record_stays_while_a_shard_may_be_prepared),
         TEST(test_a_record_stays_while_a_shard_is_unavailable),
         TEST(test_waiting_records_are_bounded),
