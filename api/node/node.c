@@ -516,6 +516,7 @@ enum status node_start(struct node *self, struct err *err) {
     if (identity_cluster(self->identity, &self->cluster)) {
         st = node__start_core(self, err);
     } else if (self->options.alone) {
+        node__consent_ask(self);  // it is connected to nobody yet
         st = node_init_cluster(self, 1, err);
     }
     if (st != STATUS_OK) { return st; }

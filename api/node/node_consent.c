@@ -35,9 +35,9 @@ static void ask(struct node *self, struct transport_connection_id to) {
 }
 
 void node__consent_ask(struct node *self) {
-    if (MUTANT(INIT_WITHOUT_CONSENT)) { return; }
     self->consent.asked_ns = loop_monotonic_ns();
     self->consent.awaited_count = 0;
+    if (MUTANT(INIT_WITHOUT_CONSENT)) { return; }
     for (uint32_t i = 0; i < self->options.join_count; i++) {
         ask(self, self->join_dialled[i]);
     }
@@ -90,7 +90,8 @@ enum status node__check_consent(const struct node *self, struct err *err) {
                        "the node at %s is connected but does not respond; resume or stop it",
                        hello->address);
     }
-    if (consent->asked_ns != 0 && !is_asking(self)) {
+    // A node that has yielded must ask again, however long ago that was.
+    if (!is_asking(self) && !(consent->asked_ns == 0 && MUTANT(REFUSAL_EXPIRES))) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the other nodes responded too late; run `cluster init` again");
     }

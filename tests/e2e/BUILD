@@ -99,6 +99,7 @@ SLOW = {
         "OutageTest",
         "PrivacyTest",
     ],
+    "found_test": ["PauseTest"],
     "node_log_test": ["FaultTest"],
     "backup_catalog_test": [
         "ExpiryTest",

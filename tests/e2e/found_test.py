@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Founding a cluster and creating keyspaces while nodes are late, silent or taken."""
+import contextlib
 import json
 import os
 import pathlib
@@ -8,11 +9,12 @@ import shutil
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 
 import grpc
 
-from cluster import LIGHTCONE, LIGHTCONED, ROOT, Cluster, cli, free_ports, wait
+from cluster import LIGHTCONE, LIGHTCONED, ROOT, Cluster, cli, free_ports, move, wait
 from stubs import pb
 
 
@@ -98,6 +100,45 @@ class FoundTest(unittest.TestCase):
             done = subprocess.run(["bash", "-exc", "trap 'kill $(jobs -p); wait' EXIT\n" + script], cwd=folder, env={"PATH": path},
                                   capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
+
+
+class PauseTest(unittest.TestCase):
+    @staticmethod
+    def refusal(node, replicas):
+        return node.admin.ClusterInit.future(pb.ClusterInitRequest(replicas=replicas), timeout=0.5).details() or ""
+
+    def refused_call(self, cluster):
+        """Returns a call on the second node that the first has refused, or None if the second won the tie."""
+        first, second, frozen = cluster.nodes
+        for node in cluster.nodes:
+            move(node, node.peer, join=[first.peer])
+        first.start()
+        frozen.start()
+        wait(lambda: "only 2 of" in self.refusal(first, 9), 60, "the join request")
+        frozen.pause()
+        self.assertIn("does not respond", self.refusal(first, 1))
+        second.start()
+        wait(lambda: "only 3 of" in self.refusal(first, 9), 60, "the other join request")
+        wait(lambda: "only 1 of" in self.refusal(second, 9), 60, "the second node")
+        call = second.admin.ClusterInit.future(pb.ClusterInitRequest(replicas=1), timeout=120)
+        wait(lambda: call.done() or "another node is initializing" in self.refusal(second, 1), 60, "the vote")
+        return None if call.done() else call
+
+    # Regression: the refusal expired during the pause, and the waiting call then created a cluster without asking again.
+    def test_a_refused_node_does_not_bootstrap_after_a_pause(self):
+        for _ in range(30):
+            with contextlib.ExitStack() as stack:
+                cluster = Cluster()
+                stack.callback(cluster.__exit__, None, None, None)
+                call = self.refused_call(cluster)
+                if call is None:
+                    continue
+                cluster.nodes[1].pause()
+                time.sleep(8.5)  # the fault: longer than a node yields
+                cluster.nodes[1].resume()
+                self.assertEqual(call.code(), grpc.StatusCode.FAILED_PRECONDITION)
+                return
+        self.fail("the second node won every tie")
 
 
 if __name__ == "__main__":
