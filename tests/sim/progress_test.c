@@ -146,6 +146,14 @@ static void test_decommissioning_finishes_across_a_broken_link(void **state) {
     decommission(2);
 }
 
+static void test_a_stopped_node_is_no_broken_link(void **state) {
+    (void)state;
+    join();
+    fleet_stop(fleet, 2);
+    fleet_run(fleet, 3 * SECOND);
+    decommission(4);
+}
+
 static void ignore_fact(void *ctx, const char *text) {
     (void)ctx;
     (void)text;
@@ -523,6 +531,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_a_merge_finishes_across_a_broken_link),
         TEST(test_decommissioning_finishes_across_a_broken_link),
+        TEST(test_a_stopped_node_is_no_broken_link),
         TEST(test_decommissioning_waits_for_a_link_that_only_this_node_bypasses),
         TEST(test_a_one_way_failure_is_bypassed_until_it_heals),
         TEST(test_a_detour_survives_failures_and_restarts),
