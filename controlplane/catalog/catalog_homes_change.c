@@ -41,12 +41,13 @@ static enum status assign_numbers(struct addition *self, struct err *err) {
         if (history->detached) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
                            "cannot add a home: an unsafe recovery may have lost commits, so the "
-                           "homes could diverge; copy the data to a new active-active keyspace");
+                           "homes could diverge; copy the data to a new keyspace of the same name "
+                           "with `backup restore --from live --at now --replace --homes`");
         }
         if (history->count == SHARD_HOME_NUMBERS) {
             return err_set(err, STATUS_RESOURCE_EXHAUSTED,
                            "homes: a keyspace can have at most %d over its lifetime; copy the data "
-                           "to a new active-active keyspace",
+                           "to a new one with `backup restore --from live --at now --replace`",
                            SHARD_HOME_NUMBERS);
         }
         memcpy(history->regions[history->count++], region.data, region.size);

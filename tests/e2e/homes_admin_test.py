@@ -464,6 +464,10 @@ class LossTest(HomesCase):
         self.run_cli(f"{recover} --confirm {self.ask(recover)['token']} --reason fire")
         self.write(3, b"new")
         self.refused("keyspace alter NAME --homes region1,region3", "copy the data to a new")
+        self.run_cli("backup restore NAME --from live --at now --into NAME --replace --homes region1,region3")
+        self.arrives(1, b"new")
+        self.write(1, b"revived")
+        self.arrives(3, b"revived")
 
 
 class VersionTest(HomesCase):

@@ -2,10 +2,10 @@
 """An active-active keyspace comes back as one, under its own name, and the restore says what was lost."""
 import json
 import pathlib
+import re
 import subprocess
 import tempfile
 
-import grpc
 import lightcone
 from active_case import ActiveCase, place
 from cluster import LIGHTCONE, Cluster, cli, wait
@@ -85,7 +85,7 @@ class KeyspaceTest(RestoreCase):
         self.assertEqual(self.cli("backup", "status").count(f"{self.name}@"), 2)
         self.erase()
         output = self.restore()
-        self.assertIn("homes in eu, us; stocks: 2", output)
+        self.assertEqual(re.findall("homes in .*", output), ["homes in eu, us; stocks: 2"])
         self.assertNotIn("lost", output)
         self.check_rows()
         self.assertEqual(sell(self.connect("us", self.in_us)), self.sold_at)
@@ -110,7 +110,8 @@ class KeyspaceTest(RestoreCase):
                 self.cli("backup", "create", f"{self.name}@{region}", "--to", self.folder, region=region)
         self.erase()
         output = self.restore()
-        self.assertIn(f"lost: writes of {self.in_us} that had not reached {self.in_eu}, in up to 3 rows: n new seats\n", output)
+        self.assertEqual(re.findall("lost: writes of (.*)", output),
+                         [f"{self.in_us} that had not reached {self.in_eu}, in up to 3 rows: n new seats"])
         self.assertIn("may be for sale again: 1", output)
         self.assertIn(f"home {self.in_us} was last saved at", output)
         self.check_rows()
@@ -118,13 +119,12 @@ class KeyspaceTest(RestoreCase):
         self.assertEqual(self.us.get("seats"), b"75")
 
     def test_a_point_in_time_comes_from_the_log_that_reaches_it(self) -> None:
-        followers = [self.spawn("--format", "json", "backup", "follow", name, "--to", self.folder, "--interval", "1s")
-                     for name in (self.in_us, self.in_eu)]
-
         def saved(follower: subprocess.Popen[str], timestamp: int) -> None:
             next(line for line in follower.stdout if int(json.loads(line).get("saved_until", 0)) >= timestamp)
-        for follower in followers:
-            saved(follower, 1)
+        followers = []
+        for name in self.in_us, self.in_eu:  # so the newest backup has the shorter log
+            followers.append(self.spawn("--format", "json", "backup", "follow", name, "--to", self.folder, "--interval", "1s"))
+            saved(followers[-1], 1)
         first = self.eu.commit(lightcone.emit("mails", "k", "eu2"), lightcone.add("late", 4, min=0))
         self.converge()
         saved(followers[1], first)
@@ -142,7 +142,13 @@ class KeyspaceTest(RestoreCase):
     def test_an_interrupted_restore_counts_nothing_twice(self) -> None:
         counters = {b"%c%04d" % (letter, number): b"7" for letter in b"cz" for number in range(1500)}
         self.eu.commit(*(lightcone.add(key, 7) for key in counters))
-        self.cli("backup", "create", self.name, "--to", self.folder)
+        run = self.spawn("backup", "create", self.name, "--to", self.folder, "--rate", "2KB")
+        wait(lambda: list(self.folder.glob("*/progress")), 60)
+        run.kill()
+        run.wait()
+        self.cli("backup", "create", self.name, "--to", self.folder, "--resume")
+        saved = self.json("backup", "list", self.folder)["backups"]
+        self.assertEqual([(it["finished"], it["timestamp"]) for it in saved], [(True, saved[0]["timestamp"])] * 2)
         self.erase()
         for ending in "--abort", "--resume":
             run = self.spawn("backup", "restore", self.folder, "--into", self.name, "--rate", "2KB")
@@ -196,9 +202,9 @@ class ReplaceTest(RestoreCase):
         self.assertEqual([self.messages("eu"), self.messages("us"), self.messages("us", dead=True)], [[], [b"us"], [b"bad"]])
         self.assertRegex(self.cli("grant", "list"), f"ann.*{self.name}")
         # A watch cannot continue from the old keyspace: it would miss what the restore removed.
-        for region in "eu", "us":
-            request = pb.ReadRequest(keyspace=f"{self.name}@{region}", keys=[b"k"], consistency=pb.CONSISTENCY_AT, at=undone_at)
-            self.assertRaisesRegex(grpc.RpcError, "OUT_OF_RANGE|FAILED_PRECONDITION", self.nodes[region].data_service.Read, request, timeout=60)
+        for name in self.in_eu, self.in_us:
+            past = cli("--format", "json", "kv", "get", name, "k", "--at", str(undone_at), address=self.nodes["eu"].rpc, check=False)
+            self.assertEqual(past.stderr.count("SNAPSHOT_TOO_OLD"), 1, past.stderr)
         self.check_sells_once()
         self.cli("keyspace", "restore", self.name, "--name", f"{self.name}-old")
         self.assertEqual(self.connect("us", f"{self.name}-old").get("k"), b"bad")
