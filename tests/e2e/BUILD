@@ -102,6 +102,7 @@ SLOW = {
     "found_test": ["PauseTest"],
     "node_log_test": ["FaultTest"],
     "backup_catalog_test": [
+        "AlertTest.test_the_lag_outlasts_the_pin",
         "ExpiryTest",
         "FollowerTest",
         "RegionTest",

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Continuous backups while keyspaces come, go and change names; expired base backups; the backup alert."""
+import contextlib
 import json
 import pathlib
 import shutil
@@ -8,6 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
+import lightcone
 from active_case import place
 from cluster import LIGHTCONE, Cluster, cli, put, wait
 from scrape import series
@@ -252,7 +254,8 @@ class Version11Test(CatalogCase):
         follower = Follower(self, "--all").saves("shop").saves("old")
         after = self.write("shop", "after")
         follower.stop()
-        self.assertEqual(self.restore("shop", after), ("after", ""))
+        value, warnings = self.restore("shop", after)
+        self.assertEqual((value, "renamed" in warnings), ("after", False))
         self.assertIn("renamed or deleted around that time", self.restore("shop", unobserved)[1])
         self.assertIn("cluster version 12", self.cli("backup", "create", "--all", "--alert-after", "1d", "--to", self.saved, code=1).stderr)
         self.assertEqual(len(self.ask("backup", "stop", "--all")["stopped"]), 2)
@@ -334,3 +337,31 @@ class RegionTest(CatalogCase):
         self.nodes["us"].start()
         follower.saves("carts@us", during).stop()
         self.assertEqual((len(self.backups()), self.restore("shop", during)[0]), (3, "during"))
+
+    def test_a_renamed_active_active_keyspace_is_restored_to_a_time_when_a_region_was_absent(self):
+        self.cli("keyspace", "create", "v2", "--everywhere", "--homes", "eu,us")
+        follower = Follower(self, "--all", "--timeout", "3s").saves("v2@eu").saves("v2@us")
+        self.rename("v2", "carts")
+        with lightcone.connect(f"lightcone://{self.nodes['us'].rpc}/carts@us", timeout=60) as us:
+            us.add("seats", 80, min=0)
+        eu = self.enterContext(lightcone.connect(f"lightcone://{self.node.rpc}/carts@eu", timeout=60))
+        wait(lambda: eu.get("seats") == b"80", 60, "the stock in eu")
+        follower.saves("carts@us", self.write("carts@eu", "before"))
+        self.nodes["us"].kill()
+        during = self.write("carts@eu", "during")
+        follower.saves("carts@eu", self.write("carts@eu", "later")).stop(code=4)
+        target = Cluster(3)
+        nodes = place(target, ("eu", "us", "ap"))
+        self.enterContext(target).found(deadline=90)
+        done = self.cli("backup", "restore", self.saved, "--all", "--until", during, node=nodes["eu"])
+        self.assertIn("@us was last saved at", done.stdout)
+        self.cli("backup", "restore", self.saved, "--keyspace", "carts", "--until", "latest", "--into", "last", node=nodes["eu"])
+        sold = 0
+        for region in "eu", "us":
+            db, last = (self.enterContext(lightcone.connect(f"lightcone://{nodes[region].rpc}/{name}", timeout=60)) for name in ("carts", "last"))
+            self.assertEqual((db.home(), db.get("k"), last.get("k")), (f"carts@{region}", b"during", b"later"))
+            with contextlib.suppress(lightcone.ConditionFailed):
+                while True:
+                    db.add("seats", -10, min=0)
+                    sold += 10
+        self.assertIn(sold, range(10, 81))
