@@ -164,6 +164,12 @@ void operations__retire(const struct operations *self, struct catalog_retire *ou
 // operations_removed_home.c: returns the state of a deleted keyspace's grace period.
 enum operations_expiry operations__expiry(const struct operations *self,
                                           const struct catalog_keyspace *keyspace);
+// Says what a decommission means for the shard's keyspace, if that is a removed home, and returns
+// whether it is one. `told` is the last such home.
+struct operations_listener;
+bool operations__preview_removed_home(const struct operations *self,
+                                      const struct shard_descriptor *shard, uint32_t *told,
+                                      const struct operations_listener *to);
 
 // --- operations_survey.c ---
 enum { OPERATIONS_BY_SIZE, OPERATIONS_BY_NUMBER, OPERATIONS_RESOURCES };

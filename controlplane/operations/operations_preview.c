@@ -77,10 +77,12 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
     }
     uint32_t blocked = 0;
     uint32_t exposed = 0;
+    uint32_t removed_home = 0;
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
         if ((voters & nodes) == 0 || shard->target_count > 0) { continue; }
+        if (operations__preview_removed_home(self, shard, &removed_home, to)) { continue; }
         struct operations_plan plan;
         operations__plan(survey, shard, &plan);
         const bool stays = (plan.voters & nodes) != 0;

@@ -3,28 +3,59 @@
 // to restore it, so it runs only while that is possible, and while another home has the data.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/operations/operations_internal.h"
+#include "controlplane/operations/operations_why.h"
 #include "dataplane/base/mutant.h"
 
-static bool stays(const struct operations *self, struct node_id id) {
-    const struct catalog_node *node = catalog_node(self->catalog, id);
-    return node != NULL && !catalog_node_departs(node);
+#include <string.h>
+
+static bool is_in(const struct shard_descriptor *shard, uint32_t home) {
+    const struct slice start = bytes_slice(shard->start);
+    return shard_key_is_in_home(start) && shard_keyspace_of(start) == home;
 }
 
-// Returns whether a majority of the voters of each shard passes the test.
-static bool has_quorums(const struct operations *self, uint32_t home,
-                        bool (*counts)(const struct operations *, struct node_id)) {
+static bool has_quorums(const struct operations *self, uint32_t home) {
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
-        const struct slice start = bytes_slice(shard->start);
-        if (!shard_key_is_in_home(start) || shard_keyspace_of(start) != home) { continue; }
+        if (!is_in(shard, home)) { continue; }
         int32_t margin = 0;
         for (uint32_t k = 0; k < shard->replica_count; k++) {
             if (shard->replicas[k].role != SHARD_VOTER) { continue; }
-            margin += counts(self, shard->replicas[k].node) ? 1 : -1;
+            margin += operations__is_alive(self, shard->replicas[k].node) ? 1 : -1;
         }
         if (margin <= 0) { return false; }
     }
     return true;
+}
+
+static uint32_t count_staying_nodes(const struct catalog *catalog, const char *region) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
+        const struct catalog_node *node = catalog_node_at(catalog, i);
+        count += !catalog_node_departs(node) && strcmp(node->region, region) == 0;
+    }
+    return count;
+}
+
+// A shard cannot move without a quorum, or out of its region. One decommission from before the
+// removal does not count, because the operator could not know that it would erase anything.
+static bool blocks_decommission(const struct operations *self, const struct catalog_keyspace *home,
+                                const struct shard_descriptor *shard) {
+    uint32_t voters = 0;
+    uint32_t departing = 0;
+    uint32_t down = 0;
+    bool is_ordered = false;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct node_id id = shard->replicas[i].node;
+        const struct catalog_node *node = catalog_node(self->catalog, id);
+        if (shard->replicas[i].role != SHARD_VOTER || node == NULL) { continue; }
+        voters++;
+        departing += catalog_node_departs(node);
+        down += node->fenced || operations__silence_ns(self, id) >= operations__suspect_ns(self);
+        is_ordered |= catalog_node_departs(node) && node->version > home->deletion.version;
+    }
+    return (is_ordered || 2 * departing > voters) &&
+           (2 * down >= voters ||
+            count_staying_nodes(self->catalog, catalog_region_of(home)) < voters);
 }
 
 static bool is_only_copy(const struct operations *self, const struct catalog_keyspace *home) {
@@ -33,7 +64,7 @@ static bool is_only_copy(const struct operations *self, const struct catalog_key
     for (uint32_t i = 0; i < homes.count; i++) {
         const uint32_t id = homes.keyspaces[i];
         if (!catalog_home_is_initializing(catalog_keyspace_by_id(self->catalog, id)) &&
-            has_quorums(self, id, operations__is_alive)) {
+            has_quorums(self, id)) {
             return false;
         }
     }
@@ -46,9 +77,34 @@ enum operations_expiry operations__expiry(const struct operations *self,
     if (is_only_copy(self, keyspace) && !MUTANT(ONLY_COPY_EXPIRES)) {
         return OPERATIONS_EXPIRY_PAUSED;
     }
-    // Its shards cannot leave the region, and would keep those nodes from being decommissioned.
-    if (!has_quorums(self, keyspace->id, stays)) { return OPERATIONS_EXPIRY_NOW; }
-    return has_quorums(self, keyspace->id, operations__is_alive) || MUTANT(REMOVED_HOME_AGES_AWAY)
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        if (is_in(shard, keyspace->id) && blocks_decommission(self, keyspace, shard)) {
+            return OPERATIONS_EXPIRY_NOW;
+        }
+    }
+    return has_quorums(self, keyspace->id) || MUTANT(REMOVED_HOME_AGES_AWAY)
                ? OPERATIONS_EXPIRY_RUNS
                : OPERATIONS_EXPIRY_PAUSED;
+}
+
+bool operations__preview_removed_home(const struct operations *self,
+                                      const struct shard_descriptor *shard, uint32_t *told,
+                                      const struct operations_listener *to) {
+    const struct catalog_keyspace *home = operations__keyspace(self, shard);
+    if (home == NULL || !catalog_home_is_removed(home)) { return false; }
+    if (home->id == *told) { return true; }
+    *told = home->id;
+    if (is_only_copy(self, home)) {
+        operations__say(to->blocker, to->ctx,
+                        "the removed home %s may be the only complete copy; if it cannot move, run "
+                        "`keyspace restore` or `keyspace erase`",
+                        home->name);
+    } else {
+        operations__say(to->fact, to->ctx,
+                        "warning: unless it can move within its region, the removed home %s will "
+                        "be erased, with any commits that only it has",
+                        home->name);
+    }
+    return true;
 }

@@ -735,6 +735,23 @@ static void test_a_removed_home_expires_only_while_it_can_be_restored(void **sta
     assert_non_null(record_of(C));
 }
 
+// Regression: the first of three lost nodes could not be decommissioned before the others.
+static void test_a_removed_home_does_not_block_a_decommission(void **state) {
+    (void)state;
+    create(2, 3, tiny);
+    for (uint32_t node = node_of(A); node < node_of(B); node++) {
+        fleet_stop(fleet, node);
+    }
+    SET_HOMES("r1");
+    struct codec_writer w = fleet_writer(fleet);
+    const struct catalog_state_item item = {
+        {node_of(A)}, CATALOG_NODE_LIVE, .to = CATALOG_NODE_LEAVING};
+    catalog_set_state_encode(&w, &(struct catalog_set_state){.count = 1, .items = {item}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, PATIENCE_MS);
+    assert_null(record_of(A));
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -767,6 +784,7 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_restored_home_cannot_sell_what_its_heir_has, destroy),
         cmocka_unit_test_teardown(test_a_removed_home_expires_only_while_it_can_be_restored,
                                   destroy),
+        cmocka_unit_test_teardown(test_a_removed_home_does_not_block_a_decommission, destroy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
