@@ -34,7 +34,8 @@ spec:
             - {name: LIGHTCONE_ADDRESS, value: "lightcone-peers:7401"}
             - {name: LIGHTCONE_CERTS, value: /certs}
           resources:
-            requests: {cpu: 100m, memory: 256Mi}
+            # A base backup needs LIGHTCONE_S3_BUFFER_MB (200 unless s3.conf sets it) and about 100 MB more.
+            requests: {cpu: 100m, memory: 384Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

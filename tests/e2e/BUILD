@@ -175,7 +175,10 @@ SLOW = {
         "SurvivalTest.test_rows_larger_than_one_read",
     ],
     "s3_protocol_test": [
+        "CredentialsTest.test_follow_outlasts_a_refusal_that_new_credentials_would_not_end",
         "CredentialsTest.test_follow_uses_a_renewed_file",
+        "CredentialsTest.test_refused_credentials_do_not_replace_the_base_backup",
+        "LockTest.test_a_follower_that_was_paused_takes_over_again",
         "LockTest.test_a_second_follower_is_refused_until_the_first_has_crashed",
         "TransferTest.test_the_log_is_read_in_parallel",
         "TransferTest.test_transfers_stay_within_the_buffer",

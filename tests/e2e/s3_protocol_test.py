@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import signal
 import subprocess
 import threading
 import time
@@ -183,6 +184,36 @@ class CredentialsTest(MockCase):
         self.assertEqual(follower.wait(60), 0)
         self.check_restore("--until latest")
 
+    # Regression: any 403, such as for a full quota, ended the command. Release 0.3 retried.
+    def test_follow_outlasts_a_refusal_that_new_credentials_would_not_end(self):
+        follower = self.follow()
+        for code in "QuotaExceeded", "AccessDenied":
+            self.refuse(lambda request: request.method == "PUT", 403, code)
+            wait(lambda: code in self.errors(), 60, "the error")
+            self.bucket.before = lambda request: None
+            self.assertNotIn("need a restart", self.errors())
+            self.await_segments(2)
+        self.assertIsNone(follower.poll())
+
+    # Regression: credentials that expired after the listing made the base backup seem lost, so a new one left a gap in the log.
+    def test_refused_credentials_do_not_replace_the_base_backup(self):
+        self.write_config("user")
+        self.follow("--s3-config config")
+        for suffix in "MANIFEST", ".rows":
+            def before(request):
+                if request.key.endswith(".log") and not refused or request.method == "GET" and request.key.endswith(suffix):
+                    refused.append(request.key)
+                    raise Refusal(400, "ExpiredToken")
+            refused = []
+            self.bucket.before = before
+            wait(lambda: refused, what="a refused segment")
+            between = put(self.node, self.keyspace, b"between", suffix.encode()).timestamp
+            wait(lambda: f"{suffix}: HTTP 400" in self.errors() or "new backup" in self.errors(), 60, "the next attempt")
+            self.bucket.before = lambda request: None
+            self.await_segments(2)
+            self.assertNotIn("new backup", self.errors())
+        self.check_restore(f"--until {between}")
+
     def test_credentials_for_another_endpoint_are_not_sent(self):
         def before(request):
             seen.add(request.access_key)
@@ -218,6 +249,15 @@ class LockTest(MockCase):
             self.assertIn(self.create("--resume")["id"], lock)
             self.assertNotIn(b"crashed", self.bucket.objects.pop(lock, b""))
 
+    # Regression: a lock that could not be read with expired credentials was overwritten, or the command ran without one.
+    def test_refused_credentials_do_not_bypass_a_lock(self):
+        lock = self.interrupt()
+        self.bucket.objects[lock] = b"30 rival 0"
+        for methods in ["GET"], ["GET", "PUT"]:
+            self.refuse(lambda request: request.method in methods and request.key == lock, 400, "ExpiredToken")
+            self.refused('create $KS --to "$TO" --resume', "have expired")
+            self.assertEqual(self.bucket.objects[lock], b"30 rival 0")
+
     def test_a_server_may_reject_conditions_or_locks(self):
         for matches in (lambda request: request.conditional), (lambda request: request.key.endswith("LOCK")):
             self.refuse(matches, 501, "NotImplemented")
@@ -241,6 +281,26 @@ class LockTest(MockCase):
             self.bucket.objects[lock] = b"9 rival %d" % time.time_ns()
             return "taken over the lock" in self.errors()
         wait(take_over, deadline=60, what="the follower giving way")
+
+    # Regression: it waited while the other one ran, and exited when that one died, which left no follower.
+    def test_a_follower_that_was_paused_takes_over_again(self):
+        self.environment["LIGHTCONE_S3_LOCK_SECONDS"] = "3"
+        first = self.follow()
+        lock, = (key for key in self.bucket.keys("LOCK") if "/log-" in key)
+        content = self.bucket.objects[lock]
+        wait(lambda: self.bucket.objects[lock] != content, what="a renewal")
+        first.send_signal(signal.SIGSTOP)
+        second = self.follow()
+        self.await_segments(2)
+        first.send_signal(signal.SIGCONT)
+        wait(lambda: "retrying: another `backup follow`" in self.errors(), 60, "the refusal")
+        second.kill()
+        second.wait()
+        put(self.node, self.keyspace, b"later", b"1")
+        wait(lambda: first.poll() is not None or self.errors().count("saving the changes") == 3, 60, "the takeover")
+        first.terminate()
+        self.assertEqual((first.wait(60), len(self.bucket.keys("MANIFEST"))), (0, 1))
+        self.check_restore("--until latest")
 
 
 class TransferTest(MockCase):

@@ -125,7 +125,7 @@ static enum status check_base(struct backup_follower *self, const struct backup_
                  name);
     }
     const enum status st = probe_chain(shelf, *base, &self->err);
-    if (st == STATUS_OK || st == STATUS_UNAVAILABLE || backup_follow_is_fatal(st)) { return st; }
+    if (st == STATUS_OK || st == STATUS_UNAVAILABLE || shelf->store->refused) { return st; }
     cli_warn(self->follow.cli, "warning: taking a new backup of keyspace %s: %s", name,
              self->err.message);
     *base = NULL;
@@ -216,6 +216,8 @@ static enum status claim_log(struct backup_follower *self) {
     backup_log_deinit(&self->log);
     enum status st = backup_log_open(&self->log, &subject, &self->err);
     if (st == STATUS_OK) { st = backup_log_claim(&self->log, self->pin, &self->err); }
+    // The holder of the lock has moved the pin. Once it ends, this follower continues its log.
+    if (st == STATUS_FAILED_PRECONDITION) { self->dead_end = 0; }
     if (st != STATUS_OK) { return st; }
     // Without locks, a second writer shows by moving the pin and extending the log.
     if (self->dead_end != 0 && self->dead_end == self->follow.saved &&

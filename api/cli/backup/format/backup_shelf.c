@@ -51,7 +51,7 @@ static enum status add(struct backup_shelf *self, const char *folder, struct err
         self->count++;
     } else if (st == STATUS_NOT_FOUND) {
         (void)json_array_append_new(self->others, json_string_nocheck(folder));
-    } else if (st == STATUS_UNAVAILABLE || st == STATUS_UNAUTHENTICATED) {
+    } else if (st == STATUS_UNAVAILABLE || self->store->refused) {
         return err_set(err, st, "%s", why.message);
     } else {
         const uint64_t time = backup_folder_time(folder, st);

@@ -65,6 +65,7 @@ struct backup_store {
     void (*close)(struct backup_store *self);
 
     bool advisory_locks;  // a lock does not prove that nobody else writes the folder
+    bool refused;         // the last `get` or `list` failed for invalid credentials
     uint64_t object_size_max;
     struct backup_key key;  // of all its backups; the store itself does not use it
 };

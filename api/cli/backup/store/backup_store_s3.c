@@ -280,9 +280,11 @@ static enum status get(struct backup_store *store, struct backup_path path,
                                  .target = object_target(self, path, &self->target),
                                  .offset = range.offset,
                                  .size = range.size};
+    store->refused = false;
     enum status st = take_prefetched(self, &request, out, err);
     if (st != STATUS_OK || request.size == 0) { return st; }
     st = s3_client_call(self->client, &request, &self->response, err);
+    store->refused = s3_client_was_refused(self->client);
     if (st == STATUS_OK) { text_add(out, buf_slice(&self->response)); }
     return st;
 }
@@ -300,6 +302,7 @@ static enum status list(struct backup_store *store, const char *folder, json_t *
         const struct s3_request request = {
             .method = "GET", .target = page_target(self, folder, text_string(&token))};
         st = s3_client_call(self->client, &request, &self->response, err);
+        store->refused = s3_client_was_refused(self->client);
         const struct slice page = buf_slice(&self->response);
         if (st == STATUS_OK && (s3_xml_listing(page, names, &token) != STATUS_OK ||
                                 json_object_get(seen, text_string(&token)) != NULL)) {

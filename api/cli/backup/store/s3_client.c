@@ -40,6 +40,7 @@ struct s3_client {
     char md5[TEXT_SIZE];  // in base64; empty = none
     uint64_t generation;  // of the config that signed the last attempt
     bool corrected;       // that attempt failed, and the config has changed since
+    bool refused;         // that attempt failed for invalid credentials
 };
 
 struct s3_client *s3_client_create(struct s3_config *config) {
@@ -204,6 +205,10 @@ uint64_t s3_client_object_age_s(const struct s3_client *self) {
     return modified > 0 && now > modified ? (uint64_t)(now - modified) : 0;
 }
 
+bool s3_client_was_refused(const struct s3_client *self) {
+    return self->refused;
+}
+
 static enum status http_error(struct s3_client *self, long http, struct err *err) {
     struct s3_config *config = self->config;
     struct s3_error error = {.http = http,
@@ -216,9 +221,11 @@ static enum status http_error(struct s3_client *self, long http, struct err *err
         s3_xml_region(buf_slice(self->response), get_header(self, "x-amz-bucket-region"),
                       error.region);
     }
-    const bool refused = s3_error_blames_credentials(&error);
+    self->refused = s3_error_blames_credentials(&error);
     (void)pthread_mutex_lock(&config->mutex);
-    if (refused) { (void)!s3_config_renew(config, &stale); }
+    if (http / 100 == 4 && http != 404) {
+        (void)!s3_config_renew(config, self->refused ? &stale : NULL);
+    }
     if (http == 400 && error.region[0] != '\0') { s3_config_suggest_region(config, error.region); }
     if (http == 400 && strcmp(error.region, s3_config_region(config)) == 0) {
         error.region[0] = '\0';
@@ -245,6 +252,7 @@ static enum status attempt(struct s3_client *self, struct err *err) {
     const struct s3_request *request = self->request;
     long http = 0;
     self->corrected = false;
+    self->refused = false;
     if (is_cancelled(self)) { return err_set(err, STATUS_CANCELLED, "canceled"); }
     (void)pthread_mutex_lock(&self->config->mutex);
     (void)!s3_config_renew(self->config, NULL);  // the file may be half written

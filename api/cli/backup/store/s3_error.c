@@ -44,8 +44,8 @@ static struct cause find_cause(const struct s3_error *self) {
         if (fnmatch(causes[i].pattern, self->code, 0) == 0) { return causes[i]; }
     }
     if (http == 401 || http == 403) {
-        return (struct cause){.status = STATUS_PERMISSION_DENIED,
-                              .advice = "check the credentials and their permissions"};
+        return (struct cause){.status = STATUS_IO,
+                              .advice = "check the credentials, their permissions and any quota"};
     }
     if (http == 412) { return (struct cause){.status = STATUS_CONDITION_FAILED, .advice = ""}; }
     const bool transient = http == 408 || http == 429 || (http >= 500 && http != 501);
@@ -55,8 +55,7 @@ static struct cause find_cause(const struct s3_error *self) {
 }
 
 bool s3_error_blames_credentials(const struct s3_error *self) {
-    const enum status st = find_cause(self).status;
-    return st == STATUS_UNAUTHENTICATED || st == STATUS_PERMISSION_DENIED;
+    return find_cause(self).status == STATUS_UNAUTHENTICATED;
 }
 
 enum status s3_error_explain(const struct s3_error *self, struct err *err) {

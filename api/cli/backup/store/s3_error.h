@@ -18,8 +18,8 @@ struct s3_error {
 };
 
 // NOT_FOUND: no such key. CONDITION_FAILED: the object exists. NOT_SUPPORTED: it is archived.
-// UNAUTHENTICATED, PERMISSION_DENIED: credentials that cannot be renewed were refused.
+// UNAUTHENTICATED: credentials that cannot be renewed were refused.
 // UNAVAILABLE: worth retrying at once. IO: anything else.
 NODISCARD enum status s3_error_explain(const struct s3_error *self, struct err *err);
-// Returns whether other credentials might succeed.
+// Returns whether the credentials are invalid. A plain 403 may end without new ones.
 bool s3_error_blames_credentials(const struct s3_error *self);

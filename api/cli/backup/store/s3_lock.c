@@ -59,7 +59,8 @@ static enum status write_object(struct s3_lock *self, bool if_absent, struct err
         .method = "PUT", .body = slice_from_string(content), .if_absent = if_absent};
     const enum status st = call(self, request, err);
     request.if_absent = false;  // some servers reject the header
-    return st == STATUS_IO && if_absent ? call(self, request, err) : st;
+    const bool rejected = st == STATUS_IO && if_absent && !s3_client_was_refused(self->client);
+    return rejected ? call(self, request, err) : st;
 }
 
 static bool is_own(const struct s3_lock *self, const char *content) {
@@ -73,6 +74,11 @@ static bool has_expired(const struct s3_lock *self, const char *content, uint64_
            system_time_ns(CLOCK_MONOTONIC) - since_ns > lease_s * SECOND_NS;
 }
 
+// Such a failure says nothing about the lock, or about the bucket's support for locks.
+static bool is_unreachable(const struct s3_lock *self, enum status st) {
+    return st == STATUS_UNAVAILABLE || s3_client_was_refused(self->client);
+}
+
 static enum status take(struct s3_lock *self, struct err *err) {
     char first[CONTENT_SIZE];
     char content[CONTENT_SIZE];
@@ -83,7 +89,7 @@ static enum status take(struct s3_lock *self, struct err *err) {
         st = read_object(self, content, err);
         if (st == STATUS_OK && strcmp(content, first) != 0) { return STATUS_FAILED_PRECONDITION; }
     }
-    if (st == STATUS_UNAVAILABLE) { return st; }
+    if (is_unreachable(self, st)) { return st; }
     st = write_object(self, st == STATUS_NOT_FOUND, err);
     if (st != STATUS_CONDITION_FAILED) { return st; }
     st = read_object(self, content, err);  // an attempt whose response was lost may have won
@@ -125,7 +131,7 @@ enum status s3_lock_acquire(struct s3_config *config, const char *target, struct
     buf_init(&self->response, TEXT_BUF_MAX);
     (void)sem_init(&self->stop, 0, 0);
     const enum status st = take(self, err);
-    if (st == STATUS_FAILED_PRECONDITION || st == STATUS_UNAVAILABLE) {
+    if (st == STATUS_FAILED_PRECONDITION || is_unreachable(self, st)) {
         s3_lock_release(self);
         return st;
     }
