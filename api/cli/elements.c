@@ -5,6 +5,7 @@
 
 #include "api/cli/base/text.h"
 #include "api/cli/session/range.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/codec/codec.h"
 
 bool elements_next(struct slice *rest, struct slice *out) {
@@ -52,8 +53,9 @@ static enum status check_type(const struct elements_read *read, struct slice key
 enum status elements_check(const struct elements_read *read, struct slice key,
                            const struct lc_row *row, struct err *err) {
     bool is_set = is_encoded_set(row->value);
-    const enum status st =
-        is_set && row->found && row->version != 0 ? check_type(read, key, &is_set, err) : STATUS_OK;
+    const bool has_type = row->found && row->version != 0 &&
+                          read->session->cluster_version >= CLUSTER_VERSION_TYPED_VALUES;
+    const enum status st = is_set && has_type ? check_type(read, key, &is_set, err) : STATUS_OK;
     if (st != STATUS_OK || is_set) { return st; }
     return err_set(err, STATUS_CONDITION_FAILED, "the key's value is not a set");
 }

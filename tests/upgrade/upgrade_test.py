@@ -142,6 +142,13 @@ class CappedTest(RollingCase):
     def test_a_rolling_upgrade_from_the_first_format(self):
         self.roll(1, capped(1))
 
+    # Regression: scans return no types below cluster version 5, so every set was refused.
+    def test_members_of_a_set_in_the_first_format(self):
+        with begin([capped(1)]) as cluster:
+            node = cluster.found().create("some", 1, replicas=1).nodes[0]
+            cli(*"kv add some set a".split(), address=node.rpc)
+            self.assertEqual(cli(*"kv members some set".split(), address=node.rpc).stdout, "a\n")
+
 
 class UnreleasedTest(RollingCase):
     """One case for each version, so that they spread over the shards."""
