@@ -120,6 +120,12 @@ class EverydayTest(CommandCase):
         self.sh(f"lightcone kv export {original} | lightcone kv import $KS -")
         self.assertIn(sums[-1], self.sh("lightcone kv checksum $KS").decode())
 
+    # Regression: the warnings followed the error as separate JSON values. Scripts parse stderr as one.
+    def test_a_failed_script_reports_one_json_value(self):
+        self.sh("lightcone --format json shell $KS 2>errors", b"begin\nput a 1\nassert b 2\n", code=1)
+        report = json.loads((self.folder / "errors").read_text())
+        self.assertEqual((report["error"]["status"], report["warnings"][0]), ("CONDITION_FAILED", "stopped at line 3"))
+
     def test_typos_and_the_version(self):
         for line, meant in (("kv sacn", "kv scan"), ("clutser status", "cluster"), ("put", "kv put"), ("--adress x", "--address"),
                             ("kv scan $KS -limit 1", "--limit"), ("help kv del", "kv delete"), ("shell <<<'gte a'", "get")):

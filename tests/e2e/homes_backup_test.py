@@ -7,7 +7,7 @@ import tempfile
 
 import lightcone
 from active_case import ActiveCase
-from cluster import LIGHTCONE
+from cluster import LIGHTCONE, cli
 from stubs import pb, rpc
 
 OMITTED = "the concurrent values of 1 row are left out"
@@ -73,6 +73,9 @@ class BackupTest(FilledCase):
         file = self.folder / "rows.jsonl"
         self.assertIn(OMITTED, self.cli("kv", "export", self.name, file))
         exported = file.read_text()
+        # Regression: this warning was plain text among the JSON.
+        done = cli("--format", "json", "--quiet", "kv", "export", self.name, str(self.folder / "again.jsonl"), address=self.nodes["eu"].rpc)
+        self.assertIn(OMITTED, json.loads(done.stderr)["warnings"][0])
         plain = "".join(line for line in exported.splitlines(True) if "counter" not in line)
         self.eu.commit(lightcone.delete("k"), lightcone.delete("set"))
         expiring = plain + json.dumps({"key": "t", "value": "", "expires_at": "2100-01-01T00:00:00Z"})

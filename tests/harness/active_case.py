@@ -55,7 +55,8 @@ class ActiveCase(unittest.TestCase):
         return str(done.stdout + done.stderr)
 
     def json(self, *words: object, **options: Any) -> Any:
-        return json.loads(self.cli("--format", "json", *words, **options))
+        """Returns the result or, if there is none, the error. Warnings may follow a result."""
+        return json.JSONDecoder().raw_decode(self.cli("--format", "json", *words, **options))[0]
 
     @contextlib.contextmanager
     def partitioned(self) -> Iterator[None]:

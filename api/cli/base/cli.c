@@ -216,7 +216,6 @@ enum cli_exit cli_usage(struct cli *cli, const char *format, ...) {
 
 __attribute__((format(printf, 3, 0))) static void say(struct cli *cli, const char *style,
                                                       const char *format, va_list arguments) {
-    if (cli->quiet) { return; }
     char message[CLI_MESSAGE_SIZE];
     (void)vsnprintf(message, sizeof(message), format, arguments);
     bool colour = cli->err_terminal && cli->colour;
@@ -236,6 +235,14 @@ __attribute__((format(printf, 3, 0))) static void say(struct cli *cli, const cha
 }
 
 void cli_warn(struct cli *cli, const char *format, ...) {
+    if (cli->quiet) { return; }
+    va_list arguments;
+    va_start(arguments, format);
+    say(cli, "\033[33m", format, arguments);
+    va_end(arguments);
+}
+
+void cli_warn_always(struct cli *cli, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
     say(cli, "\033[33m", format, arguments);
@@ -243,7 +250,7 @@ void cli_warn(struct cli *cli, const char *format, ...) {
 }
 
 void cli_note(struct cli *cli, const char *format, ...) {
-    if (cli->format == CLI_JSON || (!cli->out_terminal && !cli->verbose)) { return; }
+    if (cli->quiet || cli->format == CLI_JSON || (!cli->out_terminal && !cli->verbose)) { return; }
     va_list arguments;
     va_start(arguments, format);
     say(cli, "\033[2m", format, arguments);

@@ -97,6 +97,9 @@ enum cli_exit cli_usage(struct cli *cli, const char *format, ...)
 // Prints on err what a script's log should hold too, as JSON with --format json. Silent with
 // --quiet. Any thread may call it.
 void cli_warn(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+// Like cli_warn, but also with --quiet: for a result that lacks data.
+void cli_warn_always(struct cli *cli, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 // Prints a remark on err, but only in text mode, when out is a terminal or with --verbose.
 void cli_note(struct cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
 enum cli_exit cli_exit_of(enum status st);

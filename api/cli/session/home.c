@@ -88,10 +88,10 @@ void home_warn_of_others(struct cli *cli, struct slice key, const struct lc_row 
 
 void home_warn_of_omitted(struct cli *cli, const char *keyspace, uint64_t rows) {
     if (rows == 0) { return; }
-    (void)fprintf(cli->err,
-                  "warning: the concurrent values of %" PRIu64
-                  " row%s are left out; `lightcone kv scan %s` shows them\n",
-                  rows, plural(rows), keyspace);
+    cli_warn_always(cli,
+                    "warning: the concurrent values of %" PRIu64
+                    " row%s are left out; `lightcone kv scan %s` shows them",
+                    rows, plural(rows), keyspace);
 }
 
 void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const char *keyspace) {
@@ -105,10 +105,11 @@ void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const ch
     for (size_t i = 0; i < response->n_homes; i++) {
         const Lightcone__V1__HomeStatus *it = response->homes[i];
         if (it->catching_up && it->keyspace != NULL && strcmp(it->keyspace->name, keyspace) == 0) {
-            (void)fprintf(cli->err,
-                          "warning: %s is catching up, so this copy may lack rows or hold parts of "
-                          "transactions\n",
-                          keyspace);
+            cli_warn_always(
+                cli,
+                "warning: %s is catching up, so this copy may lack rows or hold parts of "
+                "transactions",
+                keyspace);
         }
     }
     protobuf_c_message_free_unpacked(message, NULL);
