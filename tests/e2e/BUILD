@@ -134,7 +134,10 @@ SLOW = {
         "StreamTest",
         "TransactionTest",
     ],
-    "disaster_test": ["TwoRegionsTest"],
+    "disaster_test": [
+        "FormerVersionTest",
+        "TwoRegionsTest",
+    ],
     "metrics_test": ["ScaleTest"],
     "operations_test": ["OperationsTest.test_every_founder_is_lost_for_good_in_turn"],
     "outbox_test": [

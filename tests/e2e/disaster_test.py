@@ -107,5 +107,37 @@ class TwoRegionsTest(DisasterCase):
         self.assertNotIn("detached", self.command("keyspace show carts").stdout)
 
 
+class FormerVersionTest(DisasterCase):
+    def test_several_survivors_of_a_cluster_that_was_not_upgraded(self):
+        cap = "dev_max_cluster_version: 11"
+        cluster = self.enterContext(Cluster(4, extra=cap)).found()
+        node = cluster.node_ids()
+        self.via = node[1]
+        self.command("cluster settings balance=off disks.low_percent=0 disks.full_percent=0")
+        cluster.create("t", 1)
+        if {it.node for it in cluster.shards("t", self.via)[0].replicas} != {2, 3, 4}:
+            self.command("shard place 16 --voters 2,3,4 --wait")
+        kept = dict.fromkeys("az", "kept")
+        for key in kept:
+            self.command(f"kv put t {key} kept")
+        self.await_equal_logs()
+        self.command("cluster settings repair=off")
+        node[4].stop()
+        self.command("shard split 16 m")
+        node[1].stop()
+        for number in (2, 3):
+            node[number].kill()
+        for number in (1, 4):
+            node[number].config.write_text(node[number].config.read_text().replace(cap, ""))
+            node[number].start()
+        self.via = node[4]
+        recover = "cluster unsafe-recover --gone 2,3"
+        plan = self.plan(recover)
+        self.assertEqual((plan["upgrades_to"], self.states(plan["keyspaces"][0])), (12, [("", None, "recovered")]))
+        self.command(f"{recover} --confirm {plan['token']} --force --reason fire")
+        self.assertEqual(self.rows("kv export t", node[1]), kept)
+        self.command("kv put t z new", node[1])
+
+
 if __name__ == "__main__":
     unittest.main()

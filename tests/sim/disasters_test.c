@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Seeded disasters that lose commits, which the checkers of the simulator cannot follow. A seed
 // draws a history of writes, splits, merges, moves, crashes and lagging nodes, loses some nodes,
-// and recovers the shards or the cluster while writes and crashes continue. Then each key must hold
+// and recovers the shards or the cluster while writes and faults continue. Then each key must hold
 // what the plan said, and no less than any survivor had.
 //
 //   disasters_test A..B    LIGHTCONE_SEEDS overrides the range; a single seed prints its log
@@ -259,9 +259,16 @@ static void note_plan(const struct fleet_plan *plan) {
 }
 
 static void await_orders(uint32_t through) {
-    for (uint32_t crashes = below(3); crashes > 0; crashes--) {
+    for (uint32_t faults = below(3); faults > 0; faults--) {
         pass(below(2) * below(300));
-        crash(below(2) == 0 ? through : running_node());
+        struct fleet_node *node = &run.fleet->nodes[below(2) == 0 ? through : running_node()];
+        if (below(3) == 0) {
+            node->side = 1;
+            pass(below(4 * SECOND));
+            node->side = 0;
+        } else {
+            crash(node->id.v);
+        }
     }
     for (uint32_t ms = 0; !node_core_is_current(core(through)) || ms < SECOND ||
                           !fleet_is_recovered(run.fleet, through);
@@ -372,6 +379,16 @@ static void check_key(uint32_t k, uint32_t through) {
     }
 }
 
+static bool is_replicated(uint32_t k, uint32_t through) {
+    const struct shard_descriptor *shard =
+        catalog_shard_holding(fleet_catalog(run.fleet, through), key(k));
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        voters += shard->replicas[i].role == SHARD_VOTER && core(shard->replicas[i].node.v) != NULL;
+    }
+    return voters >= 3 || run.promises[k].fate == NODE_FATE_LOST;
+}
+
 static void check(void) {
     run.writing = false;
     pass(3 * SECOND);
@@ -381,11 +398,21 @@ static void check(void) {
     const uint32_t through = running_node();
     reached.lost += run.has_lost;
     // New nodes take copies, and serve the same.
+    struct codec_writer w = fleet_writer(run.fleet);
+    catalog_set_encode(&w,
+                       &(struct catalog_set){2,
+                                             {{CATALOG_KEY_NODES_DEAD_AFTER_MS, 3 * SECOND},
+                                              {CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS, 3 * SECOND}}});
+    REQUIRE(fleet_order(run.fleet, through) == STATUS_OK, "the catalog accepts no change")
     REQUIRE(fleet_join(run.fleet, through) != 0, "a node cannot join")
     const uint32_t joined = fleet_join(run.fleet, through);
     REQUIRE(joined != 0, "a node cannot join")
-    pass(8 * SECOND);
+    pass(2 * SECOND);
     for (uint32_t k = 0; k < KEYS; k++) {
+        for (uint32_t ms = 0; !is_replicated(k, joined); ms += SECOND) {
+            REQUIRE(ms < PATIENCE_MS, "the shard of key %u does not regain its voters", k)
+            pass(SECOND);
+        }
         check_key(k, joined);
     }
 }

@@ -195,7 +195,7 @@ static void salvage_planned(struct node_plan *plan, enum status st, const char *
     propose(self, planner);
 }
 
-// Frozen plans keep the planner that they were written with.
+// Earlier plans keep the planner that they were written with.
 static void start_plan(struct sim_losses *self, struct node_core *core) {
     if (self->world->plan.id < SIM_PLAN_V12 ||
         catalog_cluster_version(node_core_catalog(core)) < CLUSTER_VERSION_RANGE_RECOVERY) {
@@ -206,6 +206,20 @@ static void start_plan(struct sim_losses *self, struct node_core *core) {
     self->salvage =
         (struct node_plan){self->plan.order.shard, self->plan.order.gone, .done = salvage_planned};
     node_core_plan(core, &self->salvage);
+}
+
+// The planner also waits for a member that only the logs name, since it may have the longest one.
+static bool is_member(const struct sim_world *world, const struct shard_descriptor *shard,
+                      struct node_id member) {
+    for (uint32_t i = 0; i < world->plan.node_count && world->plan.id >= SIM_PLAN_V12; i++) {
+        const struct sim_node *node = &world->nodes[i];
+        const struct replica *replica =
+            node->up ? replica_table_find(node_core_table(node->core), shard->id) : NULL;
+        if (replica != NULL && shard_descriptor_has_node(replica_descriptor(replica), member)) {
+            return true;
+        }
+    }
+    return shard_descriptor_has_node(shard, member);
 }
 
 static void recover(struct sim_losses *self, const struct catalog *catalog) {
@@ -225,7 +239,7 @@ static void recover(struct sim_losses *self, const struct catalog *catalog) {
     self->plan = (struct node_recover_call){.order = {shard->id}, .done = planned};
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         const struct node_id node = catalog_node_at(catalog, i)->id;
-        if (sim_world_node(self->world, node) == NULL && shard_descriptor_has_node(shard, node)) {
+        if (sim_world_node(self->world, node) == NULL && is_member(self->world, shard, node)) {
             self->plan.order.gone.nodes[self->plan.order.gone.count++] = node;
         }
     }
