@@ -101,6 +101,16 @@ class IncidentTest(unittest.TestCase):
             node.start()
         self.ends("ClusterUnhealthy", "NodeDown", "FewVoters", "NoLeader")
 
+    def test_an_isolated_node_raises_no_critical_alert(self):
+        # Regression: its own view fired NoLeader, although the majority served.
+        self.begin()
+        self.lead_all_at_node_1()
+        apart = self.cluster.node_ids()[3]
+        apart.admin.DevBlock(pb.DevBlockRequest(nodes=[1, 2]), timeout=30)
+        wait(lambda: self.prometheus.query("min_over_time(lightcone_shards_without_leader[4s]) == 3"), 90, "the isolated node's view")
+        self.fires("ClusterUnhealthy")
+        self.assertNotIn("NoLeader", self.prometheus.firing())
+
     def test_disks_are_slow(self):
         library = slow_sync_library(self.enterContext(tempfile.TemporaryDirectory()))
         self.begin("disk: {slow_ms: 3000, sick_ms: 500000, stop_ms: 600000, recover_ms: 1000}", {"LD_PRELOAD": library})
