@@ -261,3 +261,11 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
     catalog_put_result(out_result, id, st == STATUS_OK ? "" : err.message, &receipt);
     return st;
 }
+
+enum status catalog_apply_entry(struct catalog *self, const struct log_entry *entry,
+                                struct buf *out_result) {
+    self->applying = entry->timestamp;
+    const enum status st = catalog_apply(self, entry->payload, out_result);
+    self->applying = HLC_ZERO;
+    return st;
+}

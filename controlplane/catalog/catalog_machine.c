@@ -420,9 +420,7 @@ static void machine_apply(void *ctx, struct shard_id shard, const struct log_ent
     ASSERT(entry->index > self->applied);
     *out = (struct apply_result){.status = STATUS_OK};
     if (entry->kind == LOG_ENTRY_COMMAND) {
-        self->state->applying = entry->timestamp;
-        out->status = catalog_apply(self->state, entry->payload, &self->result);
-        self->state->applying = HLC_ZERO;
+        out->status = catalog_apply_entry(self->state, entry, &self->result);
         out->payload = buf_slice(&self->result);
         machine_publish_if_caught_up(self);
     }

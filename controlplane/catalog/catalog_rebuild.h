@@ -39,3 +39,6 @@ void catalog_rebuild_encode(struct codec_writer *w, const struct catalog_rebuild
 // Returns a copy of what the log was applied to, which the caller destroys.
 struct catalog *catalog_machine_copy(const struct catalog_machine *self);
 struct catalog *catalog_copy(const struct catalog *self);
+// Like catalog_apply, for a log entry. A keyspace that it names gets the entry's timestamp.
+NODISCARD enum status catalog_apply_entry(struct catalog *self, const struct log_entry *entry,
+                                          struct buf *out_result);

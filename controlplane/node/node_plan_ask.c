@@ -32,7 +32,7 @@ static struct catalog *newest_catalog(struct node_core *self, struct node_answer
          index <= f.last && node_core__read_entry(self, SHARD_CATALOG, index, &entry); index++) {
         // A refused command changes nothing.
         if (entry.kind == LOG_ENTRY_COMMAND) {
-            (void)!catalog_apply(catalog, entry.payload, &result);
+            (void)!catalog_apply_entry(catalog, &entry, &result);
         }
         log_entry_unref(&entry);
     }

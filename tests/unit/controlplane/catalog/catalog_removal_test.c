@@ -3,6 +3,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_rebuild.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/prng.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
@@ -285,6 +286,43 @@ static void test_followers_agree(void **state) {
     catalog_destroy(follower);
 }
 
+// Applies `bytes` at that time, and returns the stamp of keyspace 1 in a copy made from a delta.
+static uint64_t named_at_after(uint64_t timestamp) {
+    const struct log_entry entry = {.timestamp = {timestamp}, .payload = buf_slice(&bytes)};
+    struct buf result;
+    buf_init(&result, 1024);
+    assert_int_equal(catalog_apply_entry(catalog, &entry, &result), STATUS_OK);
+    buf_deinit(&result);
+    struct catalog *copy = catalog_create();
+    struct codec_writer w = writer();
+    catalog_encode_delta(catalog, 0, &w);
+    assert_int_equal(catalog_apply_delta(copy, buf_slice(&bytes)), STATUS_OK);
+    const uint64_t named_at = catalog_keyspace_by_id(copy, 1)->named_at.v;
+    catalog_destroy(copy);
+    return named_at;
+}
+
+static void test_only_a_change_of_name_is_stamped_from_version_12_on(void **state) {
+    (void)state;
+    const struct catalog_alter_keyspace rename = {1, CATALOG_ALTER_NAME, .name = "new"};
+    const struct catalog_alter_keyspace ttl = {1, CATALOG_ALTER_TTL, .ttl_ms = 1000};
+    for (uint32_t version = CLUSTER_VERSION_11; version <= CLUSTER_VERSION_12; version++) {
+        const uint64_t stamps = version == CLUSTER_VERSION_12;
+        catalog_destroy(catalog);
+        begin(version);
+        struct codec_writer w = writer();
+        catalog_alter_keyspace_encode(&w, &rename);
+        assert_int_equal(named_at_after(10), stamps * 10);
+        w = writer();
+        catalog_alter_keyspace_encode(&w, &ttl);
+        assert_int_equal(named_at_after(20), stamps * 10);
+        const struct catalog_retire deletion = command_for(CATALOG_RETIRE_DELETE, 1, "");
+        w = writer();
+        catalog_retire_encode(&w, &deletion);
+        assert_int_equal(named_at_after(30), stamps * 30);
+    }
+}
+
 int main(void) {
 #define REMOVAL_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -294,6 +332,7 @@ int main(void) {
         REMOVAL_TEST(test_version_6_removes_nothing),
         REMOVAL_TEST(test_former_node_stays_out),
         REMOVAL_TEST(test_followers_agree),
+        REMOVAL_TEST(test_only_a_change_of_name_is_stamped_from_version_12_on),
         REMOVAL_TEST(test_a_keyspace_takes_the_place_of_another),
         REMOVAL_TEST(test_a_default_ttl_needs_version_10_and_reaches_followers),
     };
