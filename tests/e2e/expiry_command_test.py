@@ -19,8 +19,8 @@ FAR_TS = 3786912000 * SECOND + 7
 
 
 class ExpiryCase(CommandCase):
-    def ask(self, line, stdin=b""):
-        return json.loads(self.sh(f"lightcone --format json {line}", stdin))
+    def ask(self, line, stdin=b"", **expected):
+        return json.loads(self.sh(f"lightcone --format json {line}", stdin, **expected))
 
     def scan(self, keyspace=None):
         pages = self.node.data_service.Scan(pb.ScanRequest(keyspace=keyspace or self.keyspace), timeout=60)
@@ -70,7 +70,7 @@ class CommandTest(ExpiryCase):
         last = self.ask("kv put $KS b 2")["timestamp"]
         watch = f"watch $KS --after {first - 1} --until {last}"
         steps = b"get a b\nscan\n"
-        events = [json.loads(line) for line in self.sh(f"lightcone --format json {watch}").splitlines()]
+        events = [json.loads(line) for line in self.sh(f"lightcone --format json {watch}", says="to resume").splitlines()]
         for rows in ([self.ask("kv get $KS a"), self.ask("kv get $KS b")], self.ask("kv scan $KS")["rows"],
                      [self.ask(f"history $KS {key}")["versions"][0] for key in "ab"],
                      [event for event in events if event["kind"] == "put"],
@@ -90,7 +90,8 @@ class CommandTest(ExpiryCase):
         terminal.type(b"get a\n")
         terminal.expect(f"1\texpires at {FAR}".encode())
         again = self.ask("kv put $KS a 3")["timestamp"]
-        self.assertIn(f'"old_expires_at":"{FAR_TS}"'.encode(), self.sh(f"lightcone --format json watch $KS --after {last} --until {again} --old"))
+        changes = self.sh(f"lightcone --format json watch $KS --after {last} --until {again} --old", says="to resume")
+        self.assertIn(f'"old_expires_at":"{FAR_TS}"'.encode(), changes)
 
     def test_a_wrong_end_is_refused(self):
         for words, says in (("--ttl 30", "not a valid duration"), ("--ttl -5s", "not a valid duration"), ("--ttl 0s", "1ms to 3660d"),
@@ -121,7 +122,8 @@ class CommandTest(ExpiryCase):
 
 class BackupTest(ExpiryCase):
     def backup(self):
-        backup = self.ask("backup create $KS --to saved --since last")["backup"]
+        says = r"\A\Z" if (self.folder / "saved").exists() else "no previous backup"
+        backup = self.ask("backup create $KS --to saved --since last", says=says)["backup"]
         return backup | {"format": json.loads((self.folder / "saved" / backup["id"] / "MANIFEST").read_text())["format"]}
 
     def test_backups_keep_ends_and_the_default(self):
