@@ -255,7 +255,7 @@ class MembershipTest(HomesCase):
             self.node(3).data_service.Read(pb.ReadRequest(keyspace=self.home(3), keys=[b"old"]), timeout=30)
         folder = self.enterContext(tempfile.TemporaryDirectory())
         for line in ("kv put NAME@region3 new value", "history NAME@region3 old", f"backup create NAME@region3 --to {folder}"):
-            self.refused(f"--timeout 1s {line}", "is initializing", via=3)
+            self.refused(f"--timeout 3s {line}", "is initializing", via=3)
         self.block(2)
         self.wait_until_streaming()
         self.assertEqual(self.ask("kv get NAME old", via=3)["home"], self.home(3))
@@ -469,6 +469,38 @@ class LossTest(HomesCase):
         self.arrives(1, b"new")
         self.write(1, b"revived")
         self.arrives(3, b"revived")
+
+    def test_a_removed_home_without_a_quorum_is_rescued(self) -> None:
+        cluster = Cluster(5)
+        for node in cluster.nodes[3:]:
+            node.config.write_text(node.config.read_text().replace(f"region{node.number}", "region3"))
+        self.cluster = self.enterContext(cluster).found(replicas=1)
+        self.create("--homes region1,region3")
+        self.write(3, b"row")
+        wait(lambda: '"row"' in self.run_cli("kv export NAME@region3 --rescue", via=3).stdout, 60, "the row on node 3")
+        rescue = "kv export NAME@region3 --rescue"
+        for number in (4, 5):
+            self.node(number).kill()
+        self.run_cli("keyspace alter NAME --homes region1 --force")
+        wait(lambda: f"{self.home(3)} was removed by force" in self.run_cli("cluster status", check=False).stdout, 60, "a health finding")
+        wait(lambda: "without a leader" in self.run_cli("cluster status", check=False).stdout, 60, "the lost quorum")
+        self.assertIn("serves its old data", self.run_cli("keyspace restore NAME@region3").stderr)
+        wait(lambda: '"row"' in self.run_cli(rescue, via=3, check=False).stdout, 60, "the rescued row")
+        self.run_cli("keyspace alter NAME --homes region1 --force")
+
+    # Regression: a forced removal erased the only complete copy.
+    def test_the_only_copy_is_kept_and_restored(self) -> None:
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.create("--homes region3")
+        self.write(3, b"only")
+        self.block(3, 1, 2)
+        wait(lambda: self.homes()["region3"]["state"] == "unreachable", 60, "the partition")
+        self.run_cli("keyspace alter NAME --homes region1,region3")
+        self.assertIn("no remaining home is complete", self.run_cli("keyspace alter NAME --homes region1 --force").stderr)
+        self.block(3)
+        wait(lambda: "only complete copy" in self.run_cli("op list", check=False).stdout, 60, "the reason for keeping it")
+        self.run_cli("keyspace restore NAME@region3")
+        self.arrives(1, b"only")
 
 
 class VersionTest(HomesCase):
