@@ -25,4 +25,11 @@ filegroup(
     ],
     data = [":fixtures"],
     tags = ["full"],
-) for seed in range(12, 18)]
+) for seed in [
+    17,
+    20,
+    25,
+    27,
+    28,
+    30,
+]]

@@ -109,6 +109,9 @@ class App:
                 for _ in range(4):
                     commit = self.draw_commit(name, region, rng)
                     commit.timestamp = db.commit(*mutations(commit), txn_id=commit.name, timeout=2)
+        except lightcone.ConditionFailed as error:  # the home could not borrow a seat, so nothing was written
+            self.site.note(f"a commit to {name} {region} was refused: {error!r}")
+            self.ledgers[name].commits.pop()
         except (lightcone.UnknownOutcome, lightcone.Unavailable, lightcone.DeadlineExceeded) as error:
             self.site.note(f"a commit to {name} {region} failed: {error!r}")
 

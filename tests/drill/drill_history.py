@@ -34,6 +34,7 @@ class History:
         plan, site = self.plan, self.site
         # Regions take turns, so that the first nodes span them.
         site.add([region for turn in range(max(plan.regions.values())) for region, count in plan.regions.items() if turn < count])
+        site.run("cluster", "settings", f"catalog.voters_max={plan.catalog_voters}")
         if plan.tls:
             self.app.tokens = {user: site.run("token", "create", user)["token"] for user in ("app", "guest")}
         self.create_keyspace(SHOP, is_shop=True)
@@ -77,7 +78,7 @@ class History:
         """Waits until every commit so far has all the copies that it will ever have."""
         self.site.note("--- waiting for all copies")
         count = len(self.site.running())
-        wanted = min(5, count - 1 + count % 2)
+        wanted = min(self.plan.catalog_voters, count - 1 + count % 2)
         wait(lambda: len(voters(self.site.show(CATALOG).shard)) == wanted, DEADLINE, f"{wanted} catalog voters")
         if self.plan.follows:
             self.await_log(self.mark())

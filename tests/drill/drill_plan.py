@@ -29,6 +29,11 @@ class Plan:
     rewinds: bool            # the lost cluster is restored to a time within its history
     steps: tuple[str, ...]
 
+    @property
+    def catalog_voters(self) -> int:
+        """The maximum. Across regions, the cluster might choose three or five, and the drill must know when it has settled."""
+        return 5 if len(self.regions) == 1 else 3
+
     def random(self, purpose: str) -> random.Random:
         return stream(self.seed, purpose)
 

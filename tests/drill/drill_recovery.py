@@ -87,6 +87,8 @@ class Operator:
     def unsafe_recover(self, noun: str, *options: str) -> None:
         """Believes the plan, because that is what an operator decides on."""
         words = (noun, "unsafe-recover", "--gone", ",".join(map(str, sorted(self.gone))))
+        for node in self.site.running():  # a recovery is refused until the survivors miss the lost nodes
+            self.site.insist("node", "list", via=[node], until=lambda out: not any(it["alive"] and it["id"] in self.gone for it in out["nodes"]))
         via = [self.plan.random("terminal").choice(self.site.running())]
         plan = self.site.insist(*words, via=via)
         code, done = self.site.attempt(*words, "--confirm", plan["token"], *options, "--reason", "drill", via=via)
