@@ -173,7 +173,7 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
     const struct backup_until until = {cli, shelf, wanted->origin, wanted->at};
     *out = NULL;
     enum status st = choose_by_name(cli, shelf, wanted, out, err);
-    if (args_has(&cli->args, "until") && (st == STATUS_OK || st == STATUS_NOT_FOUND)) {
+    if (args_has(&cli->args, "until") && (st == STATUS_OK || *out == NULL)) {
         st = backup_until_choose(&until, out, err);
     }
     if (st == STATUS_OK && !args_has(&cli->args, "backup") &&
@@ -187,6 +187,19 @@ static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
                    shelf->count > 0 ? "; choose another with --backup" : "");
 }
 
+// With --until, a keyspace may have had the name without having a backup under it.
+static enum cli_exit find_origin(struct cli *cli, const struct backup_shelf *shelf,
+                                 struct wanted *wanted) {
+    const char *keyspace = args_text(&cli->args, "keyspace");
+    if (keyspace == NULL || !args_has(&cli->args, "until") || args_has(&cli->args, "backup")) {
+        return backup_origin_required(cli, shelf, keyspace, wanted->origin);
+    }
+    const struct backup_until until = {cli, shelf, "", wanted->at};
+    return backup_until_clusters(&until, keyspace, wanted->origin) > 1
+               ? backup_origin_required(cli, shelf, NULL, wanted->origin)
+               : CLI_OK;
+}
+
 static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shelf, uint64_t at) {
     if (args_flag(&cli->args, "all")) {
         return backup_cluster_restore(cli, shelf, at, restore_backup);
@@ -194,8 +207,7 @@ static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shel
     struct wanted wanted = {.at = at};
     const struct backup_manifest *backup = NULL;
     struct err err = {0};
-    enum cli_exit exit =
-        backup_origin_required(cli, shelf, args_text(&cli->args, "keyspace"), wanted.origin);
+    enum cli_exit exit = find_origin(cli, shelf, &wanted);
     if (exit == CLI_OK && args_has(&cli->args, "at") &&
         choose(cli, shelf, &wanted, &backup, &err) == STATUS_OK && backup != NULL) {
         exit = adopt_time(cli, shelf, backup, &wanted.at);

@@ -106,6 +106,7 @@ SLOW = {
         "ExpiryTest",
         "FollowerTest",
         "RegionTest",
+        "SharedDirectoryTest",
         "Version11Test",
     ],
     "backup_follow_test": [

@@ -140,7 +140,99 @@ class NamesTest(CatalogCase):
         self.assertIn("for the former one, use --backup scratch-", self.refusal("scratch", "latest"))
 
 
+class SharedDirectoryTest(CatalogCase):
+    def follow_second_cluster(self):
+        """Its keyspace `shop` is saved under another name."""
+        self.cluster = self.enterContext(Cluster(1)).found()
+        self.node = self.cluster.nodes[0]
+        self.create("v2")
+        follower = Follower(self, "--all").saves("v2")
+        self.rename("v2", "shop")
+        self.write("shop", "second")
+        follower.stop()
+
+    # Regression: the restore took the other cluster's keyspace, whose backup had the name.
+    def test_a_renamed_keyspace_is_not_taken_from_another_cluster(self):
+        self.create("shop", "first")
+        follower = Follower(self, "--all").saves("shop").saves("first")
+        self.rename("first", "only")
+        follower.stop()
+        self.follow_second_cluster()
+        self.assertEqual([self.restore(name, "latest")[0] for name in ("shop", "only")], ["second", "first"])
+        self.node = self.enterContext(Cluster(1)).found().nodes[0]
+        self.assertIn("several clusters", self.refusal("shop", "latest"))
+
+    # Regression: --backup could not name a cluster that was only followed, and it brought back revoked grants.
+    def test_any_backup_chooses_the_cluster(self):
+        self.create("shop")
+        self.cli("grant", "add", "ann", "operator")
+        first = self.ask("backup", "create", "--all", "--to", self.saved)["id"]
+        self.cli("grant", "remove", "ann")
+        Follower(self, "--all").saves("shop").stop()
+        self.follow_second_cluster()
+        self.assertEqual(self.restore_all("latest", "--backup", first)[0], {"shop": "shop"})
+        self.assertNotIn("ann", self.cli("grant", "list", node=self.target).stdout)
+        refused = self.cli("backup", "restore", self.saved, "--all", "--until", "latest", code=1, node=self.target)
+        self.assertIn("choose one with --backup", refused.stderr)
+        self.assertEqual(self.restore_all("latest", "--backup", self.backups()[-1])[0], {"shop": "second"})
+        self.write("shop", "mistake")
+        self.cli("backup", "restore", self.saved, "--all", "--until", "latest", "--replace")
+        self.assertEqual(self.cli("kv", "get", "shop", "k").stdout.strip(), "second")
+
+
 class FollowerTest(CatalogCase):
+    # Regression: the restore silently took the retired keyspace.
+    def test_an_unobserved_rollback_of_a_migration_is_reported(self):
+        self.create("shop", "v2")
+        Follower(self, "--all").saves("shop").saves("v2").stop()
+        self.rename("shop", "old")
+        self.rename("v2", "shop")
+        migrated = self.write("shop", "migrated")
+        self.rename("shop", "v2")
+        self.rename("old", "shop")
+        after = self.write("shop", "after")
+        Follower(self, "--all").saves("shop", after).saves("v2", after).stop()
+        self.assertIn("renamed or deleted around that time", self.restore("shop", migrated)[1])
+        self.assertEqual(self.restore("shop", after), ("after", ""))
+
+    # Regression: the pin was released although the swap failed, which left a gap in the log.
+    def test_a_refused_swap_keeps_the_pin(self):
+        self.create("shop", "v2")
+        Follower(self, "v2").saves("v2").stop()
+        ids = {it["name"]: it["id"] for it in self.ask("keyspace", "list")["keyspaces"]}
+        pin = pb.Pin(id=2**64 - 2, owner="export")
+        self.node.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=ids["v2"], pin=pin, ttl_ms=600000), timeout=30)
+        pins = self.ask("pin", "list", "v2")["pins"]
+        self.assertIn("(export) holds history", self.cli("keyspace", "alter", "v2", "--name", "shop", "--replace", code=1).stderr)
+        self.assertEqual([it["id"] for it in self.ask("pin", "list", "v2")["pins"]], [it["id"] for it in pins])
+
+    # Regression: the follower released its pin, so an undeleted keyspace had a gap in its log, and no alert.
+    def test_the_log_continues_after_an_undelete(self):
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        last = self.write("a", "last")
+        self.delete("a")
+        follower.says("keyspace a was deleted")
+        follower.stop()
+        wait(lambda: series(self.node)["backup_lag_seconds"] == 0, 60, "no lag")
+        self.cli("keyspace", "restore", "a")
+        self.assertEqual([it["kind"] for it in self.ask("backup", "status")["backups"]], ["continuous"])
+        Follower(self, "--all").saves("a", self.write("a", "back")).stop()
+        self.assertEqual((len(self.backups()), self.restore("a", last)[0], self.restore("a", "latest")[0]), (1, "last", "back"))
+        self.delete("a")
+        self.cli("keyspace", "erase", "a")
+        wait(lambda: not self.ask("keyspace", "list", "--deleted")["keyspaces"], 60, "the erasure, despite the pin")
+
+    # Regression: a swap ended the alert of a stopped follower.
+    def test_a_swap_keeps_the_alert(self):
+        self.create("shop", "v2")
+        Follower(self, "--all").saves("shop").saves("v2").stop()
+        status = self.ask("backup", "status", "v2")["backups"][0]
+        self.rename("v2", "shop", "--replace")
+        self.assertEqual(self.ask("backup", "status")["backups"], [{**status, "keyspace": "shop"}])
+        Follower(self, "--all").saves("shop", self.write("shop", "new")).stop()
+        self.assertEqual([it["id"] for it in self.ask("backup", "status")["backups"]], [status["id"]])
+
     # Regression: the follower of a renamed keyspace retried forever, and kept the lock.
     def test_a_follower_gives_up_a_keyspace_that_has_lost_the_name(self):
         self.create("shop", "v2")
@@ -159,7 +251,7 @@ class FollowerTest(CatalogCase):
         shop.says("keyspace shop was deleted")
         value, warnings = self.restore("shop", "latest")
         self.assertEqual(value, "new")
-        self.assertIn("keyspace shop was deleted", warnings)
+        self.assertRegex(warnings, "keyspace shop was deleted.*last commits")
 
     def test_all_follows_new_recreated_and_swapped_keyspaces(self):
         follower = Follower(self, "--all")

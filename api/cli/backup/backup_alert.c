@@ -153,15 +153,29 @@ json_t *backup_alert_list(const struct session *session, struct err *err) {
 
 // --- Swaps
 
-// Returns whether the keyspace had such a pin.
-static bool release_followers(const struct session *session) {
+// Releases nothing if another pin would block the swap anyway, and then names that one in `cause`.
+// A release also ends the alert, which must stay on until the follower has taken a new backup.
+static bool release_followers(const struct session *session, struct err *cause) {
     Lightcone__V1__ShardRetainResponse *shard = NULL;
     struct err err = {0};
+    bool blocked = false;
     bool released = false;
-    if (ask_first_shard(session, &shard, &err) != STATUS_OK) { return false; }
-    for (size_t i = 0; i < shard->n_pins; i++) {
-        released |= is_follower_pin(shard->pins[i]) &&
-                    retain_release(session, shard->pins[i]->id, &err) == STATUS_OK;
+    if (strstr(cause->message, SHARD_FOLLOW_PIN_OWNER) == NULL ||
+        ask_first_shard(session, &shard, &err) != STATUS_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < shard->n_pins && !blocked; i++) {
+        const Lightcone__V1__Pin *pin = shard->pins[i];
+        if (is_follower_pin(pin)) { continue; }
+        blocked = true;
+        (void)err_set(cause, STATUS_FAILED_PRECONDITION,
+                      "pin %016" PRIx64
+                      " (%s) holds history that must be discarded; see `pin release`",
+                      pin->id, pin->owner);
+    }
+    for (size_t i = 0; i < shard->n_pins && !blocked; i++) {
+        released |= retain_release(session, shard->pins[i]->id, &err) == STATUS_OK;
+        backup_alert_follow(session, shard->pins[i]->id, shard->pins[i]->at);
     }
     backup_call_free(shard);
     return released;
@@ -179,7 +193,7 @@ enum cli_exit backup_alert_swap(struct cli *cli, const char *keyspace, struct lc
     if (st == STATUS_FAILED_PRECONDITION) {
         exit = session_open(cli, &(struct session_options){.keyspace = keyspace}, &session);
         if (exit != CLI_OK) { return exit; }
-        const bool followed = release_followers(&session);
+        const bool followed = release_followers(&session, &err);
         if (followed) {
             cli_warn(
                 cli,
@@ -188,7 +202,7 @@ enum cli_exit backup_alert_swap(struct cli *cli, const char *keyspace, struct lc
         }
         // A follower that is finishing a segment renews its pin once more.
         for (int i = 0; followed && i < SWAP_ATTEMPTS && st == STATUS_FAILED_PRECONDITION; i++) {
-            if (i > 0) { (void)release_followers(&session); }
+            if (i > 0) { (void)release_followers(&session, &err); }
             st = session_try(&addresses, &call, out, &err);
         }
         session_close(&session);

@@ -41,9 +41,23 @@ static struct backup_until until_of(const struct restoring *self) {
     return (struct backup_until){self->cli, self->shelf, self->origin, self->at};
 }
 
+// `backup follow --all` writes no cluster backup, so with --until the backup of any keyspace stands
+// for its cluster. Returns the id of the cluster backup that --backup names, or NULL.
+static const char *resolve_backup_option(struct restoring *self) {
+    const char *id = args_text(&self->cli->args, "backup");
+    const struct backup_manifest *backup = id != NULL ? backup_shelf_find(self->shelf, id) : NULL;
+    if (backup == NULL || backup->cluster_id[0] == '\0' || !args_has(&self->cli->args, "until")) {
+        return id;
+    }
+    memcpy(self->origin, backup->cluster_id, sizeof(self->origin));
+    return NULL;
+}
+
 // Takes the newest that fits. A file that cannot be read is an error if it may be that one.
 static enum status choose(struct restoring *self, uint64_t at) {
-    const char *id = args_text(&self->cli->args, "backup");
+    const bool is_mixed = self->origin[0] != '\0';
+    const bool replays = args_has(&self->cli->args, "until");
+    const char *id = resolve_backup_option(self);
     json_t *list = json_array();
     uint64_t unreadable_until = 0;
     enum status st = backup_cluster_list_some(self->shelf, list, &unreadable_until, &self->err);
@@ -66,12 +80,12 @@ static enum status choose(struct restoring *self, uint64_t at) {
         backup_json_number(self->cluster, "timestamp") <= unreadable_until) {
         return st;
     }
-    if (any && self->cluster == NULL) { return backup_origin_ambiguous(&self->err); }
     const struct backup_until until = until_of(self);
-    st = args_has(&self->cli->args, "until")
+    st = replays && (id == NULL || self->cluster != NULL)
              ? backup_until_access(&until, &self->cluster, &self->err)
              : STATUS_OK;
     if (st != STATUS_OK || self->cluster != NULL) { return st; }
+    if (is_mixed && (any || replays)) { return backup_origin_ambiguous(&self->err); }
     return err_set(
         &self->err, STATUS_NOT_FOUND,
         "no matching finished backup from `backup create --all`; that of `backup follow --all` "

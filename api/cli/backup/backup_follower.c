@@ -327,8 +327,5 @@ enum status backup_follower_run(struct backup_follower *self) {
     st = retry(self);
     backup_log_deinit(&self->log);
     self->store->close(self->store);
-    if (self->deleted && self->pin != 0) {
-        (void)!retain_release(&self->session, self->pin, &self->err);  // or it goes with the shards
-    }
     return st;
 }

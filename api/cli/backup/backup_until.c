@@ -90,15 +90,19 @@ static void warn_if_uncertain(const struct backup_until *self, const struct back
 
 // --- One keyspace
 
-// The bare name of an active-active keyspace stands for any home, preferably one with a backup.
+// The bare name of an active-active keyspace stands for any home.
+static bool has_name(const char *keyspace, const char *name) {
+    const size_t size = strlen(name);
+    return strncmp(keyspace, name, size) == 0 && (keyspace[size] == '\0' || keyspace[size] == '@');
+}
+
+// Prefers a home with a backup.
 static const struct backup_name *find_holder(const struct backup_until *self,
                                              const struct view *view, const char *name) {
     const struct backup_name *found = NULL;
-    const size_t size = strlen(name);
     for (size_t i = 0; i < view->names.count; i++) {
         const struct backup_name *it = &view->names.items[i];
-        if (!it->deleted && strncmp(it->name, name, size) == 0 &&
-            (it->name[size] == '\0' || it->name[size] == '@') &&
+        if (!it->deleted && has_name(it->name, name) &&
             (found == NULL || base_of(self, view, found->id) == NULL)) {
             found = it;
         }
@@ -135,7 +139,8 @@ static enum status accept_former(const struct backup_until *self, const struct b
                   former->deleted ? "deleted or replaced" : "renamed to ",
                   former->deleted ? "" : former->name, since_text(former, since));
     if (accepted) {
-        cli_warn(self->cli, "warning: %s; restoring it anyway", err->message);
+        cli_warn(self->cli, "warning: %s; restoring it anyway%s", err->message,
+                 former->deleted ? ", but its last commits may not have been saved" : "");
         return STATUS_OK;
     }
     const struct err cause = *err;
@@ -190,14 +195,48 @@ static const char *default_cluster(const struct backup_until *self) {
     return NULL;
 }
 
+static bool has_saved_holder(const struct backup_until *self, const char *cluster_id,
+                             const char *name) {
+    struct view view = {.cluster_id = cluster_id};
+    (void)!look(self, self->at, &view, &(struct err){0});
+    const struct backup_name *holder = find_holder(self, &view, name);
+    const bool has = holder != NULL && base_of(self, &view, holder->id) != NULL;
+    backup_names_deinit(&view.names);
+    return has;
+}
+
+size_t backup_until_clusters(const struct backup_until *self, const char *name,
+                             char out[BACKUP_CLUSTER_ID_SIZE]) {
+    const struct backup_shelf *shelf = self->shelf;
+    json_t *clusters = json_object();  // id -> whether a manifest has the name
+    for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+        const bool named = has_name(it->keyspace, name);
+        if (it->cluster_id[0] != '\0' &&
+            (named || json_object_get(clusters, it->cluster_id) == NULL)) {
+            cli_json_bool(clusters, it->cluster_id, named);
+        }
+    }
+    size_t count = 0;
+    for (void *it = json_object_iter(clusters); it != NULL;
+         it = json_object_iter_next(clusters, it)) {
+        const char *id = json_object_iter_key(it);
+        if (json_object_size(clusters) == 1 || json_is_true(json_object_iter_value(it)) ||
+            has_saved_holder(self, id, name)) {
+            (void)snprintf(out, BACKUP_CLUSTER_ID_SIZE, "%s", id);
+            count++;
+        }
+    }
+    json_decref(clusters);
+    return count;
+}
+
 enum status backup_until_choose(const struct backup_until *self,
                                 const struct backup_manifest **backup, struct err *err) {
     const struct args *args = &self->cli->args;
     const char *given = args_text(args, "keyspace");
     struct view view = {.cluster_id =
                             *backup != NULL ? (*backup)->cluster_id : default_cluster(self)};
-    if (*backup == NULL && (err->status != STATUS_NOT_FOUND || given == NULL ||
-                            args_has(args, "backup") || view.cluster_id == NULL)) {
+    if (*backup == NULL && (given == NULL || args_has(args, "backup") || view.cluster_id == NULL)) {
         return err->status;
     }
     char name[BACKUP_NAME_SIZE];
@@ -220,7 +259,7 @@ enum status backup_until_access(const struct backup_until *self, json_t **cluste
         self->shelf->store,
         *cluster != NULL ? backup_json_text(*cluster, "cluster_id") : default_cluster(self),
         BACKUP_HISTORY_ACCESS};
-    if (history.cluster_id == NULL || args_has(&self->cli->args, "backup")) { return STATUS_OK; }
+    if (history.cluster_id == NULL) { return STATUS_OK; }
     struct backup_snapshots snapshots;
     const enum status st = backup_history_read(&history, self->at, &snapshots, err);
     // The earlier snapshot may have expired.

@@ -17,6 +17,10 @@ struct backup_until {
     uint64_t at;         // may be BACKUP_LATEST
 };
 
+// Counts the clusters that have a backup under the name, or of the keyspace that had it at that
+// time. `out` gets the id of one of them.
+size_t backup_until_clusters(const struct backup_until *self, const char *name,
+                             char out[BACKUP_CLUSTER_ID_SIZE]);
 // Corrects *backup, which was chosen by the name in its manifest. If none was, it is NULL and `err`
 // says why.
 NODISCARD enum status backup_until_choose(const struct backup_until *self,

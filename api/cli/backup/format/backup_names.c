@@ -117,7 +117,9 @@ static void add_later(struct backup_names *self, const struct backup_snapshots *
         if (later != NULL && later->since > at) { revert_later_name(known, later, &before); }
         const bool changed_sometime =
             later != NULL ? later->since == 0 && !agrees(known, later) : !known->deleted;
-        known->uncertain = changed_sometime && unobserved;
+        // Only the last change has a time, so it is unknown when a name that came back was lost.
+        const bool came_back = later != NULL && later->since > at && agrees(known, later);
+        known->uncertain = (changed_sometime || came_back) && unobserved;
         known->deleted_later = later == NULL || later->deleted;
     }
     for (size_t i = 0; i < after->count; i++) {
