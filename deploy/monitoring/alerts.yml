@@ -18,10 +18,10 @@ groups:
           summary: "{{ $labels.instance }} is unreachable"
           runbook: docs/OPERATIONS.md#nodedown
       - alert: NoLeader
-        # A node in a minority counts only if every node lacks a leader.
+        # A node in a minority counts only if no node reaches a majority.
         expr: >-
           max(lightcone_shards_without_leader and on (instance) avg by (instance) (lightcone_peer_up) >= 0.5) > 0
-          or min(lightcone_shards_without_leader) > 0
+          or max(lightcone_shards_without_leader) > 0 unless on () avg by (instance) (lightcone_peer_up) >= 0.5
         for: 30s
         labels: {severity: critical}
         annotations:

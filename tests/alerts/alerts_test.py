@@ -111,6 +111,19 @@ class IncidentTest(unittest.TestCase):
         self.fires("ClusterUnhealthy")
         self.assertNotIn("NoLeader", self.prometheus.firing())
 
+    def test_an_even_split_is_critical(self):
+        # Regression: half of the nodes served nothing, and were ignored as a minority.
+        cluster = self.enterContext(Cluster(4, http=True)).found()
+        self.prometheus = self.enterContext(scraping(cluster.nodes))
+        wait(lambda: not self.prometheus.firing(), 60, "a cluster without alerts")
+        nodes = cluster.node_ids()
+        for number in (3, 4):
+            nodes[number].admin.DevBlock(pb.DevBlockRequest(nodes=[1, 2]), timeout=30)
+        for leaderless in (0, 1):
+            query = f"count(avg_over_time(lightcone_shards_without_leader[6s]) == {leaderless}) == 2"
+            wait(lambda: self.prometheus.query(query), 90, "a leader on one side")
+        self.assertIn("NoLeader", self.prometheus.firing())
+
     def test_disks_are_slow(self):
         library = slow_sync_library(self.enterContext(tempfile.TemporaryDirectory()))
         self.begin("disk: {slow_ms: 3000, sick_ms: 500000, stop_ms: 600000, recover_ms: 1000}", {"LD_PRELOAD": library})

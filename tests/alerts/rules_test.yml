@@ -23,10 +23,11 @@ tests:
   - name: NoLeader
     interval: 30s
     input_series:
-      # Node a is isolated. Then b, which reaches c, lacks a leader too. Then all three are isolated.
+      # Node a is isolated. Then b, which reaches c, lacks a leader too. Then all three are isolated,
+      # and c knows no shard.
       - {series: 'lightcone_shards_without_leader{instance="a"}', values: '9x40'}
       - {series: 'lightcone_shards_without_leader{instance="b"}', values: '0x9 1x9 0x9 9x9'}
-      - {series: 'lightcone_shards_without_leader{instance="c"}', values: '0x29 9x9'}
+      - {series: 'lightcone_shards_without_leader{instance="c"}', values: '0x39'}
       - {series: 'lightcone_peer_up{instance="a",peer="2"}', values: '0x40'}
       - {series: 'lightcone_peer_up{instance="a",peer="3"}', values: '0x40'}
       - {series: 'lightcone_peer_up{instance="b",peer="1"}', values: '0x40'}
