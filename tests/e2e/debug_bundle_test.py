@@ -127,6 +127,20 @@ class FilesTest(unittest.TestCase):
             report = json.loads(run("report", "--format", "json", *arguments))
             self.assertEqual((report["totals"]["lines"], report["notes"]), (1, []))
 
+    def test_the_report_of_a_bundle_has_the_same_actions(self) -> None:
+        # Regression: `kept` was redacted, so a home that could still be restored was reported as erased.
+        events = ("home.removed keyspace=carts region=ap forced=1 kept=1", "home.stock_inherited keyspace=carts region=ap heir=eu",
+                  "keyspace.homes_changed keyspace=carts homes=eu,us forced=1", "keyspace.renamed keyspace=next name=shop replaces=1",
+                  "keyspace.retention_changed keyspace=shop retention_ms=1000", "keyspace.restore keyspace=7 step=finished",
+                  "keyspace.deleted keyspace=7 name=shop", "topic.deleted keyspace=shop topic=mail forced=1",
+                  "outbox.discarded keyspace=shop count=2", "shard.unsafe_recovery shard=16 survivor=2", "cluster.unsafe_recovery survivor=1",
+                  "node.abandoned subject=3", "operations.node subject=4 to=decommissioned")
+        self.log.write_text(alive(1) + "".join(alive(2 + i).replace("node.alive node=1", event) for i, event in enumerate(events)))
+        expected = json.loads(cli("report", "--format", "json", str(self.log), address=self.nowhere).stdout)["actions"]
+        self.assertEqual(len(expected), len(events))
+        actions = Bundle(self.nowhere, "--offline", str(self.log)).json("report.json")["actions"]
+        self.assertEqual([it["text"] for it in actions], [it["text"] for it in expected])
+
     def test_the_archive_can_go_to_standard_output(self) -> None:
         def listed(*arguments: str) -> tuple[int, int, bool]:
             command = [LIGHTCONE, "--address", self.nowhere, "debug", "bundle", "--output", "-", *arguments]

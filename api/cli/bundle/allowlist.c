@@ -21,7 +21,7 @@ static const char LOG_NUMBERS[] =
     "damaged_from days digest epoch files files_limit forced from inbound incarnation index "
     "keeps_state keyspace lagging_homes last leaderless limit line majority may_be_open needed "
     "outbound own reads replicas right set signal size sockets source spoken stores subject "
-    "replaces survivor to type used version writes";
+    "kept replaces survivor to type used version writes";
 
 static const struct rule LOG_TEXTS[] = {
     {"raft.election.* raft.leader.*", "reason"},

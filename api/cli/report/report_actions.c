@@ -12,8 +12,8 @@ static const struct action {
     const char *text;
 } actions[] = {
     {"keyspace.homes_changed", "forced", "1",
-     "the homes of keyspace {keyspace} were set to {homes} by force. A removed home loses its "
-     "unreplicated commits and outbox messages."},
+     "the homes of keyspace {keyspace} were set to {homes} by force. The unreplicated commits and "
+     "outbox messages of a removed home are missing."},
     {"keyspace.homes_changed", .text = "the homes of keyspace {keyspace} were set to {homes}."},
     {"home.removed", "kept", "1",
      "the home of keyspace {keyspace} in {region} was removed by force. Until it is erased, "
