@@ -119,7 +119,7 @@ class NamesTest(LogsCase):
             logs.events[node] = [(at, text.replace(" lines=", f" region={region} lines=")) for at, text in logs.events[node]]
         return logs
 
-    def test_a_lost_region_is_one_fault(self):
+    def test_a_lost_region_is_one_row(self):
         # Regression: it read as a crash of each node, and no region or keyspace was named.
         logs = self.in_regions("eu", "eu", "us", "us", "ap")
         logs.add(3, 5, "keyspace.named", keyspace=7, name="old", version=3)
@@ -131,12 +131,15 @@ class NamesTest(LogsCase):
         logs.add(3, 103.5, "raft.leader.won", shard=16, term=5, reason="leader_silent", previous=2, keyspace=7)
         logs.kill(3, 400, 410)
         report = self.report()
-        self.assertEqual(periods(report["faults"]), [("down", [1, 2], 100, 202), ("down", [3], 400, 410)])
-        self.assertEqual(periods(report["faults"][0]["parts"]), [("down", [1], 100, 201), ("down", [2], 102, 202)])
-        self.assertEqual([fault["regions"] for fault in report["faults"]], [["eu"], ["us"]])
+        # Regression: `faults` no longer had an entry for each node, as it did in release 0.3.
+        self.assertEqual(periods(report["faults"]), [("down", [1], 100, 201), ("down", [2], 102, 202), ("down", [3], 400, 410)])
+        self.assertEqual([(fault["regions"], fault.get("region_outage")) for fault in report["faults"]],
+                         [(["eu"], "G1"), (["eu"], "G1"), (["us"], None)])
+        self.assertEqual(periods(report["region_outages"]), [("down", [1, 2], 100, 202)])
+        self.assertEqual(report["region_outages"][0]["parts"], ["F1", "F2"])
         text = self.command(*self.save([logs.text(node) for node in logs.events]))
-        self.assertRegex(text, r"F1 .* Region eu was down: nodes 1 and 2.\n +F2 .* Node 3 was down.* Region us.\n")
-        self.assertIn("Shard 16. Keyspace shop. [cause: F1]", text)
+        self.assertRegex(text, r"Faults\n +G1 .* Region eu was down: nodes 1 and 2. Faults F1, F2.\n +F3 .* Node 3 was down.* Region us.\n")
+        self.assertIn("Shard 16. Keyspace shop. [cause: F2]", text)
 
     def test_a_rolling_restart_is_no_regional_outage(self):
         logs = self.in_regions("eu", "eu", "us")
@@ -148,7 +151,7 @@ class NamesTest(LogsCase):
         logs = self.in_regions("eu", "eu", "us")
         for node in 1, 2:
             logs.condition(3, "peer.silent", 100, None, peer=node, reason="no_messages", region="eu")
-        self.assertEqual([fault["text"] for fault in self.report(nodes=[3])["faults"]], ["Region eu was unreachable: nodes 1 and 2."])
+        self.assertEqual([fault["text"] for fault in self.report(nodes=[3])["region_outages"]], ["Region eu was unreachable: nodes 1 and 2."])
 
     def test_actions_are_listed_once_and_within_the_period(self):
         logs = self.logs

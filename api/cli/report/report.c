@@ -164,7 +164,9 @@ json_t *report_finish(struct report *self) {
     json_t *result = json_pack("{s:n}", "summary");
     report__set_time(result, "from", self->from);
     report__set_time(result, "to", self->to);
-    (void)json_object_set_new(result, "faults", report__faults(self));
+    json_t *faults = report__faults(self);
+    (void)json_object_set_new(result, "faults", faults);
+    (void)json_object_set_new(result, "region_outages", report__region_outages(self, faults));
     if (self->known_until <= self->to) {
         report__note(
             self,

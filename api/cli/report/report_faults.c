@@ -58,7 +58,8 @@ bool report__may_overlap(const struct report *self, const struct report_fact *pe
     return report__in_window(self, period->from, period->to + (ends_with_log ? REPORT_QUIET : 0));
 }
 
-static json_t *add_entry(const struct report *self, json_t *list, struct report_fault *fault) {
+static json_t *add_entry(const struct report *self, json_t *list, char letter,
+                         struct report_fault *fault) {
     static const char *const kinds[REPORT_FAULT_KIND_COUNT] = {
         [REPORT_DOWN] = "down",           [REPORT_STOPPED] = "stopped",
         [REPORT_FROZEN] = "frozen",       [REPORT_UNREACHABLE] = "unreachable",
@@ -66,7 +67,7 @@ static json_t *add_entry(const struct report *self, json_t *list, struct report_
         [REPORT_DISK] = "disk",
     };
     const struct report_fact period = {.from = fault->from, .to = fault->to, .open = fault->open};
-    json_t *entry = report__add_entry(list, 'F', kinds[fault->kind], &period);
+    json_t *entry = report__add_entry(list, letter, kinds[fault->kind], &period);
     fault->number = (uint32_t)json_array_size(list);
     (void)json_object_set(entry, "text", fault->text);
     (void)json_object_set_new(entry, "nodes", report__set_json(&fault->nodes));
@@ -95,8 +96,7 @@ static void widen(struct report_fault *whole, const struct report_fault *part) {
     report__add_evidence(whole, part->evidence[0]);
 }
 
-// The parts share the entry's number, so causes and recoveries refer to the region's outage.
-static void add_region_entry(const struct report *self, json_t *list,
+static void add_region_entry(const struct report *self, json_t *list, json_t *faults,
                              const struct report_region_outage *outage, int64_t from) {
     static const char *const verbs[] = {[REPORT_DOWN] = "down",
                                         [REPORT_STOPPED] = "shut down",
@@ -107,13 +107,16 @@ static void add_region_entry(const struct report *self, json_t *list,
     for (uint32_t i = 0; i < outage->count; i++) {
         struct report_fault *part = outage->parts[i];
         widen(&whole, part);
-        (void)json_object_del(add_entry(self, parts, part), "id");
-        part->number = (uint32_t)json_array_size(list) + 1;
+        part->in_region_outage = true;
+        json_t *entry = json_array_get(faults, part->number - 1);
+        (void)json_array_append(parts, json_object_get(entry, "id"));
+        (void)json_object_set_new(entry, "region_outage",
+                                  json_sprintf("G%zu", json_array_size(list) + 1));
     }
     whole.text = report__sentence("region %s was %s%s: %s.", outage->region,
                                   whole.uncertain && whole.kind == REPORT_DOWN ? "probably " : "",
                                   verbs[whole.kind], REPORT_NODES(&whole.nodes));
-    (void)json_object_set_new(add_entry(self, list, &whole), "parts", parts);
+    (void)json_object_set_new(add_entry(self, list, 'G', &whole), "parts", parts);
     json_decref(whole.text);
 }
 
@@ -127,7 +130,7 @@ json_t *report__faults(struct report *self) {
     REPORT_EACH (fault, self->faults) {
         const struct report_fact period = {
             .from = fault->from, .to = fault->to, .open = fault->open};
-        if (fault->number != 0 || !report__may_overlap(self, &period, &fault->nodes) ||
+        if (!report__may_overlap(self, &period, &fault->nodes) ||
             (fault->nodes.count == 1 &&
              fault->from >= report__removed_at(self, fault->nodes.nodes[0]))) {
             continue;
@@ -135,12 +138,17 @@ json_t *report__faults(struct report *self) {
         if (json_array_size(list) == LISTED_MAX) {
             self->known_until = MIN(self->known_until, fault->from);
         }
+        if (fault->from < self->known_until) { (void)add_entry(self, list, 'F', fault); }
+    }
+    return list;
+}
+
+json_t *report__region_outages(struct report *self, json_t *faults) {
+    json_t *list = json_array();
+    REPORT_EACH (fault, self->faults) {
         struct report_region_outage outage;
-        if (fault->from >= self->known_until) { continue; }
         if (report__find_region_outage(self, fault, &outage)) {
-            add_region_entry(self, list, &outage, fault->from);
-        } else {
-            (void)add_entry(self, list, fault);
+            add_region_entry(self, list, faults, &outage, fault->from);
         }
     }
     return list;

@@ -21,6 +21,7 @@ static json_t *label_of(const json_t *entry) {
     if (json_object_get(entry, "event") != NULL) {
         return json_string(report__string(entry, "event"));
     }
+    if (json_object_get(entry, "parts") != NULL) { return json_sprintf("region %s", kind); }
     if (strcmp(kind, "degraded") == 0) { return json_string("replicas lag"); }
     if (strcmp(kind, "missing") == 0) { return json_string("log incomplete"); }
     if (strcmp(kind, "disk") == 0) { return json_string("disk fault"); }
@@ -39,8 +40,9 @@ static void add_item(json_t *items, json_t *arrows, const json_t *entry) {
     json_t *text = json_object_get(entry, "text");
     json_t *from = json_object_get(entry, "from_us");
     json_t *to = json_object_get(entry, "to_us");
-    json_t *lanes =
-        recovery || json_array_size(nodes) == 0 ? json_pack("[i]", 0) : json_incref(nodes);
+    const bool region = json_object_get(entry, "parts") != NULL;
+    json_t *lanes = recovery || region || json_array_size(nodes) == 0 ? json_pack("[i]", 0)
+                                                                      : json_incref(nodes);
     json_t *bar_text =
         recovery && !open
             ? json_string("Some replicas were behind or unreachable, or a shard had no leader.")
@@ -68,8 +70,9 @@ static void add_item(json_t *items, json_t *arrows, const json_t *entry) {
 }
 
 enum status report_write_html(const json_t *report, FILE *out) {
-    static const char *const sections[] = {"faults",     "actions", "leader_changes", "slow_calls",
-                                           "recoveries", "errors",  "missing_logs"};
+    static const char *const sections[] = {"faults",         "region_outages", "actions",
+                                           "leader_changes", "slow_calls",     "recoveries",
+                                           "errors",         "missing_logs"};
     json_t *lanes = json_pack("[{s:i, s:s}]", "id", 0, "label", "cluster");
     const json_t *logs = json_object_get(report, "logs");
     for (size_t i = 0; i < json_array_size(logs); i++) {

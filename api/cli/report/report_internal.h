@@ -110,6 +110,7 @@ struct report_set {
 struct report_fault {
     enum report_fault_kind kind;
     uint32_t number;  // 0 = not listed
+    bool in_region_outage;
     int64_t from;
     int64_t to;
     bool open;
@@ -241,6 +242,8 @@ bool report__involves(const struct report_fault *fault, uint32_t node);
 bool report__may_overlap(const struct report *self, const struct report_fact *period,
                          const struct report_set *nodes);
 json_t *report__faults(struct report *self);
+// Also marks the entries of `faults` that belong to one.
+json_t *report__region_outages(struct report *self, json_t *faults);
 
 // report_names.c
 void report__name_keyspace(struct report *self, const struct report_line *line);

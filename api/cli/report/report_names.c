@@ -84,7 +84,7 @@ json_t *report__regions(const struct report *self, const struct report_set *node
 }
 
 static bool is_absence(const struct report_fault *fault) {
-    return fault->kind <= REPORT_UNREACHABLE && fault->number == 0;
+    return fault->kind <= REPORT_UNREACHABLE && fault->number != 0 && !fault->in_region_outage;
 }
 
 // Returns the node's outage that belongs with `first`, or NULL.

@@ -57,16 +57,13 @@ static void extend(const struct report *self, struct episode *episode,
 static const struct report_fault *find_faults(const struct report *self,
                                               const struct report_fact *period, json_t *ids) {
     const struct report_fault *last = NULL;
-    uint32_t listed = 0;
     REPORT_EACH (fault, self->faults) {
         if (fault->from > period->to) { break; }
         if (fault->number == 0 || fault->kind == REPORT_CLOCK ||
             fault->to + REPORT_SECOND < period->from) {
             continue;
         }
-        const bool repeats = fault->number <= listed;  // as a part of a region's outage
-        listed = MAX(listed, fault->number);
-        if (!repeats && json_array_size(ids) < REPORT_SET_MAX) {
+        if (json_array_size(ids) < REPORT_SET_MAX) {
             (void)json_array_append_new(ids, json_sprintf("F%u", fault->number));
         }
         if (!fault->open && fault->to <= period->to && (last == NULL || fault->to > last->to)) {

@@ -105,6 +105,7 @@ static size_t print_group(struct printer *self, const json_t *list, size_t start
     if (json_object_get(first, "parts") == NULL) {
         print_names(self->out, "Region", json_object_get(first, "regions"));
     }
+    print_names(self->out, "Fault", json_object_get(first, "parts"));
     print_end(self, first);
     json_decref(keyspaces);
     buf_deinit(&shards);
@@ -126,6 +127,25 @@ static void print_section(struct printer *self, const char *title, const json_t 
         (void)fprintf(self->out, "  ... and %zu more; see --format json or --html\n", left);
     }
     mem_free(printed);
+}
+
+// A region's outage takes the row of its first part, and stands for the others.
+static void print_faults(struct printer *self, const json_t *report) {
+    const json_t *faults = json_object_get(report, "faults");
+    const json_t *outages = json_object_get(report, "region_outages");
+    json_t *rows = json_array();
+    size_t next = 0;
+    for (size_t i = 0; i < json_array_size(faults); i++) {
+        json_t *fault = json_array_get(faults, i);
+        const json_t *id = json_object_get(fault, "region_outage");
+        if (id == NULL) {
+            (void)json_array_append(rows, fault);
+        } else if (json_equal(id, json_object_get(json_array_get(outages, next), "id"))) {
+            (void)json_array_append(rows, json_array_get(outages, next++));
+        }
+    }
+    print_section(self, "Faults", rows, ROWS_MAX);
+    json_decref(rows);
 }
 
 static void print_waits(FILE *out, const json_t *totals) {
@@ -170,7 +190,7 @@ void report_write_text(const json_t *report, FILE *out) {
     for (size_t i = 0; i < json_array_size(notes); i++) {
         (void)fprintf(out, "Note: %s\n", json_string_value(json_array_get(notes, i)));
     }
-    print_section(&self, "Faults", json_object_get(report, "faults"), ROWS_MAX);
+    print_faults(&self, report);
     print_section(&self, "Operator actions", json_object_get(report, "actions"), SIZE_MAX);
     print_section(&self, "Errors", json_object_get(report, "errors"), ROWS_MAX);
     print_section(&self, "Leader changes", json_object_get(report, "leader_changes"), ROWS_MAX);
