@@ -103,5 +103,6 @@ class BootClockTest(unittest.TestCase):
         for _ in range(2):
             shown = json.loads(cli("node", "skew", "--trust", str(skew(right).node), "--format", "json", address=right.rpc).stdout)
             self.assertEqual((shown["unconfirmed"], shown["in_doubt"]), (False, False))
+        wait(lambda: "was told to trust its own clock" in cli("report", address=right.rpc).stdout)
         put(right, "t", b"other", b"1", timeout=60)
         self.assert_nothing_expired(right)

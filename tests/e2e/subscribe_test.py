@@ -81,6 +81,7 @@ class SubscribeTest(TopicCase):
         self.assertEqual(self.show(ready=True), [])
         self.assertEqual(self.outbox("skip", "a", parked.position).stdout, "1 skipped\n")
         self.assertIn("no such outbox message", self.outbox("skip", "a", parked.position, check=False).stderr)
+        wait(lambda: f"Outbox messages of keyspace {self.name} were discarded: 1." in self.cli("report").stdout)
         self.outbox("resume")
         self.assertEqual({it.effect.payload for it in consumer.take(2)}, {b"2", b"3"})
 
