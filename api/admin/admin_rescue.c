@@ -77,8 +77,12 @@ static enum status read_rows(struct page *self, const struct replica *replica, s
                              struct slice end) {
     struct apply *apply = node_core_apply(admin__core(self->call));
     struct mvcc_reader *reader = mvcc_reader_create_bounded(apply_store(apply));
-    const struct mvcc_scan scan = {start, end, apply_latest(apply, replica_shard(replica)),
-                                   .visit = add_row, .ctx = self};
+    struct replica_frontiers frontiers;
+    replica_frontiers(replica, &frontiers);
+    // The rows of an idle shard expire after its last write.
+    const struct hlc_ts now =
+        hlc_larger(apply_latest(apply, replica_shard(replica)), frontiers.closed);
+    const struct mvcc_scan scan = {start, end, now, .visit = add_row, .ctx = self};
     self->response.held = true;
     self->response.rows = admin__alloc(self->call, ROWS_MAX * sizeof(Lightcone__V1__ScanRow *));
     const enum status st = mvcc_scan(reader, &scan);
