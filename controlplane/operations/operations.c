@@ -175,7 +175,8 @@ static void look_at_members(const struct operations *self, const struct shard_de
     known->moved = true;
     known->moved_ns = self->now_ns;
     struct shard_recovery recovery;
-    if (shard_recovery_of(shard, &recovery) && recovery.epoch == shard->config_epoch) {
+    // Neither a recovery nor the learner that follows it is an operator's placement.
+    if (shard_recovery_of(shard, &recovery) && shard->config_epoch - recovery.epoch <= 1) {
         known->ordered = 0;
     } else if (digest != known->steered) {
         known->ordered = shard->map_version;

@@ -152,7 +152,9 @@ static uint64_t choose_voters(const struct planner *self) {
 static uint64_t choose_learners(const struct planner *self, uint64_t voters) {
     const uint64_t learners =
         operations__choose_learners(self->survey, self->shard, &self->wish, voters);
-    if (!self->wish.wants_learner || learners != 0) { return learners; }
+    if (!self->wish.wants_learner || learners != 0 || operations__count(voters) > 1) {
+        return learners;
+    }
     return best_addition(self, voters, self->wish.takers).voters & ~voters;
 }
 

@@ -5,6 +5,7 @@
 #include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc_skew.h"
+#include "dataplane/shard/shard_recovery.h"
 
 enum { FAR_CLASS_US = 10000, GROUP_SMALL = 3, GROUP_LARGE = 5 };
 
@@ -151,6 +152,8 @@ void operations__wish(const struct operations_survey *survey, const struct shard
     out->pinned =
         keyspace == NULL ||
         (out->rests && (out->voters < OPERATIONS_DOMAINS_MIN || MUTANT(REST_OVER_SURVIVAL)));
+    // A recovery leaves one replica, and two nodes are too few for more voters.
+    out->wants_learner = out->voters > 1 && shard_recovery_of(shard, &(struct shard_recovery){0});
     // A mistyped region must neither stop repairs nor let the data into another region.
     const uint64_t listed = operations__nodes_in(survey, policy->allowed);
     out->nowhere = listed == 0 && !MUTANT(UNKNOWN_REGION_BLOCKS);

@@ -137,6 +137,7 @@ SLOW = {
     ],
     "disaster_test": [
         "FormerVersionTest",
+        "SecondDisasterTest",
         "TwoRegionsTest",
     ],
     "metrics_test": ["ScaleTest"],

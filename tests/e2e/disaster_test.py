@@ -107,6 +107,45 @@ class TwoRegionsTest(DisasterCase):
         self.assertNotIn("detached", self.command("keyspace show carts").stdout)
 
 
+class SecondDisasterTest(DisasterCase):
+    # Regression: of two survivors, one lost its copies and got no new ones, so the other's failure lost everything.
+    def test_two_survivors_keep_two_copies(self):
+        cluster = self.enterContext(Cluster(5)).found(replicas=5)
+        node = cluster.node_ids()
+        self.via = node[4]
+        self.command("cluster settings disks.low_percent=0 disks.full_percent=0")
+        cluster.create("t", 1, replicas=5)
+        self.command("kv put t a kept")
+        self.await_equal_logs()
+        for number in (1, 2, 3):
+            node[number].kill()
+        recover = "cluster unsafe-recover --gone 1,2,3"
+        self.command(f"{recover} --confirm {self.plan(recover)['token']} --force --reason fire")
+        wait(lambda: {it.node for it in cluster.shards("t", self.via)[0].replicas} == {4, 5}, 30, "a replica on each survivor")
+        self.command("kv put t b kept")
+        kept = dict.fromkeys("ab", "kept")
+        wait(lambda: len({it.last for it in self.via.admin.ShardShow(pb.ShardShowRequest(shard=16), timeout=10).replicas}) == 1, 60, "equal logs")
+
+        node[4].kill()
+        self.via = node[5]
+        recover = "cluster unsafe-recover --gone 4"
+        self.command(f"{recover} --confirm {self.plan(recover)['token']} --force --reason flood")
+        self.assertEqual(self.rows("kv export t"), kept)
+
+
+class RescueTest(DisasterCase):
+    # Regression: a rescue of an idle shard exported expired rows, and CSV has no column for the expiry.
+    def test_expired_rows_are_left_out(self):
+        cluster = self.enterContext(Cluster(1)).found()
+        self.via = cluster.nodes[0]
+        cluster.create("t", 1, replicas=1)
+        self.command("kv put t a kept")
+        self.command("kv put t b expired --ttl 1s")
+        wait(lambda: self.rows("kv export t") == {"a": "kept"}, 60, "the expiry")
+        wait(lambda: "b" not in self.command("kv scan t --consistency any").stdout, 60, "a closed timestamp after the expiry")
+        self.assertEqual(self.rows("kv export t --rescue"), {"a": "kept"})
+
+
 class FormerVersionTest(DisasterCase):
     def test_several_survivors_of_a_cluster_that_was_not_upgraded(self):
         cap = "dev_max_cluster_version: 11"
