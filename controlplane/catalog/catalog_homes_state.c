@@ -69,13 +69,19 @@ static enum status check_restore(const struct catalog *self,
     return STATUS_OK;
 }
 
-static enum status check_heir(const struct catalog *self, uint32_t id,
+// A home that has lost its own rights can inherit only if they are among the frozen ones.
+static enum status check_heir(const struct catalog *self, const struct catalog_set_homes *command,
                               const struct shard_homes *remaining, struct err *err) {
+    const uint32_t id = command->frozen_heir;
     if (!has_home(remaining, id)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "heir: must be a home that remains");
     }
     const struct catalog_keyspace *heir = catalog_keyspace_by_id(self, id);
-    if (!has_heir(&heir->homes, shard_home_number(id))) { return STATUS_OK; }
+    const uint32_t number = shard_home_number(id);
+    if (!has_heir(&heir->homes, number) ||
+        (catalog_frozen_after(self, command) >> number & 1) != 0) {
+        return STATUS_OK;
+    }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "heir: %s was restored after its own stock had gone to an heir; choose another",
                    heir->name);
@@ -89,7 +95,7 @@ enum status catalog__check_home_states(const struct catalog *self,
         catalog__check_version(self, CLUSTER_VERSION_HOME_STATES, "naming an heir", err);
     if (st == STATUS_OK && command->restored != 0) { st = check_restore(self, command, err); }
     if (st == STATUS_OK && command->frozen_heir != 0) {
-        st = check_heir(self, command->frozen_heir, remaining, err);
+        st = check_heir(self, command, remaining, err);
     }
     return st;
 }

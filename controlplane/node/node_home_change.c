@@ -167,11 +167,34 @@ static void force_removal(struct node_home_change *self) {
     enter(self, NODE_HOME_COMMIT);
 }
 
+// A sale reduces the seller's own rights. A home that has lost those to an heir could therefore sell
+// an inherited share again and again, unless it gets its own back with that share.
+static bool can_inherit(const struct node_home_change *self, uint32_t id) {
+    const struct catalog *catalog = self->core->catalog;
+    const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog, id);
+    const struct shard_homes homes = catalog_homes(catalog, leaving(self));
+    const uint32_t number = shard_home_number(id);
+    return home != NULL && remains(self, home) &&
+           (!shard_home_has_heir(&homes, number) ||
+            (homes.inherited[shard_home_number(leaving(self))] >> number & 1) != 0);
+}
+
+static bool has_possible_heir(const struct node_home_change *self) {
+    const struct shard_homes homes = catalog_siblings(self->core->catalog, self->before.id);
+    for (uint32_t i = 0; i < homes.count; i++) {
+        if (can_inherit(self, homes.keyspaces[i])) { return true; }
+    }
+    return false;
+}
+
 static void start_draining(struct node_home_change *self) {
     struct node_home_report report;
     self->sealed = HLC_ZERO;
     if (self->drained == self->removed.count) {
         enter(self, NODE_HOME_COMMIT);
+    } else if (!has_possible_heir(self)) {
+        refuse(self, "no remaining home can inherit its stock, as their own has gone to an heir; "
+                     "add a home first");
     } else if (report_of(self, leaving(self), &report)) {
         enter(self, NODE_HOME_CATCH_UP);
     } else {
@@ -220,7 +243,7 @@ static uint32_t find_heir(const struct node_home_change *self) {
     for (uint32_t i = 0; i < homes.count; i++) {
         const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog, homes.keyspaces[i]);
         struct node_home_report report;
-        if (remains(self, home) && !catalog_home_is_initializing(home) &&
+        if (can_inherit(self, home->id) && !catalog_home_is_initializing(home) &&
             report_of(self, home->id, &report) && has_caught_up(self, &report)) {
             return home->id;
         }

@@ -349,6 +349,36 @@ class MembershipTest(HomesCase):
         for action in ("was removed by force", "went to region1", "was restored", "was removed and erased"):
             self.assertIn(f"keyspace {self.name} in region3 {action}", report)
 
+    def restore_after_heir(self) -> None:
+        """Leaves region1 without a share of the 30 seats, because region2 has inherited it."""
+        self.create()
+        self.assertTrue(self.add_stock(1, 30))
+        self.run_cli("keyspace alter NAME --homes region2,region3 --heir region2 --force")
+        self.run_cli("keyspace restore NAME@region1")
+        self.wait_until_streaming()
+        for number in (2, 3):
+            wait(lambda: get(self.node(number), self.home(number), b"seats") == b"30", 60, "the deposit")
+
+    # Regression: the restored home inherited a share that its sales never reduced, so 30 seats were sold 50 times.
+    def test_a_home_without_a_share_inherits_none(self) -> None:
+        self.restore_after_heir()
+        self.run_cli(f"shard transfer 1 --to {self.node_id(1)}")
+        self.block(2, 3)  # region1 is the first to have the commits of region3
+        self.run_cli("keyspace alter NAME --homes region1,region2", check=False)
+        self.block(2)
+        wait(lambda: self.run_cli("keyspace alter NAME --homes region1,region2", check=False).returncode == 0, 60, "the removal")
+        self.block(1, 2, 3)
+        self.assertEqual([sum(10 * self.add_stock(number, -10) for _ in range(4)) for number in (1, 2)], [0, 30])
+
+    # Regression: once its heir was lost too, the last home could never sell again.
+    def test_a_restored_home_gets_its_share_back_from_a_lost_heir(self) -> None:
+        self.restore_after_heir()
+        self.run_cli("keyspace alter NAME --homes region1,region3 --force")
+        self.refused("keyspace alter NAME --homes region1", "no remaining home can inherit.*add a home")
+        self.run_cli("keyspace alter NAME --heir region1 --force")
+        self.run_cli("keyspace alter NAME --homes region1")
+        self.assertEqual([self.add_stock(1, amount) for amount in (-30, -1)], [True, False])
+
     def test_a_rebuilt_cluster_keeps_its_intact_home(self) -> None:
         self.create()
         self.write(2, b"kept")

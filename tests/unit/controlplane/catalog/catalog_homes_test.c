@@ -414,7 +414,7 @@ static void test_stock_rights_have_one_owner(void **state) {
     assert_int_equal(owned_by(US), 1 | 2 | 8);
     assert_int_equal(CHANGE("us,ap", .restored = EU), STATUS_OK);
     assert_int_equal(owned_by(EU), 0);
-    assert_int_equal(CHANGE("eu,ap", .frozen_heir = EU), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(CHANGE("eu,us", .frozen_heir = EU), STATUS_FAILED_PRECONDITION);
     assert_int_equal(CHANGE("us,ap", .heirs = {THIRD}), STATUS_OK);
     assert_int_equal(owned_by(THIRD), 4);
     assert_int_equal(set_homes("ap"), STATUS_OK);
@@ -424,6 +424,16 @@ static void test_stock_rights_have_one_owner(void **state) {
     assert_int_equal(owned_by(US), 0);
     assert_int_equal(CHANGE("us", .heirs = {[2] = US}), STATUS_OK);
     assert_int_equal(owned_by(US), 15);
+}
+
+// Regression: a restored home could not be named heir even when its own rights were frozen again.
+static void test_a_restored_home_inherits_from_its_heir(void **state) {
+    (void)state;
+    upgrade();
+    assert_int_equal(CHANGE("us", .frozen_heir = US), STATUS_OK);
+    assert_int_equal(CHANGE("us", .restored = EU), STATUS_OK);
+    assert_int_equal(CHANGE("eu", .frozen_heir = EU), STATUS_OK);
+    assert_int_equal(owned_by(EU), 1 | 2);
 }
 
 int main(void) {
@@ -443,6 +453,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_one_home_is_always_open, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_removed_home_is_kept_apart, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stock_rights_have_one_owner, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_restored_home_inherits_from_its_heir, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
