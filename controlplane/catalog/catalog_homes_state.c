@@ -158,7 +158,7 @@ void catalog__remove_home(struct catalog *self, const struct catalog_set_homes *
         return;
     }
     struct catalog_keyspace home = *catalog_keyspace_by_id(self, id);
-    home.home_state = command->removes_only_copy ? CATALOG_HOME_ONLY_COPY : CATALOG_HOME_REMOVED;
+    home.home_state = CATALOG_HOME_REMOVED;
     home.version = self->version;
     home.deletion = (struct catalog_deletion){self->version, .since = command->since};
     memcpy(home.deletion.by, command->by, sizeof(home.deletion.by));
@@ -180,6 +180,16 @@ static void open_home(struct catalog *self, uint32_t id) {
     self->keyspaces[catalog__keyspace_position(self, id)].home_state = CATALOG_HOME_OPEN;
 }
 
+// The homes that were removed earlier have relied on the one that is now lost.
+static void keep_removed_homes(struct catalog *self, uint32_t keyspace) {
+    for (const struct catalog_keyspace *it = NULL;
+         (it = catalog__next_home(self, keyspace, it)) != NULL;) {
+        if (!catalog_home_is_removed(it)) { continue; }
+        self->keyspaces[catalog__keyspace_position(self, it->id)].home_state =
+            CATALOG_HOME_ONLY_COPY;
+    }
+}
+
 void catalog__change_home_states(struct catalog *self, const struct catalog_set_homes *command,
                                  const struct shard_homes *remaining) {
     const struct catalog_keyspace *home = home_named(self, command, command->restored);
@@ -195,5 +205,6 @@ void catalog__change_home_states(struct catalog *self, const struct catalog_set_
     for (uint32_t i = 0; i < remaining->count && !has_open_home; i++) {
         open_home(self, remaining->keyspaces[i]);
     }
+    if (command->removes_only_copy) { keep_removed_homes(self, command->keyspace); }
     if (command->frozen_heir != 0) { name_heir(self, command->frozen_heir); }
 }

@@ -102,11 +102,14 @@ void node_home_change_init(struct node_home_change *self, struct node_core *core
     *self = (struct node_home_change){.order = *order, .core = core};
     self->asked_ns = now_ns(self);
     if (!decide(self)) { return; }
-    // A home that cannot catch up must still allow a rescue of what it has.
-    const uint32_t restored = order->command.restored;
-    if (restored != 0 && (catalog_keyspace_by_id(core->catalog, restored)->homes.detached ||
-                          !has_quorums(self, restored))) {
-        self->order.command.opened = restored;
+    // A detached home never catches up, and an only copy may need an unsafe recovery. Any other
+    // home waits for its quorum, because it may be empty.
+    const struct catalog_keyspace *restored =
+        catalog_keyspace_by_id(core->catalog, order->command.restored);
+    if (restored != NULL &&
+        (restored->homes.detached ||
+         (restored->home_state == CATALOG_HOME_ONLY_COPY && !has_quorums(self, restored->id)))) {
+        self->order.command.opened = restored->id;
     }
     enter(self, self->removed.count > 0 ? NODE_HOME_SURVEY : NODE_HOME_COMMIT);
 }
@@ -167,7 +170,7 @@ static void force_removal(struct node_home_change *self) {
     enter(self, NODE_HOME_COMMIT);
 }
 
-// A sale reduces the seller's own rights. A home that has lost those to an heir could therefore sell
+// A sale reduces the seller's own rights. A home that has lost those to an heir could thus sell
 // an inherited share again and again, unless it gets its own back with that share.
 static bool can_inherit(const struct node_home_change *self, uint32_t id) {
     const struct catalog *catalog = self->core->catalog;

@@ -67,12 +67,22 @@ bool node_home_is_initializing(const struct node_core *core, uint32_t keyspace) 
     return home != NULL && catalog_home_is_initializing(home);
 }
 
+// A later home that is still initializing has nothing that this one could lack.
+static bool has_source_with_data(const struct node_core *core, uint32_t keyspace,
+                                 const struct homes_status *status) {
+    for (uint32_t i = 0; i < status->source_count; i++) {
+        const uint32_t source = status->sources[i].keyspace;
+        if (source < keyspace || !node_home_is_initializing(core, source)) { return true; }
+    }
+    return false;
+}
+
 static void measure_lag(struct node_core *core, struct node_home_entry *entry,
                         struct node_home_report *report) {
     const uint64_t now_ns = env_now(core->config.env);
     const uint64_t wall_us = node_core_wall_us(core);
     const uint64_t waiting_ns = entry->waiting_ns != 0 ? entry->waiting_ns : now_ns;
-    bool is_new = report->status.source_count > 0;
+    bool is_new = has_source_with_data(core, entry->keyspace, &report->status);
     entry->waiting_ns = 0;
     for (uint32_t i = 0; i < report->status.source_count; i++) {
         const uint64_t position_us = hlc_wall_us(report->status.sources[i].position);

@@ -514,9 +514,27 @@ class LossTest(HomesCase):
         self.run_cli("keyspace alter NAME --homes region1 --force")
         wait(lambda: f"{self.home(3)} was removed by force" in self.run_cli("cluster status", check=False).stdout, 60, "a health finding")
         wait(lambda: "without a leader" in self.run_cli("cluster status", check=False).stdout, 60, "the lost quorum")
-        self.assertIn("serves its old data", self.run_cli("keyspace restore NAME@region3").stderr)
+        self.assertIn("is initializing", self.run_cli("keyspace restore NAME@region3").stderr)
         wait(lambda: '"row"' in self.run_cli(rescue, via=3, check=False).stdout, 60, "the rescued row")
         self.run_cli("keyspace alter NAME --homes region1 --force")
+
+    # Regression: a home that was restored during a partition opened at once, even if it had never copied the data.
+    # Regression: a complete home counted as catching up until it had heard from the new one.
+    def test_a_home_restored_in_a_partition_stays_closed(self) -> None:
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.create("--homes region2")
+        self.write(2, b"old")
+        self.run_cli(f"shard transfer 1 --to {self.node_id(1)}")
+        self.block(2, 3)
+        self.run_cli("keyspace alter NAME --homes region2,region3")
+        self.block(3, 1, 2)
+        wait(lambda: self.homes()["region3"]["state"] == "unreachable", 60, "the partition")
+        self.assertNotIn("no remaining home is complete", self.run_cli("keyspace alter NAME --homes region2 --force").stderr)
+        self.assertIn("region3 is initializing", self.run_cli("keyspace restore NAME@region3").stderr)
+        self.block(2)
+        self.block(3)
+        self.wait_until_streaming()
+        self.assertEqual(get(self.node(3), self.home(3), b"old"), b"value")
 
     # Regression: a forced removal erased the only complete copy.
     def test_the_only_copy_is_kept_and_restored(self) -> None:
@@ -530,6 +548,25 @@ class LossTest(HomesCase):
         self.block(3)
         wait(lambda: "only complete copy" in self.run_cli("op list", check=False).stdout, 60, "the reason for keeping it")
         self.run_cli("keyspace restore NAME@region3")
+        self.arrives(1, b"only")
+
+    # Regression: a home that had been removed earlier expired, although only an empty home was left.
+    def test_an_earlier_removed_home_is_kept_when_the_last_complete_one_is_lost(self) -> None:
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.create("--homes region2,region3")
+        self.write(2, b"only")
+        self.arrives(3, b"only")
+        self.run_cli("keyspace alter NAME --homes region3 --force")
+        self.node(3).kill()
+        wait(lambda: self.homes()["region3"]["state"] == "unreachable", 60, "the loss")
+        self.run_cli("keyspace alter NAME --homes region1,region3")
+        self.run_cli("keyspace alter NAME --homes region1 --force")
+        self.run_cli("keyspace erase NAME@region3")
+        self.run_cli("keyspace create later --everywhere --homes region1")
+        self.run_cli("keyspace delete later")
+        self.run_cli("cluster settings keyspaces.keep_ms=5000")
+        wait(lambda: "later" not in self.run_cli("keyspace list --deleted").stdout, 60, "the end of the grace period")
+        self.run_cli("keyspace restore NAME@region2")
         self.arrives(1, b"only")
 
 

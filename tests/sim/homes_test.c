@@ -716,8 +716,10 @@ static void test_a_restored_home_cannot_sell_what_its_heir_has(void **state) {
 
 static void test_a_removed_home_expires_only_while_it_can_be_restored(void **state) {
     (void)state;
-    lose_a_sale();
-    SET_HOMES("r1", .removes_only_copy = true);
+    create(3, 1, tiny);
+    SET_HOMES("r0,r1", .removes_only_copy = true);
+    fleet->nodes[node_of(A)].side = 1;
+    SET_HOMES("r1");
     fleet_run(fleet, EXPIRE_MS);
     struct codec_writer w = fleet_writer(fleet);
     catalog_set_encode(&w, &(struct catalog_set){1, {{CATALOG_KEY_KEYSPACES_KEEP_MS, EXPIRE_MS}}});

@@ -363,8 +363,10 @@ static void test_one_home_is_always_open(void **state) {
     assert_int_equal(CHANGE("eu,ap,a", .opened = THIRD), STATUS_OK);
     assert_int_equal(held(THIRD)->home_state, CATALOG_HOME_OPEN);
     assert_int_equal(held(THIRD + 1)->home_state, CATALOG_HOME_INITIALIZING);
+    assert_int_equal(held(US)->home_state, CATALOG_HOME_REMOVED);
     assert_int_equal(CHANGE("a,b", .removes_only_copy = true), STATUS_OK);
     assert_int_equal(held(EU)->home_state, CATALOG_HOME_ONLY_COPY);
+    assert_int_equal(held(US)->home_state, CATALOG_HOME_ONLY_COPY);
     assert_int_equal(held(THIRD + 1)->home_state, CATALOG_HOME_OPEN);
     assert_int_equal(held(THIRD + 2)->home_state, CATALOG_HOME_INITIALIZING);
 }
