@@ -28,7 +28,12 @@ void admin__record_export(struct admin_call *call) {
                                     .at = {request->at},
                                     .outcomes_after = {request->outcomes_after}};
     struct slice key;
-    if (admin__keyspace_of(call, "", request->keyspace_id) == NULL) { return; }
+    // It may be deleted: a restore copies the last records of the keyspace that it has replaced.
+    if (catalog_keyspace_by_id(node_core_catalog(admin__core(call)), request->keyspace_id) ==
+        NULL) {
+        admin__not_found(call, "keyspace", "keyspace", "");
+        return;
+    }
     if (request->at == 0 || request->at == HLC_MAX.v || request->at < request->after) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "at",
                     "expected a timestamp no earlier than `after`");

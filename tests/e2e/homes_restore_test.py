@@ -52,7 +52,13 @@ class RestoreCase(ActiveCase):
 
     def show(self, region: str, dead: bool = False) -> list:
         request = pb.OutboxShowRequest(keyspace=f"{self.name}@{region}", topic="mails", dead=dead)
-        return list(rpc.OutboxStub(self.nodes["eu"].channel).Show(request, timeout=60).effects)
+        effects = []
+        while True:
+            page = rpc.OutboxStub(self.nodes["eu"].channel).Show(request, timeout=60)
+            effects += page.effects
+            request.resume = page.resume
+            if not page.resume:
+                return effects
 
     def messages(self, region: str, dead: bool = False) -> list[bytes]:
         return sorted(it.effect.payload for it in self.show(region, dead))
@@ -117,6 +123,21 @@ class KeyspaceTest(RestoreCase):
         self.check_rows()
         self.restore("--keyspace", self.in_us, "--replace")
         self.assertEqual(self.us.get("seats"), b"75")
+
+    # Regression: a stock of which both homes had sold equally much was restored without a word.
+    def test_equal_sales_in_both_homes_are_reported(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.eu.add("n", 1)
+        self.converge()
+        with self.partitioned():
+            self.us.add("n", -1)  # the value that its previous backup has
+            self.us.commit(lightcone.add("seats", -5, min=0), lightcone.put("order", ""))
+            moment = self.eu.commit(lightcone.add("seats", -5, min=0))
+            for region in "us", "eu":
+                self.cli("backup", "create", f"{self.name}@{region}", "--to", self.folder, "--since", "last", region=region)
+        for source in (self.folder,), (self.name, "--from", "live", "--at", moment):
+            lost = self.json("backup", "restore", *source, "--into", f"{self.name}-{len(source)}")["other_homes"][0]
+            self.assertEqual((lost["keys"], int(lost["stocks_differing"])), (["n", "order", "seats"], 1))
 
     def test_a_point_in_time_comes_from_the_log_that_reaches_it(self) -> None:
         def saved(follower: subprocess.Popen[str], timestamp: int) -> None:
@@ -219,6 +240,35 @@ class ReplaceTest(RestoreCase):
         self.assertEqual(sell(self.connect("us", self.in_us)), self.sold_at)
         self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu"], [b"us"]])
         self.check_sells_once()
+
+    # Regression: the undo brought back an order without its message, and delivered that of an order which it removed.
+    def test_undoing_a_restore_returns_its_messages(self) -> None:
+        self.converge()
+        moment = self.eu.put("k", "v")
+        self.eu.commit(lightcone.put("first", ""), lightcone.emit("mails", "first", "first"))
+        report = self.json("backup", "restore", self.name, "--from", "live", "--at", moment, "--into", self.name, "--replace")
+        self.connect("eu").commit(lightcone.put("second", ""), lightcone.emit("mails", "second", "second"))
+        self.cli("keyspace", "restore", self.name, "--name", f"{self.name}-old")
+        self.cli("backup", "restore", f"{self.name}-old", "--from", "live", "--at", report.get("previous", "now"), "--into", self.name, "--replace")
+        self.reconnect()
+        self.check_rows(ROWS | {b"first": b""})
+        self.assertEqual([self.messages("eu"), self.messages("eu", dead=True)], [[b"eu", b"first"], [b"second"]])
+
+    # Regression: commits between the copy of the outboxes and the swap lost their messages and outcomes.
+    def test_commits_up_to_the_swap_keep_their_messages_and_outcomes(self) -> None:
+        def order(db: lightcone.Database, number: int) -> int:
+            return db.commit(lightcone.emit("mails", "k", str(number)), txn_id=b"%016d" % number)
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        home = self.connect("us", self.in_us)
+        run = self.spawn("backup", "restore", self.folder, "--into", self.name, "--replace", "--effects", "keep")
+        times = []
+        while run.poll() is None:
+            times.append(order(home, len(times)))
+        self.assertEqual(run.returncode, 0)
+        self.assertEqual(self.messages("us"), sorted([b"us", *(b"%d" % number for number in range(len(times)))]))
+        self.assertEqual([order(home, number) for number in range(len(times))], times)
+        self.cli("keyspace", "restore", self.name, "--name", f"{self.name}-old")
+        self.assertNotIn("backup by", self.cli("pin", "list", f"{self.name}-old@us"))
 
 
 class ClusterTest(RestoreCase):

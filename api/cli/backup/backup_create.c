@@ -224,7 +224,10 @@ static enum status write_row(struct creating *self, const struct backup_row *row
     if (!slice_equal(self->old.key, row->key)) {
         return backup_writer_add(self->writer, row, self->err);
     }
-    const bool same = backup_rows_equal(&self->old, row);
+    // A restore tells from a home's versions which of its writes another home may lack.
+    const bool same =
+        backup_rows_equal(&self->old, row) &&
+        (self->old.version == row->version || !shard_is_home(self->backup->keyspace_id));
     const enum status st = same ? STATUS_OK : backup_writer_add(self->writer, row, self->err);
     return st == STATUS_OK ? step_parent(self) : st;
 }

@@ -9,6 +9,7 @@
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
@@ -130,6 +131,8 @@ struct difference {
     uint64_t rows;
     uint64_t stocks;
     json_t *keys;
+    uint64_t unsure_from;  // equal counters count as different from this version of the other home
+    uint64_t first_lost;   // the earliest version in which the other home is ahead
 };
 
 static void note_difference(struct difference *self, const struct backup_row *row) {
@@ -140,6 +143,19 @@ static void note_difference(struct difference *self, const struct backup_row *ro
     text_escape(&text, row->key, TEXT_LINE);
     (void)json_array_append_new(self->keys, json_string(text_string(&text)));
     buf_deinit(&text);
+}
+
+static bool may_lack(const struct backup_row *ours, const struct backup_row *theirs,
+                     struct difference *out) {
+    if (backup_rows_equal(ours, theirs)) {
+        // Equal sums prove nothing: each home may have sold as much as the other.
+        return (theirs->type == LC_COUNTER || theirs->type == LC_GROW_COUNTER) &&
+               theirs->version >= out->unsure_from;
+    }
+    if (!slice_equal(ours->key, theirs->key) || theirs->version > ours->version) {
+        out->first_lost = min_u64(out->first_lost, theirs->version);
+    }
+    return true;
 }
 
 // Leaves out the rows in which the other home is known to be the one that is behind.
@@ -157,11 +173,27 @@ static enum status compare(struct backup_source *restored, const struct peer *pe
                 : theirs.key.size == 0 ? -1
                                        : slice_compare(ours.key, theirs.key);
         if (order < 0 ? ours.version <= peer->of->timestamp
-                      : theirs.version > position && !backup_rows_equal(&ours, &theirs)) {
+                      : theirs.version > position && may_lack(&ours, &theirs, out)) {
             note_difference(out, order < 0 ? &ours : &theirs);
         }
     }
     return st;
+}
+
+// Only a backup has the position at the restored time. Otherwise the earliest write that is seen to
+// be lost stands in for it, which takes a second pass.
+static enum status find_losses(const struct backup_restore *order, const struct peer *peer,
+                               uint64_t position, struct difference *out, struct err *err) {
+    const bool is_exact =
+        position != 0 && order->base != NULL && order->base->timestamp == order->of->timestamp;
+    out->unsure_from = is_exact ? position : UINT64_MAX;
+    out->first_lost = UINT64_MAX;
+    const enum status st = compare(order->rows, peer, position, out, err);
+    if (st != STATUS_OK || out->first_lost >= out->unsure_from) { return st; }
+    (void)json_array_clear(out->keys);
+    *out = (struct difference){.keys = out->keys, .unsure_from = out->first_lost};
+    peer->rows->rewind(peer->rows);
+    return compare(order->rows, peer, position, out, err);
 }
 
 // A damaged copy of another home must not stop the restore.
@@ -185,7 +217,7 @@ static enum status merge_peer(const struct backup_home_merge *self, struct peer 
     }
     if (opened && st == STATUS_OK && peer->of->timestamp > position &&
         !MUTANT(RESTORE_HIDES_LOSS)) {
-        st = compare(order->rows, peer, position, &difference, err);
+        st = find_losses(order, peer, position, &difference, err);
     }
     cli_json_timestamp(item, "timestamp", opened ? peer->of->timestamp : 0);
     cli_json_bool(item, "current", opened && peer->of->timestamp == order->of->timestamp);

@@ -41,6 +41,8 @@ struct restoring {
     struct backup_manifest replaced;              // describes the target
     bool is_own_past;                             // the target is the source
     uint64_t outcomes_until[SHARD_HOME_NUMBERS];  // by place in `old`; 0 = not carried over
+    // By the same place: the last copy of each outbox, whose pin is kept until after the swap.
+    struct backup_manifest copied[SHARD_HOME_NUMBERS];
     struct backup_home_load load;
     struct backup_home_merge merge;
     struct backup_report report;
@@ -171,12 +173,17 @@ static enum status add_definition(struct restoring *self) {
 
 // --- Outboxes and outcomes
 
-static enum status amend(struct restoring *self, uint64_t after, Lightcone__V1__Amendment how,
-                         uint64_t *count) {
+// A pin that cannot be released expires.
+static void release(const struct session *home, uint64_t pin) {
+    (void)!retain_release(home, pin, &(struct err){0});
+}
+
+static enum status amend(struct restoring *self, uint64_t after, uint64_t until,
+                         Lightcone__V1__Amendment how, uint64_t *count) {
     enum status st = STATUS_OK;
     for (size_t i = 0; i < self->staging.count && st == STATUS_OK; i++) {
         const struct session home = session_of(self, &self->staging.items[i]);
-        struct backup_effects effects = {self->staging.items[i].name, after, UINT64_MAX,
+        struct backup_effects effects = {self->staging.items[i].name, after, until,
                                          .amendment = how};
         st = backup_effects_amend(&home, &effects, &self->err);
         *count += effects.amended;
@@ -198,11 +205,51 @@ static enum status carry(struct restoring *self, size_t place, bool with_message
         st = backup_home_import(&self->merge, &now, with_messages ? records : outcomes, &self->err);
         outcomes->close(outcomes);
         records->close(records);
-        (void)!retain_release(&home, now.pin, &(struct err){0});  // otherwise it expires
+        if (!with_messages) { release(&home, now.pin); }
     }
     if (st == STATUS_OK) { self->outcomes_until[place] = now.timestamp; }
-    backup_manifest_deinit(&now);
+    if (with_messages) {
+        self->copied[place] = now;
+    } else {
+        backup_manifest_deinit(&now);
+    }
     return st;
+}
+
+// Copies what a home committed between carry() and its seal. Those commits are undone, so their
+// messages are wanted only with --effects keep.
+static void carry_rest(struct restoring *self, size_t place) {
+    const struct session home = session_of(self, &self->old.items[place]);
+    struct backup_manifest *copied = &self->copied[place];
+    struct backup_manifest end = {0};
+    struct err err = {0};
+    enum status st = backup_pin(&home, &end, &err);
+    if (st == STATUS_OK) {
+        const struct fan_range all = {0};
+        struct backup_source *records =
+            backup_records_changed(&home, &all, copied->timestamp, end.timestamp);
+        struct backup_source *outcomes = backup_records_outcomes(records);
+        copied->timestamp = end.timestamp;
+        st = backup_home_import(&self->merge, copied,
+                                self->order->keep_effects ? records : outcomes, &err);
+        outcomes->close(outcomes);
+        records->close(records);
+        release(&home, end.pin);
+    }
+    if (st == STATUS_OK) { return; }
+    cli_warn(self->cli,
+             "warning: the outbox messages and transaction outcomes of the last commits in %s stay "
+             "in the replaced keyspace: %s",
+             self->old.items[place].name, err.message);
+}
+
+static void finish_carrying(struct restoring *self, bool swapped) {
+    for (size_t i = 0; i < self->old.count; i++) {
+        const struct session home = session_of(self, &self->old.items[i]);
+        if (swapped && self->copied[i].pin != 0) { carry_rest(self, i); }
+        if (self->copied[i].pin != 0) { release(&home, self->copied[i].pin); }
+        backup_manifest_deinit(&self->copied[i]);
+    }
 }
 
 // The outbox of a replaced home is newer than its backup, unless a recovery has rolled it back.
@@ -225,16 +272,22 @@ static enum status carry_outcomes(struct restoring *self, size_t place) {
 // The messages of the target come last, so that few are delivered between here and the swap.
 static enum status add_records(struct restoring *self) {
     const struct backup_restore *order = self->order;
-    enum status st = self->resumes ? amend(self, 0, AMENDMENT(SKIP), &(uint64_t){0}) : STATUS_OK;
+    enum status st =
+        self->resumes ? amend(self, 0, UINT64_MAX, AMENDMENT(SKIP), &(uint64_t){0}) : STATUS_OK;
     for (size_t i = 0; i < self->old.count && st == STATUS_OK; i++) {
         st = carry_outcomes(self, i);
     }
     if (st == STATUS_OK) { st = backup_home_merge(&self->merge, &self->err); }
     for (size_t i = 0; i < self->old.count && st == STATUS_OK; i++) {
         if (self->outcomes_until[i] != 0) { st = carry(self, i, true); }
+        self->report.previous = max_u64(self->report.previous, self->outcomes_until[i]);
     }
     if (st != STATUS_OK || self->old.count == 0 || order->keep_effects) { return st; }
-    return amend(self, order->of->timestamp, AMENDMENT(BURY), &self->report.dead_letters);
+    const uint64_t at = order->of->timestamp;
+    st = amend(self, at, UINT64_MAX, AMENDMENT(BURY), &self->report.dead_letters);
+    // A live source from before an earlier restore undoes that restore.
+    if (st != STATUS_OK || order->shelf != NULL) { return st; }
+    return amend(self, 0, at, AMENDMENT(BACK), &self->report.requeued);
 }
 
 // --- The whole
@@ -325,6 +378,7 @@ enum cli_exit backup_home_restore(struct cli *cli, const struct backup_restore *
     }
     if (st == STATUS_OK) { st = open_staging(&self, regions); }
     if (st == STATUS_OK) { st = fill(&self); }
+    finish_carrying(&self, st == STATUS_OK);
     enum cli_exit exit = CLI_OK;
     if (st == STATUS_OK) {
         await_streaming(&self);

@@ -62,9 +62,16 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
 }
 
 static void print_dead_letters(struct cli *cli, const struct backup_report *report) {
-    if (report->dead_letters == 0) { return; }
-    (void)fprintf(cli->out, "outbox messages of undone commits, now dead letters: %" PRIu64 "\n",
-                  report->dead_letters);
+    if (report->dead_letters > 0) {
+        (void)fprintf(cli->out,
+                      "outbox messages of undone commits, now dead letters: %" PRIu64 "\n",
+                      report->dead_letters);
+    }
+    if (report->requeued > 0) {
+        (void)fprintf(cli->out,
+                      "dead letters of an undone restore, now pending again: %" PRIu64 "\n",
+                      report->requeued);
+    }
 }
 
 static void print_homes(struct cli *cli, const char *name, const struct backup_report *report) {
@@ -81,6 +88,9 @@ static void print_homes(struct cli *cli, const char *name, const struct backup_r
         cli->out,
         "the replaced keyspace is kept for a day: lightcone keyspace restore %s --name NAME\n",
         name);
+    if (report->previous == 0) { return; }
+    (void)fprintf(cli->out, "to undo this restore, use that NAME with --from live --at %s\n",
+                  text_format_timestamp(report->previous, (char[TEXT_SIZE]){0}));
 }
 
 static void print_in_place(struct cli *cli, const struct backup_report *report) {
@@ -90,11 +100,6 @@ static void print_in_place(struct cli *cli, const struct backup_report *report) 
     (void)fprintf(cli->out, "to undo this restore, use --from live --at %s\n",
                   text_format_timestamp(report->previous, text));
     print_dead_letters(cli, report);
-    if (report->requeued > 0) {
-        (void)fprintf(cli->out,
-                      "dead letters of an undone restore, now pending again: %" PRIu64 "\n",
-                      report->requeued);
-    }
 }
 
 static void print_text(struct cli *cli, const struct backup_restore *order,
@@ -141,6 +146,8 @@ static json_t *to_json(const struct backup_restore *order, const struct backup_p
         }
         cli_json_u64(object, "stocks", report->stocks);
         cli_json_u64(object, "dead_letters", report->dead_letters);
+        cli_json_u64(object, "requeued", report->requeued);
+        cli_json_timestamp(object, "previous", report->previous);
     }
     if (report->in_place) {
         cli_json_u64(object, "rows_changed", report->rows_changed);
