@@ -267,8 +267,8 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
     report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless, "without a leader");
     report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->unabsorbed, "stuck in a merge");
     report_shards(self, NODE_CHECK_LEADERS, NODE_NOTICE, &survey->electing, "electing a leader");
-    report_shards(self, NODE_CHECK_LEADERS, NODE_WARNING, &survey->deleted,
-                  "of deleted keyspaces without a leader");
+    report_shards(self, NODE_CHECK_LEADERS, NODE_NOTICE, &survey->deleted,
+                  "of deleted keyspaces without a leader (see `keyspace erase`)");
     report_shards(self, NODE_CHECK_DISK, NODE_CRITICAL, &survey->unwritable,
                   "without disk space for writes");
     // Keyspaces want three voters by default, also on a cluster that is meant to have one node.

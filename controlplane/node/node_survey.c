@@ -172,8 +172,7 @@ static void publish(const struct node_survey *self) {
     metrics_set(METRIC_backup_overdue_seconds, NULL, (int64_t)self->backup_overdue_us * 1000);
     metrics_set(METRIC_replicas, "leader", self->leaders);
     metrics_set(METRIC_replicas, "follower", self->followers);
-    metrics_set(METRIC_shards_without_leader, NULL,
-                self->leaderless.count + self->electing.count + self->deleted.count);
+    metrics_set(METRIC_shards_without_leader, NULL, self->leaderless.count + self->electing.count);
     metrics_set(METRIC_shards_short_of_voters, NULL, self->short_of_voters);
     metrics_set(METRIC_replication_lag_entries, NULL, (int64_t)self->worst.replication_lag);
     metrics_set(METRIC_apply_lag_entries, NULL, (int64_t)self->worst.apply_lag);
@@ -193,10 +192,10 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         struct node_trouble trouble;
         node_survey_shard(core, &hearing, shard, &trouble);
         const uint32_t wanted = voters_wanted(core->catalog, shard);
+        const bool deleted = wanted == 0 && !shard_id_equal(shard->id, SHARD_CATALOG);
         if (trouble.leaderless && node_health_is_electing(core, &hearing, shard)) {
             note(&self->electing, shard->id);
         } else if (trouble.leaderless) {
-            const bool deleted = wanted == 0 && !shard_id_equal(shard->id, SHARD_CATALOG);
             note(deleted ? &self->deleted : &self->leaderless, shard->id);
         }
         const struct replica *replica = replica_table_find(core->table, shard->id);
@@ -210,7 +209,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         }
         if (wanted > 0 && is_unabsorbed(core, replica)) { note(&self->unabsorbed, shard->id); }
         add(self, replica, &trouble);
-        add_voters(self, shard, wanted, &hearing, &disks);
+        if (!deleted || !trouble.leaderless) { add_voters(self, shard, wanted, &hearing, &disks); }
     }
 }
 

@@ -624,6 +624,8 @@ class NodeFaultTest(ReplaceCase):
         self.assertRegex(partial.stderr.read(), f"leaving out keyspace {self.name}: ")
         self.command("backup restore DIR --keyspace KS --into KS --replace --swap")
         self.assertEqual(self.values(), {b"good": 2})
+        # Regression: the lost shard of the replaced keyspace counted as leaderless for a day.
+        wait(lambda: self.node.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=60).shard_leaderless_count == 0, 60, "no leaderless shard")
 
     def test_the_command_outlasts_a_leader_in_every_phase(self):
         victim_id, victim = next(item for item in self.cluster.node_ids().items() if item[1] is not self.node)
