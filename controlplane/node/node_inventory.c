@@ -137,8 +137,12 @@ static bool begin(const struct reader *self, struct shard_id shard, struct shard
                   struct walk *out) {
     const struct replica *replica = replica_table_find(self->core->table, shard);
     *out = (struct walk){.copy = {self->core->config.self.id, shard, source}};
-    if (replica == NULL) { return begin_closed(self, out); }
-    begin_open(replica, out);
+    if (replica == NULL && !begin_closed(self, out)) { return false; }
+    if (replica != NULL) { begin_open(replica, out); }
+    // After a restart, the committed ceiling is unknown if the log has no committed entry left.
+    if (!shard_id_equal(shard, SHARD_CATALOG)) {
+        out->ceiling = hlc_larger(out->ceiling, apply_latest(self->core->apply, shard));
+    }
     return true;
 }
 

@@ -197,6 +197,27 @@ static void test_a_survivor_that_missed_splits_brings_its_range_back(void **stat
     expect_values((uint64_t[]){9, 9, 9, 9});
 }
 
+// Regression: the plan promised nothing for a restarted copy whose log had no committed entry.
+static void test_a_copy_is_complete_until_its_last_applied_write(void **state) {
+    (void)state;
+    begin();
+    OK(fleet_put(fleet, 4, key(0), 2));
+    const struct hlc_ts written =
+        apply_latest(node_core_apply(fleet->nodes[4].core), (struct shard_id){LEFT});
+    fleet_run(fleet, SECOND / 10);
+    fleet_stop(fleet, 5);
+    fleet->nodes[4].deaf_to = 1;
+    assert_int_not_equal(fleet_put(fleet, 4, key(0), 3), STATUS_OK);
+    struct replica_frontiers at;
+    replica_frontiers(fleet_replica(fleet, 1, LEFT), &at);
+    assert_int_equal(at.trim, at.commit);
+    fleet_stop(fleet, 1);
+    lose(GONE({4}, {5}));
+    OK(fleet_plan(fleet, 2, (struct shard_id){LEFT}, GONE({4}, {5}), &plan));
+    assert_int_equal(plan.plan.tiling.ranges[0].fate, NODE_FATE_RECOVERED);
+    assert_false(hlc_before(plan.plan.tiling.ranges[0].copy->closed, written));
+}
+
 // The middle third has moved to healthy nodes, so the survivor keeps the keys on both sides of it.
 static void test_an_old_copy_yields_to_a_newer_neighbor(void **state) {
     (void)state;
@@ -469,6 +490,7 @@ int main(void) {
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_a_survivor_that_missed_splits_brings_its_range_back),
+        TEST(test_a_copy_is_complete_until_its_last_applied_write),
         TEST(test_an_old_copy_yields_to_a_newer_neighbor),
         TEST(test_a_survivor_that_missed_a_merge_brings_its_ranges_back),
         TEST(test_an_old_copy_aborts_what_it_has_prepared),
