@@ -124,6 +124,8 @@ void admin__add_swap_warnings(struct admin_call *call, Lightcone__V1__KeyspaceAl
         {steps->unsealed > 0, unsealed},
         {steps->lacks_floor, "a node runs an older release, so reads at earlier times may return "
                              "no rows instead of an error"},
+        {steps->followed,
+         "released the pin of the keyspace's continuous backup, which will take a new backup"},
         {steps->unmarked > 0, "a shard did not respond, so a watch from the beginning will fail; "
                               "scan the keyspace and watch from that snapshot instead"},
     };

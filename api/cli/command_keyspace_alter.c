@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Changes the policy, the retention, the ttl or the name of a keyspace; the cluster does the rest.
-#include "api/cli/backup/backup_alert.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/homes.h"
@@ -78,9 +77,7 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *now) {
 static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRequest *request) {
     const struct lc_admin_call call = {"KeyspaceAlter", .request = &request->base};
     ProtobufCMessage *message = NULL;
-    enum cli_exit exit = request->replace
-                             ? backup_alert_swap(cli, request->keyspace, call, &message)
-                             : session_direct(cli, &call, &message);
+    enum cli_exit exit = session_direct(cli, &call, &message);
     if (exit != CLI_OK) { return exit; }
     const Lightcone__V1__KeyspaceAlterResponse *response = (const void *)message;
     if (response->n_homes > 0) {

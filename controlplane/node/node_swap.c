@@ -158,6 +158,9 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
     case NODE_SWAP_FLOOR:
         *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
                                          .goal = MUTANT(NO_FLOOR) ? FENCE_LOOK : FENCE_FLOOR};
+        // From this version on, the backup alert outlasts the pin.
+        out_job->overrides_followers =
+            catalog_cluster_version(catalog) >= CLUSTER_VERSION_BACKUP_ALERT;
         return NODE_SWAP_JOB;
     case NODE_SWAP_MARK:
         if (!has_fences(catalog) || MUTANT(SWAP_UNMARKED)) {
@@ -237,6 +240,7 @@ void node_swap_on_job(struct node_swap *self, const struct fence_result *result)
         ASSERT(self->phase == NODE_SWAP_FLOOR);
         self->lacks_floor = st == STATUS_NOT_SUPPORTED;
         self->floor = result->floor;
+        self->followed = self->followed || result->followed;
         self->phase = NODE_SWAP_MARK;
     } else {
         ASSERT(self->phase == NODE_SWAP_FLOOR);

@@ -37,6 +37,7 @@ struct node_swap {
     uint32_t unmarked;  // shards of the new one that refuse a watch from the beginning
     bool lacks_seal;    // the cluster version is too old
     bool lacks_floor;   // a leader runs an older release
+    bool followed;      // the floor has released the pin of a continuous backup
     bool stays_sealed;  // perhaps: the undo failed too
     // Private.
     char new_topic[CATALOG_NAME_SIZE_MAX];  // that the last proposal created, or empty

@@ -233,6 +233,17 @@ class FollowerTest(CatalogCase):
         Follower(self, "--all").saves("shop", self.write("shop", "new")).stop()
         self.assertEqual([it["id"] for it in self.ask("backup", "status")["backups"]], [status["id"]])
 
+    # Regression: the CLI released the pin and then swapped, and lost the race if the follower pinned again in between.
+    def test_a_swap_overrides_the_pin_of_a_running_follower(self):
+        self.create("shop")
+        self.cluster.create("v2", shards=3, replicas=1)
+        follower = Follower(self, "--all").saves("shop").saves("v2", self.write("v2", "v2"))
+        swap = self.node.admin.KeyspaceAlter(pb.KeyspaceAlterRequest(keyspace="v2", name="shop", replace=True), timeout=60)
+        self.assertIn("will take a new backup", " ".join(swap.warnings))
+        follower.says("starting a new chain")
+        follower.saves("shop", self.write("shop", "new")).stop()
+        self.assertEqual(self.restore("shop", "latest")[0], "new")
+
     # Regression: the follower of a renamed keyspace retried forever, and kept the lock.
     def test_a_follower_gives_up_a_keyspace_that_has_lost_the_name(self):
         self.create("shop", "v2")
@@ -352,6 +363,13 @@ class Version11Test(CatalogCase):
         self.assertIn("cluster version 12", self.cli("backup", "create", "--all", "--alert-after", "1d", "--to", self.saved, code=1).stderr)
         self.assertEqual(len(self.ask("backup", "stop", "--all")["stopped"]), 2)
         self.assertEqual(self.ask("pin", "list", "shop")["pins"], [])
+
+    def test_a_followed_keyspace_is_swapped_in_only_after_its_backup_has_stopped(self):
+        self.create("shop", "v2")
+        Follower(self, "v2").saves("v2").stop()
+        self.assertIn("`backup stop`", self.cli("keyspace", "alter", "v2", "--name", "shop", "--replace", code=1).stderr)
+        self.cli("backup", "stop", "v2")
+        self.rename("v2", "shop", "--replace")
 
 
 class ExpiryTest(CatalogCase):

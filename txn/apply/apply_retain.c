@@ -125,6 +125,19 @@ static struct hlc_ts below_pins(const struct command_held *held, struct hlc_ts f
     return frontier;
 }
 
+// A swap's order names the owner whose pins give way. They go in the entry that moves the frontier,
+// so the owner cannot pin again in between. Its backup status stays, and with it the alert.
+static void override_pins(struct command_held *held, const struct command_retain *order) {
+    const struct slice owner = slice_from_string(order->owner);
+    for (uint32_t i = held->pin_count; i > 0 && owner.size > 0; i--) {
+        const struct command_pin *pin = &held->pins[i - 1];
+        if (hlc_before(pin->at, order->at) &&
+            slice_has_prefix(slice_from_string(pin->owner), owner)) {
+            remove_pin(held, i - 1);
+        }
+    }
+}
+
 static void move_frontier(struct apply_shard *shard, const struct log_entry *entry,
                           struct hlc_ts want) {
     struct hlc_ts gc = MUTANT(ABOVE_CLOSED) ? want : hlc_smaller(want, entry->closed);
@@ -248,7 +261,10 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
         hlc_before(hlc_add_us(held->fence.since, COMMAND_PIN_TTL_US_MAX), entry->timestamp)) {
         held->fence.raised = false;
     }
-    if (order.action == COMMAND_RETAIN_FRONTIER) { move_frontier(shard, entry, order.at); }
+    if (order.action == COMMAND_RETAIN_FRONTIER) {
+        override_pins(held, &order);
+        move_frontier(shard, entry, order.at);
+    }
     if (order.action == COMMAND_RETAIN_PIN) {
         out->status = set_pin(held, &order, entry->timestamp);
     }

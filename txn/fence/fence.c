@@ -12,6 +12,7 @@
 #include "txn/fence/fence_survey.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 enum { CALLS_MAX = 256, RUN_RANDOM_BITS = 32 };
 
@@ -107,6 +108,14 @@ static void extend_first_part(struct fence_job *self, struct slice end) {
     self->parts[1].start = bytes_ref(first->end);
 }
 
+static void encode_floor(const struct fence_job *self, struct codec_writer *w) {
+    struct command_retain order = {COMMAND_RETAIN_FRONTIER, .at = self->result.floor};
+    if (self->config.overrides_followers) {
+        memcpy(order.owner, SHARD_FOLLOW_PIN_OWNER, sizeof(SHARD_FOLLOW_PIN_OWNER));
+    }
+    command_retain_encode(w, &order);
+}
+
 static void encode_order(const struct fence_job *self, struct codec_writer *w) {
     const struct command_fence *first = &self->result.first;
     struct command_fence_order order = self->config.order;
@@ -116,8 +125,7 @@ static void encode_order(const struct fence_job *self, struct codec_writer *w) {
         return;
     case ROUND_CLOCKS:
     case ROUND_FLOOR:
-        command_retain_encode(
-            w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = self->result.floor});
+        encode_floor(self, w);
         return;
     case ROUND_RAISE_FIRST:
     case ROUND_RAISE_ALL:
@@ -171,6 +179,23 @@ static void begin_round(struct fence_job *self, enum round round) {
 
 // --- Answers
 
+// ROUND_CLOCKS releases nothing, so a pin that it finds fails the job with all others intact.
+static void check_pins(struct fence_job *self, const struct command_held *held) {
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        const struct command_pin *pin = &held->pins[i];
+        const bool follows = command_pin_follows(pin);
+        if (follows && self->config.overrides_followers) {
+            self->result.followed = true;
+            continue;
+        }
+        (void)err_set(&self->result.err, STATUS_FAILED_PRECONDITION,
+                      "pin %016" PRIx64 " (%s) holds history that must be discarded; %s", pin->id,
+                      pin->owner,
+                      follows ? "stop that process and run `backup stop`" : "see `pin release`");
+        return;
+    }
+}
+
 static void check_obstacles(struct fence_job *self, const struct command_held *held) {
     const struct fence_config *config = &self->config;
     const uint32_t holder = held->fence.restore.id;
@@ -182,12 +207,9 @@ static void check_obstacles(struct fence_job *self, const struct command_held *h
                       "the keyspace is fenced by restore %" PRIu32
                       ": resume or abort that restore first",
                       holder);
-    } else if (floors && held->pin_count > 0) {
-        (void)err_set(err, STATUS_FAILED_PRECONDITION,
-                      "pin %016" PRIx64
-                      " (%s) holds history that must be discarded; see `pin release`",
-                      held->pins[0].id, held->pins[0].owner);
-    } else if (!floors && holder > config->order.restore.id) {
+    } else if (floors) {
+        check_pins(self, held);
+    } else if (holder > config->order.restore.id) {
         (void)err_set(err, STATUS_FAILED_PRECONDITION,
                       "restore %" PRIu32 " has superseded this one: delete its staging keyspace",
                       holder);

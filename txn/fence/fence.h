@@ -27,6 +27,8 @@ struct fence_config {
     // RAISE takes its restore and note, and begins a new run for run 0.
     // DECIDE and LIFT also take the decision.
     struct command_fence_order order;
+    // FLOOR releases the pins of `backup follow` instead of failing. CLUSTER_VERSION_BACKUP_ALERT.
+    bool overrides_followers;
     uint32_t random;  // tells concurrent new runs apart
     uint64_t deadline_ns;
     // Asks for the next fence_step, which must not be called from within.
@@ -39,6 +41,7 @@ struct fence_result {
     struct command_fence first;  // of the first shard
     bool raised;                 // on any shard
     bool open;                   // any shard is not fenced
+    bool followed;               // FLOOR has overridden the pin of a `backup follow`
     uint32_t skipped;            // shards
     struct hlc_ts floor;         // that FLOOR has set
     struct hlc_ts latest;        // of the job's log entries

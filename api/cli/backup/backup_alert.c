@@ -14,8 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SWAP_ATTEMPTS = 5 };
-
 static enum status record(const struct session *session, Lightcone__V1__BackupStatus status,
                           uint64_t ttl_ms, struct err *err) {
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
@@ -149,63 +147,4 @@ json_t *backup_alert_list(const struct session *session, struct err *err) {
     }
     backup_call_free(shard);
     return list;
-}
-
-// --- Swaps
-
-// Releases nothing if another pin would block the swap anyway, and then names that one in `cause`.
-// A release also ends the alert, which must stay on until the follower has taken a new backup.
-static bool release_followers(const struct session *session, struct err *cause) {
-    Lightcone__V1__ShardRetainResponse *shard = NULL;
-    struct err err = {0};
-    bool blocked = false;
-    bool released = false;
-    if (strstr(cause->message, SHARD_FOLLOW_PIN_OWNER) == NULL ||
-        ask_first_shard(session, &shard, &err) != STATUS_OK) {
-        return false;
-    }
-    for (size_t i = 0; i < shard->n_pins && !blocked; i++) {
-        const Lightcone__V1__Pin *pin = shard->pins[i];
-        if (is_follower_pin(pin)) { continue; }
-        blocked = true;
-        (void)err_set(cause, STATUS_FAILED_PRECONDITION,
-                      "pin %016" PRIx64
-                      " (%s) holds history that must be discarded; see `pin release`",
-                      pin->id, pin->owner);
-    }
-    for (size_t i = 0; i < shard->n_pins && !blocked; i++) {
-        released |= retain_release(session, shard->pins[i]->id, &err) == STATUS_OK;
-        backup_alert_follow(session, shard->pins[i]->id, shard->pins[i]->at);
-    }
-    backup_call_free(shard);
-    return released;
-}
-
-enum cli_exit backup_alert_swap(struct cli *cli, const char *keyspace, struct lc_admin_call call,
-                                ProtobufCMessage **out) {
-    struct session_addresses addresses;
-    struct session session = {0};
-    struct err err = {0};
-    enum cli_exit exit = session_addresses(cli, &addresses);
-    if (exit != CLI_OK) { return exit; }
-    call.timeout_ms = cli->timeout_ms;
-    enum status st = session_try(&addresses, &call, out, &err);
-    if (st == STATUS_FAILED_PRECONDITION) {
-        exit = session_open(cli, &(struct session_options){.keyspace = keyspace}, &session);
-        if (exit != CLI_OK) { return exit; }
-        const bool followed = release_followers(&session, &err);
-        if (followed) {
-            cli_warn(
-                cli,
-                "released the pin of the continuous backup of %s, which will take a new backup",
-                keyspace);
-        }
-        // A follower that is finishing a segment renews its pin once more.
-        for (int i = 0; followed && i < SWAP_ATTEMPTS && st == STATUS_FAILED_PRECONDITION; i++) {
-            if (i > 0) { (void)release_followers(&session, &err); }
-            st = session_try(&addresses, &call, out, &err);
-        }
-        session_close(&session);
-    }
-    return st == STATUS_OK ? CLI_OK : session_try_failed(cli, &err);
 }

@@ -27,7 +27,3 @@ void backup_alert_confirm(struct cli *cli, const struct session *session,
 // Returns the monitored backups of the session's keyspace as a new array, or NULL and the error.
 // Each has "id", "kind", "saved_until", and "due" if it is scheduled.
 json_t *backup_alert_list(const struct session *session, struct err *err);
-// Makes the call that swaps a keyspace in, as session_direct does. A swap discards the keyspace's
-// history, so if it is refused, this releases the pins of continuous backups and tries again.
-NODISCARD enum cli_exit backup_alert_swap(struct cli *cli, const char *keyspace,
-                                          struct lc_admin_call call, ProtobufCMessage **out);

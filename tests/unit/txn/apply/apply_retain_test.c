@@ -151,6 +151,23 @@ static void test_the_frontier_stays_below_closed_and_living_pins(void **state) {
     assert_int_equal(mark_count("apply.pin_ended"), 1);
 }
 
+static void test_a_floor_overrides_only_the_pins_of_the_owner_that_it_names(void **state) {
+    (void)state;
+    const uint64_t first = run(&f, OPS(PUT("a", "1")));
+    const uint64_t second = run(&f, OPS(PUT("a", "2")));
+    const uint64_t third = run(&f, OPS(PUT("a", "3")));
+    const struct command_retain follow = {
+        COMMAND_RETAIN_PIN, {first}, 1, HOUR_US, .owner = SHARD_FOLLOW_PIN_OWNER "ann"};
+    const struct command_retain floor = {
+        COMMAND_RETAIN_FRONTIER, {third}, .owner = SHARD_FOLLOW_PIN_OWNER};
+    assert_int_equal(order(&f, follow), STATUS_OK);
+    assert_int_equal(pin(2, second), STATUS_OK);
+    assert_int_equal(frontier(&f, third), first);
+    assert_int_equal(order(&f, floor), STATUS_OK);
+    assert_int_equal(apply_gc(f.apply, ONE).v, second);
+    assert_int_equal(order(&f, follow), STATUS_SNAPSHOT_TOO_OLD);
+}
+
 static void test_a_shard_has_a_bounded_number_of_pins(void **state) {
     (void)state;
     for (uint64_t id = 1; id <= COMMAND_PINS_MAX; id++) {
@@ -721,6 +738,7 @@ int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_the_frontier_stays_below_closed_and_living_pins),
+        TEST(test_a_floor_overrides_only_the_pins_of_the_owner_that_it_names),
         TEST(test_a_shard_has_a_bounded_number_of_pins),
         TEST(test_the_right_half_has_frontier_and_pins),
         TEST(test_a_silent_shard_gets_two_entries_and_ends_with_its_rows),
