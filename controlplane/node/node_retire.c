@@ -9,6 +9,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_merge.h"
+#include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_absorb.h"
 
 void node_core__note_absorbed(struct node_core *self, struct shard_id shard) {
@@ -53,9 +54,17 @@ static bool is_being_recovered(const struct node_core *self, struct slice start)
            !MUTANT(REBUILD_RETIRES);
 }
 
+// A recovery can bring a merged shard back, and a crash can make the catalog forget that for now.
+static bool may_be_revived(struct node_core *self, struct shard_id id) {
+    const struct log_store *log = raftlog_store(self->config.log);
+    struct log_bounds bounds = {0};
+    return !node_core_was_confirmed(self) && log->bounds(log->ctx, id, &bounds) == STATUS_OK &&
+           bounds.hard_state.incarnation >= SHARD_RECOVERY_LEAP;
+}
+
 static bool retire(struct node_core *self, struct shard_id id, struct slice start) {
     if (replica_table_is_retiring(self->table, id)) { return true; }
-    if (is_awaited(self, start) || is_being_recovered(self, start) ||
+    if (is_awaited(self, start) || is_being_recovered(self, start) || may_be_revived(self, id) ||
         replica_table_retire(self->table, id) != STATUS_OK) {
         return false;
     }

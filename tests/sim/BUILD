@@ -603,6 +603,8 @@ lightcone_cc_test(
     ],
 ) for name, seeds, tags in [
     ("disasters_test", "1..400", ["full"]),
+    # Regression: a survivor restarted with an old catalog, and removed the shard that it had revived.
+    ("revived_shard_test", "173..173", []),
     ("fresh_disasters_test", "1..20", ["manual"]),
 ]]
 
