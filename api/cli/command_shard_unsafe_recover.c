@@ -29,6 +29,7 @@ struct recovering {
     struct shard_order_nodes gone;
     struct item *items;
     size_t count;
+    bool skipped;                // a removed home
     const struct item *refused;  // the first that was
     size_t planned;
     char token[TOKEN_SIZE];
@@ -66,6 +67,46 @@ static bool lacks_majority(const struct recovering *self, const Lightcone__V1__M
            (joint && margins[2] <= 0);
 }
 
+// A home that was removed by force serves nobody, and cannot be recovered. Other deleted keyspaces
+// are recovered, so that they can be undeleted.
+static void skip_removed_home(struct recovering *self, const Lightcone__V1__Keyspace *keyspace,
+                              bool *skips) {
+    bool found = false;
+    for (size_t i = 0; i < self->map->n_shards; i++) {
+        const Lightcone__V1__Shard *shard = self->map->shards[i];
+        if (admin_json_range_of(shard).keyspace != keyspace->id) { continue; }
+        skips[i] = true;
+        found = found || lacks_majority(self, self->map, shard);
+    }
+    if (found) { cli_warn(self->cli, "skipping home %s, which was removed", keyspace->name); }
+    self->skipped = self->skipped || found;
+}
+
+static enum cli_exit find_all_shards(struct recovering *self) {
+    const Lightcone__V1__MapGetResponse *map = self->map;
+    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    Lightcone__V1__KeyspaceListResponse *deleted = NULL;
+    struct err err = {0};
+    request.deleted = true;
+    if (lc_admin_keyspace_list(self->client, 0, &request, &deleted, &err) != STATUS_OK) {
+        return cli_fail_err(self->cli, &err, NULL);
+    }
+    bool *skips = mem_alloc_array(map->n_shards + 1, sizeof(*skips));
+    for (size_t i = 0; i < deleted->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = deleted->keyspaces[i];
+        if (it->home != NULL && it->home->removed) { skip_removed_home(self, it, skips); }
+    }
+    self->items = mem_alloc_array(map->n_shards + 1, sizeof(*self->items));
+    for (size_t i = 0; i < map->n_shards; i++) {
+        if (!skips[i] && lacks_majority(self, map, map->shards[i])) {
+            self->items[self->count++].shard = map->shards[i]->id;
+        }
+    }
+    mem_free(skips);
+    lightcone__v1__keyspace_list_response__free_unpacked(deleted, NULL);
+    return CLI_OK;
+}
+
 static enum cli_exit find_shards(struct recovering *self) {
     struct cli *cli = self->cli;
     Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
@@ -73,23 +114,14 @@ static enum cli_exit find_shards(struct recovering *self) {
     if (lc_admin_map_get(self->client, 0, &request, &self->map, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, NULL);
     }
-    if (cli->args.operand_count > 0) {
-        self->items = mem_alloc_array(cli->args.operand_count, sizeof(*self->items));
-        enum cli_exit exit = CLI_OK;
-        for (; self->count < cli->args.operand_count && exit == CLI_OK; self->count++) {
-            exit = session_number(cli, self->count, "SHARD", UINT64_MAX - 1,
-                                  &self->items[self->count].shard);
-        }
-        return exit;
+    if (cli->args.operand_count == 0) { return find_all_shards(self); }
+    self->items = mem_alloc_array(cli->args.operand_count, sizeof(*self->items));
+    enum cli_exit exit = CLI_OK;
+    for (; self->count < cli->args.operand_count && exit == CLI_OK; self->count++) {
+        exit = session_number(cli, self->count, "SHARD", UINT64_MAX - 1,
+                              &self->items[self->count].shard);
     }
-    const Lightcone__V1__MapGetResponse *map = self->map;
-    self->items = mem_alloc_array(map->n_shards + 1, sizeof(*self->items));
-    for (size_t i = 0; i < map->n_shards; i++) {
-        if (lacks_majority(self, map, map->shards[i])) {
-            self->items[self->count++].shard = map->shards[i]->id;
-        }
-    }
-    return CLI_OK;
+    return exit;
 }
 
 // --- Plans and orders
@@ -289,7 +321,8 @@ static void print(const struct recovering *self, bool ordered) {
         cli_print_json(cli, json_pack("{s:b,s:s,s:O,s:o}", "ordered", ordered, "token", self->token,
                                       "shards", shards, "keyspaces", remains_json(remains)));
     } else if (self->count == 0) {
-        (void)fprintf(cli->out, "every shard has a quorum without these nodes\n");
+        (void)fprintf(cli->out, "every %sshard has a quorum without these nodes\n",
+                      self->skipped ? "other " : "");
     } else if (!ordered) {
         (void)fprintf(
             cli->out,

@@ -61,11 +61,12 @@ class Operator:
     def recover_survivors(self) -> None:
         if not has_quorum(self.damage.catalog, self.gone):
             self.unsafe_recover("cluster", "--force")
-        elif self.has_survivor() and any(name != CARTS or not self.has_healthy_home() for name, _ in self.without_quorum()):
-            self.unsafe_recover("shard")
-        broken = sorted(region for name, region in self.without_quorum() if name == CARTS)
-        if broken and self.has_healthy_home():
-            self.remove_homes(broken)
+        else:
+            if self.plan.random("removal").random() < 0.5:  # the manual allows either order
+                self.remove_broken_homes()
+            if self.has_survivor():
+                self.unsafe_recover("shard")
+        self.remove_broken_homes()
         for name in sorted({name for name, _ in self.without_quorum()}):
             self.replace_nodes()
             self.restore(name, self.site.backups, "--keyspace", name, *self.until(), "--replace", "--swap")
@@ -81,8 +82,10 @@ class Operator:
         return bool(self.app.ledgers[CARTS].homes.keys() - {region for name, region in self.without_quorum() if name == CARTS})
 
     def has_survivor(self) -> bool:
-        """Returns whether any shard without a quorum has a replica left."""
-        return any(not has_quorum(shard, self.gone) and {replica.node for replica in shard.replicas} - self.gone for shard in self.site.shards())
+        """Returns whether a shard without a quorum has a replica left. Homes count only if none is healthy."""
+        names = [keyspace["name"] for keyspace in self.site.insist("keyspace", "list")["keyspaces"]]
+        shards = [shard for name in names if split_name(name)[0] != CARTS or not self.has_healthy_home() for shard in self.site.shards(name)]
+        return any(not has_quorum(shard, self.gone) and {replica.node for replica in shard.replicas} - self.gone for shard in shards)
 
     def unsafe_recover(self, noun: str, *options: str) -> None:
         """Believes the plan, because that is what an operator decides on."""
@@ -110,6 +113,11 @@ class Operator:
         return all((name, region or None) in lost for name, region in self.without_quorum())
 
     # --- lost-region.md
+
+    def remove_broken_homes(self) -> None:
+        broken = sorted(region for name, region in self.without_quorum() if name == CARTS)
+        if broken and self.has_healthy_home():
+            self.remove_homes(broken)
 
     def remove_homes(self, regions: list[str]) -> None:
         """The loss is what no remaining home has received, according to `keyspace show`."""

@@ -500,6 +500,24 @@ class LossTest(HomesCase):
         self.write(1, b"revived")
         self.arrives(3, b"revived")
 
+    # Regression: the recovery of another keyspace exited with 1, and advised restoring the removed home.
+    def test_a_recovery_skips_a_removed_home(self) -> None:
+        cluster = Cluster(5)
+        for node in cluster.nodes[3:]:
+            node.config.write_text(node.config.read_text().replace(f"region{node.number}", "region3"))
+        self.cluster = self.enterContext(cluster).found(replicas=1)
+        self.create("--homes region1,region3")
+        self.run_cli("keyspace create shop --voters 3 --regions region3 --wait")
+        recover = f"shard unsafe-recover --gone {self.node_id(4)},{self.node_id(5)}"
+        for number in (4, 5):
+            self.node(number).kill()
+        self.run_cli("keyspace alter NAME --homes region1 --force")
+        wait(lambda: self.run_cli(recover, check=False).returncode == 0, 60, "a plan")
+        done = self.run_cli(f"{recover} --confirm {self.ask(recover)['token']} --reason fire")
+        self.assertNotIn("keyspace restore", done.stdout + done.stderr)
+        self.assertIn(f"skipping home {self.home(3)}", done.stderr)
+        self.run_cli("kv put shop k v")
+
     def test_a_removed_home_without_a_quorum_is_rescued(self) -> None:
         cluster = Cluster(5)
         for node in cluster.nodes[3:]:
