@@ -4,14 +4,17 @@
 // for the mark. At least one of them sees the other. A mark is never taken back, since a second
 // prune may rely on it.
 #include "api/cli/backup/backup_cluster.h"
+#include "api/cli/backup/backup_deleted.h"
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/backup/format/backup_history.h"
+#include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
 #include "api/cli/backup/format/backup_rows.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/plural.h"
 
 #include <string.h>
 
@@ -20,6 +23,7 @@ struct pruning {
     struct backup_shelf shelf;
     uint64_t age_us;            // 0 = any age
     json_t *victims;            // an object: folder -> the length of its chain
+    json_t *deleted;            // an object: folder -> the name of its deleted keyspace
     json_t *removed;            // an array, for the report
     uint64_t unreadable_until;  // the backups up to here have been spared
     struct err err;
@@ -27,6 +31,22 @@ struct pruning {
 
 static bool is_victim(const struct pruning *self, const struct backup_manifest *backup) {
     return json_object_get(self->victims, backup->folder) != NULL;
+}
+
+// Returns NULL unless the keyspace was deleted before the cutoff, and --keyspace allows it.
+static const char *deleted_name(const struct pruning *self, const struct backup_manifest *backup) {
+    const char *only = args_text(&self->cli->args, "keyspace");
+    const char *name = json_string_value(json_object_get(self->deleted, backup->folder));
+    return name != NULL && (only == NULL || strcmp(name, only) == 0) ? name : NULL;
+}
+
+static bool goes_with_keyspace(const struct pruning *self, const struct backup_manifest *backup) {
+    return args_flag(&self->cli->args, "deleted") && deleted_name(self, backup) != NULL;
+}
+
+static void add_victim(struct pruning *self, const struct backup_manifest *backup) {
+    (void)json_object_set_new_nocheck(self->victims, backup->folder,
+                                      json_integer(backup_chain_length(&self->shelf, backup)));
 }
 
 // A backup counts towards --keep only if its chain has all its manifests and objects.
@@ -66,7 +86,8 @@ static enum status choose(struct pruning *self) {
     for (size_t i = self->shelf.count; i > 0 && st == STATUS_OK; i--) {
         const struct backup_manifest *it = &self->shelf.items[i - 1];
         char series[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE + TEXT_SIZE];
-        if (!it->finished) { continue; }
+        if (goes_with_keyspace(self, it)) { add_victim(self, it); }
+        if (!it->finished || is_victim(self, it)) { continue; }
         const char *name = latest_name(&self->shelf, it);
         if (keyspace != NULL && strcmp(name, keyspace) != 0) { continue; }
         // Only age lets a keyspace that was created again displace the backups of its predecessor.
@@ -78,8 +99,7 @@ static enum status choose(struct pruning *self) {
             st = is_complete(self, it, checked, &complete);
             (void)json_object_set_new(counts, series, json_integer(kept + complete));
         } else if (backup_manifest_age_us(it) >= self->age_us) {
-            (void)json_object_set_new_nocheck(self->victims, it->folder,
-                                              json_integer(backup_chain_length(&self->shelf, it)));
+            add_victim(self, it);
         }
     }
     json_decref(counts);
@@ -116,6 +136,22 @@ static enum status trim_log(struct pruning *self, const struct backup_manifest *
     }
     enum status st = backup_log_open(&log, victim, &self->err);
     if (st == STATUS_OK) { st = backup_log_trim(&log, until, &self->err); }
+    backup_log_deinit(&log);
+    return st;
+}
+
+// Removes the log of a deleted keyspace if none of its backups stays. Only they lead to the log, so
+// it goes first: an interrupted run must not leave it behind.
+static enum status remove_log(struct pruning *self, const struct backup_manifest *backup) {
+    for (size_t i = 0; i < self->shelf.count; i++) {
+        const struct backup_manifest *it = &self->shelf.items[i];
+        if (backup_shares_log(it, backup) && (it < backup || !is_victim(self, it))) {
+            return STATUS_OK;
+        }
+    }
+    struct backup_log log;
+    enum status st = backup_log_open(&log, backup, &self->err);
+    if (st == STATUS_OK) { st = backup_log_remove(&log, &self->err); }
     backup_log_deinit(&log);
     return st;
 }
@@ -189,13 +225,18 @@ static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool 
 
 // Children go before their parents, so an interrupted run leaves only complete chains.
 static enum status prune(struct pruning *self, bool dry_run) {
-    enum status st = choose(self);
+    enum status st = backup_deleted_find(&self->shelf, self->age_us, self->deleted, &self->err);
+    if (st == STATUS_OK) { st = choose(self); }
     if (st == STATUS_OK && self->age_us != 0) { st = spare_log_bases(self); }
     if (st == STATUS_OK) {
         st = backup_cluster_prune(self->cli, &self->shelf, self->age_us, self->victims, &self->err);
     }
     if (st == STATUS_OK) { st = spare_ancestors(self); }
     if (st == STATUS_OK && !dry_run) { st = mark(self); }
+    for (size_t i = 0; i < self->shelf.count && st == STATUS_OK && !dry_run; i++) {
+        const struct backup_manifest *it = &self->shelf.items[i];
+        if (goes_with_keyspace(self, it)) { st = remove_log(self, it); }
+    }
     for (json_int_t depth = BACKUP_CHAIN_MAX + 1; depth >= 0 && st == STATUS_OK; depth--) {
         st = remove_at_depth(self, depth, dry_run);
     }
@@ -211,7 +252,28 @@ static enum status prune(struct pruning *self, bool dry_run) {
     return st;
 }
 
+static void report_deleted(const struct pruning *self) {
+    json_t *counts = json_object();
+    for (size_t i = 0; i < self->shelf.count; i++) {
+        const char *name = deleted_name(self, &self->shelf.items[i]);
+        if (name != NULL && !is_victim(self, &self->shelf.items[i])) {
+            cli_json_u64(counts, name, backup_json_number(counts, name) + 1);
+        }
+    }
+    for (void *it = json_object_iter(counts); it != NULL; it = json_object_iter_next(counts, it)) {
+        const char *name = json_object_iter_key(it);
+        const size_t count = backup_json_number(counts, name);
+        cli_warn(self->cli, "kept %zu backup%s of deleted keyspace %s%s", count, plural(count),
+                 name,
+                 args_flag(&self->cli->args, "deleted")
+                     ? ", which a remaining backup needs or whose log is too recent"
+                     : "; add --deleted to remove the keyspace's backups and log");
+    }
+    json_decref(counts);
+}
+
 static void report(const struct pruning *self, bool dry_run) {
+    report_deleted(self);
     const size_t kept = self->shelf.count - json_array_size(self->removed);
     if (self->cli->format == CLI_TABLE) {
         (void)fprintf(self->cli->out, "backups kept: %zu\n", kept);
@@ -229,12 +291,14 @@ static enum cli_exit run(struct cli *cli) {
         return cli_usage(cli, "specify --keep, --older-than or both");
     }
     self.victims = json_object();
+    self.deleted = json_object();
     self.removed = json_array();
     enum status st =
         backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &self.shelf, &self.err);
     if (st == STATUS_OK) { st = prune(&self, dry_run); }
     if (st == STATUS_OK) { report(&self, dry_run); }
     json_decref(self.victims);
+    json_decref(self.deleted);
     json_decref(self.removed);
     backup_shelf_deinit(&self.shelf);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, NULL);
@@ -258,6 +322,10 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
      .help = "remove only backups of this keyspace"},
+    {.name = "deleted",
+     .kind = ARGS_FLAG,
+     .help = "also remove the last backups and the logs of deleted keyspaces; with --older-than, "
+             "only of those deleted that long ago"},
     {.name = "dry-run",
      .kind = ARGS_FLAG,
      .help = "list the backups that would be removed, without removing them"},

@@ -344,6 +344,48 @@ class FollowerTest(CatalogCase):
         self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1)["kept"], 1)
         self.assertEqual((len(list(self.saved.glob("catalog.*/names-*"))), self.restore_all("latest")[0]), (1, {"c": "last"}))
 
+    # Regression: the last backup and the log of a deleted keyspace stayed forever, and so did the catalog history.
+    def test_prune_removes_deleted_keyspaces_on_request(self):
+        def prune(age, *words):
+            done = self.cli("--format", "json", "backup", "prune", self.saved, "--older-than", age, *words)
+            return sorted(it["keyspace"] for it in json.loads(done.stdout)["removed"]), done.stderr
+
+        self.create("gone", "erased", "back", "late")
+        follower = Follower(self, "--all").saves("gone").saves("erased").saves("back").saves("late")
+        for name in "gone", "erased", "back", "late":
+            self.delete(name)
+            follower.says(f"keyspace {name} was deleted")
+        self.cli("keyspace", "erase", "erased")
+        wait(lambda: len(self.ask("keyspace", "list", "--deleted")["keyspaces"]) == 3, 60, "the erasure")
+        self.cli("keyspace", "restore", "back")
+        follower.saves("back", self.write("back", "again")).stop()
+        self.cli("keyspace", "restore", "late")  # Only its next backup shows this.
+        self.cli("backup", "create", "late", "--to", self.saved)
+        self.assertEqual(prune("1h", "--deleted"), ([], ""))
+        wait(lambda: prune("1s", "--deleted", "--dry-run")[0] == ["erased", "gone", "late"], 60, "the cutoff")
+        removed, notes = prune("1s")
+        self.assertEqual(removed, ["late"])
+        self.assertRegex(notes, "kept 1 backup of deleted keyspace gone.*--deleted")
+        self.assertEqual(prune("1s", "--deleted", "--keyspace", "gone"), (["gone"], ""))
+        self.assertEqual(prune("1s", "--deleted"), (["erased"], ""))
+        self.assertEqual((len(self.backups()), len(list(self.saved.glob("log-*")))), (2, 2))
+        self.assertEqual(self.restore("back", "latest")[0], "again")
+        self.cli("backup", "create", "back", "--to", self.saved)
+        self.cli("backup", "prune", self.saved, "--keep", 1)
+        self.assertEqual(len(list(self.saved.glob("catalog.*/names-*"))), 1)
+        self.cli("backup", "verify", self.saved)
+
+    def test_a_cluster_backup_keeps_its_deleted_keyspace(self):
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        self.delete("a")
+        follower.says("keyspace a was deleted")
+        follower.stop()
+        self.assertIn("a remaining backup needs", self.cli("backup", "prune", self.saved, "--keep", 1, "--deleted").stderr)
+        self.assertEqual(len(self.backups()), 1)
+        self.cli("backup", "verify", self.saved)
+
 
 class Version11Test(CatalogCase):
     CONFIG = "dev_max_cluster_version: 11"

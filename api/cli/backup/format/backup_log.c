@@ -159,3 +159,19 @@ enum status backup_log_trim(const struct backup_log *self, uint64_t until, struc
     json_decref(names);
     return st;
 }
+
+enum status backup_log_remove(const struct backup_log *self, struct err *err) {
+    struct backup_store *store = self->store;
+    json_t *names = json_object();
+    enum status st = store->list(store, self->folder, names, err);
+    for (void *it = json_object_iter(names); it != NULL && st == STATUS_OK;
+         it = json_object_iter_next(names, it)) {
+        const struct backup_path path = {self->folder, json_object_iter_key(it)};
+        struct backup_segment file;
+        if (parse(path.file, &file) || strncmp(path.file, PIN_PREFIX, strlen(PIN_PREFIX)) == 0) {
+            st = store->remove(store, path, err);
+        }
+    }
+    json_decref(names);
+    return st == STATUS_OK ? store->remove(store, (struct backup_path){self->folder, ""}, err) : st;
+}

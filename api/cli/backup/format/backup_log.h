@@ -58,3 +58,5 @@ NODISCARD enum status backup_log_reaches(const struct backup_shelf *shelf, uint6
 // Removes the segments that have no change above `until`.
 NODISCARD enum status backup_log_trim(const struct backup_log *self, uint64_t until,
                                       struct err *err);
+// Removes the whole log with its folder. Nothing may be writing it.
+NODISCARD enum status backup_log_remove(const struct backup_log *self, struct err *err);

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+// Unlike backup_names.h, this infers nothing from names: a wrong guess would remove the only backup
+// of a keyspace that was just renamed.
+#include "api/cli/backup/backup_deleted.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/format/backup_history.h"
+#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_log.h"
+#include "dataplane/base/system_time.h"
+#include "dataplane/hlc/hlc.h"
+
+#include <string.h>
+
+struct evidence {
+    uint64_t cutoff;
+    struct backup_snapshots at_cutoff;
+    struct backup_snapshots latest;
+};
+
+static const json_t *entry_of(const json_t *snapshot, uint32_t id) {
+    const json_t *keyspaces = json_object_get(snapshot, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *it = json_array_get(keyspaces, i);
+        if (backup_json_number(it, "id") == id) { return it; }
+    }
+    return NULL;
+}
+
+// Returns a time by which the keyspace was deleted, or UINT64_MAX if the snapshot does not show
+// that. A snapshot lists a deleted keyspace until it is erased.
+static uint64_t deleted_by(const json_t *snapshot, const struct backup_manifest *last) {
+    const uint64_t time = backup_json_number(snapshot, "timestamp");
+    const json_t *entry = entry_of(snapshot, last->keyspace_id);
+    if (time <= last->timestamp) { return UINT64_MAX; }
+    if (entry != NULL && !json_is_true(json_object_get(entry, "deleted"))) { return UINT64_MAX; }
+    const uint64_t since = backup_json_number(entry, "since");
+    return since != 0 ? since : time;
+}
+
+static bool is_deleted(const struct evidence *self, const struct backup_manifest *last) {
+    const uint64_t time = deleted_by(self->latest.before, last);
+    // Snapshots leave out staging keyspaces.
+    if (time == UINT64_MAX || backup_is_staging(last->keyspace)) { return false; }
+    if (time <= self->cutoff) { return true; }
+    return entry_of(self->latest.before, last->keyspace_id) == NULL &&
+           (deleted_by(self->at_cutoff.before, last) <= self->cutoff ||
+            deleted_by(self->at_cutoff.after, last) <= self->cutoff);
+}
+
+static const struct backup_manifest *last_of(const struct backup_shelf *shelf,
+                                             const struct backup_manifest *backup) {
+    const struct backup_manifest *last = &shelf->items[shelf->count - 1];
+    while (!backup_shares_log(last, backup)) {
+        last--;
+    }
+    return last;
+}
+
+static enum status find_in_cluster(const struct backup_shelf *shelf, const char *cluster_id,
+                                   uint64_t cutoff, json_t *out, struct err *err) {
+    const struct backup_history history = {shelf->store, cluster_id, BACKUP_HISTORY_NAMES};
+    struct evidence evidence = {.cutoff = cutoff};
+    enum status st = backup_history_read(&history, cutoff, &evidence.at_cutoff, err);
+    if (st == STATUS_OK) { st = backup_history_read(&history, UINT64_MAX, &evidence.latest, err); }
+    for (size_t i = 0; i < shelf->count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &shelf->items[i];
+        if (strcmp(it->cluster_id, cluster_id) != 0) { continue; }
+        const struct backup_manifest *last = last_of(shelf, it);
+        if (is_deleted(&evidence, last)) {
+            (void)json_object_set_new_nocheck(out, it->folder, json_string_nocheck(last->keyspace));
+        }
+    }
+    backup_snapshots_deinit(&evidence.at_cutoff);
+    backup_snapshots_deinit(&evidence.latest);
+    return st;
+}
+
+enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_us, json_t *out,
+                                struct err *err) {
+    const uint64_t now_us = system_time_ns(CLOCK_REALTIME) / 1000;
+    if (age_us >= now_us) { return STATUS_OK; }
+    const uint64_t cutoff = hlc_from_wall(now_us - age_us).v;
+    json_t *seen = json_object();
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < shelf->count && st == STATUS_OK; i++) {
+        const char *cluster_id = shelf->items[i].cluster_id;
+        if (cluster_id[0] == '\0' || json_object_get(seen, cluster_id) != NULL) { continue; }
+        (void)json_object_set_new_nocheck(seen, cluster_id, json_true());
+        st = find_in_cluster(shelf, cluster_id, cutoff, out, err);
+    }
+    json_decref(seen);
+    return st;
+}

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_deleted.h - finds the backups of deleted keyspaces, for `backup prune`.
+// Invariants: a keyspace counts as deleted only if the latest snapshot of the catalog history says
+//             so, and is later than all its backups.
+// Ownership:  arguments are borrowed.
+// Thread:     one.
+// See:        docs/how-to/backup.md "Remove old backups"; tests/e2e/backup_catalog_test.py
+#pragma once
+
+#include "api/cli/backup/format/backup_shelf.h"
+
+// Adds the backups of keyspaces that were deleted at least `age_us` ago to the object `out`, as
+// folder -> the keyspace's name in its last backup.
+NODISCARD enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_us,
+                                          json_t *out, struct err *err);
