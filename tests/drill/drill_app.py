@@ -117,7 +117,7 @@ class App:
 
     def consume(self, name: str, region: str, limit: Optional[int] = None) -> list[tuple[bytes, bytes]]:
         """Consumes pending messages, each in a commit. Returns their keys and payloads."""
-        seen: dict[bytes, tuple[bytes, bytes]] = {}
+        seen: dict[str, tuple[bytes, bytes]] = {}
         with self.connect(name, region) as db:
             request = pb.OutboxTallyRequest(keyspace=db.home() if region else name)
             tally = rpc.OutboxStub(self.site.running()[0].channel).Tally(request, timeout=DEADLINE)

@@ -21,6 +21,6 @@ script_test(
 
 script_test(
     name = "recovery_test",
-    src = "recovery.py",
+    src = "survivors.py",
     tags = ["full"],
 )

@@ -399,10 +399,9 @@ static void check(void) {
     reached.lost += run.has_lost;
     // New nodes take copies, and serve the same.
     struct codec_writer w = fleet_writer(run.fleet);
-    catalog_set_encode(&w,
-                       &(struct catalog_set){2,
-                                             {{CATALOG_KEY_NODES_DEAD_AFTER_MS, 3 * SECOND},
-                                              {CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS, 3 * SECOND}}});
+    catalog_set_encode(&w, &(struct catalog_set){2,
+                                                 {{CATALOG_KEY_NODES_DEAD_AFTER_MS, 3000},
+                                                  {CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS, 3000}}});
     REQUIRE(fleet_order(run.fleet, through) == STATUS_OK, "the catalog accepts no change")
     REQUIRE(fleet_join(run.fleet, through) != 0, "a node cannot join")
     const uint32_t joined = fleet_join(run.fleet, through);

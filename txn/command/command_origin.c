@@ -101,6 +101,7 @@ static void move_mutation(struct moving *self, struct command_mutation *mutation
     move_key(self, mutation->key);
     if (mutation->kind == COMMAND_DELETE_RANGE) { move_key(self, mutation->value); }
     if (topic != 0) {
+        ASSERT(mutation->value.data != NULL);
         const size_t at = mutation->kind == COMMAND_EMIT ? COMMAND_ORDINAL_SIZE : 0;
         codec_store_u32((uint8_t *)mutation->value.data + at,
                         1 + original_slot(self->origin, command_topic_slot(topic)));
