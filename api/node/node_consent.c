@@ -10,8 +10,9 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 
-#define VALID_NS UINT64_C(6000000000)
-#define YIELD_NS UINT64_C(8000000000)
+#define SILENT_NS UINT64_C(3000000000)
+#define VALID_NS  UINT64_C(6000000000)
+#define YIELD_NS  UINT64_C(8000000000)
 enum { BODY_SIZE_MAX = 32 };
 
 static void send_vote(struct node *self, struct transport_connection_id to, struct join_vote vote) {
@@ -82,7 +83,9 @@ enum status node__check_not_yielding(const struct node *self, struct err *err) {
 
 enum status node__check_consent(const struct node *self, struct err *err) {
     const struct node_consent *consent = &self->consent;
-    for (uint32_t i = 0; i < consent->awaited_count; i++) {
+    const bool skips =
+        consent->skips_silent && loop_monotonic_ns() >= consent->asked_ns + SILENT_NS;
+    for (uint32_t i = 0; i < consent->awaited_count && !skips; i++) {
         const struct transport_hello *hello =
             transport_connection_hello(self->transport, consent->awaited[i]);
         if (hello == NULL) { continue; }
