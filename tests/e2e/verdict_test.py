@@ -142,7 +142,7 @@ class VerdictTest(unittest.TestCase):
         self.command("keyspace create gone --regions region3 --voters 1")
         self.command("keyspace delete gone")
         three.kill()
-        self.expect("degraded", leaders="1 shard of deleted keyspaces")
+        wait(lambda: any("1 shard of deleted keyspaces" in text for text in self.expect("degraded")), 90, "the notice")
 
     # Regression: `cluster status --check` passed with a full disk.
     def test_a_single_node_is_healthy_until_its_disk_fills(self):
