@@ -154,6 +154,7 @@ enum status raft__on_snapshot_installed(struct raft_core *core, const struct raf
         raft_log_anew(core, index, term);
     }
     core->commit = max_u64(core->commit, index);
+    core->heard_commit = max_u64(core->heard_commit, index);  // an idle leader sends no later one
     core->announced = max_u64(core->announced, index);
     core->applied = max_u64(core->applied, index);
     core->verified = max_u64(core->verified, index);
