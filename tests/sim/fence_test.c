@@ -171,7 +171,7 @@ static enum status run_job(enum fence_goal goal, struct command_restore restore,
                                             1,
                                             goal,
                                             {.restore = restore, .decision = decision},
-                                            (uint32_t)++fleet->txn_count,
+                                            .random = (uint32_t)++fleet->txn_count,
                                             fleet->now_ns + 2 * CALL_NS,
                                             wake,
                                             &asleep});
