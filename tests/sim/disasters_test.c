@@ -297,6 +297,16 @@ static bool try_to_recover(struct shard_id shard, const char *needless) {
     return done;
 }
 
+static void recover_shard_of(struct slice at) {
+    for (uint32_t tries = 0;; tries++) {
+        const struct shard_descriptor *shard =
+            catalog_shard_holding(fleet_catalog(run.fleet, running_node()), at);
+        REQUIRE(tries < 30, "the recovery of a shard is refused")
+        if (shard != NULL && try_to_recover(shard->id, "needs no recovery")) { return; }
+        pass(SECOND);
+    }
+}
+
 static void recover(void) {
     run.complete_until = HLC_MAX;
     for (uint32_t node = 1; node <= run.nodes; node++) {
@@ -307,15 +317,20 @@ static void recover(void) {
         pass(SECOND);
     }
     pass(2 * SECOND);
-    for (uint32_t k = 0, tries = 0; k < KEYS; tries++) {
-        const struct shard_descriptor *shard =
-            catalog_shard_holding(fleet_catalog(run.fleet, running_node()), key(k));
-        REQUIRE(tries < KEYS + 30, "the recovery of a shard is refused")
-        if (shard != NULL && try_to_recover(shard->id, "needs no recovery")) {
-            k++;
-        } else {
-            pass(SECOND);
-        }
+    for (uint32_t k = 0; k < KEYS; k++) {
+        recover_shard_of(key(k));
+    }
+    // As `shard unsafe-recover` does. A shard without keys may keep a neighbor from splitting off.
+    uint8_t start[KEY_SIZE] = {0, 0, 0, 1};
+    for (size_t size = SHARD_KEYSPACE_PREFIX_SIZE; size > 0;) {
+        recover_shard_of(slice_make(start, size));
+        const struct shard_descriptor *shard = catalog_shard_holding(
+            fleet_catalog(run.fleet, running_node()), slice_make(start, size));
+        if (shard == NULL) { continue; }
+        const struct slice end = bytes_slice(shard->end);
+        REQUIRE(end.size <= KEY_SIZE, "a boundary is longer than the keys")
+        size = end.size > SHARD_KEYSPACE_PREFIX_SIZE ? end.size : 0;
+        memcpy(start, end.data, end.size);
     }
 }
 
