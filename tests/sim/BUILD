@@ -152,6 +152,7 @@ lightcone_cc_library(
         "backup_log.c",
         "call.c",
         "checks.c",
+        "checks_final.c",
         "checks_print.c",
         "clients.c",
         "clients_counts.c",

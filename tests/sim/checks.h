@@ -112,6 +112,8 @@ void sim_checks_sent(struct sim_checks *self, const struct sim_node *node, struc
 bool sim_checks_match_catalog(const struct sim_checks *self, const struct catalog *catalog);
 // All replicas of all shards hold the same, and nothing is left to apply.
 bool sim_checks_converged(struct sim_checks *self);
+// Adds the record if the shard is new.
+struct sim_shard_record *sim_checks_record(struct sim_checks *self, struct shard_id id);
 // Returns NULL if no replica of the shard has been seen.
 const struct sim_shard_record *sim_checks_find(const struct sim_checks *self,
                                                struct shard_id shard);
