@@ -157,6 +157,7 @@ static void first_applied(struct sim_checks *self, struct sim_shard_record *reco
     }
     record->timestamp = hlc_larger(record->timestamp, entry->timestamp);
     record->entry_ceiling = entry->ceiling;
+    if (!sim_checks_is_renewal(record, entry)) { record->last_change = entry->index; }
     if (record->count == record->capacity) {
         record->capacity = record->capacity == 0 ? 256 : 2 * record->capacity;
         record->entries = mem_realloc(record->entries, record->capacity * sizeof(*record->entries));

@@ -45,6 +45,7 @@ struct sim_shard_record {
     struct sim_committed *entries;  // entries[i] has index i + 1
     uint64_t count;
     uint64_t capacity;
+    uint64_t last_change;                      // index of the last applied entry that is no renewal
     struct sim_leader leaders[SIM_TERMS_MAX];  // by term
     struct hlc_ts closed;                      // largest published by any replica
     struct hlc_ts timestamp;                   // largest in an applied entry
@@ -110,7 +111,10 @@ void sim_checks_sent(struct sim_checks *self, const struct sim_node *node, struc
                      uint64_t incarnation);
 // Returns whether the shards seen so far are those of the catalog, apart from removed homes.
 bool sim_checks_match_catalog(const struct sim_checks *self, const struct catalog *catalog);
-// All replicas of all shards hold the same, and nothing is left to apply.
+// Returns whether the entry only advances timestamps, or is the digest that follows such entries.
+// The first entry of a term never counts.
+bool sim_checks_is_renewal(const struct sim_shard_record *record, const struct log_entry *entry);
+// All replicas of all shards hold the same, and only renewals are left to apply.
 bool sim_checks_converged(struct sim_checks *self);
 // Adds the record if the shard is new.
 struct sim_shard_record *sim_checks_record(struct sim_checks *self, struct shard_id id);

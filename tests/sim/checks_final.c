@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The checks at the end of a run: replicas are equal, and where the catalog places them.
 #include "controlplane/catalog/catalog_merge.h"
+#include "dataplane/replica/replica_inspect.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
@@ -69,6 +70,33 @@ static bool is_left_over(const struct convergence *self, const struct replica *r
            !shard_descriptor_has_node(at, self->checks->node->id);
 }
 
+bool sim_checks_is_renewal(const struct sim_shard_record *record, const struct log_entry *entry) {
+    struct command_retain retain;
+    if (record->count == 0 || record->entries[record->count - 1].term != entry->term) {
+        return false;
+    }
+    return entry->kind == LOG_ENTRY_EMPTY || entry->kind == LOG_ENTRY_DIGEST ||
+           (entry->kind == LOG_ENTRY_COMMAND &&
+            command_retain_decode(entry->payload, &retain) == STATUS_OK &&
+            retain.action == COMMAND_RETAIN_FRONTIER && retain.at.v == 0);
+}
+
+// Shards with a read policy renew their timestamps forever, so between regions there may be no
+// instant at which all of them have nothing in flight.
+static bool is_renewed(const struct sim_world *world, const struct sim_shard_record *record) {
+    return record->keyspace == world->keyspace &&
+           (world->plan.read_regions || world->plan.read_age_ms != 0);
+}
+
+static bool lacks_only_renewals(const struct sim_shard_record *record,
+                                const struct replica *replica, const struct replica_frontiers *f) {
+    for (uint64_t index = f->applied + 1; index <= f->last; index++) {
+        const struct log_entry *entry = raft_entry(replica_raft(replica), index);
+        if (entry == NULL || !sim_checks_is_renewal(record, entry)) { return false; }
+    }
+    return record->last_change > 0 && f->applied >= record->last_change;
+}
+
 static void compare_applied(void *ctx, struct replica *replica) {
     struct convergence *self = ctx;
     struct sim_shard_record *record = sim_checks_record(self->checks, replica_shard(replica));
@@ -80,7 +108,9 @@ static void compare_applied(void *ctx, struct replica *replica) {
     // The first may be one that holds nothing yet: it has nothing in common with the others.
     if (before == 0) { *applied = f.applied; }
     if (f.health != RAFT_WHOLE) { self->equal = false; }
-    if (f.applied != *applied || f.applied != f.last) { self->equal = false; }
+    self->equal &= is_renewed(self->checks->world, record)
+                       ? lacks_only_renewals(record, replica, &f)
+                       : f.applied == *applied && f.applied == f.last;
 }
 
 static bool is_erased(const struct sim_checks *self, uint32_t position,

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #define CHANGE_NS_MAX UINT64_C(5000000000)
-enum { SETTLE_S = 60, POLL_NS = 200000000 };
+enum { SETTLE_S = 60 };
 
 static void draw_regions(struct sim_actor *actor, char out[CATALOG_REGIONS_SIZE]) {
     const uint32_t homes = actor->call.world->plan.region_count;
@@ -26,24 +26,10 @@ static const struct catalog_keyspace *newest_keyspace(const struct sim_world *wo
     return catalog != NULL ? catalog_keyspace_by_id(catalog, world->keyspace) : NULL;
 }
 
-// Shards with a maximum read age never go idle, as the final comparison of replicas requires.
-static bool ask_no_limit(struct sim_actor *actor) {
-    const struct sim_world *world = actor->call.world;
-    const struct catalog_keyspace *keyspace = newest_keyspace(world);
-    if (!world->steward.last_client_done || keyspace == NULL ||
-        keyspace->policy.max_read_age_ms == 0) {
-        return sim_actor_wait(actor, POLL_NS);
-    }
-    struct codec_writer w = sim_call_set(&actor->call, COMMAND_CATALOG, SLICE_EMPTY);
-    catalog_alter_keyspace_encode(
-        &w, &(struct catalog_alter_keyspace){world->keyspace, .sets = CATALOG_POLICY_READ_AGE});
-    return true;
-}
-
 // Without a survival goal, voters may leave a region to a learner.
 static bool ask(struct sim_actor *actor) {
     const struct sim_world *world = actor->call.world;
-    if (world->clients_stop) { return ask_no_limit(actor); }
+    if (world->clients_stop) { return false; }
     struct catalog_alter_keyspace command = {world->keyspace, CATALOG_POLICY_READ_AGE,
                                              .policy.max_read_age_ms = world->plan.read_age_ms};
     if (world->plan.read_regions) {
@@ -63,7 +49,7 @@ static void told(struct sim_actor *actor, const struct router_result *result) {
 
 void sim_read_policy_start(struct sim_world *world) {
     struct sim_actor *actor = &world->scenarios.read_policy;
-    *actor = (struct sim_actor){.ask = ask, .told = told, .outlasts = true};
+    *actor = (struct sim_actor){.ask = ask, .told = told};
     sim_actor_init(actor, world, "read policy", 0);
     if (world->plan.read_regions || world->plan.read_age_ms != 0) { sim_actor_start(actor); }
 }

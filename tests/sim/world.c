@@ -575,11 +575,12 @@ static bool is_at_rest(struct sim_world *self) {
            sim_effects_are_resolved(self);
 }
 
-// Every shard may have to move. A move takes about ten round trips, and two run at a time.
+// Every shard may have to move. A move takes about ten round trips and up to two flushes, and two
+// run at a time.
 static bool await_rest(struct sim_world *self) {
     const struct catalog *catalog = sim_newest_catalog(self);
     const uint64_t shards = catalog != NULL ? catalog_shard_count(catalog) : 0;
-    const uint64_t moves_ns = shards * 10 * self->plan.far_ns_max;
+    const uint64_t moves_ns = shards * (10 * self->plan.far_ns_max + self->plan.flush_slow_ns);
     return sim_world_within(self, 20 + moves_ns / SECOND, is_at_rest, "all replicas equal");
 }
 
