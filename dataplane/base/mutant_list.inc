@@ -461,6 +461,7 @@ X(UNION_ASSUMED, 51, "a replica counts as complete before it has applied an ABSO
 X(LEAVES_TO_INCOMPLETE, 51, "the old voters leave while the new ones lack the data")
 X(UNION_SENT_AT_ONCE, 51, "a snapshot erases the second copy of the right shard")
 X(UNION_NOT_STAGED, 51, "a replica erases both shards before a snapshot of their union arrives")
+X(PROOF_NEEDS_DISK, 51, "a snapshot skips a SPLIT that is unreadable on disk, but still in memory")
 X(SPLIT_NOT_PROVEN, 51, "a snapshot skips a SPLIT that its receiver helped to commit")
 X(PROOFS_NOT_PASSED_ON, 51, "the receiver of a snapshot forgets which splits it covers")
 X(PROOFS_NOT_INHERITED, 51, "a shard that takes over keys forgets the splits of their last owner")

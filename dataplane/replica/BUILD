@@ -47,6 +47,8 @@ lightcone_cc_library(
         "replica_split.c",
         "replica_split_internal.h",
         "replica_table.c",
+        "replica_tail.c",
+        "replica_tail.h",
         "replica_trim.c",
     ],
     hdrs = [

@@ -7,6 +7,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/replica/replica_members.h"
+#include "dataplane/replica/replica_tail.h"
 
 bool replica_is_ceded(const struct replica *self) {
     return self->ceded && !self->hollow;
@@ -25,29 +26,8 @@ void replica__follow_ceded(struct replica *self) {
     if (config->ceded != NULL) { config->ceded(config->ctx, self->descriptor.id); }
 }
 
-static bool is_merge(const struct log_entry *entry) {
-    return entry->kind == LOG_ENTRY_COMMAND && shard_is_merge(entry->payload);
-}
-
 bool replica_has_merge_ahead(const struct replica *self) {
-    const struct log_store *log = self->table->config.log;
-    bool found = false;
-    for (uint64_t index = raft_last_index(self->raft); index > self->applied && !found; index--) {
-        const struct log_entry *cached = raft_entry(self->raft, index);
-        if (cached != NULL) {
-            found = is_merge(cached);
-            continue;
-        }
-        struct log_entry entry = {0};
-        uint32_t count = 0;
-        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
-                      &count) != STATUS_OK) {
-            return index > self->trim;  // an unreadable entry may be one
-        }
-        found = is_merge(&entry);
-        log_entry_unref(&entry);
-    }
-    return found;
+    return replica__has_ahead(self, shard_is_merge);
 }
 
 bool replica__may_lack_union(const struct replica *self) {

@@ -11,6 +11,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split.h"
+#include "dataplane/replica/replica_tail.h"
 
 enum { ENCODED_SIZE_MAX = 2 * sizeof(struct replica_proofs) };
 
@@ -159,19 +160,13 @@ static enum replica_split_outcome outcome_of(const struct replica *self,
 // Commits the SPLIT entries of this log that are proven. Returns false if the outcome of one is
 // unknown, and a snapshot of `epoch` would skip it.
 static bool settle(struct replica *self, const struct replica_proofs *offered, uint64_t epoch) {
-    const struct log_store *log = self->table->config.log;
     bool known = true;
     if (self->hollow) { return true; }
     for (uint64_t index = raft_commit_index(self->raft) + 1; index <= raft_last_index(self->raft);
          index++) {
         struct log_entry entry = {0};
-        uint32_t count = 0;
-        // An entry that is not stored yet has not helped to commit anything.
-        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
-                      &count) != STATUS_OK ||
-            count == 0) {
-            continue;
-        }
+        // An unreadable entry can never be applied here, and only a snapshot repairs the replica.
+        if (replica__read_entry(self, index, &entry) != STATUS_OK) { continue; }
         const enum replica_split_outcome outcome = outcome_of(self, &entry, offered);
         struct raft_event event = {.type = RAFT_EVENT_COMMITTED,
                                    .u.committed = {index, entry.term}};

@@ -11,6 +11,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_split_internal.h"
+#include "dataplane/replica/replica_tail.h"
 
 enum { MEMBERSHIP_SIZE_MAX = 256 };
 
@@ -112,18 +113,13 @@ bool replica_has_copy(const struct replica *self) {
 // A leader closes only timestamps below all that it has yet to apply, and each entry carries the
 // closed timestamp of its leader, whose log this one equals up to that entry.
 void replica_infer_commit(struct replica *self) {
-    const struct log_store *log = self->table->config.log;
     if (self->hollow || MUTANT(COMMIT_NOT_INFERRED)) { return; }
     struct hlc_ts closed = HLC_ZERO;
     struct raft_event event = {.type = RAFT_EVENT_COMMITTED};
     for (uint64_t index = raft_last_index(self->raft); index > raft_commit_index(self->raft);
          index--) {
         struct log_entry entry = {0};
-        uint32_t count = 0;
-        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
-                      &count) != STATUS_OK) {
-            return;
-        }
+        if (replica__read_entry(self, index, &entry) != STATUS_OK) { return; }
         const bool applied = entry.timestamp.v != 0 && !hlc_before(closed, entry.timestamp);
         closed = hlc_larger(closed, entry.closed);
         event.u.committed.index = index;

@@ -18,6 +18,7 @@
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
+#include "dataplane/replica/replica_tail.h"
 
 enum { LAG_MAX = 4096, MEMBERSHIP_SIZE_MAX = 4096 };
 
@@ -264,22 +265,6 @@ void replica__open_halves(struct replica_table *table) {
     }
 }
 
-static bool has_split_ahead(const struct replica *self) {
-    const struct log_store *log = self->table->config.log;
-    bool found = false;
-    for (uint64_t index = self->applied + 1; index <= raft_last_index(self->raft); index++) {
-        struct log_entry entry = {0};
-        uint32_t count = 0;
-        if (log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, &entry,
-                      &count) != STATUS_OK) {
-            return index > self->trim || found;  // an unreadable entry may be one
-        }
-        found = found || is_split(self, &entry);
-        log_entry_unref(&entry);
-    }
-    return found;
-}
-
 // Raft announces the commit index of its hard state with its first step, which a replica that was
 // opened only to be removed has not taken.
 static void announce_splits(struct replica *self) {
@@ -290,7 +275,7 @@ static void announce_splits(struct replica *self) {
         return;
     }
     struct raft_event event = {.type = RAFT_EVENT_KEEP_COMMIT};
-    if (has_split_ahead(self)) { (void)!replica__step(self, &event); }
+    if (replica__has_ahead(self, shard_is_split)) { (void)!replica__step(self, &event); }
 }
 
 bool replica__may_go(struct replica *self) {

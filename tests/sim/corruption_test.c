@@ -43,10 +43,7 @@ static struct replica_frontiers frontiers(uint32_t node) {
 }
 
 static void corrupt(uint32_t node, uint64_t index) {
-    const uint8_t key[17] = {[7] = SHARD, 3, [15] = (uint8_t)(index >> 8), (uint8_t)index};
-    assert_int_equal(sim_engine_overwrite(fleet->nodes[node].log_engine, ENGINE_LOG,
-                                          slice_make(key, sizeof(key)), SLICE_LITERAL("")),
-                     STATUS_OK);
+    fleet_corrupt_entry(fleet, node, SHARD, index);
 }
 
 static void restart(uint32_t node) {

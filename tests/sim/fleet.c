@@ -371,3 +371,12 @@ uint64_t fleet_get_at(struct fleet *self, uint32_t through, struct slice key,
     if (row.found) { memcpy(&value, row.value.data, sizeof(value)); }
     return value;
 }
+
+void fleet_corrupt_entry(struct fleet *self, uint32_t node, uint64_t shard, uint64_t index) {
+    ASSERT(shard <= UINT8_MAX);
+    ASSERT(index <= UINT16_MAX);
+    const uint8_t key[17] = {[7] = (uint8_t)shard, 3, [15] = (uint8_t)(index >> 8), (uint8_t)index};
+    const enum status st = sim_engine_overwrite(self->nodes[node].log_engine, ENGINE_LOG,
+                                                slice_make(key, sizeof(key)), SLICE_LITERAL(""));
+    ASSERT(st == STATUS_OK);
+}

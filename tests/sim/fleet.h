@@ -92,3 +92,5 @@ enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, ui
 uint64_t fleet_get(struct fleet *self, uint32_t through, struct slice key);
 uint64_t fleet_get_at(struct fleet *self, uint32_t through, struct slice key,
                       struct command_snapshot snapshot);
+// Makes an entry of a node's Raft log unreadable.
+void fleet_corrupt_entry(struct fleet *self, uint32_t node, uint64_t shard, uint64_t index);

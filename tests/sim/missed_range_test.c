@@ -157,6 +157,32 @@ static void expect_both_without_node_1(uint64_t value) {
     put_both(3, value + 1);
 }
 
+// Regression: proofs were matched only against the disk. If a SPLIT was unreadable there, the
+// snapshot erased the right half, although the entry was still in memory.
+static void test_a_split_is_proven_despite_a_bad_sector(void **state) {
+    (void)state;
+    trim_eagerly();
+    merge();
+    fleet_stop(fleet, 3);
+    put_both(1, 2);
+    fleet_run(fleet, 3 * SECOND);
+    start_split(BOUNDARY, true);
+    AWAIT(has_logged_split(2, LEFT))
+    fleet->nodes[2].deaf_to = 1;
+    AWAIT(left_epoch(1) == 3)
+    fleet->nodes[2].side = 1;
+    fleet->nodes[3].deaf_to_shard = THIRD;
+    fleet_start(fleet, 3);
+    AWAIT(left_epoch(3) == 3)
+    truncate_log_of(LOW);
+    fleet_corrupt_entry(fleet, 2, LEFT, frontiers(2, LEFT).last);
+    assert_false(has_logged_split(2, LEFT));
+    assert_int_equal(left_epoch(2), 2);
+    fleet_stop(fleet, 1);
+    fleet->nodes[2].side = 0;
+    expect_both_without_node_1(2);
+}
+
 // THIRD splits off without node 2. It absorbs RIGHT, which node 3 lacks, and node 1 dies.
 static void merge_shards_of_different_survivors(bool right_splits) {
     trim_eagerly();
@@ -373,6 +399,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_two_interrupted_snapshots_erase_no_copy, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_snapshot_of_the_left_half_proves_the_split, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_split_is_proven_despite_a_bad_sector, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_voter_without_the_union_commits_no_split, setup,
                                         teardown),
