@@ -456,8 +456,8 @@ static enum cli_exit run_stream(struct shell *self) {
     enum cli_exit exit = CLI_OK;
     lines_init(&lines, self->cli->in, SHELL_LINE_SIZE_MAX);
     self->script = &lines.input;
+    cli_hold_reports(self->cli);
     while (exit == CLI_OK && !self->quits) {
-        cli_hold_reports(self->cli);  // warnings follow the error of a failed line
         if (lines_next(&lines, &line, &ended, &err) != STATUS_OK) {
             exit = cli_fail_err(self->cli, &err, NULL);
         } else if (ended) {
@@ -465,7 +465,6 @@ static enum cli_exit run_stream(struct shell *self) {
         } else {
             exit = run_line(self, line);
         }
-        if (exit == CLI_OK) { cli_release_reports(self->cli); }
     }
     if (exit != CLI_OK) { cli_warn(self->cli, "stopped at line %" PRIu64, lines.number); }
     self->script = NULL;

@@ -2,9 +2,11 @@
 """Everyday commands: bytes come out as they went in, and mistakes get an answer that helps."""
 import json
 import re
+import signal
+import subprocess
 import unittest
 
-from cluster import ROOT
+from cluster import LIGHTCONE, ROOT
 from command_case import CommandCase
 from terminal import Terminal
 
@@ -125,6 +127,24 @@ class EverydayTest(CommandCase):
         self.sh("lightcone --format json shell $KS 2>errors", b"begin\nput a 1\nassert b 2\n", code=1)
         report = json.loads((self.folder / "errors").read_text())
         self.assertEqual((report["error"]["status"], report["warnings"][0]), ("CONDITION_FAILED", "stopped at line 3"))
+
+    # Regression: the warnings of earlier lines, or more than 256 of them, became separate JSON values.
+    def test_earlier_warnings_join_the_json_error(self):
+        for command in "shell $KS", "txn run $KS -":
+            self.sh(f"lightcone --format json {command} 2>errors", b"get a\\tb\n" * 300 + b"assert b 2\n", code=1)
+            report = json.loads((self.folder / "errors").read_text())
+            self.assertEqual((report["error"]["status"], sum("control" in it for it in report["warnings"])), ("CONDITION_FAILED", 300))
+
+    # Regression: the warnings waited for the end of the command, which never came.
+    def test_a_signal_prints_the_pending_json_warnings(self):
+        for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP:
+            with subprocess.Popen(["env", "--default-signal", LIGHTCONE, "--format", "json", "txn", "run", self.keyspace, "-"],
+                                  env=self.environment, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+                process.stdin.write(b"get a\\tb\n" + (b" " * 1000 + b"\n") * 2000)  # returns only after the first line was parsed
+                process.stdin.flush()
+                process.send_signal(number)
+                self.assertEqual(process.wait(60), -number)
+                self.assertRegex(*json.load(process.stderr)["warnings"], "line 1: .*control characters")
 
     def test_typos_and_the_version(self):
         for line, meant in (("kv sacn", "kv scan"), ("clutser status", "cluster"), ("put", "kv put"), ("--adress x", "--address"),

@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/base/cli.h"
 
+#include "api/cli/base/json_report.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdarg.h>
 #include <string.h>
 
-enum { CLI_MESSAGE_SIZE = 2048, HELD_WARNINGS_MAX = 256 };
-
-static pthread_mutex_t held_mutex = PTHREAD_MUTEX_INITIALIZER;  // guards the contents of cli->held
+enum { CLI_MESSAGE_SIZE = 2048 };
 
 // stdio forgets why a write failed; the first reason is kept.
 static bool is_broken(struct cli *cli) {
@@ -91,44 +89,18 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
     buf_deinit(&text);
 }
 
-// Prints and empties the report. Warnings alone take one line, which suits a log.
-static void print_report(struct cli *cli, json_t *report) {
-    if (json_object_size(report) == 0) { return; }
-    const bool failed = json_object_get(report, "error") != NULL;
-    (void)json_dumpf(report, cli->err, failed ? JSON_INDENT(2) : JSON_COMPACT);
-    (void)fputc('\n', cli->err);
-    (void)json_object_clear(report);
-}
-
-// Takes ownership of `error` and `warning`; one of them is NULL.
-static void add_to_report(struct cli *cli, json_t *error, json_t *warning) {
-    (void)pthread_mutex_lock(&held_mutex);
-    json_t *report = cli->held != NULL ? json_incref(cli->held) : json_object();
-    if (error != NULL) {
-        if (json_object_get(report, "error") != NULL) { print_report(cli, report); }
-        (void)json_object_set_new(report, "error", error);
-    } else {
-        json_t *warnings = json_object_get(report, "warnings");
-        if (warnings == NULL) { warnings = cli_json_array(report, "warnings"); }
-        (void)json_array_append_new(warnings, warning);
-        if (json_array_size(warnings) == HELD_WARNINGS_MAX) { print_report(cli, report); }
-    }
-    if (cli->held == NULL) { print_report(cli, report); }
-    json_decref(report);
-    (void)pthread_mutex_unlock(&held_mutex);
-}
-
 void cli_hold_reports(struct cli *cli) {
-    ASSERT(cli->held == NULL);
-    cli->held = json_object();
+    ASSERT(!cli->holds_reports);
+    if (cli->format != CLI_JSON) { return; }
+    cli->holds_reports = true;
+    json_report_print_on_signal();
 }
 
 void cli_release_reports(struct cli *cli) {
-    if (cli->held == NULL) { return; }
+    if (!cli->holds_reports) { return; }
     cli_flush(cli);
-    print_report(cli, cli->held);
-    json_decref(cli->held);
-    cli->held = NULL;
+    json_report_print(cli->err);
+    cli->holds_reports = false;
 }
 
 static void report_json(struct cli *cli, const struct cli_error *error, const char *message) {
@@ -144,7 +116,8 @@ static void report_json(struct cli *cli, const struct cli_error *error, const ch
         cli_json_u64(body, "stock_elsewhere", error->stock_elsewhere);
     }
     if (error->hint != NULL) { cli_json_string(body, "hint", error->hint); }
-    add_to_report(cli, body, NULL);
+    json_report_add_error(cli->err, body);
+    if (!cli->holds_reports) { json_report_print(cli->err); }
 }
 
 // These errors have the same remedy in every command.
@@ -227,7 +200,8 @@ __attribute__((format(printf, 3, 0))) static void say(struct cli *cli, const cha
     if (cli->format == CLI_JSON) {
         static const char label[] = "warning: ";
         if (strncmp(line, label, strlen(label)) == 0) { line += strlen(label); }
-        add_to_report(cli, NULL, json_string(line));
+        json_report_add_warning(cli->err, json_string(line));
+        if (!cli->holds_reports) { json_report_print(cli->err); }
     } else {
         (void)fprintf(cli->err, "%s%s%s\n", colour ? style : "", line, colour ? "\033[0m" : "");
     }

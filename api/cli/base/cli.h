@@ -70,7 +70,7 @@ struct cli {
     uint64_t escaped_count;  // fields for a pipe that held a separator
     int write_error;         // errno of the first write to out that failed; 0 = none did
     const char *future_option;  // an option whose time is not in the past; NULL = none
-    json_t *held;  // the JSON error and warnings that are not printed yet; NULL = print at once
+    bool holds_reports;         // the JSON error and warnings wait for cli_release_reports
 };
 
 // --- For commands

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/formats/output.h"
 
+#include "api/cli/base/interrupt.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -13,8 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const int signals[OUTPUT_SIGNAL_COUNT] = {SIGINT, SIGTERM, SIGHUP};
-static struct output *_Atomic guarded;  // the output that has the signal handlers
+static struct output *_Atomic guarded;  // the output that a signal removes
 
 bool output_sync_folder(const char *path) {
     char *copy = mem_strdup(path);
@@ -25,31 +25,16 @@ bool output_sync_folder(const char *path) {
     return synced;
 }
 
-static void on_signal(int number) {
+static void on_signal(void) {
     const struct output *output = guarded;
     if (output != NULL) { (void)unlink(output->unfinished); }
-    (void)raise(number);
 }
 
-// Leaves a signal alone that is ignored (nohup) or has a handler (the shell).
 static void catch_signals(struct output *self) {
-    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     struct output *none = NULL;
-    if (!atomic_compare_exchange_strong(&guarded, &none, self)) { return; }
-    for (size_t i = 0; i < OUTPUT_SIGNAL_COUNT; i++) {
-        (void)sigaction(signals[i], NULL, &self->before[i]);
-        if (self->before[i].sa_handler == SIG_DFL) { (void)sigaction(signals[i], &action, NULL); }
+    if (atomic_compare_exchange_strong(&guarded, &none, self)) {
+        interrupt_set_cleanup(INTERRUPT_REMOVE_OUTPUT, on_signal);
     }
-}
-
-static void release_signals(struct output *self) {
-    if (guarded != self) { return; }
-    for (size_t i = 0; i < OUTPUT_SIGNAL_COUNT; i++) {
-        if (self->before[i].sa_handler == SIG_DFL) {
-            (void)sigaction(signals[i], &self->before[i], NULL);
-        }
-    }
-    guarded = NULL;
 }
 
 // Such a name may lead to a regular file, which the caller's shell holds open.
@@ -116,6 +101,6 @@ int output_close(struct output *self, bool keep) {
         error = errno;
     }
     if (!keep || error != 0) { (void)unlink(self->unfinished); }
-    release_signals(self);
+    if (guarded == self) { guarded = NULL; }
     return error;
 }

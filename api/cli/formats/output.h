@@ -8,18 +8,14 @@
 #pragma once
 
 #include <limits.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 
-enum { OUTPUT_SIGNAL_COUNT = 3 };
-
 struct output {
     FILE *file;
-    char target[PATH_MAX];                         // private: empty = written directly
-    char unfinished[PATH_MAX + 16];                // private
-    bool exclusive;                                // private
-    struct sigaction before[OUTPUT_SIGNAL_COUNT];  // private
+    char target[PATH_MAX];           // private: empty = written directly
+    char unfinished[PATH_MAX + 16];  // private
+    bool exclusive;                  // private
 };
 
 // Both return 0 or an errno. Without `keep`, the target stays as it was.

@@ -2,6 +2,7 @@
 // Whole lines without a server: what goes where, and which exit code.
 #include "api/cli/base/cli.h"
 
+#include "api/cli/base/json_report.h"
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"
 #include "dataplane/base/mem.h"
@@ -198,7 +199,7 @@ static void test_cli_warn_joins_the_json_error(void **state) {
 // Goal: warnings are printed at once unless they are held, and only a bounded number is held.
 static void test_cli_warn_prints_json_lines(void **state) {
     (void)state;
-    enum { COUNT = 1000 };
+    enum { WIDTH = 1000, COUNT = 2 * JSON_REPORT_WARNINGS_SIZE_MAX / WIDTH };
     char *text = NULL;
     size_t size = 0;
     struct cli cli = {.out = stdout, .err = open_memstream(&text, &size), .format = CLI_JSON};
@@ -207,9 +208,10 @@ static void test_cli_warn_prints_json_lines(void **state) {
     assert_string_equal(text, "{\"warnings\":[\"now\"]}\n");
     cli_hold_reports(&cli);
     for (int i = 0; i < COUNT; i++) {
-        cli_warn(&cli, "#");
+        cli_warn(&cli, "%*s", WIDTH, "#");
     }
-    assert_true(json_array_size(json_object_get(cli.held, "warnings")) < COUNT / 2);
+    assert_int_equal(fflush(cli.err), 0);
+    assert_true(size > JSON_REPORT_WARNINGS_SIZE_MAX);
     cli_release_reports(&cli);
     assert_int_equal(fclose(cli.err), 0);
     int printed = 0;
