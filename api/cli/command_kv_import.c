@@ -275,9 +275,8 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
         .retry_ms = (uint32_t)args_number(&cli->args, "retry")};
     struct input *input = &self->file.rows.lines.input;
     struct err err = {0};
-    if (self->file.size > 0 &&
-        input_verify_gzip(self->file.owned != NULL ? self->file.owned : cli->in, &err) !=
-            STATUS_OK) {
+    input_verify_gzip(input, cli);
+    if (input_status(input, &err) != STATUS_OK) {
         return rows_file_fail(cli, &self->file, &err, "nothing was imported");
     }
     self->is_home = session->home != NULL;
@@ -300,12 +299,9 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     report_warnings(cli, self, NULL);
     warn_of_ends(cli, session, self);
     if (st == STATUS_OK) { return report(cli, self); }
-    const bool unverified = input->gzip != NULL && self->file.size == 0;
     return rows_file_fail(cli, &self->file, &err,
-                          self->stats.rows == 0 ? "nothing was imported; lightcone help kv import"
-                          : unverified          ? "the rows before that line were imported, "
-                                                  "and may be wrong if the gzip data is damaged"
-                                                : "the rows before that line were imported");
+                          self->stats.rows > 0 ? "the rows before that line were imported"
+                                               : "nothing was imported; lightcone help kv import");
 }
 
 static enum cli_exit run(struct cli *cli) {

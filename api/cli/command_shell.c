@@ -457,6 +457,7 @@ static enum cli_exit run_stream(struct shell *self) {
     lines_init(&lines, self->cli->in, SHELL_LINE_SIZE_MAX);
     self->script = &lines.input;
     cli_hold_reports(self->cli);
+    input_verify_gzip(&lines.input, self->cli);
     while (exit == CLI_OK && !self->quits) {
         if (lines_next(&lines, &line, &ended, &err) != STATUS_OK) {
             exit = cli_fail_err(self->cli, &err, NULL);

@@ -84,12 +84,42 @@ class ImportTest(CommandCase):
         text = b"id,v\n" + b"".join(b"%d,%s\n" % (number, b"good" * 250) for number in range(1000))
         (self.folder / "good.gz").write_bytes(packed := gzip.compress(text, compresslevel=0))
         (self.folder / "bad.gz").write_bytes(packed.replace(b"good", b"evil", 1))
-        for source in "bad.gz", "- < bad.gz":
+        for source in "bad.gz", "- < bad.gz", "<(cat bad.gz)":
             self.sh(f"lightcone kv import $KS {source}", code=1, says="(?s)gzip data is damaged.*nothing was imported")
         self.assertEqual(self.rows(), {})
-        self.sh("lightcone kv import $KS <(cat bad.gz)", code=1, says="may be wrong")
         self.sh("lightcone kv import $KS - < good.gz")
         self.assertEqual(list(self.rows().values()), [b"good" * 250] * 1000)
+
+    # Regression: only regular files were verified.
+    def test_a_large_gzip_pipe_is_staged_on_disk(self):
+        rows = {b"%d" % number: b"good" * 25000 for number in range(50)}
+        packed = gzip.compress(b"id,v\n" + b"".join(b"%s,%s\n" % row for row in rows.items()), compresslevel=0)
+        self.sh(IMPORT, packed.replace(b"good", b"evil", 1), 1, "(?s)damaged.*nothing was imported")
+        self.sh(IMPORT, packed[:-1], 1, "(?s)truncated.*nothing was imported")
+        for fault in "TMPDIR=missing", "ulimit -f 100;":
+            self.sh(f"{fault} {IMPORT}", packed, 1, "(?s)TMPDIR.*zcat.*nothing was imported")
+        self.assertEqual(self.rows(), {})
+        self.sh(IMPORT, packed + gzip.compress(b"50,row\n"))
+        self.assertEqual(self.rows(), {**rows, b"50": b"row"})
+
+    def test_a_gzip_pipe_is_imported_member_by_member(self):
+        with subprocess.Popen([LIGHTCONE, "kv", "import", self.keyspace, "-"], env={**self.environment, "TMPDIR": "missing"},
+                              stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
+            process.stdin.write(gzip.compress(b"id,v\n1,x\n2,x\n3,half"))
+            wait(lambda: len(self.rows()) == 2, 60, "the first member")
+            _, errors = process.communicate(gzip.compress(b"good\n", compresslevel=0).replace(b"good", b"evil"))
+        self.assertRegex(errors, b"(?s)line 4: the gzip data is damaged.*rows before that line were imported")
+        self.assertEqual(self.rows(), {b"1": b"x", b"2": b"x"})
+
+    # Regression: the shell ran damaged statements before it reached the checksum.
+    def test_a_damaged_gzip_script_runs_nothing(self):
+        packed = gzip.compress(b"put k good\n" + (b" " * 1000 + b"\n") * 1000, compresslevel=0)
+        (self.folder / "bad.gz").write_bytes(packed.replace(b"good", b"evil"))
+        for source in "bad.gz", "<(cat bad.gz)":
+            self.sh(f"lightcone shell $KS < {source}", code=1, says="gzip data is damaged")
+        self.assertEqual(self.rows(), {})
+        self.sh("lightcone shell $KS", packed)
+        self.assertEqual(self.rows(), {b"k": b"good"})
 
     # Regression: an import remembered every key, even of an endless stream.
     def test_the_last_row_wins_beyond_the_duplicate_window(self):
@@ -124,7 +154,7 @@ class ImportTest(CommandCase):
         self.assertEqual({key.decode() for key in self.rows()}, {"1", "2", *cases})
         for text in b'{"id":42.0}', b'{"key":42.0,"value":""}':
             once = r'\A{"warnings":\["line 1: [^:]*"\]}\n\Z'
-        self.assertRegex(*json.loads(self.sh("lightcone --format json kv import $KS -", text, says=once))["warnings"], "42.0")
+            self.assertRegex(*json.loads(self.sh("lightcone --format json kv import $KS -", text, says=once))["warnings"], "42.0")
         self.sh(IMPORT, b"id\n1\n2\n1.5\n10.0.0.0\n12e34\n2030-01-01\n")
 
     # Regression: the messages missed the cause, and valid JSON was rejected.

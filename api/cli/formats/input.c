@@ -2,6 +2,9 @@
 // Three buffers, each filled from the one before: raw -> unpacked (zlib) -> text (iconv).
 #include "api/cli/formats/input.h"
 
+#include "api/cli/base/cli.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/temp_file.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -12,10 +15,21 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define GZIP_MAGIC SLICE_LITERAL("\x1F\x8B")
 enum { CHUNK_SIZE = 256 << 10, MAGIC_SIZE = 4, QUIET_MS = 200, GZIP_WINDOW_BITS = 16 + MAX_WBITS };
+enum { STAGE_MEMORY_SIZE = 4 << 20 };
+#define STAGE_WARN_NS UINT64_C(10000000000)
+#define ZCAT_ADVICE   "to skip the gzip check, pipe the input through zcat"
+
+// gzip has one checksum, at the end of each member, and a pipe cannot be read twice.
+struct input_stage {
+    struct input ahead;  // reads the pipe, and discards what it unpacks
+    FILE *spill;         // a member too large for memory; NULL = none
+    bool has_warned;
+};
 
 static uint8_t *room(struct buf *buf, size_t size) {
     if (buf_reserve(buf, size) != STATUS_OK) {
@@ -43,13 +57,21 @@ void input_init(struct input *self, FILE *file, size_t size_max) {
     (void)room(&self->text, 1);
 }
 
-void input_deinit(struct input *self) {
+static void free_buffers(struct input *self) {
     if (self->gzip != NULL) { (void)inflateEnd(self->gzip); }
     if (self->converter != NULL) { (void)iconv_close(self->converter); }
     mem_free(self->gzip);
     buf_deinit(&self->raw);
     buf_deinit(&self->unpacked);
     buf_deinit(&self->text);
+}
+
+void input_deinit(struct input *self) {
+    free_buffers(self);
+    if (self->stage == NULL) { return; }
+    if (self->stage->spill != NULL) { (void)fclose(self->stage->spill); }
+    free_buffers(&self->stage->ahead);
+    mem_free(self->stage);
 }
 
 // Keeps the first failure; returns false.
@@ -86,28 +108,106 @@ static void open_gzip(struct input *self) {
     if (inflateInit2(self->gzip, GZIP_WINDOW_BITS) != Z_OK) { FATAL("cannot initialize zlib"); }
 }
 
+// Unpacks one chunk, or up to the end of a member. Appends the bytes that it consumed to `copy`,
+// unless that is NULL. Returns false if they are damaged.
+static bool inflate_chunk(struct input *self, struct buf *copy) {
+    z_stream *z = self->gzip;
+    self->in_member |= self->raw.size > 0;
+    z->next_in = self->raw.data;
+    z->avail_in = (uInt)self->raw.size;
+    z->next_out = room(&self->unpacked, CHUNK_SIZE);
+    z->avail_out = CHUNK_SIZE;
+    const int code = inflate(z, Z_NO_FLUSH);
+    if (code == Z_STREAM_END) {
+        self->in_member = false;
+        (void)inflateReset(z);
+    } else if (code != Z_OK && code != Z_BUF_ERROR) {
+        return fail(self, STATUS_INVALID_ARGUMENT,
+                    "the gzip data is damaged: ", z->msg != NULL ? z->msg : zError(code));
+    }
+    const size_t consumed = self->raw.size - z->avail_in;
+    if (copy != NULL) { text_add(copy, slice_make(self->raw.data, consumed)); }
+    drop(&self->raw, consumed);
+    self->unpacked.size += CHUNK_SIZE - z->avail_out;
+    return true;
+}
+
+static bool end_gzip(struct input *self) {
+    return self->in_member && fail(self, STATUS_INVALID_ARGUMENT, "the gzip data is truncated", "");
+}
+
+// Like inflate_chunk, but reads as needed and discards the text. Also returns false at the end.
+static bool verify_chunk(struct input *self, struct buf *copy) {
+    buf_reset(&self->unpacked);
+    return self->raw.size > 0 || read_raw(self) ? inflate_chunk(self, copy) : end_gzip(self);
+}
+
+static void open_verifier(const struct input *self, struct input *out) {
+    input_init(out, self->file, 0);
+    out->line = 0;
+    out->gives_up = self->gives_up;
+    out->ctx = self->ctx;
+    open_gzip(out);
+}
+
+// Moves `raw` to the temporary file, and rewinds that at the end of the member.
+static bool spill(struct input *self) {
+    struct input_stage *stage = self->stage;
+    struct err err = {0};
+    enum status st = stage->spill == NULL ? temp_file_open(&stage->spill, &err) : STATUS_OK;
+    if (st == STATUS_OK) {
+        const size_t written = fwrite(self->raw.data, 1, self->raw.size, stage->spill);
+        if (written < self->raw.size || !stage->ahead.in_member) {
+            st = temp_file_rewind(stage->spill, &err);  // also reports the failed write
+        }
+    }
+    buf_reset(&self->raw);
+    return st == STATUS_OK || fail(self, st, err.message, "; " ZCAT_ADVICE);
+}
+
+static bool read_spill(struct input *self) {
+    FILE *file = self->stage->spill;
+    if (file == NULL) { return false; }
+    self->raw.size = fread(room(&self->raw, CHUNK_SIZE), 1, CHUNK_SIZE, file);
+    if (self->raw.size > 0) { return true; }
+    if (ferror(file) != 0) { return fail(self, STATUS_IO, "temporary file: ", strerror(errno)); }
+    (void)fclose(file);
+    self->stage->spill = NULL;
+    return false;
+}
+
+static bool stage_member(struct input *self) {
+    struct input_stage *stage = self->stage;
+    uint64_t warn_ns = 0;
+    while (self->failure.status == STATUS_OK && verify_chunk(&stage->ahead, &self->raw)) {
+        const bool is_large = stage->spill != NULL || self->raw.size > STAGE_MEMORY_SIZE;
+        if (is_large && !spill(self)) { return false; }
+        if (!stage->ahead.in_member) { return !is_large || read_spill(self); }
+        if (warn_ns == 0) { warn_ns = progress_now_ns() + STAGE_WARN_NS; }
+        if (!stage->has_warned && progress_now_ns() > warn_ns) {
+            stage->has_warned = true;
+            cli_warn(self->cli, "waiting for the checksum at the end of the data; " ZCAT_ADVICE);
+        }
+    }
+    buf_reset(&self->raw);
+    const struct err *failure = &stage->ahead.failure;
+    return failure->status != STATUS_OK && fail(self, failure->status, failure->message, "");
+}
+
+static bool read_packed(struct input *self) {
+    ASSERT(self->raw.size == 0);
+    if (self->stage == NULL) { return read_raw(self); }
+    return self->failure.status == STATUS_OK && (read_spill(self) || stage_member(self));
+}
+
 // Reads on behind the end of a member: `cat a.gz b.gz` is a gzip file too.
 static bool inflate_more(struct input *self) {
-    z_stream *z = self->gzip;
+    const size_t before = self->unpacked.size;
     do {
-        self->in_member |= self->raw.size > 0;
-        z->next_in = self->raw.data;
-        z->avail_in = (uInt)self->raw.size;
-        z->next_out = room(&self->unpacked, CHUNK_SIZE);
-        z->avail_out = CHUNK_SIZE;
-        const int code = inflate(z, Z_NO_FLUSH);
-        if (code == Z_STREAM_END) {
-            self->in_member = false;
-            (void)inflateReset(z);
-        } else if (code != Z_OK && code != Z_BUF_ERROR) {
-            return fail(self, STATUS_INVALID_ARGUMENT,
-                        "the gzip data is damaged: ", z->msg != NULL ? z->msg : zError(code));
-        }
-        drop(&self->raw, self->raw.size - z->avail_in);
-        self->unpacked.size += CHUNK_SIZE - z->avail_out;
-        if (z->avail_out < CHUNK_SIZE) { return true; }
-    } while (self->raw.size > 0 || read_raw(self));
-    return self->in_member && fail(self, STATUS_INVALID_ARGUMENT, "the gzip data is truncated", "");
+        if (!inflate_chunk(self, NULL)) { return false; }
+        if (self->unpacked.size > before) { return true; }
+    } while (self->raw.size > 0 || read_packed(self));
+    return end_gzip(self);
 }
 
 static bool unpack(struct input *self) {
@@ -142,26 +242,26 @@ static bool convert(struct input *self) {
                                            "ends with an incomplete character in ", self->encoding);
 }
 
-enum status input_verify_gzip(FILE *file, struct err *err) {
-    const off_t start = lseek(fileno(file), 0, SEEK_CUR);
+void input_verify_gzip(struct input *self, struct cli *cli) {
+    ASSERT(!self->begun);
+    const int fd = fileno(self->file);
+    struct stat about;
+    if (fstat(fd, &about) != 0 || !S_ISREG(about.st_mode)) {
+        self->cli = cli;
+        return;
+    }
+    const off_t start = lseek(fd, 0, SEEK_CUR);
     uint8_t head[2] = {0};
-    if (pread(fileno(file), head, sizeof(head), start) < 0 ||
+    if (pread(fd, head, sizeof(head), start) < 0 ||
         !slice_equal(slice_make(head, sizeof(head)), GZIP_MAGIC)) {
-        return STATUS_OK;
+        return;
     }
-    struct input input;
-    input_init(&input, file, 0);
-    input.line = 0;
-    open_gzip(&input);
-    while (inflate_more(&input)) {
-        buf_reset(&input.unpacked);
-    }
-    if (lseek(fileno(file), start, SEEK_SET) < 0) {
-        (void)fail(&input, STATUS_IO, strerror(errno), "");
-    }
-    const enum status st = input_status(&input, err);
-    input_deinit(&input);
-    return st;
+    struct input ahead;
+    open_verifier(self, &ahead);
+    while (verify_chunk(&ahead, NULL)) {}
+    self->failure = ahead.failure;
+    input_deinit(&ahead);
+    if (lseek(fd, start, SEEK_SET) < 0) { (void)fail(self, STATUS_IO, strerror(errno), ""); }
 }
 
 // --- The first bytes
@@ -214,6 +314,11 @@ static bool begin(struct input *self) {
     self->begun = true;
     while (self->raw.size < MAGIC_SIZE && read_raw(self)) {}
     if (slice_has_prefix(buf_slice(&self->raw), GZIP_MAGIC)) { open_gzip(self); }
+    if (self->gzip != NULL && self->cli != NULL) {
+        self->stage = mem_alloc(sizeof(*self->stage));
+        open_verifier(self, &self->stage->ahead);
+        move(&self->raw, &self->stage->ahead.raw);
+    }
     while (self->unpacked.size < MAGIC_SIZE && unpack(self)) {}
     const char *foreign = foreign_kind(buf_slice(&self->unpacked));
     if (foreign != NULL) { return fail(self, STATUS_INVALID_ARGUMENT, "the file is ", foreign); }

@@ -13,6 +13,8 @@
 #include <iconv.h>
 #include <stdio.h>
 
+struct cli;
+
 struct input {
     // The caller may set these before the first read.
     const char *encoding;         // as iconv names it; NULL = UTF-8. A byte order mark overrides it
@@ -28,6 +30,8 @@ struct input {
     size_t size_max;  // of what the caller looks at before it takes it
     // private
     FILE *file;
+    struct cli *cli;  // set if gzip data has to be staged
+    struct input_stage *stage;
     iconv_t converter;
     struct buf raw;
     struct buf unpacked;
@@ -41,9 +45,10 @@ struct input {
 void input_init(struct input *self, FILE *file, size_t size_max);
 void input_deinit(struct input *self);
 
-// Checks a regular file to its end if it is gzip, which detects most damage only there. Keeps the
-// file's position.
-NODISCARD enum status input_verify_gzip(FILE *file, struct err *err);
+// Withholds gzip data until its checksum is verified, for callers that act as they read. Call it
+// before the first read. A regular file is checked now. A pipe is staged one gzip member at a time,
+// with a warning on `cli` if that takes long.
+void input_verify_gzip(struct input *self, struct cli *cli);
 
 // Returns the text that was read and not taken.
 static inline struct slice input_view(const struct input *self) {
