@@ -8,42 +8,37 @@
 #include "api/cli/session/range.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 struct summing {
     struct digest digest;
-    struct digest values;  // without types and expiry times
     struct progress progress;
+    bool with_metadata;
+    bool ignored_metadata;
 };
 
 static enum cli_exit add_row(void *ctx, const struct lc_row *row) {
     struct summing *self = ctx;
     digest_add(&self->digest, row->key, row->value);
-    digest_add_metadata(&self->digest, (uint8_t)row->type, lc_row_expires_at(row));
-    digest_add(&self->values, row->key, row->value);
+    if (self->with_metadata) {
+        digest_add_metadata(&self->digest, (uint8_t)row->type, lc_row_expires_at(row));
+    } else {
+        self->ignored_metadata |= row->type != 0 || lc_row_expires_at(row) != 0;
+    }
     progress_show(&self->progress, self->digest.rows, 0);
     return CLI_OK;
 }
 
-static void report(struct cli *cli, const struct summing *summing) {
-    const struct digest *digest =
-        args_flag(&cli->args, "values-only") ? &summing->values : &summing->digest;
+static void report(struct cli *cli, const struct digest *digest) {
     char text[DIGEST_TEXT_SIZE];
-    char values_text[DIGEST_TEXT_SIZE];
     digest_format(digest, text);
-    digest_format(&summing->values, values_text);
     if (cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "%s  %" PRIu64 " rows  %" PRIu64 " bytes\n", text, digest->rows,
                       digest->bytes);
-        if (strcmp(text, values_text) != 0) {
-            cli_note(cli, "without types and expiry times, as before release 0.4: %s", values_text);
-        }
         return;
     }
     json_t *object = json_object();
     cli_json_string(object, "keyspace", args_operand(&cli->args, 0));
     cli_json_string(object, "checksum", text);
-    cli_json_string(object, "values_checksum", values_text);
     cli_json_u64(object, "rows", digest->rows);
     cli_json_u64(object, "bytes", digest->bytes);
     cli_print_json(cli, object);
@@ -57,14 +52,16 @@ static enum cli_exit sum(struct cli *cli, const struct range *range) {
                                                .keyspace = args_operand(&cli->args, 0)},
                      &session);
     if (exit != CLI_OK) { return exit; }
-    struct summing summing;
+    struct summing summing = {.with_metadata = args_flag(&cli->args, "metadata")};
     digest_init(&summing.digest);
-    digest_init(&summing.values);
     progress_init(&summing.progress, cli, "rows");
     struct range_walk walk = {.row = add_row, .ctx = &summing};
     exit = range_walk(cli, &session, range, &walk);
     progress_end(&summing.progress);
-    if (exit == CLI_OK) { report(cli, &summing); }
+    if (exit == CLI_OK) { report(cli, &summing.digest); }
+    if (exit == CLI_OK && summing.ignored_metadata) {
+        cli_note(cli, "some rows have a type or an expiry time; --metadata includes those");
+    }
     session_close(&session);
     return exit;
 }
@@ -80,10 +77,9 @@ static enum cli_exit run(struct cli *cli) {
 
 static const struct args_option options[] = {
     RANGE_OPTIONS,
-    {.name = "values-only",
+    {.name = "metadata",
      .kind = ARGS_FLAG,
-     .help =
-         "ignore types and expiry times, to compare with a checksum from release 0.3 or earlier"},
+     .help = "include types and expiry times, which are ignored by default"},
 };
 
 const struct cli_command commands_kv_checksum = {
@@ -92,8 +88,7 @@ const struct cli_command commands_kv_checksum = {
     .operands = "KEYSPACE",
     .summary = "compute a checksum of keys and values",
     .details =
-        "Counts the rows and computes CRC32C and xxHash64 over their keys, values, types and "
-        "expiry times. Compare "
+        "Counts the rows and computes CRC32C and xxHash64 over them in key order. Compare "
         "checksums to check that contents are equal. All rows are read through the node given by "
         "--address. Concurrent writes may or may not be included.",
     .examples = "  lightcone kv checksum packages\n"

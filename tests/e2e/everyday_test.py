@@ -108,19 +108,18 @@ class EverydayTest(CommandCase):
         self.assertEqual(self.sh(f"lightcone kv members $KS grows --at {written}"), b"a\n")
 
     # Regression: rows that differed only in their types or expiry times had the same checksum.
+    # Regression: the fix changed the default, so checksums saved with release 0.3 no longer matched.
     def test_the_checksum_covers_types_and_expiry_times(self):
         released, sums = "580fd4e9-34c3c953a7018420", []  # what release 0.3 prints for all four
         for write in "put $KS k v", "register $KS k v", "put $KS k v --ttl 1h", "put $KS k v --ttl 2h":
             self.sh(f"lightcone kv delete $KS --all; lightcone kv {write}")
-            result = json.loads(self.sh("lightcone kv checksum $KS --format json"))
-            sums.append(result["checksum"])
-            self.assertEqual(result["values_checksum"], released)
-            self.assertEqual(self.sh("lightcone kv checksum $KS --values-only").decode(), f"{released}  1 rows  2 bytes\n")
+            sums.append(json.loads(self.sh("lightcone kv checksum $KS --metadata --format json"))["checksum"])
+            self.assertEqual(self.sh("lightcone kv checksum $KS").decode(), f"{released}  1 rows  2 bytes\n")
         self.assertEqual((sums[0], len(set(sums))), (released, 4))
         original = self.keyspace
         self.renew()
         self.sh(f"lightcone kv export {original} | lightcone kv import $KS -")
-        self.assertIn(sums[-1], self.sh("lightcone kv checksum $KS").decode())
+        self.assertIn(sums[-1], self.sh("lightcone kv checksum $KS --metadata").decode())
 
     # Regression: the warnings followed the error as separate JSON values. Scripts parse stderr as one.
     def test_a_failed_script_reports_one_json_value(self):

@@ -20,8 +20,7 @@ enum { DIGEST_TEXT_SIZE = 40 };
 
 void digest_init(struct digest *self);
 void digest_add(struct digest *self, struct slice key, struct slice value);
-// Adds the merge type and expiry time of the last row. A plain row that never expires adds nothing,
-// so that such rows keep the checksums of releases before 0.4.
+// Adds the merge type and expiry time of the last row. A plain row that never expires adds nothing.
 void digest_add_metadata(struct digest *self, uint8_t type, uint64_t expires_at);
 // "5d1c0e6f-0123456789abcdef": the CRC, then the hash.
 char *digest_format(const struct digest *self, char out[DIGEST_TEXT_SIZE]);
