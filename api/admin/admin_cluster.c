@@ -48,7 +48,11 @@ static void found(struct admin_call *call) {
     const Lightcone__V1__ClusterInitRequest *request = (const void *)call->request;
     struct err err;
     const enum status st = node_init_cluster(call->admin->node, request->replicas, &err);
-    if (!admin__failed(call, st, &err)) { admin__wait(call, is_founded, reply_founded); }
+    if (admin__failed(call, st, &err)) { return; }
+    admin__wait(call, is_founded, reply_founded);
+    // A frozen member has already used up part of the client's time.
+    const uint64_t latest_ns = admin__deadline_ns(call);
+    if (latest_ns < call->deadline_ns) { call->deadline_ns = latest_ns; }
 }
 
 static bool has_consent(struct admin_call *call) {

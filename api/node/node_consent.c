@@ -10,7 +10,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 
-#define SILENT_NS UINT64_C(3000000000)
+#define SILENT_NS UINT64_C(2500000000)
 #define VALID_NS  UINT64_C(6000000000)
 #define YIELD_NS  UINT64_C(8000000000)
 enum { BODY_SIZE_MAX = 32 };
@@ -83,14 +83,15 @@ enum status node__check_not_yielding(const struct node *self, struct err *err) {
 
 enum status node__check_consent(const struct node *self, struct err *err) {
     const struct node_consent *consent = &self->consent;
-    const bool skips =
-        consent->skips_silent && loop_monotonic_ns() >= consent->asked_ns + SILENT_NS;
+    // A frozen node must ask for consent itself when it resumes, and is then refused.
+    const bool skips = loop_monotonic_ns() >= consent->asked_ns + SILENT_NS;
     for (uint32_t i = 0; i < consent->awaited_count && !skips; i++) {
         const struct transport_hello *hello =
             transport_connection_hello(self->transport, consent->awaited[i]);
         if (hello == NULL) { continue; }
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "the node at %s is connected but does not respond; resume or stop it",
+                       "the node at %s is connected but does not respond; resume or stop it, or "
+                       "allow a timeout of 10 s",
                        hello->address);
     }
     // A node that has yielded must ask again, however long ago that was.

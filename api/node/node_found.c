@@ -104,10 +104,7 @@ bool node_init_waits(const struct node *self, uint32_t replicas) {
 
 enum status node_init_propose(struct node *self, uint32_t replicas, struct err *err) {
     const enum status st = check(self, replicas, err);
-    if (st == STATUS_OK) {
-        node__consent_ask(self);
-        self->consent.skips_silent = replicas != 0;
-    }
+    if (st == STATUS_OK) { node__consent_ask(self); }
     return st;
 }
 

@@ -49,7 +49,6 @@ struct node_consent {
     uint64_t yields_until_ns;  // to another node
     struct transport_connection_id awaited[NODE_JOIN_MAX + NODE_JOINERS_MAX];  // 0 = it consented
     uint32_t awaited_count;
-    bool skips_silent;  // a node that does not respond counts as unreachable after a while
 };
 
 struct node_log_job {

@@ -124,6 +124,21 @@ class PauseTest(unittest.TestCase):
         wait(lambda: call.done() or "another node is initializing" in self.refusal(second, 1), 60, "the vote")
         return None if call.done() else call
 
+    # Regression: without --replicas this failed, although release 0.3 allowed it.
+    def test_a_frozen_node_neither_blocks_init_nor_creates_a_second_cluster(self):
+        with Cluster() as cluster:
+            first, _, frozen = cluster.nodes
+            for node in cluster.nodes:
+                wait(lambda: "only 3 of" in self.refusal(node, 9), 60, "all join requests")
+            frozen.pause()
+            late = frozen.admin.ClusterInit.future(pb.ClusterInitRequest(), timeout=120)
+            try:
+                done = cli("--timeout", "7s", "cluster", "init", "--format", "json", address=first.rpc)
+            finally:
+                frozen.resume()
+            self.assertEqual((json.loads(done.stdout)["replicas"], late.code()), (3, grpc.StatusCode.ALREADY_EXISTS))
+            cluster.wait_until_whole()
+
     # Regression: the refusal expired during the pause, and the waiting call then created a cluster without asking again.
     def test_a_refused_node_does_not_bootstrap_after_a_pause(self):
         for _ in range(30):
