@@ -69,11 +69,12 @@ struct admin_call *admin__proposed(struct router_call *router, const struct rout
                                   .message =
                                       decoded.detail.size > 0 ? decoded.detail : result->detail};
         struct err err;
-        if (result->status == STATUS_UNKNOWN_OUTCOME && decoded.detail.size > 0) {
-            (void)err_set(&err, result->status,
-                          "the first attempt got no response and may have succeeded; the retry "
-                          "was refused: %.*s",
-                          (int)decoded.detail.size, (const char *)decoded.detail.data);
+        if (router->maybe_applied && result->status != STATUS_INVALID_ARGUMENT &&
+            decoded.detail.size > 0) {
+            (void)err_set(
+                &err, result->status,
+                "%.*s (an earlier attempt of this request got no response, and may have succeeded)",
+                (int)decoded.detail.size, (const char *)decoded.detail.data);
             error.message = slice_from_string(err.message);
         }
         if (result->status == STATUS_INVALID_ARGUMENT) { error.field = "keyspace"; }

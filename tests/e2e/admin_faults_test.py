@@ -50,8 +50,8 @@ class FaultTest(TopicCase):
         behind.admin.DevBlock(pb.DevBlockRequest(), timeout=30)
         self.assertEqual((amended.result().amended, self.show()), (2, []))
 
-    # Regression: the leader stepped down with the entry in its log, and its retry got ALREADY_EXISTS.
-    def test_a_creation_does_not_collide_with_itself(self):
+    # Regression: the leader stepped down with the entry in its log, and its retry got an unexplained ALREADY_EXISTS.
+    def test_a_creation_that_collides_with_itself_says_so(self):
         leader = self.cluster.leader_of(1, self.node())
         followers = [node for node in self.cluster.nodes if node is not leader]
         self.addCleanup(self.cluster.wait_until_whole)
@@ -63,7 +63,20 @@ class FaultTest(TopicCase):
         finally:
             for node in followers:
                 node.resume()
-        self.assertIn(created.code(), (grpc.StatusCode.OK, grpc.StatusCode.UNKNOWN), created.details())
+        if created.code() == grpc.StatusCode.ALREADY_EXISTS:
+            self.assertIn("may have succeeded", created.details())
+        else:
+            self.assertIn(created.code(), (grpc.StatusCode.OK, grpc.StatusCode.UNKNOWN), created.details())
+
+    # Regression: the retry ended with UNKNOWN_OUTCOME, so callers that accept ALREADY_EXISTS failed.
+    def test_create_keyspace_stays_idempotent_during_a_failover(self):
+        leader = self.cluster.leader_of(1, self.node())
+        gateway = next(node for node in self.cluster.nodes if node is not leader)
+        request = pb.KeyspaceCreateRequest(name=self.name)
+        self.addCleanup(self.cluster.wait_until_whole)
+        self.addCleanup(leader.resume)
+        leader.pause()
+        self.assertEqual(gateway.admin.KeyspaceCreate.future(request, timeout=60).code(), grpc.StatusCode.ALREADY_EXISTS)
 
 
 if __name__ == "__main__":

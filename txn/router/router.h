@@ -97,8 +97,8 @@ struct router_call {
     bool holds_claims;   // COMMIT: its transaction has locked keys with for_update
     bool is_only_copy;   // COMMIT: no other call can carry the same commit
     bool privileged;     // it is root's, and may use the reserves of full pools
-    // CATALOG: applying it twice may be refused. A refusal that an unanswered attempt may have
-    // caused then ends as UNKNOWN_OUTCOME, with the refusal's payload.
+    // CATALOG: applying it twice may be refused. After an unanswered attempt, the response sets
+    // `maybe_applied`, and FAILED_PRECONDITION becomes UNKNOWN_OUTCOME with the refusal's payload.
     bool is_once_only;
     // READ and PIN at a gateway: how long to wait for a shard before reporting its keys as missing
     // (gateway_partial.h); 0 = all shards are required.

@@ -346,6 +346,7 @@ static void finish_with(struct router_slot *slot, enum status status,
                                          .contact = response->contact,
                                          .uncertain = response->uncertain,
                                          .retry_after_ms = retry_after_ms(response)};
+    if (slot->call->is_once_only) { slot->call->maybe_applied = slot->maybe_applied; }
     router__finish(slot, &result);
 }
 

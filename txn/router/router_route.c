@@ -71,11 +71,11 @@ static enum router_step retry_now_if(const struct router_judgement *self, bool i
     return informed && self->hops < ROUTER_HOPS_MAX ? ROUTER_RETRY_NOW : ROUTER_RETRY_LATER;
 }
 
-// Catalog commands have no ID, so the catalog cannot recognize a retry.
+// Catalog commands have no ID, so the catalog cannot recognize a retry. ALREADY_EXISTS and
+// NOT_FOUND are true whoever caused them, and idempotent callers rely on them.
 static bool may_be_own_doing(const struct router_judgement *self) {
     return self->is_once_only && self->maybe_applied && !MUTANT(OWN_CHANGE_REFUSED) &&
-           (self->status == STATUS_ALREADY_EXISTS || self->status == STATUS_NOT_FOUND ||
-            self->status == STATUS_FAILED_PRECONDITION);
+           self->status == STATUS_FAILED_PRECONDITION;
 }
 
 struct router_verdict router_route_judge(const struct router_judgement *self) {

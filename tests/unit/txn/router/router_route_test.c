@@ -111,17 +111,20 @@ static void test_router_route_never_ends_a_lost_commit_as_a_failure(void **state
     }
 }
 
-// Regression: `keyspace create` got ALREADY_EXISTS from its own unanswered first attempt.
+// Regression: a change was reported as refused because of its own unanswered first attempt.
 static void test_router_route_doubts_the_refusal_of_a_catalog_retry(void **state) {
     (void)state;
-    struct router_judgement answer = {COMMAND_CATALOG, STATUS_ALREADY_EXISTS, .certified = true,
-                                      .is_once_only = true};
-    assert_int_equal(router_route_judge(&answer).status, STATUS_ALREADY_EXISTS);
+    struct router_judgement answer = {COMMAND_CATALOG, STATUS_FAILED_PRECONDITION,
+                                      .certified = true, .is_once_only = true};
+    assert_int_equal(router_route_judge(&answer).status, STATUS_FAILED_PRECONDITION);
     answer.maybe_applied = true;
     assert_int_equal(router_route_judge(&answer).step, FINISH);
     assert_int_equal(router_route_judge(&answer).status, STATUS_UNKNOWN_OUTCOME);
-    answer.status = STATUS_OK;
-    assert_int_equal(router_route_judge(&answer).status, STATUS_OK);
+    const enum status kept[] = {STATUS_OK, STATUS_ALREADY_EXISTS, STATUS_NOT_FOUND};
+    for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++) {
+        answer.status = kept[i];
+        assert_int_equal(router_route_judge(&answer).status, kept[i]);
+    }
 }
 
 static void test_router_route_gives_up_honestly(void **state) {
