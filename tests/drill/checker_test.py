@@ -2,7 +2,7 @@
 """The checker accepts what the reported loss explains, and nothing else."""
 import unittest
 
-from drill_checker import check_messages, check_retry, check_rows, check_sellout, retryable
+from drill_checker import check_messages, check_retry, check_rows, check_sellout, check_settled, retryable
 from drill_model import BASE, SEATS, STOCK, Commit, Ledger, Loss
 
 
@@ -39,6 +39,14 @@ class RowsTest(Case):
 
     def test_an_unreported_loss_fails(self):
         self.expect_rows(rows_of(1, 2), "missing", "resurrected", "stock")
+
+    # Regression: a report also excused what was lost later, while nodes and homes were replaced.
+    def test_a_report_excuses_nothing_after_the_first_check(self):
+        self.ledger.announce(Loss(10))
+        self.ledger.settle(rows_of(1, 2))
+        self.expect(check_settled(self.ledger, rows_of(1, 2)))
+        self.expect(check_settled(self.ledger, rows_of(1)), "missing")
+        self.expect(check_settled(self.ledger, rows_of(1, 2, 3)), "resurrected")
 
     def test_a_possible_loss_excuses_only_later_commits(self):
         self.ledger.announce(Loss(20))

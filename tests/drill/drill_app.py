@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A ticket shop that records every commit in a ledger, and reads its data back for the checker."""
+import concurrent.futures
 import dataclasses
 import itertools
 import random
@@ -10,7 +11,7 @@ from typing import Any, Optional, Union
 import lightcone
 
 from cluster import Node, wait
-from drill_checker import Rows, check_messages, check_retry, check_rows, check_sellout, retryable
+from drill_checker import Rows, check_messages, check_retry, check_rows, check_sellout, check_settled, retryable
 from drill_model import BASE, SEATS, STOCK, Commit, Ledger
 from drill_site import DEADLINE, DrillError, Site
 from stubs import pb, rpc
@@ -55,7 +56,7 @@ class App:
 
     def connect(self, name: str, region: str, via: Optional[list[Node]] = None, user: str = "app") -> lightcone.Database:
         """Uses the name that the application was configured with. Only its own transaction IDs need the home's full name."""
-        nodes = via or self.site.running(region) or self.site.running()
+        nodes = via or self.site.nodes_for(region)
         db = lightcone.connect(f"lightcone://{','.join(node.rpc for node in nodes)}/{name}", timeout=DEADLINE / 2, certs=self.certs,
                                token=self.tokens.get(user))
         if region:
@@ -165,6 +166,8 @@ class App:
         yield from self.retry(name, self.converge(name))
         rows = self.converge(name)
         yield from check_rows(ledger, rows)
+        yield from check_settled(ledger, rows)
+        ledger.settle(rows.keys())
         for region in ledger.homes or [""]:
             before = dataclasses.replace(ledger, commits=list(ledger.commits))
             yield from check_messages(before, region, rows, self.consume(name, region))
@@ -176,14 +179,14 @@ class App:
         expected = sorted(f"{name}@{region}" if region else name for name, region in self.copies())
         if listed != expected:
             raise DrillError(f"names: the cluster has {listed}, and the application expects {expected}")
-        if self.tokens:
-            with self.connect(SHOP, "", user="guest") as db:
+        for node in self.site.running() if self.tokens else []:
+            with self.connect(SHOP, "", [node], user="guest") as db:
                 try:
                     is_served = db.count(b"") >= 0
                 except (lightcone.PermissionDenied, lightcone.NotFound, lightcone.Unauthenticated):
                     is_served = False
             if is_served != self.catalog.has_guest:
-                yield f"access: the guest is {'served after the revocation' if is_served else 'locked out'}"
+                yield f"access: the guest is {'served after the revocation' if is_served else 'locked out'} on {self.site.describe([node])}"
 
     def check(self) -> list[str]:
         return [*self.check_catalog(), *(f"{name}: {problem}" for name in self.ledgers for problem in self.check_keyspace(name))]
@@ -200,9 +203,21 @@ class App:
                     amount //= 2
         return sold
 
+    def sell_apart(self, name: str) -> int:
+        """A connected home stops at 0 even if two homes own one share, so only a partition reveals that."""
+        homes = self.ledgers[name].homes
+        if len(homes) < 2:
+            return 0
+        self.site.partition(self.site.region.__getitem__)
+        with concurrent.futures.ThreadPoolExecutor(len(homes)) as pool:
+            sold = sum(pool.map(lambda region: self.sell(name, region), homes))
+        self.site.partition(lambda _: None)
+        return sold
+
     def sell_out(self, name: str) -> list[str]:
         """A loan between homes may time out, so seats count as frozen only after many rounds."""
-        rows, sold, end = self.converge(name), 0, time.monotonic() + DEADLINE / 3
+        rows = self.converge(name)
+        sold, end = self.sell_apart(name), time.monotonic() + DEADLINE / 3
         while True:
             sold += sum(self.sell(name, region) for region in self.ledgers[name].homes or [""])
             if sold >= int(rows[SEATS]) or time.monotonic() > end:

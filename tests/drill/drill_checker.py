@@ -92,6 +92,13 @@ def check_rows(ledger: Ledger, rows: Rows) -> Iterator[str]:
         yield f"stock: it reads {rows.get(SEATS)!r}, but {least} to {most} seats are left"
 
 
+def check_settled(ledger: Ledger, rows: Rows) -> Iterator[str]:
+    """A report excuses no change after the application has seen what survived."""
+    for commit in ledger.commits:
+        if commit.survived not in (None, commit.order in rows):
+            yield f"{'missing' if commit.survived else 'resurrected'}: the order of {describe(commit)}, since the last check"
+
+
 def check_messages(ledger: Ledger, region: str, rows: Rows, delivered: list[tuple[bytes, bytes]]) -> Iterator[str]:
     """Takes the key and payload of each distinct message that one home has delivered."""
     writes: dict[bytes, list[tuple[Commit, Fate, Optional[bytes]]]] = {}

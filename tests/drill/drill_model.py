@@ -2,6 +2,7 @@
 """The application's record of its commits, and the losses that commands have reported."""
 import dataclasses
 import enum
+from collections.abc import Container
 from typing import Optional
 
 SEATS = b"n/seats"
@@ -31,6 +32,7 @@ class Commit:
     consumes: Optional[bytes] = None  # the message with this key
     timestamp: Optional[int] = None   # None = not acknowledged
     secured: bool = False             # known to have reached every replica, home and backup
+    survived: Optional[bool] = None   # whether an earlier check found its order
 
 
 @dataclasses.dataclass(frozen=True)
@@ -82,6 +84,10 @@ class Ledger:
     def secure(self) -> None:
         for commit in self.commits:
             commit.secured = commit.timestamp is not None
+
+    def settle(self, keys: Container[bytes]) -> None:
+        for commit in self.commits:
+            commit.survived = commit.order in keys if commit.order is not None else None
 
     def rewind(self, timestamp: int) -> None:
         """The operator wants the state at this time, so later commits are no longer owed."""

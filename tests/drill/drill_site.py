@@ -61,6 +61,10 @@ class Site:
     def running(self, region: str = "") -> list[Node]:
         return [node for node in self.nodes if node.alive and region in ("", self.region[node])]
 
+    def nodes_for(self, region: str) -> list[Node]:
+        """An application waits while its region's only node restarts. A node of another region would give it that region's home."""
+        return self.running(region) or [node for node in self.nodes if region in ("", self.region[node])]
+
     def command(self, words: Iterable[object], via: Optional[list[Node]] = None) -> list[str]:
         addresses = ",".join(node.rpc for node in via or self.running())
         return [LIGHTCONE, "--address", addresses, *(["--certs", str(self.root)] if self.root else []), "--format", "json", *map(str, words)]
@@ -153,8 +157,11 @@ class Site:
 
     def cut_off(self, nodes: list[Node]) -> None:
         self.note(f"partitioning off {self.describe(nodes)}")
+        self.partition(lambda node: node in nodes)
+
+    def partition(self, side_of: Callable[[Node], object]) -> None:
         for node in self.running():
-            others = [self.id[other] for other in self.running() if (other in nodes) != (node in nodes)]
+            others = [self.id[other] for other in self.running() if side_of(other) != side_of(node)]
             node.admin.DevBlock(pb.DevBlockRequest(nodes=others), timeout=DEADLINE)
 
     def shards(self, keyspace: str = "") -> list[Any]:
