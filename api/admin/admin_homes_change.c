@@ -149,10 +149,18 @@ static bool are_open(struct admin_call *call) {
     return true;
 }
 
+// Until a node knows of the opening, it gives its clients another home, which they then keep.
+static void spread_opening(struct admin_call *call) {
+    const struct change *self = call->progress;
+    const uint64_t version = catalog_siblings_version(catalog_of(self), self->steps.before.id);
+    call->version = max_u64(call->version, version);
+    admin__wait_before(call, admin__all_hold, reply);
+}
+
 static void on_marked(struct admin_call *call, const struct fence_result *marked) {
     struct change *self = call->progress;
     admin__warn_unmarked(call, marked, &self->warnings, &self->warning_count);
-    admin__wait_before(call, are_open, reply);
+    admin__wait_before(call, are_open, spread_opening);
 }
 
 static void mark_new_homes(struct admin_call *call) {
