@@ -28,6 +28,8 @@ uint32_t home_history_add(struct home_history *self, struct home_txn txn,
     const struct arrived arrived = arrived_in(self, view);
     txn.home = view->home;
     txn.causes = view->receipts;
+    txn.seen = arrived.surely;
+    txn.may_have_seen = UINT32_MAX;
     for (uint32_t item = 0; item < HOME_ITEM_COUNT; item++) {
         if (!txn.clears[item]) { continue; }
         const bool is_element = item >= HOME_ELEMENT_A;
@@ -61,24 +63,52 @@ static const char *check_item(const struct home_history *self, struct arrived ar
     return (shown & ~most) != 0 ? extra[item] : NULL;
 }
 
-// Only an empty stock can be deleted, so deletes do not change the sum, except by a frozen share.
-static const char *check_stock(const struct home_history *self, struct arrived arrived,
-                               const struct home_view *view) {
-    const int64_t shown = view->stock;
-    bool discards = false;
-    int64_t least = 0;
-    int64_t most = 0;
+struct range {
+    int64_t least;
+    int64_t most;
+};
+
+static struct range sum_of(const struct home_history *self, struct arrived changes) {
+    struct range sum = {0};
     for (uint32_t i = 0; i < self->count; i++) {
         const int64_t amount = self->txns[i].stock;
-        if (has(amount < 0 ? arrived.possibly : arrived.surely, i)) { least += amount; }
-        if (has(amount < 0 ? arrived.surely : arrived.possibly, i)) { most += amount; }
-        discards |= view->may_discard && self->txns[i].deletes_stock && has(arrived.possibly, i);
+        if (has(amount < 0 ? changes.possibly : changes.surely, i)) { sum.least += amount; }
+        if (has(amount < 0 ? changes.surely : changes.possibly, i)) { sum.most += amount; }
     }
-    if (!view->may_oversell && (most < 0 || (shown < 0 && !discards))) {
+    return sum;
+}
+
+uint32_t home_history_discards(const struct home_history *self) {
+    uint32_t deletes = 0;
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (self->txns[i].deletes_stock) { deletes |= 1U << i; }
+    }
+    return deletes & ~self->refused & ~self->before_force;
+}
+
+// A stock is always the sum of the changes that no delete has seen. Unless a delete has discarded
+// a frozen share, those that were seen add up to 0.
+static const char *check_stock(const struct home_history *self, struct arrived arrived,
+                               const struct home_view *view) {
+    struct arrived kept = arrived;
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct home_txn *txn = &self->txns[i];
+        if (!txn->deletes_stock) { continue; }
+        if (has(arrived.surely, i)) { kept.possibly &= ~txn->seen; }
+        if (has(arrived.possibly, i)) { kept.surely &= ~txn->may_have_seen; }
+    }
+    kept.surely &= kept.possibly;
+    const struct range all = sum_of(self, arrived);
+    const struct range left = sum_of(self, kept);
+    const int64_t shown = view->stock;
+    const bool discards =
+        view->may_discard && (home_history_discards(self) & arrived.possibly) != 0;
+    if (!view->may_oversell && (all.most < 0 || (shown < 0 && !discards))) {
         return "the stock is oversold";
     }
-    const bool is_low = shown < least && !discards;
-    const bool is_high = shown > most && !discards;
+    const bool is_low = shown < left.least || (shown < all.least && !discards);
+    const bool is_high =
+        shown > left.most || (shown > all.most && !(discards && view->may_oversell));
     return is_low || is_high ? "the stock is not the sum of its changes" : NULL;
 }
 
@@ -91,10 +121,12 @@ const char *home_history_check(struct home_history *self, const struct home_view
         if (!has(arrived.surely, i)) { continue; }
         struct home_txn *txn = &self->txns[i];
         if ((txn->causes & ~arrived.possibly) != 0) { return "an effect precedes its cause"; }
+        txn->may_have_seen &= arrived.possibly;
         for (uint32_t item = 0; item < HOME_ITEM_COUNT; item++) {
             txn->may_undo[item] &= arrived.possibly;
         }
     }
+    if (!view->may_discard) { self->before_force |= view->receipts; }
     const char *violation = check_stock(self, arrived, view);
     for (uint32_t item = 0; item < HOME_ITEM_COUNT && violation == NULL; item++) {
         violation = check_item(self, arrived, item, view->items[item]);

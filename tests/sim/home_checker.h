@@ -25,6 +25,8 @@ struct home_txn {
     bool deletes_stock;
     // Private.
     uint32_t causes;
+    uint32_t seen;
+    uint32_t may_have_seen;
     uint32_t undoes[HOME_ITEM_COUNT];
     uint32_t may_undo[HOME_ITEM_COUNT];
 };
@@ -33,6 +35,7 @@ struct home_history {
     struct home_txn txns[HOME_TXNS_MAX];
     uint32_t count;
     uint32_t refused;
+    uint32_t before_force;  // committed before any home was removed by force
 };
 
 struct home_view {
@@ -49,5 +52,7 @@ struct home_view {
 // Records a transaction whose client has just read `view`. Returns its number.
 uint32_t home_history_add(struct home_history *self, struct home_txn txn,
                           const struct home_view *view);
+// Returns the deletes that may have discarded a frozen share, if a home was removed by force.
+uint32_t home_history_discards(const struct home_history *self);
 // Returns the violation, or NULL. The view also narrows down what blind writes can have seen.
 const char *home_history_check(struct home_history *self, const struct home_view *view);

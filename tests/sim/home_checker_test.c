@@ -76,11 +76,30 @@ static void test_a_refused_transaction_must_not_appear(void **state) {
                         "a refused transaction committed");
 }
 
+// Regression: after a forced removal, any delete turned off all checks of the stock's sum.
+static void test_a_delete_discards_only_the_changes_that_it_saw(void **state) {
+    (void)state;
+    static const char wrong[] = "the stock is not the sum of its changes";
+    struct home_history history = {0};
+    struct home_view view = {.may_discard = true, .may_oversell = true};
+    (void)home_history_add(&history, (struct home_txn){.stock = 5}, &view);
+    view.receipts = 1;
+    (void)home_history_add(&history, (struct home_txn){.deletes_stock = true}, &view);
+    view.receipts = 3;
+    assert_string_equal(verdict(&history, view), "ok");
+    (void)home_history_add(&history, (struct home_txn){.stock = 2}, &view);
+    view.receipts = 7;
+    for (view.stock = -1; view.stock <= 7; view.stock++) {
+        assert_string_equal(verdict(&history, view), view.stock == 2 ? "ok" : wrong);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_views_must_be_exact),
         cmocka_unit_test(test_a_blind_write_undoes_only_what_arrived_before_it),
         cmocka_unit_test(test_a_refused_transaction_must_not_appear),
+        cmocka_unit_test(test_a_delete_discards_only_the_changes_that_it_saw),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,6 +19,7 @@ struct audit {
     struct sim_home_snapshot snapshot;
     uint32_t regions[SHARD_HOMES_MAX];
     int64_t stocks[SIM_HOME_GROUPS];
+    bool may_oversell;  // an heir was named before the homes had converged
 };
 
 static bool never(struct sim_world *world) {
@@ -183,21 +184,47 @@ static bool sell(struct audit *self, uint32_t home, uint32_t group, int64_t amou
     return call_home(self, home);
 }
 
+// A home that was restored after its share had gone to an heir has none.
+static bool has_share(struct sim_world *world, uint32_t home) {
+    const uint32_t id = world->homes.current.keyspaces[home];
+    const struct shard_homes owners = catalog_homes(sim_newest_catalog(world), id);
+    return !shard_home_has_heir(&owners, shard_home_number(id));
+}
+
+// Returns the first home with a share, from this one on.
+static uint32_t next_seller(struct sim_world *world, uint32_t first) {
+    const uint32_t count = world->homes.current.count;
+    for (uint32_t i = first; i < first + count; i++) {
+        if (has_share(world, i % count)) { return i % count; }
+    }
+    sim_fail(world, "homes: no home has a share of the stocks");
+    return 0;
+}
+
 // With slow disks, a loan may arrive after the sale that asked for it has failed.
 static void sell_out(struct audit *self, uint32_t group) {
     struct sim_world *world = self->world;
-    const uint32_t count = world->homes.current.count;
-    for (uint32_t i = 1; !world->failed && !sell(self, group % count, group, self->stocks[group]);
-         i++) {
+    for (uint32_t home = 0; home < world->homes.current.count && !world->failed; home++) {
+        if (!has_share(world, home) && sell(self, home, group, 1)) {
+            sim_fail(world, "homes: a home without a share sold from group %u", group);
+        }
+    }
+    if (world->failed) { return; }
+    const uint32_t seller = next_seller(world, group);
+    for (uint32_t i = 1; !world->failed && !sell(self, seller, group, self->stocks[group]); i++) {
         if (i == ATTEMPTS_MAX) {
             sim_fail(world, "homes: the last %" PRId64 " of group %u cannot be sold",
                      self->stocks[group], group);
         }
         await_replication(world);
     }
-    // An heir that has oversold owes rights, so other homes hold more than the stock's value.
-    if (world->homes.operator.has_forced) { await_replication(world); }
-    if (!world->failed && sell(self, (group + 1) % count, group, 1)) {
+    // A share that was sold and also inherited or discarded is negative, so the others add up to
+    // more than the stock's value.
+    if (self->may_oversell || (world->homes.operator.has_forced && home_history_discards(
+                                   &world->home_load.groups[group].history) != 0)) {
+        await_replication(world);
+    }
+    if (!world->failed && sell(self, next_seller(world, seller + 1), group, 1)) {
         sim_fail(world, "homes: the stock of group %u is oversold", group);
     }
 }
@@ -227,13 +254,7 @@ static bool may_sell_all(struct sim_world *world) {
     if (world->plan.id < SIM_PLAN_V12 || world->failed) { return homes->removed == 0; }
     homes->thaws = true;
     homes->is_settled = false;
-    if (!sim_world_within(world, 30, is_ready, "an heir named")) { return false; }
-    const struct shard_homes owners =
-        catalog_homes(sim_newest_catalog(world), homes->current.keyspaces[0]);
-    for (uint32_t h = 0; h < owners.count; h++) {
-        if (shard_home_has_heir(&owners, shard_home_number(owners.keyspaces[h]))) { return false; }
-    }
-    return true;
+    return sim_world_within(world, 30, is_ready, "an heir named");
 }
 
 static void check_end(struct audit *self) {
@@ -247,6 +268,7 @@ static void check_end(struct audit *self) {
     }
     await_replication(world);
     if (joined_keys(world) > keys) { sim_fail(world, "homes: joins go on without writes"); }
+    self->may_oversell = world->homes.operator.has_named_heir;
     if (!may_sell_all(world)) { return; }
     while (world->homes.current.count > 1 && !world->failed &&
            prng_chance(&world->homes.prng, 1, 3)) {
