@@ -25,6 +25,8 @@ lightcone_cc_library(
         "node_group.c",
         "node_health.c",
         "node_home_change.c",
+        "node_home_goal.c",
+        "node_home_goal.h",
         "node_home_opening.c",
         "node_home_opening.h",
         "node_home_status.c",

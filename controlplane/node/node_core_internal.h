@@ -317,9 +317,9 @@ void node_core__homes_deinit(struct node_core *self);
 void node_core__homes_turn(struct node_core *self);
 struct shard_homes node_core__homes_of(void *ctx, uint32_t keyspace);
 uint64_t node_core__borrow(void *ctx, const struct gateway_loan *loan);
-// node_home_status.c
 NODISCARD enum status node_core__on_home_status(struct node_core *self, struct node_id from,
                                                 struct slice body);
+// node_home_status.c
 void node_core__home_status_deinit(struct node_core *self);
 
 // node_reopen.c

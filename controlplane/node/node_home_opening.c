@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // The leader of an initializing home's first shard opens it once it has all that the open homes had
-// when it was added. The goal is kept in memory: a later one, after a restart, is just as safe.
+// when it was added. The goals are kept in memory: later ones, after a restart, are just as safe.
 #include "controlplane/node/node_home_opening.h"
 
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_home_status.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
 
-enum { CLOCK_SKEW_US = 500000, COMMAND_SIZE_MAX = 1024 };
+#include <string.h>
+
+enum { COMMAND_SIZE_MAX = 1024 };
 #define ROUND_NS UINT64_C(5000000000)
 
 struct node_home_opening {
@@ -21,36 +24,70 @@ struct node_home_opening {
     bool calling;
     uint32_t keyspace;
     uint64_t policy_version;  // changes when the home is restored
-    struct hlc_ts goal;
-    uint64_t started_ns;  // of the round
+    uint64_t round;           // random, so that no reply to an earlier request counts
+    uint32_t sources;         // a bit for each home that was open when the round began
+    struct hlc_ts goals[SHARD_HOME_NUMBERS];  // zero until the source has replied
+    uint64_t started_ns;                      // of the round
     uint64_t last_round_ns;
 };
 
+static uint32_t open_homes(const struct node_home_opening *self, const struct node_core *core) {
+    const struct shard_homes homes = catalog_homes(core->catalog, self->keyspace);
+    uint32_t numbers = 0;
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const uint32_t id = homes.keyspaces[i];
+        if (!node_home_is_initializing(core, id)) { numbers |= 1U << shard_home_number(id); }
+    }
+    return numbers;
+}
+
 static void start_round(struct node_home_opening *self, struct node_core *core) {
-    self->goal = hlc_add_us(hlc_peek(node_core_hlc(core), node_core_wall_us(core)), CLOCK_SKEW_US);
+    self->round = env_random(core->config.env);
+    self->sources = open_homes(self, core);
+    memset(self->goals, 0, sizeof(self->goals));
     self->started_ns = env_now(core->config.env);
 }
 
-static bool has_reached_goal(const struct node_home_opening *self, struct node_core *core) {
-    const struct shard_homes homes = catalog_homes(core->catalog, self->keyspace);
+// A source that has left may have passed its commits to another, after that one's goal.
+static void request_goals(struct node_home_opening *self, struct node_core *core) {
+    if (MUTANT(HOME_GOALS_OUTDATED)) { self->sources = open_homes(self, core); }
+    if (self->sources != open_homes(self, core)) { start_round(self, core); }
+    const uint32_t serial = shard_keyspace_serial(self->keyspace);
+    for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
+        if ((self->sources >> number & 1) == 0 || self->goals[number].v != 0) { continue; }
+        if (MUTANT(HOME_GOAL_BY_OWN_CLOCK)) {
+            self->goals[number] = hlc_peek(node_core_hlc(core), node_core_wall_us(core));
+        }
+        node_home_goal_request(core, shard_home_keyspace(serial, number), self->round);
+    }
+}
+
+void node_home_opening_on_goal(struct node_home_opening *list, struct node_home_goal goal) {
+    struct node_home_opening *self;
+    LL_SEARCH_SCALAR(list, self, round, goal.round);
+    const uint32_t number = shard_home_number(goal.source);
+    if (self != NULL && self->goals[number].v == 0) { self->goals[number] = goal.position; }
+}
+
+static bool has_reached_goals(const struct node_home_opening *self, struct node_core *core) {
     struct homes_status status;
+    ASSERT(self->sources == open_homes(self, core));
     if (!homes_status(node_core_homes(core), self->keyspace, &status)) { return false; }
     if (MUTANT(HOME_OPENS_EMPTY)) { return true; }
-    for (uint32_t i = 0; i < homes.count; i++) {
-        const uint32_t id = homes.keyspaces[i];
-        bool is_reached = catalog_home_is_initializing(catalog_keyspace_by_id(core->catalog, id));
-        for (uint32_t k = 0; k < status.source_count; k++) {
-            is_reached |= status.sources[k].keyspace == id &&
-                          !hlc_before(status.sources[k].position, self->goal);
+    uint32_t pending = self->sources;
+    for (uint32_t i = 0; i < status.source_count; i++) {
+        const uint32_t number = shard_home_number(status.sources[i].keyspace);
+        const struct hlc_ts goal = self->goals[number];
+        if (goal.v != 0 && !hlc_before(status.sources[i].position, goal)) {
+            pending &= ~(1U << number);
         }
-        if (!is_reached) { return false; }
     }
-    return !status.catching_up;
+    return pending == 0 && !status.catching_up;
 }
 
 // A long copy leaves a backlog, so another round follows as long as the rounds get much shorter.
 static bool is_complete(struct node_home_opening *self, struct node_core *core) {
-    if (!has_reached_goal(self, core)) { return false; }
+    if (!has_reached_goals(self, core)) { return false; }
     const uint64_t round_ns = env_now(core->config.env) - self->started_ns;
     if (round_ns < ROUND_NS || round_ns > self->last_round_ns / 2) {
         self->last_round_ns = 0;
@@ -103,9 +140,9 @@ void node_home_opening_tend(struct node_home_opening **list, struct node_core *c
         *list = self;
     }
     ASSERT(self->policy_version == home->policy.version);
-    if (!self->calling && !home->homes.detached && is_complete(self, core)) {
-        propose(self, core, home);
-    }
+    if (self->calling || home->homes.detached) { return; }
+    request_goals(self, core);
+    if (is_complete(self, core)) { propose(self, core, home); }
 }
 
 void node_home_opening_prune(struct node_home_opening **list, struct node_core *core) {

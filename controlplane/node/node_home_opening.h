@@ -3,10 +3,10 @@
 // Invariants: the home then has every commit that an open home acknowledged before it was added.
 // Ownership:  the caller owns a list with one entry per initializing home that this node has led.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-membership.md; tests/sim/homes_test.c
+// See:        docs/internals/protocols/home-membership.md; tests/sim/home_opening_test.c
 #pragma once
 
-#include "controlplane/node/node_core.h"
+#include "controlplane/node/node_home_goal.h"
 
 struct node_home_opening;
 
@@ -15,5 +15,6 @@ void node_home_opening_prune(struct node_home_opening **list, struct node_core *
 // Call it regularly for an initializing home whose first shard this node leads.
 void node_home_opening_tend(struct node_home_opening **list, struct node_core *core,
                             const struct catalog_keyspace *home);
+void node_home_opening_on_goal(struct node_home_opening *list, struct node_home_goal goal);
 // Call it before the router ends.
 void node_home_opening_clear(struct node_home_opening **list, struct node_core *core);

@@ -151,8 +151,8 @@ static void send_message(struct node_core *core, struct node_id to, uint32_t key
     env_send(core->config.env, to, PEER_HOME_STATUS, buf_slice(&core->scratch));
 }
 
-enum status node_core__on_home_status(struct node_core *self, struct node_id from,
-                                      struct slice body) {
+enum status node_home_status_receive(struct node_core *core, struct node_id from,
+                                     struct slice body) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     const bool is_reply = codec_get_u8(&r) != 0;
@@ -161,13 +161,13 @@ enum status node_core__on_home_status(struct node_core *self, struct node_id fro
     struct node_home_report report = {0};
     if (is_reply) { decode_report(&r, &report); }
     const enum status st = codec_finish(&r);
-    if (st != STATUS_OK || catalog_homes(self->catalog, keyspace).count == 0) { return st; }
-    struct node_home_entry *entry = entry_of(self, keyspace);
+    if (st != STATUS_OK || catalog_homes(core->catalog, keyspace).count == 0) { return st; }
+    struct node_home_entry *entry = entry_of(core, keyspace);
     if (is_reply && requested_ns > entry->answered_ns && requested_ns <= entry->requested_ns) {
         entry->answered_ns = requested_ns;
         entry->report = report;
-    } else if (!is_reply && node_home_status_local(self, keyspace, &report)) {
-        send_message(self, from, keyspace, requested_ns, &report);
+    } else if (!is_reply && node_home_status_local(core, keyspace, &report)) {
+        send_message(core, from, keyspace, requested_ns, &report);
     }
     return STATUS_OK;
 }

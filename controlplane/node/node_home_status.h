@@ -25,6 +25,9 @@ bool node_home_status_local(struct node_core *core, uint32_t keyspace,
 // most every 100 ms. Call it in each turn while waiting.
 bool node_home_status_poll(struct node_core *core, uint32_t keyspace, uint64_t since_ns,
                            struct node_home_report *out);
+// Handles a request or a report. STATUS_CORRUPT.
+NODISCARD enum status node_home_status_receive(struct node_core *core, struct node_id from,
+                                               struct slice body);
 // Returns whether this node hears no quorum of the home's first shard.
 bool node_home_is_unreachable(struct node_core *core, uint32_t keyspace);
 // Returns whether the home refuses clients because it lacks data, by this node's catalog.

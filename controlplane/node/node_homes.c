@@ -12,6 +12,7 @@ enum { CHECK_NS = 100000000 };
 struct node_homes {
     struct homes *homes;
     struct node_home_opening *openings;
+    struct node_home_goal_call *goal_calls;
     struct timer timer;
     uint64_t catalog_version;
 };
@@ -47,6 +48,18 @@ static void check(void *ctx) {
     }
 }
 
+enum status node_core__on_home_status(struct node_core *self, struct node_id from,
+                                      struct slice body) {
+    struct node_home_goal goal;
+    if (!node_home_goal_decode(body, &goal)) { return node_home_status_receive(self, from, body); }
+    if (goal.position.v != 0) {
+        node_home_opening_on_goal(self->homes->openings, goal);
+    } else if (leads(self, goal.source)) {
+        node_home_goal_serve(&self->homes->goal_calls, self, from, goal);
+    }
+    return STATUS_OK;
+}
+
 void node_core__homes_turn(struct node_core *self) {
     if (self->homes->catalog_version == catalog_version(self->catalog)) { return; }
     self->homes->catalog_version = catalog_version(self->catalog);
@@ -71,6 +84,7 @@ void node_core__homes_init(struct node_core *self) {
 void node_core__homes_deinit(struct node_core *self) {
     if (self->homes == NULL) { return; }
     node_home_opening_clear(&self->homes->openings, self);
+    node_home_goal_cancel_all(&self->homes->goal_calls);
     homes_destroy(self->homes->homes);
     timer_stop(&self->timers, &self->homes->timer);
     mem_free(self->homes);

@@ -53,6 +53,7 @@ TABLE = [
     "//tests/sim:fence_test",
     "//tests/sim:partial_fence_test",
     "//tests/sim:fleet_test",
+    "//tests/sim:home_opening_test",
     "//tests/sim:homes_test",
     "//tests/sim:outage_reads_test",
     "//tests/sim:merge_recovery_test",

@@ -685,6 +685,18 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "home_opening_test",
+    srcs = ["home_opening_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//dataplane/obs",
+        "//txn/homes",
+    ],
+)
+
+lightcone_cc_test(
     name = "homes_test",
     srcs = ["homes_test.c"],
     visibility = ["//tests/mutants:__pkg__"],
