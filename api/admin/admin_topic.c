@@ -5,6 +5,7 @@
 #include "api/admin/admin_permit.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/node_topic_deletion.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 
 #define REOPEN_NS UINT64_C(3000000000)
@@ -243,6 +244,22 @@ static void delete_if_empty(struct admin_call *call) {
     gateway_start(node_core_gateway(admin__core(call)), &self->router);
 }
 
+// A removed home cannot be counted, but a restore would bring its messages back.
+static enum status check_removed_homes(struct admin_call *call, struct err *err) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *home = catalog_keyspace_at(catalog, i);
+        if (catalog_home_is_removed(home) && !MUTANT(REMOVED_HOME_UNCOUNTED) &&
+            shard_keyspace_serial(home->id) == shard_keyspace_serial(call->keyspace_id)) {
+            return err_set(err, STATUS_FAILED_PRECONDITION,
+                           "the removed home %s may have messages of the topic; recover them with "
+                           "`keyspace restore`, or use the force option to discard them",
+                           home->name);
+        }
+    }
+    return STATUS_OK;
+}
+
 void admin__topic_delete(struct admin_call *call) {
     const Lightcone__V1__TopicDeleteRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = keyspace_to_change(call, request->keyspace);
@@ -258,7 +275,7 @@ void admin__topic_delete(struct admin_call *call) {
     if (admin__failed(call, st, &err)) { return; }
     if (request->force) {
         propose_deletion(call);
-    } else {
+    } else if (!admin__failed(call, check_removed_homes(call, &err), &err)) {
         struct deletion *self = call->progress = admin__alloc(call, sizeof(*self));
         self->call = call;
         node_topic_deletion_init_homes(

@@ -234,10 +234,10 @@ enum status catalog__apply_delete_topic(struct catalog *self,
     if (command->step == CATALOG_TOPIC_FINISH && reopened && !MUTANT(DELETE_AFTER_REOPEN)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "the topic was reopened");
     }
-    // FINISH names the newest home that was found empty.
-    const struct shard_homes homes = catalog_siblings(self, keyspace.id);
-    if (command->step == CATALOG_TOPIC_FINISH && homes.keyspaces[homes.count - 1] != keyspace.id &&
-        !MUTANT(NEW_HOME_UNCOUNTED)) {
+    // FINISH names the newest home that was found empty. A newer one counts even if it is removed.
+    const bool is_newest = !catalog_home_is_removed(&keyspace) &&
+                           catalog__next_home(self, keyspace.id, &keyspace) == NULL;
+    if (command->step == CATALOG_TOPIC_FINISH && !is_newest && !MUTANT(NEW_HOME_UNCOUNTED)) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "a home was added");
     }
     keyspace.version = ++self->version;

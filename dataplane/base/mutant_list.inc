@@ -192,6 +192,7 @@ X(HOME_RECOVERED_AMONG_OTHERS, 64, "unsafe recovery accepts a home that has sibl
 X(RECOVERED_HOME_REPLICATES, 64, "a home keeps replicating after an unsafe recovery")
 X(FUTURE_HOME_ERASED, 64, "unused home numbers count as erased")
 X(NEW_HOME_UNCOUNTED, 64, "a topic is deleted although a home was added during the check")
+X(REMOVED_HOME_UNCOUNTED, 64, "a topic counts as empty although a removed home may have messages")
 X(ONE_HOME_COUNTED, 64, "deleting a topic checks only the first home")
 X(HOME_REMOVED_UNSEALED, 64, "a home accepts writes during its removal")
 X(HOME_REMOVED_UNDRAINED, 64, "a home is removed before another has its commits")

@@ -121,6 +121,7 @@ SLOW = {
         "GrantTest",
         "LossTest",
         "MembershipTest",
+        "OpeningTest",
         "SettingsTest.test_homes_are_renamed_deleted_and_restored_together",
         "SettingsTest.test_unsupported_settings_are_refused",
     ],

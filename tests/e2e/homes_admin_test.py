@@ -8,6 +8,7 @@ import unittest
 from typing import Any
 
 import grpc
+import lightcone
 
 from cluster import Cluster, cli, get, put, wait
 from scrape import page
@@ -349,6 +350,25 @@ class MembershipTest(HomesCase):
         for action in ("was removed by force", "went to region1", "was restored", "was removed and erased"):
             self.assertIn(f"keyspace {self.name} in region3 {action}", report)
 
+    # Regression: the topic counted as empty, so its deletion silently discarded the messages of the removed home.
+    def test_a_topic_is_kept_for_a_removed_home(self) -> None:
+        self.create("--homes region1,region2")
+        for topic in ("mail", "unused"):
+            self.run_cli(f"outbox topics create NAME {topic}")
+        self.emit(2)
+        self.run_cli("keyspace alter NAME --homes region1 --force")
+        self.refused("outbox topics delete NAME mail", "removed home NAME@region2.*keyspace restore")
+        self.run_cli("outbox topics delete NAME unused --force")
+        self.run_cli("keyspace restore NAME@region2")
+        self.refused("outbox topics delete NAME mail", "1 pending message")
+
+    def test_a_restarting_node_resolves_the_name_to_its_own_home(self) -> None:
+        self.create()
+        self.node(3).kill()
+        self.node(3).start()
+        with lightcone.connect(f"lightcone://{self.node(3).rpc}/{self.name}", timeout=60) as db:
+            self.assertEqual(db.home(), self.home(3))
+
     def restore_after_heir(self) -> None:
         """Leaves region1 without a share of the 30 seats, because region2 has inherited it."""
         self.create()
@@ -586,6 +606,18 @@ class LossTest(HomesCase):
         wait(lambda: "later" not in self.run_cli("keyspace list --deleted").stdout, 60, "the end of the grace period")
         self.run_cli("keyspace restore NAME@region2")
         self.arrives(1, b"only")
+
+
+class OpeningTest(HomesCase):
+    # Regression: the command returned before the new home's node knew of the opening, so its clients chose another region.
+    def test_a_new_home_serves_when_the_command_returns(self) -> None:
+        self.cluster = self.enterContext(Cluster(2)).found(replicas=1)
+        self.create("--homes region1")
+        response = self.node(1).admin.KeyspaceAlter(pb.KeyspaceAlterRequest(keyspace=self.name, homes="region1,region2"), timeout=60)
+        if any("is initializing" in warning for warning in response.warnings):
+            self.wait_until_streaming()
+        with self.assertRaisesRegex(grpc.RpcError, f"its homes: {self.home(2)}, "):
+            get(self.node(2), self.name, b"key")
 
 
 class VersionTest(HomesCase):

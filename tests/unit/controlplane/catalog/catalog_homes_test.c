@@ -438,6 +438,17 @@ static void test_a_restored_home_inherits_from_its_heir(void **state) {
     assert_int_equal(owned_by(EU), 1 | 2);
 }
 
+// Regression: a home that was added and removed during the count went unnoticed.
+static void test_a_removed_new_home_stops_a_topic_deletion(void **state) {
+    (void)state;
+    upgrade();
+    assert_int_equal(create_topic(), STATUS_OK);
+    assert_int_equal(set_homes("eu,us,ap"), STATUS_OK);
+    assert_int_equal(set_homes("eu,us"), STATUS_OK);
+    assert_int_equal(delete_topic(US, CATALOG_TOPIC_CLOSE), STATUS_OK);
+    assert_int_equal(delete_topic(US, CATALOG_TOPIC_FINISH), STATUS_FAILED_PRECONDITION);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_homes_stay_in_their_regions, setup, teardown),
@@ -450,6 +461,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_canceled_removal_never_applies, setup, teardown),
         cmocka_unit_test_setup_teardown(test_only_assigned_ids_are_erased, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_new_home_stops_a_topic_deletion, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_removed_new_home_stops_a_topic_deletion, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_recovered_home_stays_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_rebuild_detaches_all_homes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_home_is_always_open, setup, teardown),
