@@ -241,10 +241,17 @@ class LockTest(MockCase):
         self.refused('create $KS --to "$TO" --resume', "is being written")
         self.assertEqual(self.bucket.objects[lock], b"30 rival 0")
 
+    # Regression: a live holder lost its lock if the server's Date was ahead of its Last-Modified.
+    def test_the_clocks_of_the_server_do_not_expire_a_lock(self):
+        lock = self.interrupt()
+        self.bucket.modified[lock] = time.time() - 2000
+        self.bucket.before = lambda request: self.bucket.objects.update({lock: b"30 rival %d" % time.time_ns()})
+        self.refused('create $KS --to "$TO" --resume', "is being written")
+
     def test_an_old_or_archived_lock_is_taken_over(self):
         for archived in False, True:
             lock = self.interrupt()
-            self.bucket.objects[lock], self.bucket.modified[lock] = b"1000 crashed 0", time.time() - (0 if archived else 2000)
+            self.bucket.objects[lock] = b"%d crashed 0" % (1000 if archived else 1)
             self.refuse(lambda request: archived and request.method == "GET" and request.key == lock, 403, "InvalidObjectState")
             self.assertIn(self.create("--resume")["id"], lock)
             self.assertNotIn(b"crashed", self.bucket.objects.pop(lock, b""))

@@ -199,12 +199,6 @@ static const char *get_header(const struct s3_client *self, const char *name) {
     return result == CURLHE_OK ? header->value : "";
 }
 
-uint64_t s3_client_object_age_s(const struct s3_client *self) {
-    const time_t now = curl_getdate(get_header(self, "date"), NULL);
-    const time_t modified = curl_getdate(get_header(self, "last-modified"), NULL);
-    return modified > 0 && now > modified ? (uint64_t)(now - modified) : 0;
-}
-
 bool s3_client_was_refused(const struct s3_client *self) {
     return self->refused;
 }

@@ -31,5 +31,3 @@ NODISCARD enum status s3_client_call(struct s3_client *self, const struct s3_req
                                      struct buf *out, struct err *err);
 // Returns whether the last call failed for invalid credentials.
 bool s3_client_was_refused(const struct s3_client *self);
-// Returns the age of the object in the last response, by the server's clock; 0 if it is unknown.
-uint64_t s3_client_object_age_s(const struct s3_client *self);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The object holds "SECONDS OWNER RENEWALS". Its holder rewrites it three times per lease, so a
-// contender that sees it change knows that the holder is alive. No two clocks are compared.
+// contender that sees it change knows that the holder is alive. Only the contender's monotonic
+// clock counts: `Date` and `Last-Modified` may come from different machines.
 //
 // `If-None-Match: *` decides between processes that find no object. If the server ignores it, or if
 // two take over an expired lease, both proceed until one finds the other's name at its renewal.
@@ -67,11 +68,10 @@ static bool is_own(const struct s3_lock *self, const char *content) {
     return strstr(content, self->owner) != NULL;
 }
 
-static bool has_expired(const struct s3_lock *self, const char *content, uint64_t since_ns) {
+static bool has_expired(const char *content, uint64_t since_ns) {
     const uint64_t stated_s = strtoull(content, NULL, 10);
     const uint64_t lease_s = stated_s <= LEASE_S_MAX ? stated_s : LEASE_S_MAX;
-    return s3_client_object_age_s(self->client) > lease_s ||
-           system_time_ns(CLOCK_MONOTONIC) - since_ns > lease_s * SECOND_NS;
+    return system_time_ns(CLOCK_MONOTONIC) - since_ns > lease_s * SECOND_NS;
 }
 
 // Such a failure says nothing about the lock, or about the bucket's support for locks.
@@ -84,7 +84,7 @@ static enum status take(struct s3_lock *self, struct err *err) {
     char content[CONTENT_SIZE];
     enum status st = read_object(self, first, err);
     const uint64_t since_ns = system_time_ns(CLOCK_MONOTONIC);
-    while (st == STATUS_OK && !has_expired(self, first, since_ns)) {
+    while (st == STATUS_OK && !has_expired(first, since_ns)) {
         (void)nanosleep(&(struct timespec){0, POLL_MS * 1000000L}, NULL);
         st = read_object(self, content, err);
         if (st == STATUS_OK && strcmp(content, first) != 0) { return STATUS_FAILED_PRECONDITION; }
