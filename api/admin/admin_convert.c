@@ -100,6 +100,7 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->retention_ms = keyspace->retention_ms;
     out->ttl_ms = keyspace->ttl_ms;
     out->named_at = keyspace->named_at.v;
+    out->previously_named_at = keyspace->previously_named_at.v;
     if (!shard_is_home(keyspace->id)) { return out; }
     out->home = ADMIN_NEW(call, home);
     out->home->keyspace = admin__base_name(call, keyspace);

@@ -103,9 +103,14 @@ void admin__topic_create(struct admin_call *call) {
 void admin__topic_list(struct admin_call *call) {
     const Lightcone__V1__TopicListRequest *request = (const void *)call->request;
     const struct catalog *catalog = node_core_catalog(admin__core(call));
-    const bool all = request->keyspace[0] == '\0';
+    const uint32_t id = request->keyspace_id;
+    const bool all = request->keyspace[0] == '\0' && id == 0;
     struct shard_homes named = catalog_homes_named(catalog, slice_from_string(request->keyspace));
-    if (!all) {
+    if (id != 0) {
+        const bool may_see = admin__oversees(call) && catalog_keyspace_by_id(catalog, id) != NULL;
+        if (!may_see && admin__keyspace_granted(call, "", id) == NULL) { return; }
+        named = (struct shard_homes){1, .keyspaces = {id}};
+    } else if (!all) {
         const struct catalog_keyspace *first = admin__keyspace_granted(
             call, named.count > 0 ? "" : request->keyspace, named.keyspaces[0]);
         if (first == NULL) { return; }
@@ -118,7 +123,8 @@ void admin__topic_list(struct admin_call *call) {
         const struct catalog_keyspace *keyspace =
             all ? catalog_keyspace_at(catalog, i)
                 : catalog_keyspace_by_id(catalog, named.keyspaces[i]);
-        if (catalog_keyspace_is_deleted(keyspace) || !admin__shows(call, keyspace->id)) {
+        if ((id == 0 && catalog_keyspace_is_deleted(keyspace)) ||
+            !admin__shows(call, keyspace->id)) {
             continue;
         }
         for (uint32_t k = 0; k < keyspace->topic_count; k++) {

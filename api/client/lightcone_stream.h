@@ -93,6 +93,7 @@ struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_o
 enum {
     LC_WATCH_EXPIRATIONS = 1,      // delivers each expiry as a deletion, from cluster version 11 on
     LC_WATCH_ATOMIC_RESTORES = 2,  // delivers an in-place restore as one batch, of up to 1 GiB
+    LC_WATCH_ALLOW_DELETED = 4,    // outlasts the keyspace's deletion; for admins, from version 12
 };
 // Like lc_watch_open, with any of these flags.
 struct lc_watch *lc_watch_open_with(struct lc_client *client,

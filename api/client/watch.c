@@ -43,6 +43,7 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     proto_put_uint(&w, 8, true);  // types
     proto_put_uint(&w, 9, (flags & LC_WATCH_EXPIRATIONS) != 0);
     proto_put_uint(&w, 10, (flags & LC_WATCH_ATOMIC_RESTORES) != 0);
+    proto_put_uint(&w, 11, (flags & LC_WATCH_ALLOW_DELETED) != 0);
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
     self->is_home = shard_is_home(options->keyspace);
     if (options->after > 1 && lc__home_is_implicit(client, options->keyspace)) {

@@ -98,9 +98,28 @@ static void flush(void *ctx) {
     drop_message(self);
 }
 
+static bool may_read_deleted(struct stream *self) {
+    if (!self->allows_deleted ||
+        node_core_cluster_version(self->core) < CLUSTER_VERSION_DELETED_WATCH) {
+        return false;
+    }
+    struct access_view view;
+    access_view_open(&view, rpc_call_of(self));
+    const bool may = access_view_oversees(&view);
+    access_view_close(&view);
+    return may;
+}
+
+static const struct catalog_keyspace *find_by_id(struct stream *self, uint32_t id) {
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(node_core_catalog(self->core), id);
+    if (keyspace == NULL || !catalog_keyspace_is_deleted(keyspace)) { return keyspace; }
+    return may_read_deleted(self) && !catalog_home_is_removed(keyspace) ? keyspace : NULL;
+}
+
 static void beat(void *ctx) {
     struct stream *self = ctx;
-    if (catalog_keyspace_shown(node_core_catalog(self->core), self->keyspace) == NULL) {
+    if (find_by_id(self, self->keyspace) == NULL) {
         stream__end(self, STATUS_NOT_FOUND,
                     shard_is_home(self->keyspace)
                         ? "the home was removed, or its keyspace was deleted"
@@ -144,8 +163,7 @@ void stream__end(struct stream *self, enum status st, const char *text) {
 enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id,
                              const struct catalog_keyspace **out, struct err *err) {
     const struct catalog *catalog = node_core_catalog(self->core);
-    *out = name.size > 0 ? catalog_keyspace_or_home(catalog, name)
-                         : catalog_keyspace_shown(catalog, id);
+    *out = name.size > 0 ? catalog_keyspace_or_home(catalog, name) : find_by_id(self, id);
     if (name.size > 0) {
         id = *out != NULL ? (*out)->id
                           : catalog_homes_named(catalog, home_wire_bare_name(name)).keyspaces[0];

@@ -44,6 +44,7 @@ struct stream {
     uint32_t keyspace;
     uint32_t stalls;  // beats in a row
     bool is_bare;     // the request has the bare name of an active-active keyspace
+    bool allows_deleted;
     bool owes_sign;
     bool writing;
     bool ended;

@@ -26,6 +26,7 @@ struct request {
     uint32_t interval_ms;
     bool types;
     bool atomic_restores;
+    bool allow_deleted;
     struct watch_config config;
 };
 
@@ -44,6 +45,7 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 8) { out->types = proto_get_bool(&r, &field); }
         if (field.number == 9) { config->expirations = proto_get_bool(&r, &field); }
         if (field.number == 10) { out->atomic_restores = proto_get_bool(&r, &field); }
+        if (field.number == 11) { out->allow_deleted = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
@@ -81,6 +83,7 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     const struct catalog_keyspace *keyspace = NULL;
     enum status st = decode(message, &request, err);
     if (st == STATUS_OK) {
+        stream->allows_deleted = request.allow_deleted;
         st = stream__keyspace(stream, request.name, request.keyspace, &keyspace, err);
     }
     if (st == STATUS_OK) {

@@ -238,14 +238,23 @@ static void catalog_insert_keyspace(struct catalog *self, uint32_t at) {
 }
 
 // Point-in-time recovery needs to know which keyspace had a name at a given time.
-static struct hlc_ts named_at(const struct catalog *self, const struct catalog_keyspace *keyspace) {
+struct name_times {
+    struct hlc_ts last;
+    struct hlc_ts previous;
+};
+
+static struct name_times name_times(const struct catalog *self,
+                                    const struct catalog_keyspace *keyspace) {
     if (self->applying.v == 0 || self->cluster_version < CLUSTER_VERSION_NAME_TIMES) {
-        return keyspace->named_at;
+        return (struct name_times){keyspace->named_at, keyspace->previously_named_at};
     }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(self, keyspace->id);
-    const bool same = held != NULL && strcmp(held->name, keyspace->name) == 0 &&
+    if (held == NULL) { return (struct name_times){.last = self->applying}; }
+    const bool same = strcmp(held->name, keyspace->name) == 0 &&
                       catalog_keyspace_is_deleted(held) == catalog_keyspace_is_deleted(keyspace);
-    return same ? held->named_at : self->applying;
+    return same || held->named_at.v == self->applying.v
+               ? (struct name_times){held->named_at, held->previously_named_at}
+               : (struct name_times){self->applying, held->named_at};
 }
 
 enum status catalog__put_keyspace(struct catalog *self, const struct catalog_keyspace *keyspace) {
@@ -255,7 +264,7 @@ enum status catalog__put_keyspace(struct catalog *self, const struct catalog_key
     if (named != NULL && named->id != keyspace->id && !catalog_keyspace_is_deleted(keyspace)) {
         return STATUS_CORRUPT;
     }
-    const struct hlc_ts since = named_at(self, keyspace);
+    const struct name_times times = name_times(self, keyspace);
     uint32_t at = catalog__keyspace_position(self, keyspace->id);
     if (at < self->keyspace_count && self->keyspaces[at].id == keyspace->id) {
         catalog_unname(self, at);
@@ -265,7 +274,8 @@ enum status catalog__put_keyspace(struct catalog *self, const struct catalog_key
         catalog_insert_keyspace(self, at);
     }
     self->keyspaces[at] = *keyspace;
-    self->keyspaces[at].named_at = since;
+    self->keyspaces[at].named_at = times.last;
+    self->keyspaces[at].previously_named_at = times.previous;
     catalog_name(self, at);
     return STATUS_OK;
 }

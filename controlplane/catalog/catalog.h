@@ -138,6 +138,7 @@ struct catalog_keyspace {
     struct catalog_home_history homes;
     enum catalog_home_state home_state;
     struct hlc_ts named_at;  // of its last creation, rename, deletion or undeletion; zero = unknown
+    struct hlc_ts previously_named_at;  // the value that this replaced
 };
 // Returns the id of a topic of the outbox; 0 = there is none of this name.
 uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name);

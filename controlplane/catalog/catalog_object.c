@@ -108,6 +108,7 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
 }
 
 enum {
+    WAS_RENAMED = 1 << 6,
     HAS_NAMED_AT = 1 << 7,
     IS_RESTORED = 1 << 9,
     HAS_GENERATIONS = 1 << 10,
@@ -166,10 +167,12 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     const uint32_t generations = catalog_has_deleted_topics(keyspace) ? HAS_GENERATIONS : 0;
     const uint32_t restored = keyspace->restored ? IS_RESTORED : 0;
     const uint32_t named = keyspace->named_at.v != 0 ? HAS_NAMED_AT : 0;
-    codec_put_u32(w, keyspace->replicas | named | restored | generations | ttl | retention |
-                         deletion | policy | settings | keyspace->topic_count << 16);
+    const uint32_t renamed = keyspace->previously_named_at.v != 0 ? WAS_RENAMED : 0;
+    codec_put_u32(w, keyspace->replicas | named | renamed | restored | generations | ttl |
+                         retention | deletion | policy | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
     if (named != 0) { codec_put_u64(w, keyspace->named_at.v); }
+    if (renamed != 0) { codec_put_u64(w, keyspace->previously_named_at.v); }
     if (shard_is_home(keyspace->id)) { put_history(w, keyspace); }
     if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
     if (ttl != 0) { codec_put_varint(w, keyspace->ttl_ms); }
@@ -191,18 +194,22 @@ static uint64_t get_duration(struct codec_reader *r, uint64_t ms_max) {
     return ms;
 }
 
+static struct hlc_ts get_time(struct codec_reader *r) {
+    const struct hlc_ts time = {codec_get_u64(r)};
+    if (time.v == 0) { codec_fail(r); }
+    return time;
+}
+
 enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keyspace *out) {
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % IS_RESTORED & ~(uint32_t)HAS_NAMED_AT;
+    keyspace.replicas = counts % IS_RESTORED & ~(uint32_t)(HAS_NAMED_AT | WAS_RENAMED);
     keyspace.restored = (counts & IS_RESTORED) != 0;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
-    if ((counts & HAS_NAMED_AT) != 0) {
-        keyspace.named_at.v = codec_get_u64(r);
-        if (keyspace.named_at.v == 0) { codec_fail(r); }
-    }
+    if ((counts & HAS_NAMED_AT) != 0) { keyspace.named_at = get_time(r); }
+    if ((counts & WAS_RENAMED) != 0) { keyspace.previously_named_at = get_time(r); }
     if (shard_is_home(keyspace.id)) { get_history(r, &keyspace); }
     if ((counts & HAS_RETENTION) != 0) {
         keyspace.retention_ms = get_duration(r, CATALOG_RETENTION_MS_MAX);

@@ -97,6 +97,7 @@ message WatchRequest {
   bool types = 8;
   bool expirations = 9;
   bool atomic_restores = 10;
+  bool allow_deleted = 11;
 }
 message Change {
   bytes key = 1;
@@ -610,6 +611,7 @@ message Keyspace {
   uint64 ttl_ms = 8;
   Home home = 9;
   fixed64 named_at = 10;
+  fixed64 previously_named_at = 11;
 }
 message Home {
   string keyspace = 1;
@@ -1249,6 +1251,7 @@ message TopicDeleteRequest {
 message TopicDeleteResponse {}
 message TopicListRequest {
   string keyspace = 1;
+  uint32 keyspace_id = 2;
 }
 message TopicListResponse {
   repeated Topic topics = 1;

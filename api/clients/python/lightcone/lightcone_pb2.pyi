@@ -893,13 +893,14 @@ class KeyVersion(_message.Message):
     def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ..., homes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["deletion", "home", "id", "name", "named_at", "policy", "replicas", "retention_ms", "ttl_ms", "version"]
+    __slots__ = ["deletion", "home", "id", "name", "named_at", "policy", "previously_named_at", "replicas", "retention_ms", "ttl_ms", "version"]
     DELETION_FIELD_NUMBER: _ClassVar[int]
     HOME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     NAMED_AT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUSLY_NAMED_AT_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
@@ -910,11 +911,12 @@ class Keyspace(_message.Message):
     name: str
     named_at: int
     policy: Policy
+    previously_named_at: int
     replicas: int
     retention_ms: int
     ttl_ms: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ..., previously_named_at: _Optional[int] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
     __slots__ = ["by", "force", "heir", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "retention_ms", "ttl_ms"]
@@ -2491,10 +2493,12 @@ class TopicDeleteResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class TopicListRequest(_message.Message):
-    __slots__ = ["keyspace"]
+    __slots__ = ["keyspace", "keyspace_id"]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     keyspace: str
-    def __init__(self, keyspace: _Optional[str] = ...) -> None: ...
+    keyspace_id: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ...) -> None: ...
 
 class TopicListResponse(_message.Message):
     __slots__ = ["topics"]
@@ -2923,8 +2927,9 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "atomic_restores", "end", "expirations", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
+    __slots__ = ["after", "allow_deleted", "atomic_restores", "end", "expirations", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_DELETED_FIELD_NUMBER: _ClassVar[int]
     ATOMIC_RESTORES_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     EXPIRATIONS_FIELD_NUMBER: _ClassVar[int]
@@ -2935,6 +2940,7 @@ class WatchRequest(_message.Message):
     START_FIELD_NUMBER: _ClassVar[int]
     TYPES_FIELD_NUMBER: _ClassVar[int]
     after: int
+    allow_deleted: bool
     atomic_restores: bool
     end: bytes
     expirations: bool
@@ -2944,7 +2950,7 @@ class WatchRequest(_message.Message):
     resolved_interval_ms: int
     start: bytes
     types: bool
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
     __slots__ = ["changes", "expirations", "resolved"]
