@@ -23,7 +23,7 @@ struct pruning {
     struct backup_shelf shelf;
     uint64_t age_us;            // 0 = any age
     json_t *victims;            // an object: folder -> the length of its chain
-    json_t *deleted;            // an object: folder -> the name of its deleted keyspace
+    json_t *deleted;            // from backup_deleted_find
     json_t *removed;            // an array, for the report
     uint64_t unreadable_until;  // the backups up to here have been spared
     struct err err;
@@ -42,6 +42,11 @@ static const char *deleted_name(const struct pruning *self, const struct backup_
 
 static bool goes_with_keyspace(const struct pruning *self, const struct backup_manifest *backup) {
     return args_flag(&self->cli->args, "deleted") && deleted_name(self, backup) != NULL;
+}
+
+// Another keyspace may have taken its name since.
+static bool is_last_of_existing(const struct pruning *self, const struct backup_manifest *backup) {
+    return json_is_false(json_object_get(self->deleted, backup->folder));
 }
 
 static void add_victim(struct pruning *self, const struct backup_manifest *backup) {
@@ -98,7 +103,7 @@ static enum status choose(struct pruning *self) {
             bool complete = false;
             st = is_complete(self, it, checked, &complete);
             (void)json_object_set_new(counts, series, json_integer(kept + complete));
-        } else if (backup_manifest_age_us(it) >= self->age_us) {
+        } else if (backup_manifest_age_us(it) >= self->age_us && !is_last_of_existing(self, it)) {
             add_victim(self, it);
         }
     }
@@ -324,7 +329,7 @@ static const struct args_option options[] = {
      .help = "remove only backups of this keyspace"},
     {.name = "deleted",
      .kind = ARGS_FLAG,
-     .help = "also remove the last backups and the logs of deleted keyspaces; with --older-than, "
+     .help = "also remove the last backups and the logs of erased keyspaces; with --older-than, "
              "only of those deleted that long ago"},
     {.name = "dry-run",
      .kind = ARGS_FLAG,

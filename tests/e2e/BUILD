@@ -105,8 +105,10 @@ SLOW = {
         "AlertTest.test_the_lag_outlasts_the_pin",
         "ExpiryTest",
         "FollowerTest",
+        "GrantsTest",
         "RegionTest",
         "SharedDirectoryTest",
+        "UnobservedTest",
         "Version11Test",
     ],
     "backup_follow_test": [

@@ -3,16 +3,19 @@
 import contextlib
 import json
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
 import tempfile
 import unittest
 
+import grpc
 import lightcone
 from active_case import place
 from cluster import LIGHTCONE, Cluster, cli, put, wait
 from scrape import series
+from secure import SecureCluster
 from stubs import pb
 
 SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
@@ -21,9 +24,9 @@ SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
 class Follower:
     """A `backup follow` process, with its output in files."""
 
-    def __init__(self, case, *words):
+    def __init__(self, case, *words, interval="1s"):
         self.out, self.err = (pathlib.Path(case.enterContext(tempfile.NamedTemporaryFile()).name) for _ in range(2))
-        words = [LIGHTCONE, "--address", case.node.rpc, "--format", "json", "backup", "follow", "--to", case.saved, "--interval", "1s", *words]
+        words = [LIGHTCONE, "--address", case.node.rpc, "--format", "json", "backup", "follow", "--to", case.saved, "--interval", interval, *words]
         with self.out.open("w") as out, self.err.open("w") as err:
             self.process = case.enterContext(subprocess.Popen(list(map(str, words)), stdout=out, stderr=err))
         case.addCleanup(self.process.kill)
@@ -90,6 +93,10 @@ class CatalogCase(unittest.TestCase):
         names = [it["name"] for it in self.ask("keyspace", "list", node=self.target)["keyspaces"]]
         return {name: self.cli("kv", "get", name, "k", node=self.target).stdout.strip() for name in names}, report
 
+    def erase(self, name):
+        self.cli("keyspace", "erase", name)
+        wait(lambda: name not in [it["name"] for it in self.ask("keyspace", "list", "--deleted")["keyspaces"]], 60, "the erasure")
+
     def backups(self):
         return [it["id"] for it in self.ask("backup", "list", self.saved)["backups"] if it["finished"]]
 
@@ -134,7 +141,7 @@ class NamesTest(CatalogCase):
             self.assertEqual((values, report["keyspaces_missing"]), ({"shop": "late"}, ["new"]))
         self.assertIn("keyspace new existed, but has no finished backup", self.refusal("new", late))
         self.assertIn("keyspace scratch was deleted", self.refusal("scratch", late))
-        self.assertIn("keyspace scratch was deleted", self.restore("scratch", "latest")[1])
+        self.assertRegex(self.restore("scratch", "latest")[1], "keyspace scratch was deleted.*last commits")
         self.create("scratch")
         Follower(self, "shop").saves("shop").stop()
         self.assertIn("for the former one, use --backup scratch-", self.refusal("scratch", "latest"))
@@ -182,7 +189,7 @@ class SharedDirectoryTest(CatalogCase):
 
 class FollowerTest(CatalogCase):
     # Regression: the restore silently took the retired keyspace.
-    def test_an_unobserved_rollback_of_a_migration_is_reported(self):
+    def test_an_unobserved_rollback_of_a_migration_is_refused(self):
         self.create("shop", "v2")
         Follower(self, "--all").saves("shop").saves("v2").stop()
         self.rename("shop", "old")
@@ -192,7 +199,8 @@ class FollowerTest(CatalogCase):
         self.rename("old", "shop")
         after = self.write("shop", "after")
         Follower(self, "--all").saves("shop", after).saves("v2", after).stop()
-        self.assertIn("renamed or deleted around that time", self.restore("shop", migrated)[1])
+        self.assertIn("cannot tell which keyspace", self.refusal("shop", migrated))
+        self.assertEqual(self.restore_all(migrated, "--resume", "--replace", code=4)[0], {})
         self.assertEqual(self.restore("shop", after), ("after", ""))
 
     # Regression: the pin was released although the swap failed, which left a gap in the log.
@@ -262,7 +270,7 @@ class FollowerTest(CatalogCase):
         shop.says("keyspace shop was deleted")
         value, warnings = self.restore("shop", "latest")
         self.assertEqual(value, "new")
-        self.assertRegex(warnings, "keyspace shop was deleted.*last commits")
+        self.assertRegex(warnings, "keyspace shop was deleted.*anyway\n")
 
     def test_all_follows_new_recreated_and_swapped_keyspaces(self):
         follower = Follower(self, "--all")
@@ -355,8 +363,8 @@ class FollowerTest(CatalogCase):
         for name in "gone", "erased", "back", "late":
             self.delete(name)
             follower.says(f"keyspace {name} was deleted")
-        self.cli("keyspace", "erase", "erased")
-        wait(lambda: len(self.ask("keyspace", "list", "--deleted")["keyspaces"]) == 3, 60, "the erasure")
+        self.erase("gone")
+        self.erase("erased")
         self.cli("keyspace", "restore", "back")
         follower.saves("back", self.write("back", "again")).stop()
         self.cli("keyspace", "restore", "late")  # Only its next backup shows this.
@@ -381,16 +389,120 @@ class FollowerTest(CatalogCase):
         self.cli("backup", "create", "--all", "--to", self.saved)
         self.delete("a")
         follower.says("keyspace a was deleted")
+        self.erase("a")
         follower.stop()
         self.assertIn("a remaining backup needs", self.cli("backup", "prune", self.saved, "--keep", 1, "--deleted").stderr)
         self.assertEqual(len(self.backups()), 1)
         self.cli("backup", "verify", self.saved)
 
 
+class UnobservedTest(CatalogCase):
+    # Regression: only the last rename of each keyspace counted, so the restore silently took the retired one.
+    def test_two_renames_need_a_choice(self):
+        self.create("shop", "v2", "other")
+        follower = Follower(self, "--all").saves("shop").saves("v2").saves("other")
+        observed = self.write("shop", "observed")
+        follower.stop()
+        self.rename("shop", "old")
+        self.rename("v2", "shop")
+        migrated = self.write("shop", "migrated")
+        self.rename("old", "archive")
+        self.rename("shop", "store")
+        Follower(self, "--all").saves("archive").saves("store").saves("other").stop()
+        choice = re.search(r"--backup (v2-\S+)", self.refusal("shop", migrated))[1]
+        self.assertIn("cannot tell", self.refusal("old", migrated))
+        self.assertEqual(self.restore("v2", migrated, "--backup", choice)[0], "migrated")
+        self.assertEqual(self.restore("shop", observed), ("observed", ""))
+        values, report = self.restore_all(migrated, code=4)
+        self.assertEqual((values, report["keyspaces_missing"]), ({"other": "other"}, ["shop", "v2"]))
+        shutil.rmtree(next(self.saved.glob("catalog.*")))  # as in release 0.3
+        self.assertIn("no record of renames", self.restore("shop", "latest")[1])
+
+    # Regression: the log of a deleted keyspace lacked its last interval.
+    def test_the_log_reaches_a_deletion(self):
+        self.create("a")
+        self.cluster.create("b", shards=3, replicas=1)
+        follower = Follower(self, "--all", interval="1h").saves("a").saves("b")
+        self.write("a", "last")
+        self.delete("a")
+        follower.stop()
+        self.cli("outbox", "topics", "create", "b", "jobs")
+        subprocess.run([LIGHTCONE, "--address", self.node.rpc, "txn", "run", "b", "-"], input=b"emit jobs k the-job\n", check=True,
+                       capture_output=True)
+        last = self.write("b", "last")
+        self.create("c")
+        self.delete("b")
+        self.delete("c")
+        self.erase("a")
+        self.create("d")
+        Follower(self, "--all").saves("d").stop()
+        for name, until in ("a", "latest"), ("b", last), ("b", "latest"):
+            value, warnings = self.restore(name, until)
+            self.assertEqual((value, "last commits" in warnings), ("last", False))
+        self.assertIn("the-job", self.cli("outbox", "show", "copy3", "jobs").stdout)
+
+    # Regression: prune removed all backups of an existing keyspace.
+    def test_prune_keeps_a_keyspace_that_may_have_been_undeleted(self):
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        self.delete("a")
+        follower.stop()
+        self.cli("keyspace", "restore", "a")
+        self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1, "--deleted")["removed"], [])
+
+    # Regression: the backups of the keyspace that had taken its name displaced its only one.
+    def test_prune_keeps_a_renamed_keyspace(self):
+        self.create("shop")
+        self.cli("backup", "create", "shop", "--to", self.saved)
+        self.rename("shop", "archive")
+        self.create("shop")
+        Follower(self, "shop").saves("shop").stop()
+        self.assertEqual(self.ask("backup", "prune", self.saved, "--older-than", "1ms")["removed"], [])
+
+
+class GrantsTest(CatalogCase):
+    def setUp(self):
+        self.cluster = self.enterContext(SecureCluster(1)).found()
+        self.node = self.cluster.nodes[0]
+        self.saved = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.ann = self.cluster.pki.client("ann")
+        self.create("a", "b")
+        self.cli("grant", "add", "ann", "reader", "a")
+
+    def cli(self, *words, **more):
+        return super().cli("--certs", self.cluster.root, *words, **more)
+
+    # Regression: the keyspaces that the user could not see were recorded as erased, and prune removed their backups.
+    def test_a_follower_without_the_role_records_nothing(self):
+        self.cli("backup", "create", "b", "--to", self.saved)
+        self.cli("grant", "add", "ann", "admin")
+        follower = Follower(self, "a", "--certs", self.ann, interval="1h").saves("a")
+        self.cli("grant", "remove", "ann")
+        self.assertEqual(follower.process.wait(90), 1)
+        self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1, "--deleted")["removed"], [])
+        self.cli("grant", "add", "ann", "reader", "a")
+        Follower(self, "a", "--certs", self.ann).says("requires the admin role")
+
+    def test_only_an_operator_reads_a_deleted_keyspace(self):
+        keyspace = self.ask("keyspace", "list")["keyspaces"][0]["id"]
+        self.delete("a")
+        channel = self.enterContext(self.cluster.channel(self.ann))
+        calls = (("Data/Watch", pb.WatchRequest(keyspace_id=keyspace, allow_deleted=True)),
+                 ("Admin/TopicList", pb.TopicListRequest(keyspace_id=keyspace)))
+
+        def ask(path, request):
+            return next(channel.unary_stream(f"/lightcone.v1.{path}")(request.SerializeToString(), timeout=30))
+        for call in calls:
+            self.assertRaisesRegex(grpc.RpcError, "NOT_FOUND", ask, *call)
+        self.cli("grant", "add", "ann", "operator")
+        for call in calls:
+            ask(*call)
+
+
 class Version11Test(CatalogCase):
     CONFIG = "dev_max_cluster_version: 11"
 
-    def test_a_rename_without_a_time_is_reported_as_uncertain(self):
+    def test_a_rename_without_a_time_is_refused(self):
         self.create("shop", "v2")
         Follower(self, "--all").saves("shop").saves("v2").stop()
         unobserved = self.write("shop", "before")
@@ -401,7 +513,7 @@ class Version11Test(CatalogCase):
         follower.stop()
         value, warnings = self.restore("shop", after)
         self.assertEqual((value, "renamed" in warnings), ("after", False))
-        self.assertIn("renamed or deleted around that time", self.restore("shop", unobserved)[1])
+        self.assertIn("cannot tell which keyspace", self.refusal("shop", unobserved))
         self.assertIn("cluster version 12", self.cli("backup", "create", "--all", "--alert-after", "1d", "--to", self.saved, code=1).stderr)
         self.assertEqual(len(self.ask("backup", "stop", "--all")["stopped"]), 2)
         self.assertEqual(self.ask("pin", "list", "shop")["pins"], [])
@@ -489,6 +601,24 @@ class RegionTest(CatalogCase):
         self.nodes["us"].start()
         follower.saves("carts@us", during).stop()
         self.assertEqual((len(self.backups()), self.restore("shop", during)[0]), (3, "during"))
+
+    # Regression: prune removed the only backup of an active-active keyspace, because that home was gone.
+    def test_prune_keeps_a_removed_home_until_another_has_a_backup(self):
+        self.cluster.create("shop", shards=1)
+        self.cli("keyspace", "create", "carts", "--everywhere", "--homes", "eu,us,ap")
+        self.cli("backup", "create", "carts@ap", "--to", self.saved)
+        self.cli("keyspace", "alter", "carts", "--homes", "eu,us")
+        Follower(self, "shop").saves("shop").stop()
+        prune = "backup", "prune", self.saved, "--keep", 1, "--deleted"
+        self.assertEqual(self.ask(*prune)["removed"], [])
+        follower = Follower(self, "--all").saves("carts@eu").saves("carts@us")
+        self.assertEqual([it["keyspace"] for it in self.ask(*prune)["removed"]], ["carts@ap"])
+        self.write("carts@eu", "last")
+        self.delete("carts")
+        follower.stop()
+        self.assertNotIn("last commits", self.restore("carts@eu", "latest")[1])
+        self.assertEqual(self.cli("kv", "get", "copy1", "k").stdout.strip(), "last")
+        self.restore("carts", "latest")
 
     def test_a_renamed_active_active_keyspace_is_restored_to_a_time_when_a_region_was_absent(self):
         self.cli("keyspace", "create", "v2", "--everywhere", "--homes", "eu,us")

@@ -26,11 +26,23 @@ static bool marks_stocks(const struct session *session) {
     return marks;
 }
 
+static bool is_removed(const Lightcone__V1__Keyspace *keyspace) {
+    return keyspace->home != NULL && keyspace->home->removed;
+}
+
+// A deletion has a stamp from the cluster version on in which all nodes serve such a keyspace.
+bool backup_definition_is_readable(const Lightcone__V1__Keyspace *keyspace) {
+    return keyspace->deletion == NULL ||
+           (keyspace->named_at != 0 && !is_removed(keyspace) && !MUTANT(DELETED_LOG_CUT));
+}
+
 static json_t *list_homes(const Lightcone__V1__KeyspaceListResponse *list, uint32_t home) {
     json_t *homes = json_array();
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
-        if (shard_keyspace_serial(it->id) != shard_keyspace_serial(home)) { continue; }
+        if (shard_keyspace_serial(it->id) != shard_keyspace_serial(home) || is_removed(it)) {
+            continue;
+        }
         (void)json_array_append_new(
             homes, json_pack("{s:I,s:s}", "id", (json_int_t)it->id, "name", it->name));
     }
@@ -48,14 +60,16 @@ void backup_definition_homes(const json_t *definition, struct backup_homes *out)
 }
 
 // Returns the session's keyspace as `keyspace list` shows it, or NULL and the error.
-static json_t *find_keyspace(const struct session *session, struct err *err) {
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+static json_t *find_keyspace(const struct session *session, bool deleted, struct err *err) {
+    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    request.deleted = deleted;
     Lightcone__V1__KeyspaceListResponse *list =
         backup_call(session, "KeyspaceList", &request.base, err);
     if (list == NULL) { return NULL; }
     json_t *found = NULL;
     for (size_t i = 0; i < list->n_keyspaces && found == NULL; i++) {
-        if (list->keyspaces[i]->id == session->keyspace) {
+        if (list->keyspaces[i]->id == session->keyspace &&
+            backup_definition_is_readable(list->keyspaces[i])) {
             found = admin_json_keyspace(list->keyspaces[i]);
         }
     }
@@ -73,7 +87,8 @@ static json_t *find_keyspace(const struct session *session, struct err *err) {
 static enum status read_topics(const struct session *session, const char *keyspace, json_t *topics,
                                struct err *err) {
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
-    request.keyspace = (char *)keyspace;
+    request.keyspace = (char *)keyspace;  // for older nodes
+    request.keyspace_id = session->keyspace;
     Lightcone__V1__TopicListResponse *list = backup_call(session, "TopicList", &request.base, err);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_topics; i++) {
@@ -88,9 +103,8 @@ static enum status read_topics(const struct session *session, const char *keyspa
     return STATUS_OK;
 }
 
-enum status backup_definition_read(const struct session *session, json_t **out, struct err *err) {
-    json_t *keyspace = find_keyspace(session, err);
-    if (keyspace == NULL) { return err->status; }
+static enum status read_definition(const struct session *session, const json_t *keyspace,
+                                   json_t **out, struct err *err) {
     json_t *definition =
         json_pack("{s:O*,s:O*,s:[],s:[]}", "policy", json_object_get(keyspace, "policy"), "home",
                   json_object_get(keyspace, "home"), "topics", "grants");
@@ -99,9 +113,27 @@ enum status backup_definition_read(const struct session *session, json_t **out, 
     if (st == STATUS_OK) {
         st = backup_grants_read(session, json_object_get(definition, "grants"), err);
     }
-    json_decref(keyspace);
     json_decref(st == STATUS_OK ? *out : definition);
     if (st == STATUS_OK) { *out = definition; }
+    return st;
+}
+
+enum status backup_definition_read(const struct session *session, json_t **out, struct err *err) {
+    json_t *keyspace = find_keyspace(session, false, err);
+    if (keyspace == NULL) { return err->status; }
+    const enum status st = read_definition(session, keyspace, out, err);
+    json_decref(keyspace);
+    return st;
+}
+
+enum status backup_definition_read_deleted(const struct session *session,
+                                           struct backup_manifest *out, struct err *err) {
+    json_t *keyspace = find_keyspace(session, true, err);
+    if (keyspace == NULL) { return err->status; }
+    out->retention_ms = backup_json_number(keyspace, "retention_ms");
+    out->ttl_ms = backup_json_number(keyspace, "ttl_ms");
+    const enum status st = read_definition(session, keyspace, &out->definition, err);
+    json_decref(keyspace);
     return st;
 }
 
@@ -247,7 +279,7 @@ enum status backup_definition_add_topics(const struct session *session, const js
                                          bool overwrite, struct err *err) {
     const json_t *topics = json_object_get(definition, "topics");
     if (json_array_size(topics) == 0) { return STATUS_OK; }
-    json_t *keyspace = find_keyspace(session, err);
+    json_t *keyspace = find_keyspace(session, false, err);
     if (keyspace == NULL) { return err->status; }
     char name[BACKUP_NAME_SIZE];
     (void)backup_home_base(backup_json_text(keyspace, "name"), name);
@@ -268,7 +300,7 @@ enum status backup_definition_add_grants(const struct session *session, const js
                                          struct err *err) {
     const json_t *grants = json_object_get(definition, "grants");
     if (json_array_size(grants) == 0) { return STATUS_OK; }
-    json_t *keyspace = find_keyspace(session, err);
+    json_t *keyspace = find_keyspace(session, false, err);
     if (keyspace == NULL) { return err->status; }
     char name[BACKUP_NAME_SIZE];
     const enum status st = backup_grants_add(

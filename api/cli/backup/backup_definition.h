@@ -14,6 +14,11 @@
 // Replaces *out with the present definition of the session's keyspace.
 NODISCARD enum status backup_definition_read(const struct session *session, json_t **out,
                                              struct err *err);
+// Returns false for a deleted keyspace whose changes and definition the cluster does not serve.
+bool backup_definition_is_readable(const Lightcone__V1__Keyspace *keyspace);
+// Reads the definition, retention and TTL of a deleted keyspace. NOT_FOUND unless it is readable.
+NODISCARD enum status backup_definition_read_deleted(const struct session *session,
+                                                     struct backup_manifest *out, struct err *err);
 
 // Creates a keyspace under the saved policy. `replicas` in the request overrides the voters.
 // FAILED_PRECONDITION: the cluster cannot meet the policy. ALREADY_EXISTS.

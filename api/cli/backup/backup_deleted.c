@@ -7,8 +7,10 @@
 #include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
+#include "dataplane/shard/shard_home.h"
 
 #include <string.h>
 
@@ -19,12 +21,7 @@ struct evidence {
 };
 
 static const json_t *entry_of(const json_t *snapshot, uint32_t id) {
-    const json_t *keyspaces = json_object_get(snapshot, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *it = json_array_get(keyspaces, i);
-        if (backup_json_number(it, "id") == id) { return it; }
-    }
-    return NULL;
+    return backup_history_entry(json_object_get(snapshot, "keyspaces"), id);
 }
 
 // Returns a time by which the keyspace was deleted, or UINT64_MAX if the snapshot does not show
@@ -42,10 +39,27 @@ static bool is_deleted(const struct evidence *self, const struct backup_manifest
     const uint64_t time = deleted_by(self->latest.before, last);
     // Snapshots leave out staging keyspaces.
     if (time == UINT64_MAX || backup_is_staging(last->keyspace)) { return false; }
-    if (time <= self->cutoff) { return true; }
-    return entry_of(self->latest.before, last->keyspace_id) == NULL &&
-           (deleted_by(self->at_cutoff.before, last) <= self->cutoff ||
-            deleted_by(self->at_cutoff.after, last) <= self->cutoff);
+    if (entry_of(self->latest.before, last->keyspace_id) != NULL && !MUTANT(PRUNE_BEFORE_ERASURE)) {
+        return false;
+    }
+    const json_t *next = self->at_cutoff.after;
+    if (time <= self->cutoff || deleted_by(next, last) <= self->cutoff) { return true; }
+    return entry_of(next, last->keyspace_id) == NULL &&
+           deleted_by(self->at_cutoff.before, last) <= self->cutoff;
+}
+
+// A removed home has the only backup of its keyspace until a remaining home gets one.
+static bool is_only_backup(const struct evidence *self, const struct backup_shelf *shelf,
+                           const struct backup_manifest *last) {
+    const json_t *keyspaces = json_object_get(self->latest.before, "keyspaces");
+    bool has_sibling = false;
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const uint32_t id = (uint32_t)backup_json_number(json_array_get(keyspaces, i), "id");
+        if (shard_keyspace_serial(id) != shard_keyspace_serial(last->keyspace_id)) { continue; }
+        if (backup_shelf_newest(shelf, last->cluster_id, id, UINT64_MAX) != NULL) { return false; }
+        has_sibling = true;
+    }
+    return has_sibling;
 }
 
 static const struct backup_manifest *last_of(const struct backup_shelf *shelf,
@@ -67,8 +81,12 @@ static enum status find_in_cluster(const struct backup_shelf *shelf, const char 
         const struct backup_manifest *it = &shelf->items[i];
         if (strcmp(it->cluster_id, cluster_id) != 0) { continue; }
         const struct backup_manifest *last = last_of(shelf, it);
-        if (is_deleted(&evidence, last)) {
+        const json_t *entry = entry_of(evidence.latest.before, it->keyspace_id);
+        if (is_deleted(&evidence, last) && !is_only_backup(&evidence, shelf, last)) {
             (void)json_object_set_new_nocheck(out, it->folder, json_string_nocheck(last->keyspace));
+        } else if (entry != NULL && json_object_get(entry, "deleted") == NULL &&
+                   it == backup_shelf_newest(shelf, cluster_id, it->keyspace_id, UINT64_MAX)) {
+            (void)json_object_set_new_nocheck(out, it->folder, json_false());
         }
     }
     backup_snapshots_deinit(&evidence.at_cutoff);

@@ -3,6 +3,7 @@
 #include "api/cli/backup/backup_follow.h"
 
 #include "api/cli/backup/backup_alert.h"
+#include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/format/backup_segment.h"
@@ -43,6 +44,7 @@ struct segment {
     struct backup_segment_writer writer;
     uint64_t resolved;
     uint64_t rows_with_others;
+    bool deleted;  // another keyspace may have the name by now, so progress is not printed
 };
 
 static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
@@ -98,6 +100,8 @@ static enum status add_settings(struct segment *self, struct err *err) {
     struct backup_manifest now = {0};
     enum status st = backup_describe(follow->session, &now, err);
     if (st == STATUS_OK) { memcpy(follow->keyspace, now.keyspace, sizeof(now.keyspace)); }
+    self->deleted = st == STATUS_NOT_FOUND;
+    if (self->deleted) { st = backup_definition_read_deleted(follow->session, &now, err); }
     if (st == STATUS_OK && now.recovered_at > follow->base && !MUTANT(LOG_SPANS_RECOVERY)) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "an unsafe recovery may have lost commits");
     }
@@ -141,7 +145,7 @@ static enum status finish(struct segment *self, struct err *err) {
     follow->saved = self->resolved;
     follow->advanced_ns = progress_now_ns();
     backup_alert_follow(follow->session, follow->log->pin, follow->saved);
-    backup_follow_report(follow);
+    if (!self->deleted) { backup_follow_report(follow); }
     home_warn_of_omitted(follow->cli, follow->keyspace, self->rows_with_others);
     return set_pin(follow, follow->saved, NULL, NULL, err);
 }
@@ -181,7 +185,8 @@ enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *
     const struct lc_watch_options options = {.keyspace = self->session->keyspace,
                                              .after = self->saved,
                                              .resolved_interval_ms = RESOLVED_INTERVAL_MS};
-    struct lc_watch *watch = lc_watch_open(self->session->client, &options);
+    struct lc_watch *watch =
+        lc_watch_open_with(self->session->client, &options, LC_WATCH_ALLOW_DELETED);
     struct schedule schedule = {.last = UINT64_MAX};
     enum status st = STATUS_OK;
     self->advanced_ns = progress_now_ns();

@@ -12,10 +12,12 @@
 #include "api/cli/session/retain.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
+#include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
 #include <string.h>
 
+enum { SEAL_US = 1000000 };
 enum { PAUSE_S_MAX = 10, PAUSE_STEPS_PER_S = 10, PAUSE_STEP_NS = 100000000 };
 
 void backup_follower_init(struct backup_follower *self, struct backup_shared *shared, uint32_t id,
@@ -271,6 +273,32 @@ static enum status attempt(struct backup_follower *self) {
     return st;
 }
 
+// --- A deleted keyspace
+
+// Commits that are in flight succeed until the shards are sealed.
+static bool needs_last_segment(const struct backup_follower *self) {
+    return self->log.pin != 0 &&
+           self->log.end < hlc_add_us((struct hlc_ts){self->deleted_at}, SEAL_US).v;
+}
+
+// Continues an existing log up to the present. It cannot take a backup.
+static enum status complete_log(struct backup_follower *self) {
+    const struct backup_manifest subject = subject_in(self, self->store);
+    enum status st = backup_log_open(&self->log, &subject, &self->err);
+    if (st != STATUS_OK || !needs_last_segment(self)) { return st; }
+    struct backup_shelf shelf;
+    st = open_shelf(self, &shelf, &self->err);
+    if (st == STATUS_OK) { st = claim_log(self); }
+    const struct backup_manifest *base =
+        st == STATUS_OK ? find_base(self, &shelf, &self->log) : NULL;
+    self->follow.base = base != NULL && base->finished ? base->timestamp : 0;
+    backup_shelf_deinit(&shelf);
+    if (self->follow.base == 0) { return st; }
+    self->follow.saved = backup_log_reach(&self->log, self->follow.base);
+    self->follow.stopping = true;
+    return backup_follow_run(&self->follow, is_base_sound, self, &self->err);
+}
+
 // --- Retries
 
 bool backup_follow_is_fatal(enum status st) {
@@ -318,13 +346,14 @@ static enum status retry(struct backup_follower *self) {
         self->announced = false;
         pause_for(self, pause_s);
     }
+    self->deleted = is_deleted(self);
     return STATUS_OK;
 }
 
 enum status backup_follower_run(struct backup_follower *self) {
     enum status st = open_store(self, &self->store, &self->err);
     if (st != STATUS_OK) { return st; }
-    st = retry(self);
+    st = self->deleted_at != 0 ? complete_log(self) : retry(self);
     backup_log_deinit(&self->log);
     self->store->close(self->store);
     return st;

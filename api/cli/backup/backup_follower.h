@@ -32,7 +32,8 @@ struct backup_follower {
     struct backup_follow follow;
     atomic_bool backing_up;  // it is taking a base backup, or waiting for its turn
     // Set by the caller.
-    bool started;  // unless it is set, an error before the log is claimed ends the follower
+    bool started;         // unless it is set, an error before the log is claimed ends the follower
+    uint64_t deleted_at;  // if set, it only completes the log of a keyspace that was deleted then
     // Results.
     bool deleted;  // the keyspace is gone
     uint64_t pin;

@@ -43,6 +43,7 @@ struct followers {
     struct backup_shared shared;
     const char *name;  // NULL = all
     struct worker *workers;
+    json_t *deletions;  // by deletion_key: when to try to complete the log; INT64_MAX = never
     uint64_t patience_ns;
     bool started;          // the first followers have been started
     uint64_t vacant_ns;    // since when no keyspace has the name; 0 = one has
@@ -66,10 +67,12 @@ static void *work(void *ctx) {
     return NULL;
 }
 
-static void start(struct followers *self, uint32_t id, const char *name) {
+static void start(struct followers *self, uint32_t id, const char *name, uint64_t deleted_at) {
     struct worker *worker = mem_alloc(sizeof(*worker));
     backup_follower_init(&worker->follower, &self->shared, id, name);
     worker->follower.started = self->started;  // the former follower may still have the lock
+    worker->follower.deleted_at = deleted_at;
+    worker->retired = deleted_at != 0;
     worker->id = id;
     (void)snprintf(worker->name, sizeof(worker->name), "%s", name);
     const int error = pthread_create(&worker->thread, NULL, work, worker);
@@ -93,11 +96,34 @@ static void warn_of_lag(const struct followers *self, const struct worker *worke
              has_log ? text_format_timestamp(saved, time) : "");
 }
 
+static const char *deletion_key(uint32_t id, uint64_t deleted_at, char out[TEXT_SIZE]) {
+    (void)snprintf(out, TEXT_SIZE, "%" PRIx32 "-%" PRIx64, id, deleted_at);
+    return out;
+}
+
+static void end_completion(struct followers *self, const struct worker *worker) {
+    const struct backup_follower *follower = &worker->follower;
+    const enum status st = worker->status;
+    char key[TEXT_SIZE];
+    if (st != STATUS_OK) {
+        cli_warn(self->shared.cli,
+                 "warning: cannot save the last changes of deleted keyspace %s: %s", worker->name,
+                 follower->err.message);
+    } else if (follower->follow.stopped) {
+        cli_warn(self->shared.cli, "saved the last changes of deleted keyspace %s", worker->name);
+    }
+    const bool is_final = st == STATUS_OK || st == STATUS_SNAPSHOT_TOO_OLD;
+    cli_json_u64(self->deletions, deletion_key(worker->id, follower->deleted_at, key),
+                 is_final ? INT64_MAX : progress_now_ns() + REMIND_NS);
+}
+
 static void report_end(struct followers *self, const struct worker *worker) {
     const struct backup_follower *follower = &worker->follower;
     struct cli *cli = self->shared.cli;
     char time[TEXT_SIZE];
-    if (follower->deleted) {
+    if (follower->deleted_at != 0) {
+        end_completion(self, worker);
+    } else if (follower->deleted) {
         cli_warn(cli, "keyspace %s was deleted; its backups remain", worker->name);
     } else if (worker->status == STATUS_OK) {
         cli_warn(cli,
@@ -186,6 +212,24 @@ static void note_vacancy(struct followers *self, bool vacant) {
     }
 }
 
+// The keyspace's own follower may have failed, or none may have run.
+static void complete_logs(struct followers *self, const json_t *keyspaces) {
+    json_t *deletions = json_object();
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *it = json_array_get(keyspaces, i);
+        const char *name = backup_json_text(it, "name");
+        if (!json_is_true(json_object_get(it, "readable")) || !is_wanted(self, name)) { continue; }
+        const uint32_t id = (uint32_t)backup_json_number(it, "id");
+        const uint64_t since = backup_json_number(it, "since");
+        char key[TEXT_SIZE];
+        const uint64_t due_ns = backup_json_number(self->deletions, deletion_key(id, since, key));
+        cli_json_u64(deletions, key, due_ns);
+        if (due_ns <= progress_now_ns() && !is_followed(self, id)) { start(self, id, name, since); }
+    }
+    json_decref(self->deletions);
+    self->deletions = deletions;
+}
+
 static enum status poll_catalog(struct followers *self, struct err *err) {
     json_t *keyspaces = NULL;
     enum status st = backup_recorder_list(&self->shared.recorder, &keyspaces, err);
@@ -197,10 +241,12 @@ static enum status poll_catalog(struct followers *self, struct err *err) {
     for (size_t i = 0; i < json_array_size(keyspaces) && st == STATUS_OK; i++) {
         const json_t *it = json_array_get(keyspaces, i);
         const uint32_t id = (uint32_t)backup_json_number(it, "id");
-        if (!is_wanted(self, backup_json_text(it, "name"))) { continue; }
+        const char *name = backup_json_text(it, "name");
+        if (json_object_get(it, "deleted") != NULL || !is_wanted(self, name)) { continue; }
         vacant = false;
-        if (!is_followed(self, id)) { start(self, id, backup_json_text(it, "name")); }
+        if (!is_followed(self, id)) { start(self, id, name, 0); }
     }
+    if (st == STATUS_OK) { complete_logs(self, keyspaces); }
     json_decref(keyspaces);
     if (st != STATUS_OK) { return st; }
     note_vacancy(self, vacant);
@@ -267,6 +313,9 @@ static enum cli_exit stop(struct followers *self) {
         reap(self);
     }
     reap(self);
+    if (self->workers == NULL && self->failure.status == STATUS_OK && !self->incomplete) {
+        backup_recorder_confirm(&self->shared.recorder);
+    }
     for (const struct worker *it = self->workers; it != NULL; it = it->next) {
         warn_of_lag(self, it,
                     it->follower.backing_up ? "its backup is unfinished" : "it is unavailable");
@@ -318,5 +367,6 @@ enum cli_exit backup_followers_run(struct cli *cli, const struct session *sessio
     if (self.workers != NULL) { abandon(&self, exit); }
     backup_recorder_deinit(&self.shared.recorder);
     json_decref(self.shared.owners);
+    json_decref(self.deletions);
     return exit;
 }

@@ -4,12 +4,18 @@
 
 #include "api/cli/backup/backup_access.h"
 #include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/admin_json.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 
 #include <string.h>
+
+#define CONFIRM_NS UINT64_C(60000000000)
 
 void backup_recorder_deinit(struct backup_recorder *self) {
     json_decref(self->names);
@@ -28,6 +34,7 @@ static void *ask(const struct backup_recorder *self, const char *method,
 struct moment {
     uint64_t timestamp;
     uint64_t version;
+    bool has_stamps;
 };
 
 // After a disaster, a new cluster may take over the addresses, and reuse the keyspace ids.
@@ -49,7 +56,8 @@ static enum status ask_moment(struct backup_recorder *self, struct moment *out, 
     const Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     Lightcone__V1__ClusterStatusResponse *status = ask(self, "ClusterStatus", &request.base, err);
     if (status == NULL) { return err->status; }
-    *out = (struct moment){status->hlc, status->catalog_version};
+    *out = (struct moment){status->hlc, status->catalog_version,
+                           status->cluster_version >= CLUSTER_VERSION_NAME_TIMES};
     const enum status st =
         status->initialized ? check_cluster(self, status->cluster_id, err)
                             : err_set(err, STATUS_UNAVAILABLE, "the node has not joined a cluster");
@@ -104,90 +112,133 @@ static enum status save(struct backup_recorder *self, const char *kind, json_t *
 // --- Names
 
 const char *backup_recorder_name(const json_t *keyspaces, uint32_t id) {
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *it = json_array_get(keyspaces, i);
-        if (backup_json_number(it, "id") == id) { return backup_json_text(it, "name"); }
-    }
-    return NULL;
+    const json_t *entry = backup_history_entry(keyspaces, id);
+    return entry != NULL && json_object_get(entry, "deleted") == NULL
+               ? backup_json_text(entry, "name")
+               : NULL;
+}
+
+static void add_number(json_t *object, const char *name, uint64_t value) {
+    if (value != 0) { (void)json_object_set_new(object, name, backup_json_from_number(value)); }
 }
 
 static void add_keyspaces(json_t *array, Lightcone__V1__Keyspace *const *keyspaces, size_t count) {
     for (size_t i = 0; i < count; i++) {
         const Lightcone__V1__Keyspace *it = keyspaces[i];
-        if (backup_is_staging(it->name) || backup_recorder_name(array, it->id) != NULL) {
-            continue;
-        }
+        if (backup_history_entry(array, it->id) != NULL) { continue; }
         json_t *item = json_pack("{s:I,s:s}", "id", (json_int_t)it->id, "name", it->name);
         uint64_t since = it->named_at;
         if (it->deletion != NULL) {
             cli_json_bool(item, "deleted", true);
+            cli_json_bool(item, "readable", backup_definition_is_readable(it));
             since = max_u64(since, it->deletion->since);
         }
-        if (since != 0) {
-            (void)json_object_set_new(item, "since", backup_json_from_number(since));
-        }
+        add_number(item, "since", since);
+        add_number(item, "previous", it->previously_named_at);
+        if (since == 0) { add_number(item, "version", it->version); }
         (void)json_array_append_new(array, item);
     }
 }
 
-// Returns a new array.
-static json_t *live_keyspaces(const json_t *snapshot) {
-    const json_t *all = json_object_get(snapshot, "keyspaces");
-    json_t *live = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *it = json_array_get(all, i);
-        if (json_object_get(it, "deleted") == NULL) {
-            (void)json_array_append_new(live, json_deep_copy(it));
+// A keyspace that a snapshot lacks counts as erased. The map has the shards of deleted keyspaces
+// too, and that of the catalog only if grants hide nothing.
+static enum status check_complete(const struct backup_recorder *self,
+                                  const Lightcone__V1__MapGetResponse *map, const json_t *keyspaces,
+                                  struct err *err) {
+    const json_t *known = json_object_get(self->names, "keyspaces");
+    bool sees_all = MUTANT(PARTIAL_CATALOG_SAVED);
+    for (size_t i = 0; i < map->n_shards; i++) {
+        const uint32_t id = admin_json_range_of(map->shards[i]).keyspace;
+        sees_all |= id == 0;
+        if (backup_history_entry(keyspaces, id) == NULL &&
+            backup_history_entry(known, id) != NULL) {
+            return err_set(err, STATUS_UNAVAILABLE, "the catalog changed while it was being read");
         }
     }
-    return live;
+    return sees_all ? STATUS_OK
+                    : err_set(err, STATUS_PERMISSION_DENIED,
+                              "a continuous backup requires the admin role");
 }
 
-static bool is_news(const struct backup_recorder *self, const json_t *keyspaces, uint64_t version) {
-    json_t *known = live_keyspaces(self->names);
-    const bool differs = self->names == NULL || !json_equal(known, keyspaces);
-    json_decref(known);
-    return differs && version >= backup_json_number(self->names, "version");
-}
-
-static enum status save_names(struct backup_recorder *self, json_t *keyspaces, uint64_t version,
-                              struct err *err) {
+static enum status read_keyspaces(const struct backup_recorder *self,
+                                  const Lightcone__V1__MapGetResponse *map, json_t *out,
+                                  struct err *err) {
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
     request.deleted = true;
     Lightcone__V1__KeyspaceListResponse *deleted = ask(self, "KeyspaceList", &request.base, err);
     if (deleted == NULL) { return err->status; }
-    add_keyspaces(keyspaces, deleted->keyspaces, deleted->n_keyspaces);
+    add_keyspaces(out, map->keyspaces, map->n_keyspaces);
+    add_keyspaces(out, deleted->keyspaces, deleted->n_keyspaces);
     backup_call_free(deleted);
-    json_t *snapshot = json_pack("{s:O,s:o,s:o}", "keyspaces", keyspaces, "version",
-                                 backup_json_from_number(version), "unchanged_until",
-                                 backup_json_from_number(self->reached));
-    const enum status st = save(self, BACKUP_HISTORY_NAMES, snapshot, &self->names, err);
-    json_decref(snapshot);
+    const enum status st = check_complete(self, map, out, err);
+    for (size_t i = json_array_size(out); i > 0; i--) {
+        if (backup_is_staging(backup_json_text(json_array_get(out, i - 1), "name"))) {
+            (void)json_array_remove(out, i - 1);
+        }
+    }
     return st;
 }
 
-static enum status compare_names(struct backup_recorder *self, struct err *err) {
+// Returns whether `last` differs in a field of `now`.
+static bool has_changed(const json_t *last, json_t *now) {
+    for (void *it = json_object_iter(now); it != NULL; it = json_object_iter_next(now, it)) {
+        if (!json_equal(json_object_iter_value(it),
+                        json_object_get(last, json_object_iter_key(it)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum status compare_names(struct backup_recorder *self, bool has_stamps, struct err *err) {
     const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
     Lightcone__V1__MapGetResponse *map = ask(self, "MapGet", &request.base, err);
     if (map == NULL) { return err->status; }
-    json_t *keyspaces = json_array();
-    add_keyspaces(keyspaces, map->keyspaces, map->n_keyspaces);
-    const enum status st = is_news(self, keyspaces, map->version)
-                               ? save_names(self, keyspaces, map->version, err)
-                               : STATUS_OK;
+    json_t *now = json_pack("{s:[],s:b}", "keyspaces", "unstamped", !has_stamps);
+    enum status st = STATUS_OK;
+    if (map->version >= backup_json_number(self->names, "version")) {
+        st = read_keyspaces(self, map, json_object_get(now, "keyspaces"), err);
+        if (st == STATUS_OK && has_changed(self->names, now)) {
+            add_number(now, "version", map->version);
+            add_number(now, "unchanged_until", self->reached);
+            st = save(self, BACKUP_HISTORY_NAMES, now, &self->names, err);
+        }
+    }
     if (st == STATUS_OK) { self->version = map->version; }
-    json_decref(keyspaces);
+    json_decref(now);
     backup_call_free(map);
     return st;
+}
+
+// Without this, the next process could not tell when the names were last watched.
+static void confirm(struct backup_recorder *self) {
+    const struct backup_history history = {self->store, self->cluster_id, BACKUP_HISTORY_NAMES};
+    self->confirm_ns = progress_now_ns() + CONFIRM_NS;
+    if (self->names == NULL || self->reached <= backup_json_number(self->names, "timestamp")) {
+        return;
+    }
+    add_number(self->names, "confirmed_until", self->reached);
+    (void)!backup_history_write(&history, self->names, &(struct err){0});
+}
+
+void backup_recorder_confirm(struct backup_recorder *self) {
+    (void)pthread_mutex_lock(&self->lock);
+    confirm(self);
+    (void)pthread_mutex_unlock(&self->lock);
 }
 
 static enum status update(struct backup_recorder *self, struct err *err) {
     struct moment now = {0};
     enum status st = check_store(self, err);
     if (st == STATUS_OK) { st = ask_moment(self, &now, err); }
-    if (st == STATUS_OK && now.version != self->version) { st = compare_names(self, err); }
-    if (st == STATUS_OK) { self->reached = max_u64(self->reached, now.timestamp); }
-    return st;
+    // The version is hidden from a user without a cluster-wide role.
+    if (st == STATUS_OK && (now.version != self->version || now.version == 0)) {
+        st = compare_names(self, now.has_stamps, err);
+    }
+    if (st != STATUS_OK) { return st; }
+    self->reached = max_u64(self->reached, now.timestamp);
+    if (progress_now_ns() >= self->confirm_ns) { confirm(self); }
+    return STATUS_OK;
 }
 
 enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timestamp,
@@ -201,7 +252,7 @@ enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timesta
 enum status backup_recorder_list(struct backup_recorder *self, json_t **out, struct err *err) {
     (void)pthread_mutex_lock(&self->lock);
     const enum status st = update(self, err);
-    if (st == STATUS_OK) { *out = live_keyspaces(self->names); }
+    if (st == STATUS_OK) { *out = json_deep_copy(json_object_get(self->names, "keyspaces")); }
     (void)pthread_mutex_unlock(&self->lock);
     return st;
 }
@@ -225,16 +276,6 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
                            : st;
 }
 
-static bool has_access_changed(const struct backup_recorder *self, json_t *now) {
-    for (void *it = json_object_iter(now); it != NULL; it = json_object_iter_next(now, it)) {
-        if (!json_equal(json_object_iter_value(it),
-                        json_object_get(self->access, json_object_iter_key(it)))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 // The calls may wait for a minute, so they do not hold the lock.
 enum status backup_recorder_save_access(struct backup_recorder *self, struct err *err) {
     (void)pthread_mutex_lock(&self->lock);
@@ -246,7 +287,7 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
     enum status st = read_access(self, now, err);
     (void)pthread_mutex_lock(&self->lock);
     if (st == STATUS_OK && version >= backup_json_number(self->access, "version") &&
-        has_access_changed(self, now)) {
+        has_changed(self->access, now)) {
         (void)json_object_set_new(now, "version", backup_json_from_number(version));
         st = save(self, BACKUP_HISTORY_ACCESS, now, &self->access, err);
     }

@@ -83,9 +83,47 @@ static const char *since_text(const struct backup_name *name, char out[2 * TEXT_
 
 static void warn_if_uncertain(const struct backup_until *self, const struct backup_name *name) {
     if (!name->uncertain) { return; }
-    cli_warn(self->cli,
-             "warning: keyspace %s was renamed or deleted around that time, possibly before it",
+    cli_warn(self->cli, "warning: keyspace %s may have been renamed or deleted around that time",
              name->name);
+}
+
+// Followers of release 0.3 write no catalog history, and continue a log across a rename.
+static void warn_if_unrecorded(const struct backup_until *self, const struct view *view) {
+    bool has_several = false;
+    for (size_t i = 1; i < view->names.count; i++) {
+        has_several |= !are_siblings(view->names.items[0].id, view->names.items[i].id);
+    }
+    if (view->snapshot != 0 || !has_several) { return; }
+    cli_warn(self->cli, "warning: no record of renames covers that time; if keyspaces were renamed "
+                        "after their last backups, choose one with --backup ID");
+}
+
+enum { OPTIONS_SIZE = 3 * BACKUP_NAME_SIZE };
+
+// Without the bare name, a home would be restored as an ordinary keyspace.
+static const char *options_for(const struct backup_manifest *backup, char out[OPTIONS_SIZE]) {
+    const bool is_home = shard_is_home(backup->keyspace_id);
+    (void)snprintf(out, OPTIONS_SIZE, "--backup %s%s%.*s", backup->id,
+                   is_home ? " --keyspace " : "", is_home ? (int)strcspn(backup->keyspace, "@") : 0,
+                   backup->keyspace);
+    return out;
+}
+
+// Prints how to restore each keyspace whose name is ambiguous. Returns whether there is any.
+static bool list_ambiguous(const struct backup_until *self, const struct view *view) {
+    char options[OPTIONS_SIZE];
+    bool any = false;
+    for (size_t i = 0; i < view->names.count; i++) {
+        const struct backup_name *it = &view->names.items[i];
+        const struct backup_manifest *base = base_of(self, view, it->id);
+        if (!it->ambiguous || base == NULL) { continue; }
+        cli_warn(self->cli,
+                 "warning: the keyspace backed up as %s is not restored, because its name at "
+                 "that time is unknown; use %s --until TIME --into NAME",
+                 base->keyspace, options_for(base, options));
+        any = true;
+    }
+    return any;
 }
 
 // --- One keyspace
@@ -128,9 +166,27 @@ static enum status find_former_holder(const struct backup_until *self, const str
     return st;
 }
 
+// An erased keyspace no longer has the time of its deletion, but earlier snapshots do.
+static bool log_reaches_deletion(const struct backup_until *self, const struct backup_name *deleted,
+                                 const struct backup_manifest *backup) {
+    struct backup_log log;
+    (void)!backup_log_open(&log, backup, &(struct err){0});
+    const uint64_t reach = backup_log_reach(&log, backup->timestamp);
+    backup_log_deinit(&log);
+    if (deleted->since != 0) { return reach >= deleted->since; }
+    struct view view = {.cluster_id = backup->cluster_id};
+    (void)!look(self, reach, &view, &(struct err){0});
+    const struct backup_name *then = backup_names_find(&view.names, deleted->id);
+    const bool reaches = then != NULL && then->deleted && then->since != 0;
+    backup_names_deinit(&view.names);
+    return reaches;
+}
+
 // The keyspace no longer has the name. Only `latest` can still mean it.
-static enum status accept_former(const struct backup_until *self, const struct backup_name *former,
-                                 const char *name, struct err *err) {
+static enum status accept_former(const struct backup_until *self, const struct view *view,
+                                 const struct backup_manifest *backup, const char *name,
+                                 struct err *err) {
+    const struct backup_name *former = backup_names_find(&view->names, backup->keyspace_id);
     char since[2 * TEXT_SIZE];
     const struct args *args = &self->cli->args;
     const bool accepted = self->at == BACKUP_LATEST || args_has(args, "backup") ||
@@ -140,7 +196,9 @@ static enum status accept_former(const struct backup_until *self, const struct b
                   former->deleted ? "" : former->name, since_text(former, since));
     if (accepted) {
         cli_warn(self->cli, "warning: %s; restoring it anyway%s", err->message,
-                 former->deleted ? ", but its last commits may not have been saved" : "");
+                 former->deleted && !log_reaches_deletion(self, former, backup)
+                     ? ", but its last commits may not have been saved"
+                     : "");
         return STATUS_OK;
     }
     const struct err cause = *err;
@@ -159,8 +217,9 @@ static enum status lacks_backup(const struct backup_name *holder,
     }
     return err_set(err, STATUS_NOT_FOUND,
                    "the keyspace that became %s%s has no backup at or before that time; for the "
-                   "former one, use --backup %s --until latest",
-                   holder->name, since_text(holder, since), former->id);
+                   "former one, use %s --until latest",
+                   holder->name, since_text(holder, since),
+                   options_for(former, (char[OPTIONS_SIZE]){0}));
 }
 
 // Leaves *backup NULL, and `err` alone, if this cluster never had the name.
@@ -170,9 +229,19 @@ static enum status choose_in(const struct backup_until *self, const struct view 
     const bool is_fixed = args_has(&self->cli->args, "backup");
     const struct backup_name *holder = find_holder(self, view, name);
     uint32_t id = *backup != NULL ? (*backup)->keyspace_id : 0;
+    const bool in_doubt =
+        holder != NULL ? holder->ambiguous : args_has(&self->cli->args, "keyspace");
+    if (!is_fixed && in_doubt && list_ambiguous(self, view)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "cannot tell which keyspace was named %.63s at that time, because `backup "
+                       "follow` did not record every rename: choose one with --backup ID",
+                       name);
+    }
     if (holder != NULL && (is_fixed ? holder->id == id : base_of(self, view, holder->id) != NULL)) {
         warn_if_uncertain(self, holder);
-        if (!is_fixed) { *backup = base_of(self, view, holder->id); }
+        if (is_fixed) { return STATUS_OK; }
+        warn_if_unrecorded(self, view);
+        *backup = base_of(self, view, holder->id);
         return STATUS_OK;
     }
     if (!is_fixed) {
@@ -181,8 +250,7 @@ static enum status choose_in(const struct backup_until *self, const struct view 
         *backup = base_of(self, view, id);
         if (holder != NULL) { return lacks_backup(holder, *backup, err); }
     }
-    return *backup != NULL ? accept_former(self, backup_names_find(&view->names, id), name, err)
-                           : STATUS_OK;
+    return *backup != NULL ? accept_former(self, view, *backup, name, err) : STATUS_OK;
 }
 
 // Returns the cluster id of the newest backup that may be chosen, or NULL.
@@ -327,8 +395,9 @@ static void note_deleted(const struct backup_until *self, const struct view *vie
     }
     cli_warn(self->cli,
              "keyspace %s was deleted or replaced%s; to restore it as it was before, use "
-             "--backup %s --until latest --into NAME",
-             keyspace->name, since_text(keyspace, since), base->id);
+             "%s --until latest --into NAME",
+             keyspace->name, since_text(keyspace, since),
+             options_for(base, (char[OPTIONS_SIZE]){0}));
 }
 
 enum status backup_until_plan(const struct backup_until *self, const json_t *cluster,
@@ -339,11 +408,14 @@ enum status backup_until_plan(const struct backup_until *self, const json_t *clu
     *out = (struct backup_until_plan){
         view.names, mem_alloc_array(view.names.count + 1, sizeof(struct backup_manifest *)),
         json_array()};
-    relabel(self->shelf, &view);
+    if (st == STATUS_OK) { warn_if_unrecorded(self, &view); }
+    const bool has_ambiguous = list_ambiguous(self, &view);
     for (size_t i = 0; i < view.names.count && st == STATUS_OK; i++) {
         const struct backup_name *it = &view.names.items[i];
         const struct backup_manifest *base = base_of(self, &view, it->id);
-        if (it->deleted && !(MUTANT(DELETED_RESTORED) && base != NULL)) {
+        if (it->ambiguous && base != NULL) {
+            (void)json_array_append_new(out->missing, json_string(base->keyspace));
+        } else if (it->deleted && !(MUTANT(DELETED_RESTORED) && base != NULL)) {
             note_deleted(self, &view, it, base);
         } else if (base == NULL) {
             note_missing(self, &view, it, out->missing);
@@ -353,12 +425,13 @@ enum status backup_until_plan(const struct backup_until *self, const json_t *clu
             st = check_files(self->shelf, base, err);
         }
     }
-    if (st != STATUS_OK || count > 0) { return st; }
+    relabel(self->shelf, &view);
+    if (st != STATUS_OK || count > 0 || has_ambiguous) { return st; }
     return err_set(err, STATUS_NOT_FOUND,
                    "no keyspace has a finished backup at or before that time");
 }
 
-// A deletion ends the log without a last segment.
+// The log of a deleted keyspace lacks its end if no follower ran before the erasure.
 uint64_t backup_until_time(const struct backup_until *self, const struct backup_names *names,
                            const struct backup_manifest *member) {
     const struct backup_name *name = backup_names_find(names, member->keyspace_id);

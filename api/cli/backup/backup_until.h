@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_until.h - chooses what `backup restore --until` restores, by the names of that time.
 // Invariants: a keyspace that was deleted by then is never restored without a warning, and one that
-//             existed is never left out without one.
+//             existed is never left out without one. None is chosen by an ambiguous name.
 // Ownership:  arguments are borrowed. The shelf's manifests get the names of that time, in memory.
 // Thread:     one.
 // See:        docs/how-to/point-in-time-recovery.md "Renamed and deleted keyspaces";
@@ -35,7 +35,7 @@ NODISCARD enum status backup_until_access(const struct backup_until *self, json_
 struct backup_until_plan {
     struct backup_names names;
     const struct backup_manifest **members;  // ends with NULL
-    json_t *missing;                         // the names of keyspaces that have no backup
+    json_t *missing;  // the names of keyspaces that have no backup, or are ambiguous
 };
 // Warns of the keyspaces that it leaves out. The caller frees all fields, whatever the status.
 NODISCARD enum status backup_until_plan(const struct backup_until *self, const json_t *cluster,

@@ -41,6 +41,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",
+        "//dataplane/shard",
         "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:zstd",
     ],

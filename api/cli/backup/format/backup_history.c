@@ -104,6 +104,14 @@ void backup_snapshots_deinit(struct backup_snapshots *self) {
     *self = (struct backup_snapshots){0};
 }
 
+const json_t *backup_history_entry(const json_t *keyspaces, uint32_t id) {
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *it = json_array_get(keyspaces, i);
+        if (backup_json_number(it, "id") == id) { return it; }
+    }
+    return NULL;
+}
+
 // Only locking creates a folder. Followers share this one, so another may have the lock.
 enum status backup_history_write(const struct backup_history *self, const json_t *snapshot,
                                  struct err *err) {

@@ -31,7 +31,9 @@ struct backup_snapshots {
 NODISCARD enum status backup_history_read(const struct backup_history *self, uint64_t at,
                                           struct backup_snapshots *out, struct err *err);
 void backup_snapshots_deinit(struct backup_snapshots *self);
-// Adds a snapshot, which is an object with a "timestamp". May take the store's lock.
+// Returns the entry of a keyspace in the "keyspaces" of a snapshot, or NULL.
+const json_t *backup_history_entry(const json_t *keyspaces, uint32_t id);
+// Adds or replaces a snapshot, an object with a "timestamp". May take the store's lock.
 NODISCARD enum status backup_history_write(const struct backup_history *self,
                                            const json_t *snapshot, struct err *err);
 // Removes the snapshots that no time from `until` on needs.

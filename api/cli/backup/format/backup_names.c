@@ -7,6 +7,7 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_home.h"
 
 #include <string.h>
 
@@ -54,7 +55,9 @@ static void add_array(struct backup_names *self, const json_t *array, uint64_t s
         struct backup_name item = {.id = (uint32_t)backup_json_number(it, "id"),
                                    .deleted = json_is_true(json_object_get(it, "deleted")),
                                    .since = backup_json_number(it, "since"),
-                                   .seen = seen};
+                                   .seen = seen,
+                                   .previous = backup_json_number(it, "previous"),
+                                   .version = backup_json_number(it, "version")};
         (void)snprintf(item.name, sizeof(item.name), "%s", backup_json_text(it, "name"));
         note(self, item);
     }
@@ -100,35 +103,113 @@ static void add_manifests(struct backup_names *self, const struct backup_name_so
     }
 }
 
-// A backup reads the name after it has chosen its timestamp, so it may have a later name.
-static void revert_later_name(struct backup_name *known, const struct backup_name *later,
-                              const struct backup_names *before) {
-    const struct backup_name *earlier = backup_names_find(before, known->id);
-    if (earlier != NULL && agrees(known, later)) { *known = *earlier; }
+// --- Between two snapshots
+
+struct interval {
+    const struct backup_name_sources *sources;
+    const struct backup_snapshots *snapshots;
+    struct backup_names before;
+    struct backup_names after;
+    uint64_t at;
+    bool unobserved;  // no follower is known to have watched the names at that time
+};
+
+// Returns the first backup of a keyspace after the time, unless the next snapshot comes first.
+static const struct backup_manifest *next_backup(const struct interval *self, uint32_t id) {
+    const struct backup_shelf *shelf = self->sources->shelf;
+    const uint64_t end = backup_json_number(self->snapshots->after, "timestamp");
+    for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+        if (it->keyspace_id == id && it->timestamp > self->at &&
+            strcmp(it->cluster_id, self->sources->cluster_id) == 0) {
+            return end == 0 || it->timestamp < end ? it : NULL;
+        }
+    }
+    return NULL;
 }
 
-static void add_later(struct backup_names *self, const struct backup_snapshots *snapshots,
-                      const struct backup_names *after, uint64_t at) {
-    struct backup_names before = parse(snapshots->before);
-    const bool unobserved = at > backup_json_number(snapshots->after, "unchanged_until");
+// The catalog has the times of a keyspace's last two changes. If the earlier one follows the
+// evidence, its result is unknown, and any number of others may have preceded it.
+static bool has_missed_change(const struct interval *self, const struct backup_name *known) {
+    const struct backup_name *earlier = backup_names_find(&self->before, known->id);
+    const struct backup_name *later = backup_names_find(&self->after, known->id);
+    if (later == NULL || MUTANT(MISSED_RENAME_IGNORED)) { return false; }
+    const bool is_from_snapshot = earlier != NULL && earlier->seen == known->seen;
+    return later->previous > (is_from_snapshot ? earlier->since : known->seen) &&
+           (self->unobserved || later->previous <= self->at);
+}
+
+// Erasures have no time. Below cluster version 12, neither have renames.
+static bool may_have_undated_change(const struct interval *self, const struct backup_name *known) {
+    const struct backup_name *earlier = backup_names_find(&self->before, known->id);
+    const struct backup_name *later = backup_names_find(&self->after, known->id);
+    if (earlier != NULL && later != NULL) {
+        if (json_is_true(json_object_get(self->snapshots->before, "unstamped"))) {
+            return later->version != earlier->version || later->since != earlier->since;
+        }
+        return later->since == 0 && !agrees(known, later);
+    }
+    if (later != NULL && later->previous != 0) { return agrees(known, later); }
+    const struct backup_manifest *next = next_backup(self, known->id);
+    if (next != NULL) { return known->deleted || strcmp(next->keyspace, known->name) != 0; }
+    if (later == NULL) { return self->snapshots->after != NULL && !known->deleted; }
+    return later->since != 0 || !agrees(known, later);
+}
+
+static void add_later(struct backup_names *self, const struct interval *interval) {
+    const struct backup_names *after = &interval->after;
     for (size_t i = 0; i < self->count; i++) {
         struct backup_name *known = &self->items[i];
+        const struct backup_name *earlier = backup_names_find(&interval->before, known->id);
         const struct backup_name *later = backup_names_find(after, known->id);
-        if (later != NULL && later->since > at) { revert_later_name(known, later, &before); }
-        const bool changed_sometime =
-            later != NULL ? later->since == 0 && !agrees(known, later) : !known->deleted;
-        // Only the last change has a time, so it is unknown when a name that came back was lost.
-        const bool came_back = later != NULL && later->since > at && agrees(known, later);
-        known->uncertain = (changed_sometime || came_back) && unobserved;
-        known->deleted_later = later == NULL || later->deleted;
+        // A backup reads the name after it has chosen its timestamp, so it may have a later name.
+        if (earlier != NULL && later != NULL && later->since > interval->at &&
+            agrees(known, later)) {
+            *known = *earlier;
+        }
+        known->ambiguous = has_missed_change(interval, known);
+        known->uncertain =
+            known->ambiguous || (interval->unobserved && may_have_undated_change(interval, known));
+        known->deleted_later =
+            interval->snapshots->after != NULL && (later == NULL || later->deleted);
     }
     for (size_t i = 0; i < after->count; i++) {
         struct backup_name later = after->items[i];
-        later.seen = at;
-        if (later.since != 0 && later.since <= at) { note(self, later); }
+        later.seen = interval->at;
+        if (later.since != 0 && later.since <= interval->at) { note(self, later); }
     }
-    backup_names_deinit(&before);
 }
+
+// Returns whether another keyspace may have had the name of an uncertain one.
+static bool has_rival(const struct backup_names *self, const struct interval *interval,
+                      const struct backup_name *item) {
+    const uint32_t serial = shard_keyspace_serial(item->id);
+    for (const struct backup_name *it = self->items; it < self->items + self->count; it++) {
+        if (it->uncertain && shard_keyspace_serial(it->id) != serial) { return true; }
+    }
+    for (size_t i = 0; i < interval->after.count; i++) {
+        const struct backup_name *it = &interval->after.items[i];
+        const bool may_be_older = it->since == 0 || it->previous != 0 || it->deleted;
+        if (may_be_older && shard_keyspace_serial(it->id) != serial &&
+            backup_names_find(self, it->id) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// The homes of a keyspace are restored together, or not at all.
+static void mark_ambiguous(struct backup_names *self, const struct interval *interval) {
+    const struct backup_name *end = self->items + self->count;
+    for (struct backup_name *it = self->items; it < end; it++) {
+        it->ambiguous |= it->uncertain && has_rival(self, interval, it);
+        for (struct backup_name *home = self->items; it->ambiguous && home < end; home++) {
+            home->ambiguous |= home->deleted == it->deleted &&
+                               shard_keyspace_serial(home->id) == shard_keyspace_serial(it->id);
+        }
+    }
+}
+
+// --- The result
 
 static bool is_displaced(const struct backup_names *self, const struct backup_name *item) {
     for (const struct backup_name *it = self->items; it < self->items + self->count; it++) {
@@ -151,6 +232,7 @@ static void settle_conflicts(struct backup_names *self, const struct backup_name
         }
         it->since = it->seen = 0;
         it->deleted = is_displaced(self, it);
+        if (later == NULL) { it->uncertain = false; }
     }
 }
 
@@ -158,14 +240,25 @@ void backup_names_at(const struct backup_name_sources *sources, uint64_t at,
                      struct backup_names *out) {
     const struct backup_snapshots *snapshots =
         MUTANT(NAME_OF_MANIFEST) ? &(struct backup_snapshots){0} : sources->snapshots;
-    struct backup_names after = parse(snapshots->after);
+    // The log ends before the first change that the last snapshot lacks.
+    const bool is_last = snapshots->before != NULL && snapshots->after == NULL;
+    struct interval interval = {
+        sources,
+        snapshots,
+        parse(snapshots->before),
+        parse(snapshots->after),
+        at,
+        .unobserved = !is_last && at > backup_json_number(snapshots->before, "confirmed_until") &&
+                      at > backup_json_number(snapshots->after, "unchanged_until")};
     *out = (struct backup_names){0};
     add_manifests(out, sources, at);
     const bool cluster_is_last = backup_json_number(sources->cluster, "timestamp") >
                                  backup_json_number(snapshots->before, "timestamp");
     add_list(out, cluster_is_last ? snapshots->before : sources->cluster);
     add_list(out, cluster_is_last ? sources->cluster : snapshots->before);
-    if (snapshots->after != NULL) { add_later(out, snapshots, &after, at); }
-    settle_conflicts(out, &after);
-    backup_names_deinit(&after);
+    add_later(out, &interval);
+    settle_conflicts(out, &interval.after);
+    mark_ambiguous(out, &interval);
+    backup_names_deinit(&interval.before);
+    backup_names_deinit(&interval.after);
 }

@@ -15,9 +15,12 @@ struct backup_name {
     char name[BACKUP_NAME_SIZE];  // the last that is known, if it is deleted
     bool deleted;
     bool uncertain;      // it was renamed or deleted around that time, possibly before it
+    bool ambiguous;      // and so a restore must not go by its name
     bool deleted_later;  // by the next snapshot
     uint64_t since;      // when it got the name, or was deleted; 0 = unknown
     uint64_t seen;       // private: the time of the latest evidence
+    uint64_t previous;   // private: the former value of `since`
+    uint64_t version;    // private: of its last change of any kind, if `since` is unknown
 };
 
 struct backup_names {
@@ -25,8 +28,9 @@ struct backup_names {
     size_t count;
 };
 
-// A snapshot has "keyspaces", each with "id", "name", and optionally "since" and "deleted". Its
-// "unchanged_until" is the last time at which its writer saw the previous list.
+// A snapshot has "keyspaces", each with "id", "name", and optionally "deleted", "since", "previous"
+// and "version". Its "unchanged_until" is the last time at which its writer saw the previous list,
+// and "confirmed_until" the last for this one. It is "unstamped" below cluster version 12.
 struct backup_name_sources {
     const struct backup_shelf *shelf;
     const char *cluster_id;

@@ -17,7 +17,7 @@
 
 // Snapshots are JSON with single quotes.
 struct evidence {
-    struct backup_manifest backups[4];
+    struct backup_manifest backups[5];
     const char *before;
     const char *after;
     const char *cluster;
@@ -35,7 +35,8 @@ static json_t *parse(const char *text) {
     return json;
 }
 
-// `expected` has "ID=NAME" for each keyspace that is not deleted, with "?" if that is uncertain.
+// `expected` has "ID=NAME" for each keyspace that is not deleted, with "?" if that is uncertain,
+// and "!" if it is ambiguous.
 static void check(struct evidence *evidence, uint64_t at, const char *expected) {
     struct backup_shelf shelf = {.items = evidence->backups};
     struct backup_snapshots snapshots = {parse(evidence->before), .after = parse(evidence->after)};
@@ -50,7 +51,7 @@ static void check(struct evidence *evidence, uint64_t at, const char *expected) 
     for (const struct backup_name *it = names.items; it < names.items + names.count; it++) {
         if (it->deleted) { continue; }
         text_addf(&text, "%s%u=%s%s", text.size > 0 ? " " : "", it->id, it->name,
-                  it->uncertain ? "?" : "");
+                  it->ambiguous ? "!" : (it->uncertain ? "?" : ""));
     }
     assert_string_equal(text_string(&text), expected);
     buf_deinit(&text);
@@ -64,7 +65,7 @@ static void test_manifests_alone_give_a_name_to_its_latest_keyspace(void **state
     struct evidence evidence = {
         .backups = {BACKUP(1, "a", 10), BACKUP(2, "a", 20), BACKUP(2, "b", 30)}};
     check(&evidence, 15, "1=a");
-    check(&evidence, 25, "2=a");
+    check(&evidence, 25, "2=a?");
     evidence.cluster = "{'timestamp':30,'keyspaces':[{'id':2,'name':'b'}],"
                        "'missing':[{'id':3,'name':'c'}]}";
     check(&evidence, 35, "2=b 3=c");
@@ -91,7 +92,7 @@ static void test_an_undated_change_is_uncertain_only_while_unobserved(void **sta
         .after = "{'timestamp':90,'unchanged_until':50,"
                  "'keyspaces':[{'id':1,'name':'x'},{'id':3,'name':'c'}]}"};
     check(&evidence, 50, "1=a 2=b 3=c");
-    check(&evidence, 51, "1=a? 2=b? 3=c");
+    check(&evidence, 51, "1=a! 2=b! 3=c");
 }
 
 // a becomes tmp, b becomes a at 30, and tmp becomes b at 40.
@@ -115,6 +116,44 @@ static void test_a_backup_does_not_backdate_a_rename(void **state) {
     check(&evidence, 30, "1=b");
 }
 
+// Regression: after two unobserved renames, the first name seemed to last until the second.
+static void test_a_missed_rename_is_ambiguous_while_unobserved(void **state) {
+    (void)state;
+    struct evidence evidence = {
+        .before = "{'timestamp':10,'confirmed_until':15,"
+                  "'keyspaces':[{'id':1,'name':'a','since':5},{'id':2,'name':'x','since':6}]}",
+        .after = "{'timestamp':90,'keyspaces':[{'id':1,'name':'c','since':40,'previous':20},"
+                 "{'id':2,'name':'y','since':50,'previous':6}]}"};
+    check(&evidence, 15, "1=a 2=x");
+    check(&evidence, 16, "1=a! 2=x");
+    check(&evidence, 39, "1=a! 2=x");
+    check(&evidence, 40, "1=c 2=x");
+    evidence.backups[0] = (struct backup_manifest)BACKUP(1, "b", 25);
+    check(&evidence, 30, "1=b 2=x");
+}
+
+static void test_without_stamps_any_change_may_be_a_rename(void **state) {
+    (void)state;
+    struct evidence evidence = {
+        .before = "{'timestamp':10,'unstamped':true,"
+                  "'keyspaces':[{'id':1,'name':'a','version':1},{'id':2,'name':'b','version':2}]}",
+        .after = "{'timestamp':90,"
+                 "'keyspaces':[{'id':1,'name':'a','version':6},{'id':2,'name':'b','version':2}]}"};
+    check(&evidence, 50, "1=a? 2=b");
+    evidence.after =
+        "{'timestamp':90,"
+        "'keyspaces':[{'id':1,'name':'a','version':6},{'id':2,'name':'b','version':5}]}";
+    check(&evidence, 50, "1=a! 2=b!");
+}
+
+static void test_later_manifests_reveal_a_migration(void **state) {
+    (void)state;
+    struct evidence evidence = {.backups = {BACKUP(1, "a", 10), BACKUP(2, "b", 10),
+                                            BACKUP(1, "old", 30), BACKUP(2, "a", 30)}};
+    check(&evidence, 20, "1=a! 2=b!");
+    check(&evidence, 30, "1=old 2=a");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_manifests_alone_give_a_name_to_its_latest_keyspace),
@@ -122,6 +161,9 @@ int main(void) {
         cmocka_unit_test(test_an_undated_change_is_uncertain_only_while_unobserved),
         cmocka_unit_test(test_an_unobserved_name_is_not_shared),
         cmocka_unit_test(test_a_backup_does_not_backdate_a_rename),
+        cmocka_unit_test(test_a_missed_rename_is_ambiguous_while_unobserved),
+        cmocka_unit_test(test_without_stamps_any_change_may_be_a_rename),
+        cmocka_unit_test(test_later_manifests_reveal_a_migration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
