@@ -87,15 +87,6 @@ static bool is_gone(const struct catalog *catalog, uint32_t position) {
     return catalog_node_at(catalog, position)->state == CATALOG_NODE_DECOMMISSIONED;
 }
 
-static bool is_deleted(const struct catalog *catalog, const struct shard_descriptor *shard) {
-    const struct slice start = bytes_slice(shard->start);
-    const struct catalog_keyspace *keyspace =
-        start.size >= SHARD_KEYSPACE_PREFIX_SIZE
-            ? catalog_keyspace_by_id(catalog, shard_keyspace_of(start))
-            : NULL;
-    return keyspace != NULL && catalog_keyspace_is_deleted(keyspace);
-}
-
 static void fill_liveness(struct admin_call *call, const struct catalog *catalog,
                           Lightcone__V1__ClusterStatusResponse *response) {
     response->away = admin__alloc(call, catalog_node_count(catalog) * sizeof(*response->away));
@@ -114,7 +105,8 @@ static void fill_liveness(struct admin_call *call, const struct catalog *catalog
     node_health_hearing(admin__core(call), &hearing);
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
-        if (node_health_is_led(admin__core(call), &hearing, shard) || is_deleted(catalog, shard)) {
+        if (node_health_is_led(admin__core(call), &hearing, shard) ||
+            catalog_shard_is_deleted(catalog, shard)) {
             continue;
         }
         if (shard->id.v == SHARD_CATALOG.v) { response->catalog_leader = 0; }

@@ -17,6 +17,12 @@ const struct catalog_keyspace *catalog_keyspace_shown(const struct catalog *self
     return held != NULL && !catalog_keyspace_is_deleted(held) ? held : NULL;
 }
 
+bool catalog_shard_is_deleted(const struct catalog *self, const struct shard_descriptor *shard) {
+    const struct slice start = bytes_slice(shard->start);
+    return start.size >= SHARD_KEYSPACE_PREFIX_SIZE &&
+           catalog_keyspace_shown(self, shard_keyspace_of(start)) == NULL;
+}
+
 // Returns the id of the next home to be added. This node may get its data before it hears of it.
 static uint32_t next_home(const struct catalog_keyspace *home) {
     return home->id - shard_home_number(home->id) +

@@ -39,6 +39,8 @@ static inline bool catalog_keyspace_is_deleted(const struct catalog_keyspace *ke
 }
 // Returns the keyspace that clients may use under this id; NULL for a deleted one too.
 const struct catalog_keyspace *catalog_keyspace_shown(const struct catalog *self, uint32_t id);
+// Returns whether the shard belongs to a deleted keyspace.
+bool catalog_shard_is_deleted(const struct catalog *self, const struct shard_descriptor *shard);
 bool catalog_keyspace_is_erased(const struct catalog *self, uint32_t id);
 // Tells whether a full key lies in an erased keyspace.
 bool catalog_key_is_erased(const struct catalog *self, struct slice key);

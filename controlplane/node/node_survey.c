@@ -192,7 +192,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         struct node_trouble trouble;
         node_survey_shard(core, &hearing, shard, &trouble);
         const uint32_t wanted = voters_wanted(core->catalog, shard);
-        const bool deleted = wanted == 0 && !shard_id_equal(shard->id, SHARD_CATALOG);
+        const bool deleted = catalog_shard_is_deleted(core->catalog, shard);
         if (trouble.leaderless && node_health_is_electing(core, &hearing, shard)) {
             note(&self->electing, shard->id);
         } else if (trouble.leaderless) {
