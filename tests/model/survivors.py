@@ -9,7 +9,7 @@ from itertools import combinations, permutations
 from typing import NamedTuple
 
 KEYS = range(4)
-RANGE_MUTANTS = "SHORTEST_LOG OLDER_RANGE DROPS_TAIL MOVES_START KEEPS_EPOCH IGNORES_ROUTES KEEPS_CEDE RECOVERS_INTACT LOST_IS_EMPTY".split()
+RANGE_MUTANTS = "SHORTEST_LOG OLDER_RANGE DROPS_TAIL NO_DONOR MOVES_START KEEPS_EPOCH IGNORES_ROUTES KEEPS_CEDE RECOVERS_INTACT LOST_IS_EMPTY".split()
 CATALOG_MUTANTS = "OWN_CATALOG BY_VERSION MENDS_CATALOG ANSWERS_WHILE_CONFIRMING".split()
 
 
@@ -81,7 +81,7 @@ def free_runs(tiles: list[Tile], keys: range) -> list[range]:
 
 def recover(copies: tuple[Shard, ...], intact: set[Shard], catalog: Map, routes: Map, mutant: str) -> list[Tile]:
     """The algorithm of controlplane/node/node_tiling.c."""
-    best = {it.id: it for it in sorted(copies, key=lambda it: it.step, reverse=mutant == "SHORTEST_LOG")}
+    by_log = sorted(copies, key=lambda it: it.step, reverse=mutant != "SHORTEST_LOG")
     tiles: list[Tile] = []
 
     def claim(shard: Shard, fate: str) -> None:
@@ -89,8 +89,8 @@ def recover(copies: tuple[Shard, ...], intact: set[Shard], catalog: Map, routes:
             is_new = run.start != shard.keys.start and mutant != "MOVES_START"
             tiles.append(Tile(shard._replace(id=100 + len(tiles) if is_new else shard.id, keys=run), fate, shard))
 
-    for it in sorted(best.values(), key=lambda it: it.epoch, reverse=mutant != "OLDER_RANGE"):
-        if mutant == "MOVES_START" or free_runs(tiles, it.keys[:1]):
+    for it in sorted(by_log, key=lambda it: it.epoch, reverse=mutant != "OLDER_RANGE"):
+        if mutant != "NO_DONOR" or free_runs(tiles, it.keys[:1]):
             claim(it, "intact" if it in intact and mutant != "RECOVERS_INTACT" else "recovered")
     for it in catalog:
         claim(it._replace(ceded=False), "recovered" if mutant == "LOST_IS_EMPTY" else "lost")
@@ -122,9 +122,6 @@ def check(tiles: list[Tile], copies: tuple[Shard, ...], intact: set[Shard], maps
         require(all(it.epoch < shard.epoch for it in known), "a shard map refuses the new range")
     for it in copies:
         newer = [other for other in copies if other.step > it.step and overlaps(other, it)]
-        # An older copy yields its first key to a newer one, and is then left to a rescue.
-        if any(it.keys.start in other.keys for other in newer):
-            continue
         for key in (key for key in it.keys if not any(key in other.keys for other in newer)):
             (tile,) = (tile for tile in tiles if key in tile.shard.keys)
             require(tile.fate != "lost" and tile.copy is not None and tile.copy.step >= it.step, "a key loses its most recent copy")
