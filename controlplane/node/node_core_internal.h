@@ -297,6 +297,7 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
 void node_core__place_replicas(struct node_core *self);
 // Has the next turn do that for all shards.
 void node_core__place_again(struct node_core *self);
+struct log_bounds node_core__bounds(const struct node_core *self, struct shard_id shard);
 bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
                            uint64_t incarnation);
 void node_core__describe_shard(struct node_core *self, struct shard_id shard);

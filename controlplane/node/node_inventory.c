@@ -56,13 +56,6 @@ static void add(struct node_inventory *self, const struct node_copy *copy) {
     self->copies[self->count++] = *copy;
 }
 
-static struct log_bounds bounds_of(const struct node_core *core, struct shard_id shard) {
-    const struct log_store *log = raftlog_store(core->config.log);
-    struct log_bounds bounds = {0};
-    if (log->bounds(log->ctx, shard, &bounds) != STATUS_OK) { bounds.damaged_from = 1; }
-    return bounds;
-}
-
 // --- Where a walk begins ---
 
 static void begin_open(const struct replica *replica, struct walk *out) {
@@ -114,7 +107,7 @@ static bool begin_closed(const struct reader *self, struct walk *out) {
     struct apply *apply = self->core->apply;
     const struct state_machine *machine = apply_machine(apply);
     const struct shard_id id = out->copy.shard;
-    const struct log_bounds bounds = bounds_of(self->core, id);
+    const struct log_bounds bounds = node_core__bounds(self->core, id);
     const struct shard_descriptor *at = catalog_shard(self->catalog, id);
     if (at == NULL) { at = catalog_absorbed(self->catalog, id); }
     if (at == NULL || shard_id_equal(id, SHARD_CATALOG) || bounds.last_index == 0 ||
@@ -160,7 +153,7 @@ static void split(const struct reader *self, struct walk *left, const struct sha
     struct shard_descriptor half;
     shard_split_describe(entry, left->copy.epoch + 1, bytes_slice(left->copy.end), &half);
     set_end(&left->copy, entry->key, half.epoch);
-    const struct log_bounds bounds = bounds_of(core, half.id);
+    const struct log_bounds bounds = node_core__bounds(core, half.id);
     if (shard_descriptor_has_node(&half, left->copy.node) && bounds.removed_incarnation == 0 &&
         bounds.damaged_from == 0 && !apply_is_ranged(core->apply, half.id)) {
         struct walk right = {{left->copy.node, half.id, left->copy.source,
@@ -341,7 +334,7 @@ static void take_tombstones_and_routes(const struct reader *self) {
         if (!is_wanted(self, shard->start)) { continue; }
         const uint64_t removed = replica_table_is_retiring(self->core->table, shard->id)
                                      ? UINT64_MAX
-                                     : bounds_of(self->core, shard->id).removed_incarnation;
+                                     : node_core__bounds(self->core, shard->id).removed_incarnation;
         if (removed != 0) { add_bare(self, shard, NODE_COPY_REMOVED, removed); }
     }
     for (const struct shard_descriptor *it = shard_map_at_or_after(map, SLICE_EMPTY); it != NULL;

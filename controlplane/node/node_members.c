@@ -11,6 +11,7 @@
 #include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 
 #define WATCH_INTERVAL_NS  UINT64_C(50000000)
 #define REPORT_RETRY_NS    UINT64_C(200000000)
@@ -124,9 +125,13 @@ void node_core__members_on_time(void *ctx) {
             continue;
         }
         const struct shard_descriptor *at = catalog_shard(self->catalog, watch.shard);
+        struct replica *replica = replica_table_find(self->table, watch.shard);
+        // After a crash, the catalog may show a move that a recovery has canceled.
+        const bool canceled = node_core__predates_recovery(at, replica_incarnation(replica)) &&
+                              !MUTANT(SURVIVOR_OLD_TARGETS);
         // Driving may put further shards onto the list, which may move it.
-        replica_members_drive(replica_table_find(self->table, watch.shard), at->targets,
-                              at->target_count, &watch.progress);
+        replica_members_drive(replica, at->targets, canceled ? 0 : at->target_count,
+                              &watch.progress);
         self->watches[i++].progress = watch.progress;
     }
     if (!self->reporting) { report_next(self, now_ns); }

@@ -78,8 +78,9 @@ static uint64_t token_of(const struct node_plan *self) {
         if (it->fate == NODE_FATE_INTACT) { continue; }
         token = hash64(bytes_slice(it->end), hash64(bytes_slice(it->start), token));
         if (it->fate == NODE_FATE_LOST) { continue; }
+        // A ceded shard may have a leader, whose entries change no key.
         const uint64_t parts[] = {it->copy->node.v, it->copy->incarnation, it->copy->last_term,
-                                  it->copy->last_index};
+                                  it->copy->cedes ? 0 : it->copy->last_index};
         for (size_t k = 0; k < sizeof(parts) / sizeof(parts[0]); k++) {
             token = hash64_u64(token ^ parts[k]);
         }

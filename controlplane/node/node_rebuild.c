@@ -20,20 +20,12 @@ enum { STEP_NS = 20000000, PLAN_NS = 500000000 };
 bool node_core__read_entry(const struct node_core *self, struct shard_id shard, uint64_t index,
                            struct log_entry *out) {
     const struct log_store *log = raftlog_store(self->config.log);
-    struct log_bounds bounds = {0};
+    const struct log_bounds bounds = node_core__bounds(self, shard);
     uint32_t count = 0;
     *out = (struct log_entry){0};
-    return log->bounds(log->ctx, shard, &bounds) == STATUS_OK && index > bounds.trim_index &&
-           index <= bounds.last_index &&
+    return index > bounds.trim_index && index <= bounds.last_index &&
            log->read(log->ctx, shard, index, index + 1, 1, UINT64_MAX, out, &count) == STATUS_OK &&
            count == 1;
-}
-
-static struct log_bounds catalog_bounds(const struct node_core *self) {
-    const struct log_store *log = raftlog_store(self->config.log);
-    struct log_bounds bounds = {0};
-    (void)!log->bounds(log->ctx, SHARD_CATALOG, &bounds);
-    return bounds;
 }
 
 // The stored catalog may predate REPLACE, but the group gets new members only after it.
@@ -42,7 +34,7 @@ static bool is_pending(const struct node_core *self) {
     const struct replica *group = replica_table_find(self->table, SHARD_CATALOG);
     const struct shard_descriptor *listed = catalog_shard(self->catalog, SHARD_CATALOG);
     return node_id_equal(order->survivor, self->config.self.id) &&
-           catalog_bounds(self).removed_incarnation < order->epoch &&
+           node_core__bounds(self, SHARD_CATALOG).removed_incarnation < order->epoch &&
            (group == NULL || (replica_incarnation(group) <= order->epoch &&
                               replica_members(group)->config_epoch <= order->epoch)) &&
            (listed == NULL || listed->config_epoch < order->epoch);
@@ -129,7 +121,8 @@ static void advance(struct node_core *self) {
     enum status st = STATUS_OK;
     if (is_written(self)) {
         const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
-        if (replica_health(replica) == RAFT_HOLLOW && catalog_bounds(self).trim_index == 0) {
+        if (replica_health(replica) == RAFT_HOLLOW &&
+            node_core__bounds(self, SHARD_CATALOG).trim_index == 0) {
             st = reopen(self, &group);
         }
     } else if (self->rebuild.command != NULL) {

@@ -25,6 +25,10 @@ enum status node_plan__decide(struct node_plan *self, struct err *err);
 // node_takeover.c
 // Has the replica here continue alone, if the catalog orders that.
 void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at);
+// Returns whether the epoch or incarnation stems from a recovery that `at` does not reflect yet.
+bool node_core__predates_recovery(const struct shard_descriptor *at, uint64_t config_epoch);
+// Returns whether a replica here may have yet to donate keys. No replica is removed meanwhile.
+bool node_core__owes_donation(const struct node_core *self);
 // Lets replicas without a leader apply what their logs show to be committed.
 void node_core__infer_commits(struct node_core *self);
 

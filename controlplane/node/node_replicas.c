@@ -39,14 +39,11 @@ bool node_core__is_removed(const struct node_core *self, const struct shard_desc
     return at->config_epoch >= incarnation && (mine == NULL || mine->incarnation > incarnation);
 }
 
-static struct log_bounds bounds_of(struct node_core *self, struct shard_id shard) {
+struct log_bounds node_core__bounds(const struct node_core *self, struct shard_id shard) {
     const struct log_store *log = raftlog_store(self->config.log);
     struct log_bounds bounds = {0};
-    enum status st = log->bounds(log->ctx, shard, &bounds);
-    if (st != STATUS_OK) {
-        FATAL("shard %llu: its log cannot be trusted: %s", (unsigned long long)shard.v,
-              status_text(st));
-    }
+    const enum status st = log->bounds(log->ctx, shard, &bounds);
+    ASSERT(st == STATUS_OK);  // they are in memory, and name any damage themselves
     return bounds;
 }
 
@@ -60,7 +57,7 @@ static uint64_t written_by(const struct log_bounds *bounds) {
 // catalogue (it was opened because its leader spoke to it), or older (it was removed meanwhile).
 static uint64_t incarnation_here(struct node_core *self, const struct shard_descriptor *at) {
     const struct shard_replica *mine = shard_descriptor_replica(at, self->config.self.id);
-    struct log_bounds bounds = bounds_of(self, at->id);
+    struct log_bounds bounds = node_core__bounds(self, at->id);
     uint64_t wanted = mine == NULL ? 0 : mine->incarnation;
     uint64_t written = written_by(&bounds);
     if (keeps_replicas(self, at) && written > bounds.removed_incarnation) { return written; }
@@ -77,8 +74,9 @@ void node_core__describe_shard(struct node_core *self, struct shard_id shard) {
     const struct shard_range range =
         at->split_off ? shard_range_of(at) : catalog_first_range(self->catalog, at, end);
     const struct state_machine *machine = apply_machine(self->apply);
-    const bool late = at->split_off || (at->epoch > 1 && bounds_of(self, shard).last_index == 0 &&
-                                        machine->applied(machine->ctx, shard) == 0);
+    const bool late =
+        at->split_off || (at->epoch > 1 && node_core__bounds(self, shard).last_index == 0 &&
+                          machine->applied(machine->ctx, shard) == 0);
     if ((late && !MUTANT(BLANK_MEMBER)) || !apply_is_free(self->apply, shard, &range)) {
         MARK("node.holds_nothing");
         apply_hold_nothing(self->apply, shard, range.start);
@@ -159,13 +157,15 @@ static void open_replica(struct node_core *self, const struct shard_descriptor *
     }
 }
 
-// Returns false while the replica has to stay for a flush.
+// Returns false while the replica has to stay for a flush or a donation.
 static bool remove_if_removed(struct node_core *self, const struct shard_descriptor *at) {
     const struct replica *replica = replica_table_find(self->table, at->id);
     if (replica == NULL || !node_core__is_removed(self, at, replica_incarnation(replica))) {
         return true;
     }
-    const enum status st = replica_table_remove(self->table, at->id);
+    const enum status st = !shard_id_equal(at->id, SHARD_CATALOG) && node_core__owes_donation(self)
+                               ? STATUS_UNAVAILABLE
+                               : replica_table_remove(self->table, at->id);
     self->removal_waits = self->removal_waits || st != STATUS_OK;
     return st == STATUS_OK;
 }
@@ -175,8 +175,9 @@ static bool remove_if_removed(struct node_core *self, const struct shard_descrip
 static void remove_leftover(struct node_core *self, const struct shard_descriptor *at) {
     if (!env_has_version(self->config.env, CLUSTER_VERSION_DELETION) ||
         shard_id_equal(at->id, SHARD_CATALOG) || is_refused(self, at->id) ||
-        bounds_of(self, at->id).removed_incarnation == 0 || incarnation_here(self, at) != 0 ||
-        !apply_has_state(self->apply, at->id) || must_wait(self, at)) {
+        node_core__bounds(self, at->id).removed_incarnation == 0 ||
+        incarnation_here(self, at) != 0 || !apply_has_state(self->apply, at->id) ||
+        must_wait(self, at)) {
         return;
     }
     MARK("node.leftover_state");
@@ -190,7 +191,7 @@ static void place_replica(struct node_core *self, const struct shard_descriptor 
         remove_leftover(self, at);
         if (incarnation_here(self, at) == 0 || must_wait(self, at)) { return; }
         // An older incarnation may have a SPLIT to apply before it goes.
-        const struct log_bounds bounds = bounds_of(self, at->id);
+        const struct log_bounds bounds = node_core__bounds(self, at->id);
         if (at->epoch > 1 && written_by(&bounds) > bounds.removed_incarnation) {
             open_replica(self, at, written_by(&bounds));
         }
@@ -213,7 +214,7 @@ static bool lacks_members(struct node_core *self, struct shard_id id) {
     for (uint32_t i = 0; i < count; i++) {
         bytes_unref(found[i].owner);
     }
-    return count == 0 && bounds_of(self, id).last_index > 0;
+    return count == 0 && node_core__bounds(self, id).last_index > 0;
 }
 
 // Opens a right half that the catalogue does not show here yet. Its log names the members.
@@ -239,7 +240,7 @@ static void place_ranged(struct node_core *self) {
             continue;
         }
         const struct shard_descriptor *at = catalog_shard(self->catalog, id);
-        const struct log_bounds bounds = bounds_of(self, id);
+        const struct log_bounds bounds = node_core__bounds(self, id);
         const uint64_t written = written_by(&bounds) > 1 ? written_by(&bounds) : 1;
         if (at != NULL ? incarnation_here(self, at) == 0 : written <= bounds.removed_incarnation) {
             MARK("node.leftover_range");
@@ -256,7 +257,7 @@ static void place_ranged(struct node_core *self) {
 // A right half without a record of its range opens when its SPLIT is replayed.
 static void place_absorbed(struct node_core *self, const struct shard_descriptor *at) {
     if (replica_table_find(self->table, at->id) != NULL) { return; }
-    const struct log_bounds bounds = bounds_of(self, at->id);
+    const struct log_bounds bounds = node_core__bounds(self, at->id);
     const bool logged = written_by(&bounds) > bounds.removed_incarnation;
     if (logged && (!at->split_off || apply_is_ranged(self->apply, at->id)) &&
         !MUTANT(ABSORBED_NOT_OPENED)) {
@@ -292,6 +293,16 @@ void node_core__place_replicas(struct node_core *self) {
     }
 }
 
+// A new replica replaces older copies of its keys. If it stems from a recovery that this node has
+// not heard of, that recovery may have chosen one of them as a donor.
+static bool may_replace_donor(const struct node_core *self, const struct shard_descriptor *at,
+                              uint64_t incarnation) {
+    return !shard_id_equal(at->id, SHARD_CATALOG) &&
+           ((replica_table_find(self->table, at->id) != NULL &&
+             node_core__predates_recovery(at, incarnation)) ||
+            node_core__owes_donation(self));
+}
+
 const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
                                                  uint64_t incarnation) {
     struct node_core *self = ctx;
@@ -311,5 +322,5 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
     bool placed = shard_descriptor_has_node(at, self->config.self.id) ||
                   shard_descriptor_target(at, self->config.self.id) != NULL;
     bool removed = node_core__is_removed(self, at, incarnation) && !MUTANT(TOMBSTONE_IGNORED);
-    return placed && !removed ? at : NULL;
+    return placed && !removed && !may_replace_donor(self, at, incarnation) ? at : NULL;
 }

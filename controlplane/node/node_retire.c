@@ -55,17 +55,14 @@ static bool is_being_recovered(const struct node_core *self, struct slice start)
 }
 
 // A recovery can bring a merged shard back, and a crash can make the catalog forget that for now.
-static bool may_be_revived(struct node_core *self, struct shard_id id) {
-    const struct log_store *log = raftlog_store(self->config.log);
-    struct log_bounds bounds = {0};
-    return !node_core_was_confirmed(self) && log->bounds(log->ctx, id, &bounds) == STATUS_OK &&
-           bounds.hard_state.incarnation >= SHARD_RECOVERY_LEAP;
+static bool may_be_revived(struct node_core *self) {
+    return !node_core_was_confirmed(self) && !MUTANT(RETIRES_UNCONFIRMED);
 }
 
 static bool retire(struct node_core *self, struct shard_id id, struct slice start) {
     if (replica_table_is_retiring(self->table, id)) { return true; }
-    if (is_awaited(self, start) || is_being_recovered(self, start) || may_be_revived(self, id) ||
-        replica_table_retire(self->table, id) != STATUS_OK) {
+    if (is_awaited(self, start) || is_being_recovered(self, start) || may_be_revived(self) ||
+        node_core__owes_donation(self) || replica_table_retire(self->table, id) != STATUS_OK) {
         return false;
     }
     MARK("node.retires_absorbed");

@@ -129,11 +129,9 @@ uint64_t node_core__pause_ns(const struct node_core *self) {
 
 // The catalog lists only the latest merges, and a node keeps a tombstone only if it was a member.
 static bool was_absorbed(const struct node_core *self, struct shard_id shard) {
-    const struct log_store *log = raftlog_store(self->config.log);
-    struct log_bounds bounds = {0};
     return catalog_absorbed(self->catalog, shard) != NULL ||
            (catalog_absorbed_count(self->catalog) >= CATALOG_ABSORBED_SPLITS_MAX &&
-            log->bounds(log->ctx, shard, &bounds) == STATUS_OK && bounds.removed_incarnation != 0);
+            node_core__bounds(self, shard).removed_incarnation != 0);
 }
 
 enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,

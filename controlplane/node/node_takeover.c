@@ -5,7 +5,9 @@
 //   CONFIG | RESHAPE, which resolves all locks | a SPLIT for each range that is cut off | RESHAPE
 //
 // The replica serves only after it has applied them, so never in the range that it had before.
+// A shard that has no replica yet first gets one from the donor that its order names.
 #include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/catalog/catalog_range.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_inventory.h"
@@ -35,11 +37,13 @@ static const struct shard_descriptor *cut_before(const struct node_core *self,
                                                  const struct shard_descriptor *at,
                                                  const struct bytes *end) {
     struct shard_recovery order;
-    const struct shard_descriptor *it = catalog_shard_before(self->catalog, bytes_slice(end));
-    while (it != NULL && it != at && !is_ordered_here(self, it, &order)) {
-        it = catalog_shard_before(self->catalog, bytes_slice(it->start));
+    const struct shard_descriptor *last = NULL;
+    for (const struct shard_descriptor *it = catalog_right_neighbor(self->catalog, at);
+         it != NULL && slice_compare(bytes_slice(it->start), bytes_slice(end)) < 0;
+         it = catalog_right_neighbor(self->catalog, it)) {
+        if (is_ordered_here(self, it, &order)) { last = it; }
     }
-    return it != at ? it : NULL;
+    return last;
 }
 
 static struct codec_writer add_command(struct commands *self, uint64_t shard_epoch) {
@@ -100,6 +104,75 @@ static enum status take_over(struct node_core *self, const struct shard_descript
     return st;
 }
 
+bool node_core__predates_recovery(const struct shard_descriptor *at, uint64_t config_epoch) {
+    return config_epoch >= at->config_epoch + SHARD_RECOVERY_LEAP;
+}
+
+// --- Donors ---
+
+bool node_core__owes_donation(const struct node_core *self) {
+    struct shard_recovery order;
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog) && !MUTANT(DONOR_REMOVED); i++) {
+        const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
+        if (is_ordered_here(self, at, &order) && order.donor.v != 0 &&
+            replica_table_find(self->table, at->id) == NULL) {
+            return true;
+        }
+    }
+    return catalog_has_gap(self->catalog);  // the order may be in the gap
+}
+
+static struct replica *find_holder(const struct node_core *self, struct slice key) {
+    for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
+        struct replica *it = replica_table_at(self->table, i);
+        if (replica_has_copy(it) && shard_descriptor_contains(replica_descriptor(it), key)) {
+            return it;
+        }
+    }
+    return NULL;
+}
+
+// Such a replica commits its log by its own takeover.
+static bool is_survivor(const struct node_core *self, const struct replica *replica,
+                        uint64_t epoch) {
+    const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
+    return replica_incarnation(replica) >= epoch ||
+           (at != NULL && is_ordered_here(self, at, &(struct shard_recovery){0}));
+}
+
+// Returns whether the replica has applied all that its inventory counts on.
+static bool finish_log(struct node_core *self, struct replica *replica, uint64_t epoch) {
+    if (!replica_has_copy(replica)) { return true; }
+    if (is_survivor(self, replica, epoch)) {
+        return replica_incarnation(replica) >= epoch &&
+               (replica_is_ready(replica) || replica_members(replica)->config_epoch > epoch);
+    }
+    struct node_inventory inventory = {0};
+    const struct node_copy *copy =
+        node_inventory_take_one(&inventory, self, replica_shard(replica));
+    const bool finished = replica_force_commit(replica, copy->last_index, copy->last_term);
+    node_inventory_deinit(&inventory);
+    return finished;
+}
+
+// The donor's log may split the keys off, either as the shard itself or as another holder.
+static void take_donation(struct node_core *self, const struct shard_descriptor *at,
+                          const struct shard_recovery *order) {
+    struct replica *donor = replica_table_find(self->table, order->donor);
+    struct replica *holder = find_holder(self, bytes_slice(at->start));
+    if (holder == NULL ||
+        !(donor != NULL ? finish_log(self, donor, order->epoch)
+                        : apply_is_ranged(self->apply, order->donor)) ||
+        is_survivor(self, holder, order->epoch) || !finish_log(self, holder, order->epoch)) {
+        return;
+    }
+    if (replica_donate(holder, at) == STATUS_OK) {
+        participant_on_split(self->participant, replica_shard(holder));
+    }
+}
+
+// --- Orders ---
+
 static void on_again(void *ctx) {
     node_core__place_again(ctx);
 }
@@ -116,7 +189,11 @@ void node_core__recover_here(struct node_core *self, const struct shard_descript
         return;
     }
     // A right half may have yet to be split off. The order may come with a new cluster version.
-    if (replica != NULL && catalog_cluster_version(self->catalog) <= self->cluster_version) {
+    // A catalog with a gap may lack a cut, whose keys the takeover would erase.
+    const bool may_start = catalog_cluster_version(self->catalog) <= self->cluster_version &&
+                           !catalog_has_gap(self->catalog);
+    if (may_start && replica == NULL && order.donor.v != 0) { take_donation(self, at, &order); }
+    if (may_start && replica != NULL) {
         const enum status st = take_over(self, at, order.epoch);
         if (st == STATUS_OK) { return; }
         if (st != STATUS_UNAVAILABLE) {

@@ -6,7 +6,8 @@
 //   2. In descending order of epoch, each candidate claims the keys that are still free.
 //   3. What nobody claims stays a shard of the lost nodes: unavailable, never empty.
 //
-// A shard keeps its first key for life, so a candidate whose first key is taken cannot be used.
+// A shard keeps its first key for life. A copy whose first key has a newer copy thus takes part
+// in step 2 as a donor: the keys that it claims become new shards.
 #include "controlplane/node/node_tiling.h"
 
 #include "controlplane/catalog/catalog_adopt.h"
@@ -135,6 +136,8 @@ bool node_tiling_has_quorum(const struct node_tiling *self, const struct node_co
 // A leader is about to step down, or a voter has changed since it answered: it may have carried out
 // an earlier recovery, and lead the shard by now.
 static bool is_unsettled(const struct node_tiling *self, const struct node_copy *best) {
+    // Replicas that missed the ABSORB may keep a leader forever.
+    if (best->cedes && catalog_absorbed(self->catalog, best->shard) != NULL) { return false; }
     const struct group group = group_of(self, best->shard);
     for (const struct node_copy *it = group.begin; it != group.end; it++) {
         const struct raft_member *member = raft_membership_find(&best->members, it->node);
@@ -216,8 +219,45 @@ static void add_candidate(struct work *self, struct node_range range) {
 static int compare_candidates(const void *left, const void *right) {
     const struct node_range *a = left;
     const struct node_range *b = right;
-    if (a->epoch == b->epoch) { return compare(a->start, b->start); }
-    return (a->epoch > b->epoch) != MUTANT(RECOVER_OLDER_RANGE) ? -1 : 1;
+    if (a->epoch != b->epoch) {
+        return (a->epoch > b->epoch) != MUTANT(RECOVER_OLDER_RANGE) ? -1 : 1;
+    }
+    if (a->is_donated != b->is_donated) { return a->is_donated ? 1 : -1; }
+    return a->is_donated ? compare_copies(a->copy, b->copy) : compare(a->start, b->start);
+}
+
+// Returns the copy whose log has to be committed before this one exists.
+static const struct node_copy *source_of(const struct node_tiling *self,
+                                         const struct node_copy *copy) {
+    const struct group group = group_of(self, copy->source);
+    for (const struct node_copy *it = group.begin; it != group.end; it++) {
+        if (node_id_equal(it->node, copy->node) && shard_id_equal(it->source, it->shard) &&
+            it->kind == NODE_COPY_COMPLETE) {
+            return it;
+        }
+    }
+    return copy;
+}
+
+// A donor commits its whole log, so it must not be a member of a working group. A range beyond
+// that of the shard's best log comes from entries that were overruled.
+static bool may_donate(const struct work *self, const struct node_copy *copy) {
+    const struct node_tiling *tiling = self->tiling;
+    if (copy->kind != NODE_COPY_COMPLETE || !is_usable(tiling, copy) || MUTANT(RECOVER_NO_DONOR)) {
+        return false;
+    }
+    const struct node_copy *source = source_of(tiling, copy);
+    const struct node_copy *best = best_usable(self, source->shard);
+    const struct shard_descriptor *at = catalog_shard(tiling->catalog, source->shard);
+    struct shard_recovery order;
+    if (is_being_recovered(tiling, at) && shard_recovery_of(at, &order)) {
+        return !node_id_equal(order.survivor, copy->node) && source->epoch <= at->epoch;
+    }
+    if (best == NULL) { return true; }
+    if (!is_intact(tiling, best)) { return source->epoch <= best->epoch; }
+    const struct raft_member *member = raft_membership_find(&best->members, copy->node);
+    return (member == NULL || member->incarnation != source->incarnation) &&
+           source->epoch <= intact_range(tiling, best).epoch;
 }
 
 static void find_candidates(struct work *self) {
@@ -234,6 +274,10 @@ static void find_candidates(struct work *self) {
         const struct node_copy *copy = &tiling->inventory->copies[i];
         if (best_usable(self, copy->shard) != copy ||
             is_being_recovered(tiling, catalog_shard(tiling->catalog, copy->shard))) {
+            if (!may_donate(self, copy)) { continue; }
+            add_candidate(self,
+                          (struct node_range){copy->shard, copy->start, copy->end, copy->epoch,
+                                              NODE_FATE_RECOVERED, copy, .is_donated = true});
             continue;
         }
         add_candidate(self, is_intact(tiling, copy)
@@ -282,20 +326,8 @@ static void claim(struct node_tiling *self, struct node_range range) {
         ARRAY_RESERVE(self->ranges, self->count, self->capacity, 16);
         memmove(&self->ranges[at + 1], &self->ranges[at], (self->count++ - at) * sizeof(part));
         self->ranges[at] = part;
+        range.is_donated = false;  // later parts are cut off this one
     }
-}
-
-// Returns the copy whose log has to be committed before this one exists.
-static const struct node_copy *source_of(const struct node_tiling *self,
-                                         const struct node_copy *copy) {
-    const struct group group = group_of(self, copy->source);
-    for (const struct node_copy *it = group.begin; it != group.end; it++) {
-        if (node_id_equal(it->node, copy->node) && shard_id_equal(it->source, it->shard) &&
-            it->kind == NODE_COPY_COMPLETE) {
-            return it;
-        }
-    }
-    return copy;
 }
 
 // A right half appears if its source is recovered, or has a quorum that committed the SPLIT.
@@ -323,7 +355,7 @@ static bool claim_all(struct work *self) {
     tiling->count = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_range *it = &self->candidates[i];
-        if (range_holding(tiling, it->start) == NULL) {
+        if (it->is_donated || range_holding(tiling, it->start) == NULL) {
             claim(tiling, *it);
             continue;
         }
@@ -365,6 +397,20 @@ static void settle_merge(struct node_tiling *self, uint32_t at, bool *stale) {
                      (stale[at] || !it->copy->cedes);
 }
 
+// A node that has absorbed a shard never opens it again, so such a shard continues under a new id.
+// Nodes report their tombstones only for the shards that the catalog lists.
+static bool may_have_tombstone(const struct node_tiling *self, const struct node_range *range) {
+    if (range->is_new || range->copy == NULL || range->copy->kind != NODE_COPY_COMPLETE ||
+        MUTANT(RECOVER_REUSES_ID)) {
+        return false;
+    }
+    const struct group group = group_of(self, range->shard);
+    for (const struct node_copy *it = group.begin; it != group.end; it++) {
+        if (it->kind == NODE_COPY_REMOVED && it->incarnation == UINT64_MAX) { return true; }
+    }
+    return catalog_shard(self->catalog, range->shard) == NULL;
+}
+
 // Every shard map keeps the highest epoch that it has seen for a key. So a range that differs from
 // one that any node has seen with its epoch or a later one gets an epoch above all of them.
 static void raise_epochs(struct node_tiling *self) {
@@ -387,8 +433,12 @@ static void raise_epochs(struct node_tiling *self) {
     }
     // A survivor passes through one epoch for each range that it cuts off.
     for (uint32_t i = 0; i < self->count; i++) {
+        struct node_range *it = &self->ranges[i];
+        const bool needs_id = may_have_tombstone(self, it);
+        stale[i] |= needs_id;
         settle_merge(self, i, stale);
-        epoch += self->ranges[i].is_new;
+        if (needs_id && it->fate == NODE_FATE_RECOVERED) { it->is_new = it->is_donated = true; }
+        epoch += it->is_new;
     }
     for (uint32_t i = 0; i < self->count; i++) {
         struct node_range *it = &self->ranges[i];
@@ -521,7 +571,6 @@ static struct shard_descriptor describe(const struct node_tiling *self,
         range->fate == NODE_FATE_LOST
             ? catalog_shard_holding(self->catalog, bytes_slice(range->start))
             : catalog_shard(self->catalog, range->shard);
-    const struct shard_descriptor *absorbed = catalog_absorbed(self->catalog, range->shard);
     struct shard_descriptor shard = {.config_epoch = 1, .replica_count = 1};
     if (at != NULL) {
         shard = *at;
@@ -531,7 +580,7 @@ static struct shard_descriptor describe(const struct node_tiling *self,
     } else {
         shard.replicas[0] = (struct shard_replica){range->copy->node, .incarnation = 1};
     }
-    if (at == NULL || range->is_new) { shard.split_off = absorbed == NULL || absorbed->split_off; }
+    if (at == NULL || range->is_new) { shard.split_off = true; }
     shard.id = range->shard;
     shard.start = range->start;
     shard.end = range->end;
@@ -558,6 +607,7 @@ void node_tiling_describe(const struct node_tiling *self, const struct shard_rec
             struct shard_recovery recovery = *order;
             recovery.survivor = it->copy->node;
             recovery.incarnation = it->is_new ? 1 : it->copy->incarnation;
+            recovery.donor.v = it->is_donated ? it->copy->source.v : 0;
             recovery.last_term = it->copy->last_term;
             recovery.last_index = it->copy->last_index;
             shard.recovery = record = shard_recovery_record(&recovery);

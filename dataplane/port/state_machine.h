@@ -42,6 +42,7 @@ struct state_split {
     const struct shard_split *split;
     uint64_t index;     // at which the state of the right half stands
     struct slice base;  // of the right half, as for ingest_end; empty = it does not live here
+    bool donates;       // the entry is in no log: locks are aborted, and the left half is dropped
 };
 
 struct state_machine {

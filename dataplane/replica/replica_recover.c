@@ -19,6 +19,10 @@ uint64_t replica_last_term(const struct replica *self) {
     return raft_last_term(self->raft);
 }
 
+static struct hlc_ts ceiling_of(const struct replica *self) {
+    return hlc_larger(hlc_larger(self->ceiling_log, self->timestamp_log), self->closed);
+}
+
 // `entry` is a template for the first one. Commands get the timestamps just above its ceiling.
 static void submit(struct replica_table *self, struct shard_id shard,
                    const struct replica_takeover *takeover, struct log_entry entry,
@@ -71,13 +75,12 @@ enum status replica_table_go_alone(struct replica_table *self,
     if (f.snapshot_in || !replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
     const uint64_t from = MUTANT(APPLIED_ONLY) ? 1 : takeover->discards_from;
     const uint64_t last = from != 0 ? max_u64(from - 1, replica->applied) : f.last;
-    const struct log_entry entry = {
-        .index = last + 1,
-        .term = raft_term(replica->raft) + (MUTANT(RECOVER_OLD_EPOCH) ? 1 : SHARD_RECOVERY_LEAP),
-        .shard_epoch = replica->descriptor.epoch,
-        .closed = replica->closed,
-        .ceiling =
-            hlc_larger(hlc_larger(replica->ceiling_log, replica->timestamp_log), replica->closed)};
+    const struct log_entry entry = {.index = last + 1,
+                                    .term = raft_term(replica->raft) +
+                                            (MUTANT(RECOVER_OLD_EPOCH) ? 1 : SHARD_RECOVERY_LEAP),
+                                    .shard_epoch = replica->descriptor.epoch,
+                                    .closed = replica->closed,
+                                    .ceiling = ceiling_of(replica)};
     const struct log_hard_state hard = {entry.term, .commit = min_u64(f.commit, last),
                                         .incarnation = takeover->epoch};
     replica__close(replica);
@@ -98,6 +101,44 @@ enum status replica_table_begin_alone(struct replica_table *self,
     const struct log_hard_state hard = {entry.term, .incarnation = takeover->epoch};
     submit(self, descriptor->id, takeover, entry, (struct log_write){.hard_state = &hard});
     return replica_table_open_as(self, descriptor, takeover->epoch, false);
+}
+
+bool replica_force_commit(struct replica *self, uint64_t index, uint64_t term) {
+    if (self->applied >= index) { return true; }
+    struct raft_event event = {.type = RAFT_EVENT_COMMITTED,
+                               .u.committed = {.index = index, .term = term}};
+    (void)!replica__step(self, &event);
+    replica__mark_dirty(self);
+    return false;
+}
+
+// The donor's log gets no entry, because its shard continues on other nodes.
+enum status replica_donate(struct replica *self, const struct shard_descriptor *to) {
+    ASSERT(!self->hollow);
+    ASSERT(replica_table_find(self->table, to->id) == NULL);
+    struct replica_frontiers f;
+    replica_frontiers(self, &f);
+    if (f.snapshot_in || !replica__may_go(self) || self->applied != f.applied) {
+        return STATUS_UNAVAILABLE;
+    }
+    const struct node_id node = self->table->config.self;
+    // It depends only on the log, so a repeat after a crash stays below the new shard's entries.
+    const struct hlc_ts now = {hlc_larger(self->ceiling_log, self->timestamp_log).v + 1};
+    const struct log_entry entry = {.index = self->applied + 1,
+                                    .shard_epoch = self->descriptor.epoch,
+                                    .timestamp = now,
+                                    .closed = self->closed,
+                                    .ceiling = hlc_larger(now, ceiling_of(self))};
+    replica__split_off(self, &entry,
+                       &(struct shard_split){to->id, bytes_slice(to->start), node, 1,
+                                             .members = {{node, SHARD_VOTER}}});
+    // Until a flush, the donor stays and the recovery remains pending.
+    struct replica *heir = replica_table_find(self->table, to->id);
+    if (MUTANT(DONATION_UNFLUSHED)) { return STATUS_OK; }
+    self->split_unflushed = entry.index;
+    if (heir == NULL) { return STATUS_CORRUPT; }
+    heir->split_unflushed = heir->applied;
+    return STATUS_OK;
 }
 
 void replica_table_close(struct replica_table *self, struct shard_id shard) {

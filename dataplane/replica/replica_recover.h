@@ -35,6 +35,11 @@ NODISCARD enum status replica_table_go_alone(struct replica_table *self,
 NODISCARD enum status replica_table_begin_alone(struct replica_table *self,
                                                 const struct shard_descriptor *descriptor,
                                                 const struct replica_takeover *takeover);
+// Commits the log up to this entry without a quorum. Returns whether it is applied that far.
+bool replica_force_commit(struct replica *self, uint64_t index, uint64_t term);
+// Gives the applied state from the shard's first key on to a new replica of that shard, and leaves
+// this one hollow. A crash before a flush undoes that. UNAVAILABLE as replica_table_go_alone.
+NODISCARD enum status replica_donate(struct replica *self, const struct shard_descriptor *to);
 // Closes the replica and keeps its log, so that it can be opened on another state.
 void replica_table_close(struct replica_table *self, struct shard_id shard);
 

@@ -239,6 +239,23 @@ static void open_right(struct replica_table *table, const struct replica_halves 
     }
 }
 
+void replica__split_off(struct replica *self, const struct log_entry *entry,
+                        const struct shard_split *split) {
+    struct replica_halves halves = {.incarnation = 1};
+    struct apply_result result;
+    shard_split_describe(split, self->descriptor.epoch + 1, bytes_slice(self->descriptor.end),
+                         &halves.right);
+    replica__digest_forget(self);
+    encode_base(self, entry, &halves.right);
+    const struct state_split order = {entry, split, REPLICA_RIGHT_INDEX,
+                                      buf_slice(&self->table->chunk), .donates = true};
+    self->machine->split(self->machine->ctx, self->descriptor.id, &order, &result);
+    ASSERT(result.status == STATUS_OK);
+    replica__fence(self);
+    open_right(self->table, &halves);
+    shard_descriptor_deinit(&halves.right);
+}
+
 static void tell_left(struct replica *self) {
     struct raft_event event = {.type = RAFT_EVENT_KEEP_COMMIT};
     if (!MUTANT(SPLIT_NOT_REPLAYED)) { (void)!replica__step(self, &event); }

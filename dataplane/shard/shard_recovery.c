@@ -27,6 +27,7 @@ struct bytes *shard_recovery_record(const struct shard_recovery *self) {
     buf_init(&buf, SHARD_RECOVERY_SIZE_MAX);
     codec_writer_init(&w, &buf);
     shard_recovery_encode(&w, self);
+    if (self->donor.v != 0) { codec_put_varint(&w, self->donor.v); }
     ASSERT(w.status == STATUS_OK);
     struct bytes *record = bytes_copy(buf_slice(&buf));
     buf_deinit(&buf);
@@ -48,6 +49,7 @@ void shard_recovery_decode(struct codec_reader *r, struct shard_recovery *out) {
     out->since.v = codec_get_u64(r);
     get_text(r, out->by, sizeof(out->by));
     get_text(r, out->reason, sizeof(out->reason));
+    out->donor.v = 0;
     const bool inherited = out->incarnation == 0 && out->epoch == 0;
     if (out->survivor.v == 0 ||
         (!inherited && (out->incarnation == 0 || out->epoch <= out->incarnation))) {
@@ -60,6 +62,7 @@ bool shard_recovery_of(const struct shard_descriptor *shard, struct shard_recove
     struct codec_reader r;
     codec_reader_init(&r, bytes_slice(shard->recovery));
     shard_recovery_decode(&r, out);
+    if (codec_remaining(&r) > 0) { out->donor.v = codec_get_varint(&r); }
     return codec_finish(&r) == STATUS_OK;
 }
 

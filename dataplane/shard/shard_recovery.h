@@ -27,6 +27,9 @@ struct shard_recovery {
     struct hlc_ts since;
     char by[SHARD_RECOVERY_BY_SIZE];
     char reason[SHARD_RECOVERY_REASON_SIZE];
+    // The survivor's outdated replica whose log leads to the keys; 0 = none. Only the record in a
+    // descriptor has it, from CLUSTER_VERSION_RANGE_RECOVERY on.
+    struct shard_id donor;
 };
 
 void shard_recovery_encode(struct codec_writer *w, const struct shard_recovery *self);

@@ -606,6 +606,8 @@ lightcone_cc_test(
     ("disasters_test", "1..400", ["full"]),
     # Regression: a survivor restarted with an old catalog, and removed the shard that it had revived.
     ("revived_shard_test", "173..173", []),
+    # Regression: a merged shard that still had a leader blocked the recovery of the union forever.
+    ("ceded_leader_test", "38..38", []),
     ("fresh_disasters_test", "1..20", ["manual"]),
 ]]
 

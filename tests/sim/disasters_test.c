@@ -22,7 +22,10 @@
 
 #define CALL_NS UINT64_C(1000000000)
 #define REQUIRE(condition, ...) \
-    if (!(condition)) { FATAL(__VA_ARGS__); }
+    if (!(condition)) {         \
+        print_state();          \
+        FATAL(__VA_ARGS__);     \
+    }
 enum { KEYS = 12, KEY_SIZE = 6, WRITERS = 3, WRITES_MAX = 1 << 14, NODES_MAX = 7, SECOND = 1000 };
 enum { STEP_MS = 25, PATIENCE_MS = 90 * SECOND, PAYLOAD_SIZE_MAX = 1024 };
 
@@ -43,7 +46,6 @@ struct writer {
 struct promise {
     enum node_fate fate;
     struct hlc_ts complete_until;
-    bool is_rescuable;
     uint64_t held;  // the latest value that a survivor had applied, plus one; 0 = none held the key
 };
 
@@ -63,7 +65,7 @@ static struct run {
     bool has_lost;
 } run;
 
-static struct { uint32_t shards, clusters, reshaped, lost; } reached;
+static struct { uint32_t shards, clusters, reshaped, donated, lost; } reached;
 
 static uint32_t below(uint32_t bound) {
     return (uint32_t)prng_below(&run.prng, bound);
@@ -83,6 +85,47 @@ static uint32_t running_node(void) {
     for (;;) {
         const uint32_t node = 1 + below(run.nodes);
         if (core(node) != NULL) { return node; }
+    }
+}
+
+static void print_shard(const struct shard_descriptor *shard) {
+    const struct slice ends[] = {bytes_slice(shard->start), bytes_slice(shard->end)};
+    (void)fprintf(stderr, "shard %" PRIu64 " keys", shard->id.v);
+    for (uint32_t i = 0; i < 2; i++) {
+        (void)fprintf(stderr, " %u",
+                      ends[i].size > SHARD_KEYSPACE_PREFIX_SIZE
+                          ? ends[i].data[SHARD_KEYSPACE_PREFIX_SIZE]
+                          : 256 * i);
+    }
+    (void)fprintf(stderr, " epoch %" PRIu64 " config %" PRIu64 " merge %d on", shard->epoch,
+                  shard->config_epoch, (int)shard->merge);
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        (void)fprintf(stderr, " %u%s", shard->replicas[i].node.v,
+                      shard->replicas[i].role == SHARD_VOTER ? "" : "L");
+    }
+    for (uint32_t i = 0; i < shard->target_count; i++) {
+        (void)fprintf(stderr, " >%u", shard->targets[i].node.v);
+    }
+    (void)fputc('\n', stderr);
+}
+
+// Prints one catalog and the replicas of the original nodes.
+static void print_state(void) {
+    const struct catalog *catalog = NULL;
+    for (uint32_t node = 1; node <= run.nodes; node++) {
+        if (core(node) == NULL) { continue; }
+        const struct replica_table *table = node_core_table(core(node));
+        catalog = fleet_catalog(run.fleet, node);
+        for (uint32_t i = 0; i < replica_table_count(table); i++) {
+            struct replica_frontiers f;
+            replica_frontiers(replica_table_at(table, i), &f);
+            (void)fprintf(stderr, "node %u: health %d role %d applied %" PRIu64 " of %" PRIu64 " ",
+                          node, (int)f.health, (int)f.role, f.applied, f.last);
+            print_shard(replica_descriptor(replica_table_at(table, i)));
+        }
+    }
+    for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
+        print_shard(catalog_shard_at(catalog, i));
     }
 }
 
@@ -209,13 +252,35 @@ static void found(void) {
     pass(2 * SECOND);
 }
 
+static void lose(uint32_t node) {
+    fleet_stop(run.fleet, node);
+    run.gone.nodes[run.gone.count++].v = node;
+}
+
+// Moves new halves apart, and loses the members of one shard. Only older copies of its keys remain.
+static void scatter_and_lose_a_shard(void) {
+    for (uint32_t i = 0; i < 6; i++) {
+        if (i % 3 == 0) {
+            split(running_node());
+        } else {
+            merge_or_move(running_node(), below(4) == 0);
+        }
+        pass(SECOND);
+    }
+    const struct shard_descriptor *shard = catalog_shard_holding(
+        fleet_catalog(run.fleet, running_node()), key(KEYS / 2 + below(KEYS / 2)));
+    if (shard == NULL) { return; }
+    const struct shard_descriptor members = *shard;  // its catalog may be lost too
+    for (uint32_t i = 0; i < members.replica_count && run.gone.count + 2 < run.nodes; i++) {
+        if (core(members.replicas[i].node.v) != NULL) { lose(members.replicas[i].node.v); }
+    }
+}
+
 // The node that was away survives, with what it had when it stopped.
 static void strike(uint32_t away) {
     const uint32_t count = below(2) == 0 ? 2 : 2 + below(run.nodes - 2);
     while (run.gone.count < count) {
-        const uint32_t node = running_node();
-        fleet_stop(run.fleet, node);
-        run.gone.nodes[run.gone.count++].v = node;
+        lose(running_node());
     }
     if (away != 0) { fleet_start(run.fleet, away); }
     for (uint32_t node = 1; node <= run.nodes; node++) {
@@ -249,11 +314,11 @@ static void note_plan(const struct fleet_plan *plan) {
         struct promise *promise = &run.promises[k];
         if (range == NULL || range->fate == NODE_FATE_INTACT) { continue; }
         promise->fate = range->fate;
-        promise->is_rescuable |= range->unused != NULL;
         if (range->fate != NODE_FATE_RECOVERED) { continue; }
         promise->complete_until = range->copy->closed;
         run.complete_until = hlc_smaller(run.complete_until, range->copy->closed);
         reached.reshaped += range->epoch != range->copy->epoch;
+        reached.donated += range->is_donated;
     }
     run.has_lost |= fleet_plan_count(plan, NODE_FATE_LOST) > 0;
 }
@@ -293,7 +358,10 @@ static bool try_to_recover(struct shard_id shard, const char *needless) {
         await_orders(through);
     }
     const bool done = ordered || no_copy || strstr(plan.result.message, needless) != NULL;
-    if (!done) { LOG_WARN("recovery.refused", LOG_STR("why", plan.result.message)); }
+    if (!ordered) {
+        LOG_WARN("recovery.refused", LOG_U64("shard", shard.v),
+                 LOG_STR("why", plan.result.message));
+    }
     return done;
 }
 
@@ -374,8 +442,7 @@ static void check_key(uint32_t k, uint32_t through) {
     uint64_t value = fleet_get(run.fleet, through, key(k));
     if (promise->fate == NODE_FATE_LOST) {
         REQUIRE(value == UINT64_MAX, "key %u is reported as lost, and has a value", k)
-        REQUIRE(promise->held == 0 || promise->is_rescuable, "the copy of key %u is not reported",
-                k)
+        REQUIRE(promise->held == 0, "key %u is reported as lost, but a survivor had it", k)
         return;
     }
     if (value == UINT64_MAX && may_be_locked(k)) { return; }
@@ -450,6 +517,7 @@ static void run_seed(uint64_t seed) {
     for (uint32_t steps = 1 + below(8); steps > 0; steps--) {
         step(away);
     }
+    if (seed % 2 == 0) { scatter_and_lose_a_shard(); }
     strike(away);
     recover();
     check();
@@ -471,8 +539,8 @@ int main(int argc, char **argv) {
         (void)fflush(stdout);
         run_seed(seed);
     }
-    (void)printf(
-        "%u shard and %u cluster recoveries; %u keys in changed ranges; %u runs lost keys\n",
-        reached.shards, reached.clusters, reached.reshaped, reached.lost);
+    (void)printf("%u shard and %u cluster recoveries; %u keys in changed ranges, %u from donors; "
+                 "%u runs lost keys\n",
+                 reached.shards, reached.clusters, reached.reshaped, reached.donated, reached.lost);
     return 0;
 }

@@ -34,9 +34,9 @@ enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, NODES = 7, SECOND = 1000, KEY_COU
 static struct fleet *fleet;
 static struct fleet_plan plan;
 
-// The last one is in RIGHT, the others are in LEFT.
+// Key 3 is in RIGHT, the others are in LEFT. Those from KEY_COUNT on are only boundaries.
 static struct slice key(uint32_t index) {
-    const struct slice keys[KEY_COUNT] = {KEY("a"), KEY("k"), KEY("t"), KEY("\xf0")};
+    const struct slice keys[] = {KEY("a"), KEY("k"), KEY("t"), KEY("\xf0"), KEY("u"), KEY("w")};
     return keys[index];
 }
 
@@ -261,6 +261,175 @@ static void test_a_survivor_that_missed_a_merge_brings_its_ranges_back(void **st
         merge(2, 3);
         expect_values((uint64_t[]){9, 9, 9, 9});
     }
+}
+
+// The node restarts without what it has not flushed, and hears nobody at first.
+static void crash_in_isolation(uint32_t node) {
+    fleet_stop(fleet, node);
+    fleet->nodes[node].side = 1;
+    fleet_start(fleet, node);
+    fleet_run(fleet, 4 * SECOND);
+    fleet->nodes[node].side = 0;
+    fleet->nodes[node].flushes = true;
+}
+
+// Regression: a survivor restarted with an old catalog, and removed the shard that it had revived.
+static void test_an_unconfirmed_catalog_retires_nothing(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    merge(2, 3);
+    lose(GONE({4}, {5}));
+    fleet->nodes[1].flushes = false;
+    order(2, LEFT, GONE({4}, {5}));
+    AWAIT(replica_incarnation(fleet_replica(fleet, 1, LEFT)) >= SHARD_RECOVERY_LEAP)
+    fleet_run(fleet, 2 * FLEET_STEP_MS);
+    crash_in_isolation(1);
+    AWAIT(fleet_is_recovered(fleet, 2))
+    expect_values((uint64_t[]){1, 1, 1, 1});
+}
+
+// The survivor has two newer neighbors, and replays its cuts before it has the catalog back.
+static void test_replayed_cuts_keep_the_route_to_a_neighbor(void **state) {
+    (void)state;
+    begin();
+    stop(5);
+    split(1);
+    split(2);
+    split(4);
+    split(5);
+    place(4, (uint32_t[]){2, 3, 6}, 0);
+    place(1, (uint32_t[]){2, 3, 6}, 0);
+    put_all(2, 2);
+    lose(GONE({1}, {4}));
+    recover(2, RIGHT, GONE({1}, {4}));
+    fleet_run(fleet, 5 * SECOND);
+    fleet->nodes[5].flushes = false;
+    order(2, LEFT, GONE({1}, {4}));
+    AWAIT(replica_incarnation(fleet_replica(fleet, 5, LEFT)) >= SHARD_RECOVERY_LEAP)
+    fleet->nodes[5].side = 1;
+    fleet_run(fleet, SECOND);
+    crash_in_isolation(5);
+    AWAIT(fleet_is_recovered(fleet, 2))
+    expect_values((uint64_t[]){1, 2, 1, 1});
+    OK(fleet_put(fleet, 5, key(4), 9));
+}
+
+// Regression: keys between a newer neighbor and the end of the keyspace were reported as recovered,
+// and then erased.
+static void test_a_cut_reaches_the_end_of_the_keyspace(void **state) {
+    (void)state;
+    begin();
+    merge(2, 3);
+    fleet_run(fleet, SECOND);
+    stop(1);
+    split(1);
+    split(2);
+    place(1, (uint32_t[]){2, 3, 6}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}));
+    recover(2, LEFT, GONE({4}, {5}));
+    expect_values((uint64_t[]){1, 2, 1, 1});
+}
+
+// Regression: the node's tombstone refused the recovered shard, which kept one voter forever.
+static void test_a_merged_shard_returns_to_a_node_that_absorbed_it(void **state) {
+    (void)state;
+    begin();
+    place(0, (uint32_t[]){1, 4, 6}, 0);
+    place(3, (uint32_t[]){1, 4, 6}, 0);
+    stop(1);
+    merge(2, 3);
+    place(0, (uint32_t[]){3, 4, 5}, 0);
+    fleet_run(fleet, 2 * SECOND);
+    lose(GONE({2}, {3}, {4}, {5}));
+    recover(6, SHARD_CATALOG.v, GONE({2}, {3}, {4}, {5}));
+    expect_values((uint64_t[]){1, 1, 1, 1});
+}
+
+// Regression: a survivor restarted with an old catalog, and resumed a move from before the
+// recovery. The controller took the result for an operator's choice, and left it with one voter.
+static void test_a_restarted_survivor_ignores_an_old_placement(void **state) {
+    (void)state;
+    begin();
+    lose(GONE({1}, {4}));
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w,
+                               &(struct catalog_place_shard){
+                                   {LEFT},
+                                   holder(2, 0)->config_epoch,
+                                   3,
+                                   {{{4}, SHARD_VOTER}, {{5}, SHARD_VOTER}, {{6}, SHARD_VOTER}}});
+    OK(fleet_order(fleet, 2));
+    fleet_run(fleet, 3 * SECOND);
+    fleet->nodes[5].flushes = false;
+    OK(fleet_plan(fleet, 2, (struct shard_id){LEFT}, GONE({1}, {4}), &plan));
+    fleet->nodes[6].side = 1;  // it keeps the old catalog too
+    OK(fleet_confirm(fleet, &plan));
+    AWAIT(replica_incarnation(fleet_replica(fleet, 5, LEFT)) >= SHARD_RECOVERY_LEAP)
+    fleet->nodes[5].side = 2;
+    fleet_run(fleet, SECOND);
+    crash_in_isolation(5);
+    assert_int_equal(replica_members(fleet_replica(fleet, 5, LEFT))->count, 1);
+}
+
+// Node 1 has LEFT from before a split, and a last write that it does not know to be committed.
+// The read replica on node 6 has only the left half.
+static void leave_a_donor(void) {
+    begin();
+    place(3, (uint32_t[]){2, 3, 6}, 0);
+    place(0, (uint32_t[]){1, 4, 5}, 6);
+    fleet->nodes[1].flushes = false;
+    OK(fleet_put(fleet, 4, key(2), 3));
+    stop(1);
+    split(1);
+    place(1, (uint32_t[]){1, 4, 5}, 0);
+    put_all(2, 2);
+    fleet_run(fleet, SECOND);
+    fleet->nodes[1].flushes = true;
+}
+
+// Regression: a copy whose first key had a newer copy was removed, and its other keys were lost.
+static void test_an_old_copy_donates_the_keys_that_only_it_has(void **state) {
+    (void)state;
+    for (uint32_t ms = 0; ms < 2 * SECOND; ms += 10 * FLEET_STEP_MS + 2 * ms) {
+        leave_a_donor();
+        lose(GONE({4}, {5}));
+        fleet->nodes[1].flushes = false;
+        order(2, LEFT, GONE({4}, {5}));
+        assert_int_equal(fleet_plan_count(&plan, NODE_FATE_LOST), 0);
+        fleet_run(fleet, ms);
+        assert_false(fleet_is_recovered(fleet, 2));  // the donation is not durable yet
+        crash_in_isolation(1);
+        AWAIT(fleet_is_recovered(fleet, 2))
+        expect_values((uint64_t[]){2, 1, 3, 2});
+    }
+}
+
+// The new catalog tells node 1 both that LEFT has moved away, and that its copy is needed.
+static void test_a_donor_outlasts_its_removal(void **state) {
+    (void)state;
+    leave_a_donor();
+    place(0, (uint32_t[]){4, 6, 7}, 0);
+    lose(GONE({2}, {3}, {4}, {5}));
+    recover(6, SHARD_CATALOG.v, GONE({2}, {3}, {4}, {5}));
+    assert_int_equal(fleet_plan_range(&plan, key(0))->fate, NODE_FATE_INTACT);
+    expect_values((uint64_t[]){2, 1, 3, 2});
+}
+
+// RIGHT was merged away, and the union has split again within the range that RIGHT had.
+static void test_a_merged_shard_donates_its_keys(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    merge(2, 3);
+    split(3);
+    place(0, (uint32_t[]){4, 6, 7}, 0);
+    put_all(2, 2);
+    lose(GONE({2}, {3}, {4}, {5}));
+    recover(6, SHARD_CATALOG.v, GONE({2}, {3}, {4}, {5}));
+    expect_values((uint64_t[]){2, 2, 2, 1});
+    AWAIT(fleet_replica(fleet, 1, RIGHT) == NULL)
 }
 
 static void on_commit(struct router_call *call, const struct router_result *result) {
@@ -493,6 +662,14 @@ int main(void) {
         TEST(test_a_copy_is_complete_until_its_last_applied_write),
         TEST(test_an_old_copy_yields_to_a_newer_neighbor),
         TEST(test_a_survivor_that_missed_a_merge_brings_its_ranges_back),
+        TEST(test_an_unconfirmed_catalog_retires_nothing),
+        TEST(test_replayed_cuts_keep_the_route_to_a_neighbor),
+        TEST(test_a_cut_reaches_the_end_of_the_keyspace),
+        TEST(test_a_merged_shard_returns_to_a_node_that_absorbed_it),
+        TEST(test_a_restarted_survivor_ignores_an_old_placement),
+        TEST(test_an_old_copy_donates_the_keys_that_only_it_has),
+        TEST(test_a_donor_outlasts_its_removal),
+        TEST(test_a_merged_shard_donates_its_keys),
         TEST(test_an_old_copy_aborts_what_it_has_prepared),
         TEST(test_a_rebuild_keeps_every_survivor),
         TEST(test_a_new_log_outlasts_a_crash_at_any_step),

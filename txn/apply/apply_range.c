@@ -18,6 +18,7 @@
 #include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_reshape.h"
 
 #include <string.h>
 
@@ -357,12 +358,34 @@ static void make_right(struct apply *self, const struct apply_shard *left,
     }
 }
 
+// The left half ends up hollow, so no replica keeps a state that its log does not explain.
+static void donate(struct apply *self, struct apply_shard *left, const struct state_split *order) {
+    apply__abort_prepared(self, left, order->entry->timestamp);
+    ASSERT(slice_compare(bytes_slice(left->range_start), order->split->key) <= 0);
+    apply__advance(self, left, order->entry->timestamp);
+    // The rest goes into one batch.
+    apply__write(self);
+    apply__space_close(self, left);
+    left->garbage.census = (struct command_census){0};
+    make_right(self, left, order);
+    apply__range_set(
+        self, left,
+        &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start), order->split->key});
+    vacate(self, left);
+    apply__write(self);
+}
+
 static void port_split(void *ctx, struct shard_id id, const struct state_split *order,
                        struct apply_result *out) {
     struct apply *self = ctx;
     apply__write(self);
     struct apply_shard *left = apply__shard(self, id);
     ASSERT(!left->hollow && order->entry->index == left->applied + 1);
+    if (order->donates) {
+        donate(self, left, order);
+        *out = (struct apply_result){.status = STATUS_OK};
+        return;
+    }
     *out = (struct apply_result){.status = judge(left, order)};
     left->applied = order->entry->index;
     apply__advance(self, left, order->entry->timestamp);

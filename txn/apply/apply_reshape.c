@@ -21,7 +21,9 @@ static bool add_abort(void *ctx, const struct lock_holder *holder) {
     return true;
 }
 
-static void abort_prepared(struct apply *self, struct apply_shard *shard, struct hlc_ts now) {
+void apply__abort_prepared(struct apply *self, struct apply_shard *shard, struct hlc_ts now) {
+    apply__write(self);
+    apply__mark_dirty(self, shard);
     struct aborts aborts = {
         .items = mem_alloc_array(lock_table_count(shard->locks) + 1, sizeof(*aborts.items))};
     lock_table_each(shard->locks, add_abort, &aborts);
@@ -38,9 +40,7 @@ enum status apply__reshape(struct apply *self, struct apply_shard *shard,
         (!trims && !slice_equal(reshape->end, held.end))) {
         return STATUS_INVALID_ARGUMENT;
     }
-    apply__write(self);
-    apply__mark_dirty(self, shard);
-    if (!MUTANT(RESHAPE_KEEPS_LOCKS)) { abort_prepared(self, shard, now); }
+    if (!MUTANT(RESHAPE_KEEPS_LOCKS)) { apply__abort_prepared(self, shard, now); }
     // The rest goes into one batch with the applied index.
     apply__write(self);
     apply__mark_dirty(self, shard);

@@ -12,3 +12,4 @@
 // INVALID_ARGUMENT: the entry would break an invariant, and has no effect.
 NODISCARD enum status apply__reshape(struct apply *self, struct apply_shard *shard,
                                      const struct shard_reshape *reshape, struct hlc_ts now);
+void apply__abort_prepared(struct apply *self, struct apply_shard *shard, struct hlc_ts now);
