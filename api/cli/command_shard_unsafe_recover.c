@@ -20,16 +20,18 @@ struct item {
     Lightcone__V1__ShardUnsafeRecoverResponse *plan;  // NULL: refused, or part of another
     const struct item *part_of;                       // whose plan replaces this shard too
     struct err refusal;
+    const char *deleted;  // the name of its keyspace, if that is deleted and no SHARD was given
 };
 
 struct recovering {
     struct cli *cli;
     struct lc_client *client;
     Lightcone__V1__MapGetResponse *map;
+    Lightcone__V1__KeyspaceListResponse *deleted;
     struct shard_order_nodes gone;
     struct item *items;
     size_t count;
-    bool skipped;                // a removed home
+    bool skipped;                // a removed home, or a lost shard of a deleted keyspace
     const struct item *refused;  // the first that was
     size_t planned;
     char token[TOKEN_SIZE];
@@ -82,28 +84,35 @@ static void skip_removed_home(struct recovering *self, const Lightcone__V1__Keys
     self->skipped = self->skipped || found;
 }
 
+static const char *deleted_name(const struct recovering *self, const Lightcone__V1__Shard *shard) {
+    for (size_t i = 0; i < self->deleted->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = self->deleted->keyspaces[i];
+        if (it->id == admin_json_range_of(shard).keyspace) { return it->name; }
+    }
+    return NULL;
+}
+
 static enum cli_exit find_all_shards(struct recovering *self) {
     const Lightcone__V1__MapGetResponse *map = self->map;
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    Lightcone__V1__KeyspaceListResponse *deleted = NULL;
     struct err err = {0};
     request.deleted = true;
-    if (lc_admin_keyspace_list(self->client, 0, &request, &deleted, &err) != STATUS_OK) {
+    if (lc_admin_keyspace_list(self->client, 0, &request, &self->deleted, &err) != STATUS_OK) {
         return cli_fail_err(self->cli, &err, NULL);
     }
     bool *skips = mem_alloc_array(map->n_shards + 1, sizeof(*skips));
-    for (size_t i = 0; i < deleted->n_keyspaces; i++) {
-        const Lightcone__V1__Keyspace *it = deleted->keyspaces[i];
+    for (size_t i = 0; i < self->deleted->n_keyspaces; i++) {
+        const Lightcone__V1__Keyspace *it = self->deleted->keyspaces[i];
         if (it->home != NULL && it->home->removed) { skip_removed_home(self, it, skips); }
     }
     self->items = mem_alloc_array(map->n_shards + 1, sizeof(*self->items));
     for (size_t i = 0; i < map->n_shards; i++) {
         if (!skips[i] && lacks_majority(self, map, map->shards[i])) {
-            self->items[self->count++].shard = map->shards[i]->id;
+            self->items[self->count++] =
+                (struct item){map->shards[i]->id, .deleted = deleted_name(self, map->shards[i])};
         }
     }
     mem_free(skips);
-    lightcone__v1__keyspace_list_response__free_unpacked(deleted, NULL);
     return CLI_OK;
 }
 
@@ -125,6 +134,12 @@ static enum cli_exit find_shards(struct recovering *self) {
 }
 
 // --- Plans and orders
+
+// Other refusals share this status, and the operator can resolve them.
+static bool is_dispensable(const struct item *item) {
+    return item->deleted != NULL && item->plan == NULL &&
+           strstr(item->refusal.message, "no live node has a") != NULL;
+}
 
 // Plans for the shard, or confirms the plan that it has.
 static void ask(struct recovering *self, struct item *item) {
@@ -148,7 +163,7 @@ static void ask(struct recovering *self, struct item *item) {
     item->plan = st == STATUS_OK ? (void *)message : NULL;
     if (st == STATUS_OK) { return; }
     err_wrap(&item->refusal, "shard %" PRIu64, item->shard);
-    if (self->refused == NULL) { self->refused = item; }
+    if (self->refused == NULL && !is_dispensable(item)) { self->refused = item; }
 }
 
 static const struct item *find_replacer(const struct recovering *self, const struct item *item) {
@@ -162,11 +177,23 @@ static const struct item *find_replacer(const struct recovering *self, const str
 
 static void plan(struct recovering *self) {
     uint64_t token = 0;
-    for (size_t i = 0; i < self->count; i++) {
-        self->items[i].part_of = find_replacer(self, &self->items[i]);
-        if (self->items[i].part_of == NULL) { ask(self, &self->items[i]); }
-        if (self->items[i].plan == NULL) { continue; }
-        token += hash64_u64(self->items[i].plan->token);
+    const size_t count = self->count;
+    self->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct item *item = &self->items[self->count];
+        *item = self->items[i];
+        item->part_of = find_replacer(self, item);
+        if (item->part_of == NULL) { ask(self, item); }
+        if (is_dispensable(item)) {
+            cli_warn(self->cli,
+                     "skipping shard %" PRIu64 " of deleted keyspace %s: no copy survives",
+                     item->shard, item->deleted);
+            self->skipped = true;
+            continue;
+        }
+        self->count++;
+        if (item->plan == NULL) { continue; }
+        token += hash64_u64(item->plan->token);
         self->planned++;
     }
     (void)snprintf(self->token, sizeof(self->token), "%016" PRIx64, token);
@@ -373,6 +400,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     mem_free(self.items);
     lightcone__v1__map_get_response__free_unpacked(self.map, NULL);
+    lightcone__v1__keyspace_list_response__free_unpacked(self.deleted, NULL);
     session_close(&session);
     return exit;
 }

@@ -139,6 +139,8 @@ SLOW = {
         "TransactionTest",
     ],
     "disaster_test": [
+        "DeletedKeyspaceTest",
+        "DonorTest",
         "FormerVersionTest",
         "SecondDisasterTest",
         "TwoRegionsTest",

@@ -69,6 +69,57 @@ class MissedRangesTest(DisasterCase):
         self.command("kv put t z new")
 
 
+class DonorTest(DisasterCase):
+    # Regression: a copy whose first key had a newer copy was removed, although nobody else had its other keys.
+    def test_an_old_copy_fills_the_gap_beside_a_newer_one(self):
+        cluster = self.enterContext(Cluster(5)).found(replicas=5)
+        node = cluster.node_ids()
+        self.via = node[1]
+        self.command("cluster settings balance=off disks.low_percent=0 disks.full_percent=0")
+        cluster.create("t", 1)
+        self.command("shard place 16 --voters 3,4,5 --learners 2 --wait")
+        for key in "az":
+            self.command(f"kv put t {key} old")
+        self.await_equal_logs()
+        self.command("cluster settings repair=off")
+        node[3].stop()
+        self.command("shard split 16 m")
+        self.command("shard place 17 --voters 4 --wait")
+        self.command("kv put t a new")
+        wait(lambda: self.rows("kv export t --rescue --end m", node[2]) == {"a": "new"}, 60, "the row on the learner")
+        node[4].kill()
+        node[5].kill()
+        node[3].start()
+        recover = "shard unsafe-recover --gone 4,5"
+        (keyspace,) = self.ask(f"{recover} --confirm {self.plan(recover)['token']} --reason fire")["keyspaces"]
+        self.assertEqual([(it["state"], it.get("node")) for it in keyspace["ranges"]], [("recovered", 2), ("recovered", 3)])
+        node[3].kill()
+        node[3].start()
+        wait(lambda: self.rows("kv export t") == {"a": "new", "z": "old"}, 60, "both rows")
+        self.command("kv put t z new")
+
+
+class DeletedKeyspaceTest(DisasterCase):
+    # Regression: a lost shard of a deleted keyspace made every later recovery exit with 1.
+    def test_a_shard_without_a_copy_is_skipped(self):
+        cluster = self.enterContext(Cluster(3)).found()
+        node = cluster.node_ids()
+        self.via = node[1]
+        self.command("cluster settings balance=off disks.low_percent=0 disks.full_percent=0")
+        region = f"region{node[3].number}"
+        self.command(f"keyspace create old --replicas 1 --regions {region} --wait")
+        self.command(f"keyspace create t --replicas 1 --regions {region} --read-regions region{self.via.number} --wait")
+        self.command("kv put t a kept")
+        self.await_equal_logs()
+        self.command("keyspace delete old")
+        node[3].kill()
+        recover = "shard unsafe-recover --gone 3"
+        done = self.command(f"{recover} --confirm {self.plan(recover)['token']} --reason fire")
+        self.assertIn("of deleted keyspace old", done.stderr)
+        self.assertEqual(self.rows("kv export t"), {"a": "kept"})
+        self.assertIn("every other shard has a quorum", self.command(recover).stdout)
+
+
 class TwoRegionsTest(DisasterCase):
     # Regression: the recovery of the catalog kept one node, and lost the shards that only its neighbors had.
     def test_the_region_with_the_catalog_is_lost(self):
