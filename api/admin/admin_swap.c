@@ -126,6 +126,8 @@ void admin__add_swap_warnings(struct admin_call *call, Lightcone__V1__KeyspaceAl
                              "no rows instead of an error"},
         {steps->followed,
          "released the pin of the keyspace's continuous backup, which will take a new backup"},
+        {steps->lacks_alert, "the backup alert may be off until the keyspace's next backup; see "
+                             "`lightcone backup status`"},
         {steps->unmarked > 0, "a shard did not respond, so a watch from the beginning will fail; "
                               "scan the keyspace and watch from that snapshot instead"},
     };

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//   TOPICS -> SEAL -> FLOOR -> MARK -> RENAME -> DONE
-//                       |                |        ^
-//                       +----> UNDO <----+        |
-//                               +-----------------+
+//   TOPICS -> SEAL -> FLOOR -> MARK -> ALERT -> RENAME -> DONE
+//                       |                         |        ^
+//                       +--------> UNDO <---------+        |
+//                                   +----------------------+
 //
 // SEAL runs for each home of an old active-active keyspace, and FLOOR and MARK for each new home.
+// ALERT runs for each backup status that SEAL has found.
 //
 // The rename applies only while the old keyspace has the version at which it was sealed. UNDO
 // changes that version: this stops a late rename, and has the leaders unseal (node_seal.c). After a
@@ -16,6 +17,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "txn/command/command_backup.h"
 
 #include <string.h>
 
@@ -111,6 +113,55 @@ static enum node_swap_request request_topic(struct node_swap *self, const struct
     return NODE_SWAP_NO_REQUEST;
 }
 
+// --- The backup alert
+
+// Nodes of release 0.3 would keep the pin that the others drop, and cannot store a backup status.
+static bool handles_backups(const struct catalog *catalog) {
+    return catalog_cluster_version(catalog) >= CLUSTER_VERSION_SWAP_BACKUPS ||
+           MUTANT(SWAP_BACKUPS_UNGATED);
+}
+
+static void note_alert(struct node_swap *self, struct command_backup status) {
+    if ((status.saved.v == 0 && status.due.v == 0) || MUTANT(SWAP_ENDS_ALERT)) { return; }
+    ASSERT(self->alert_count < sizeof(self->alerts) / sizeof(self->alerts[0]));
+    self->alerts[self->alert_count++] = (struct node_swap_alert){self->sealing, status};
+}
+
+// Homes are backed up separately, so an alert stays in its region if that still has a home.
+static uint32_t successor_of(const struct catalog *catalog, uint32_t old, uint32_t fresh) {
+    if (!shard_is_home(old)) { return fresh; }
+    const char *region = catalog_home_region(catalog, old, shard_home_number(old));
+    const struct shard_homes homes = catalog_homes(catalog, fresh);
+    for (uint32_t i = 0; i < homes.count; i++) {
+        const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog, homes.keyspaces[i]);
+        if (strcmp(catalog_region_of(home), region) == 0) { return home->id; }
+    }
+    return fresh;
+}
+
+// A schedule keeps its deadline. It has saved nothing yet, so it does not overwrite a schedule of
+// the new keyspace.
+static enum node_swap_request request_alert(struct node_swap *self, const struct catalog *catalog,
+                                            struct fence_config *out_job) {
+    ASSERT(self->alert_count > 0);
+    if (!handles_backups(catalog)) {
+        self->lacks_alert = true;
+        self->phase = NODE_SWAP_RENAME;
+        return NODE_SWAP_NO_REQUEST;
+    }
+    const struct node_swap_alert *it = &self->alerts[--self->alert_count];
+    *out_job = (struct fence_config){
+        .keyspace = successor_of(catalog, it->keyspace, self->command.keyspace),
+        .goal = FENCE_ALERT,
+        .alert = {COMMAND_RETAIN_BACKUP, it->status.saved, .id = it->status.id}};
+    if (it->status.due.v != 0) {
+        const uint64_t due_us = hlc_wall_us(it->status.due);
+        const uint64_t now_us = hlc_wall_us(self->floor);
+        out_job->alert.ttl_us = due_us > now_us ? due_us - now_us : 1;
+    }
+    return NODE_SWAP_JOB;
+}
+
 // --- Requests
 
 static uint32_t choose_home(struct node_swap *self, const struct catalog *catalog,
@@ -150,17 +201,16 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
         return request_topic(self, catalog, w);
     case NODE_SWAP_SEAL:
         ASSERT(command->replaced_version != 0);
+        self->sealing = choose_home(self, catalog, command->replaced);
         *out_job = (struct fence_config){
-            .keyspace = choose_home(self, catalog, command->replaced),
+            .keyspace = self->sealing,
             .goal = FENCE_BROADCAST,
             .order = {COMMAND_FENCE_SEAL, .version = command->replaced_version}};
         return NODE_SWAP_JOB;
     case NODE_SWAP_FLOOR:
         *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
                                          .goal = MUTANT(NO_FLOOR) ? FENCE_LOOK : FENCE_FLOOR};
-        // From this version on, the backup alert outlasts the pin.
-        out_job->overrides_followers =
-            catalog_cluster_version(catalog) >= CLUSTER_VERSION_BACKUP_ALERT;
+        out_job->overrides_followers = handles_backups(catalog) && !MUTANT(FOLLOWER_BLOCKS_SWAP);
         return NODE_SWAP_JOB;
     case NODE_SWAP_MARK:
         if (!has_fences(catalog) || MUTANT(SWAP_UNMARKED)) {
@@ -171,6 +221,8 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
                                          .goal = FENCE_BROADCAST,
                                          .order = {COMMAND_FENCE_CREATED, .at = self->floor}};
         return NODE_SWAP_JOB;
+    case NODE_SWAP_ALERT:
+        return request_alert(self, catalog, out_job);
     case NODE_SWAP_RENAME:
         ASSERT_IF(command->replaced != 0, self->lacks_seal == (command->replaced_version == 0));
         catalog_alter_keyspace_encode(w, command);
@@ -232,10 +284,18 @@ void node_swap_on_job(struct node_swap *self, const struct fence_result *result)
     const enum status st = result->err.status;
     if (self->phase == NODE_SWAP_SEAL) {
         self->unsealed += MUTANT(SWAP_HIDES_UNSEALED) ? 0 : result->skipped;
+        self->lacks_alert |= result->skipped > 0;
+        const struct command_backup *found = &result->backups;
+        note_alert(self, (struct command_backup){COMMAND_BACKUP_INHERITED, .saved = found->saved});
+        note_alert(self, (struct command_backup){COMMAND_BACKUP_SCHEDULE, .due = found->due});
         finish_home(self, NODE_SWAP_SEAL, NODE_SWAP_FLOOR);
     } else if (self->phase == NODE_SWAP_MARK) {
         self->unmarked += result->skipped;
-        finish_home(self, NODE_SWAP_FLOOR, NODE_SWAP_RENAME);
+        finish_home(self, NODE_SWAP_FLOOR,
+                    self->alert_count > 0 ? NODE_SWAP_ALERT : NODE_SWAP_RENAME);
+    } else if (self->phase == NODE_SWAP_ALERT) {
+        self->lacks_alert |= st != STATUS_OK;
+        if (self->alert_count == 0) { self->phase = NODE_SWAP_RENAME; }
     } else if (st == STATUS_OK || st == STATUS_NOT_SUPPORTED || MUTANT(SWAP_IGNORES_FLOOR)) {
         ASSERT(self->phase == NODE_SWAP_FLOOR);
         self->lacks_floor = st == STATUS_NOT_SUPPORTED;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_swap.h - the sequence of requests by which a keyspace takes the name of another.
 // Invariants: when the name moves, the old keyspace is sealed unless a warning says otherwise, and
-//             the new one has its topics and no history. The caller may stop after any request,
-//             and run the swap again.
+//             the new one has its topics, its backup alert and no history. The caller may stop
+//             after any request, and run the swap again.
 // Ownership:  the caller owns the struct.
 // Thread:     pure.
 // See:        docs/internals/protocols/restore.md; tests/sim/swap_test.c; tests/sim/swaps.h
@@ -15,7 +15,8 @@ enum node_swap_phase {
     NODE_SWAP_TOPICS,
     NODE_SWAP_SEAL,
     NODE_SWAP_FLOOR,
-    NODE_SWAP_MARK,  // the floor is the keyspace's beginning, and not the end of its retention
+    NODE_SWAP_MARK,   // the floor is the keyspace's beginning, and not the end of its retention
+    NODE_SWAP_ALERT,  // the new keyspace inherits the old one's backup alert
     NODE_SWAP_RENAME,
     NODE_SWAP_UNDO,  // after a failure
     NODE_SWAP_DONE,
@@ -25,6 +26,11 @@ enum node_swap_request {
     NODE_SWAP_NO_REQUEST,  // the swap is done
     NODE_SWAP_PROPOSAL,    // for the catalog; pass the result to node_swap_on_proposal
     NODE_SWAP_JOB,         // of txn/fence; pass the result to node_swap_on_job
+};
+
+struct node_swap_alert {
+    uint32_t keyspace;  // the old one, or one of its homes
+    struct command_backup status;
 };
 
 struct node_swap {
@@ -38,12 +44,16 @@ struct node_swap {
     bool lacks_seal;    // the cluster version is too old
     bool lacks_floor;   // a leader runs an older release
     bool followed;      // the floor has released the pin of a continuous backup
+    bool lacks_alert;   // perhaps: a backup status could not be read or copied
     bool stays_sealed;  // perhaps: the undo failed too
     // Private.
     char new_topic[CATALOG_NAME_SIZE_MAX];  // that the last proposal created, or empty
     struct hlc_ts floor;
-    uint32_t home;       // the place of the home that is being sealed or floored
-    bool has_next_home;  // after that one
+    uint32_t home;         // the place of the home that is being sealed or floored
+    bool has_next_home;    // after that one
+    uint32_t sealing;      // the id of the home that is being sealed
+    uint32_t alert_count;  // left to copy
+    struct node_swap_alert alerts[2 * SHARD_HOMES_MAX];
 };
 
 // Takes a checked rename. If it replaces no keyspace, the swap starts with the floor.

@@ -241,6 +241,24 @@ class FollowerTest(CatalogCase):
         Follower(self, "--all").saves("shop", self.write("shop", "new")).stop()
         self.assertEqual([it["id"] for it in self.ask("backup", "status")["backups"]], [status["id"]])
 
+    # Regression: the alerts ended with the replaced keyspace, although its backups were stopped.
+    def test_a_restored_keyspace_inherits_the_alerts(self):
+        def statuses():
+            return sorted(self.ask("backup", "status")["backups"], key=lambda it: it["kind"])
+        self.create("shop")
+        self.cli("backup", "create", "shop", "--to", self.saved, "--alert-after", "1h")
+        Follower(self, "shop").saves("shop").stop()
+        followed, scheduled = statuses()
+        for _ in range(2):
+            self.cli("backup", "restore", self.saved, "--into", "shop", "--replace", "--swap")
+            self.assertEqual([it["kind"] for it in statuses()], ["continuous", "scheduled"])
+            self.assertEqual(statuses()[0]["saved_until"], followed["saved_until"])
+            self.assertGreaterEqual(int(statuses()[1]["due"]), int(scheduled["due"]))
+        written = self.write("shop", "new")
+        Follower(self, "shop").saves("shop", written).stop()
+        followed, scheduled = statuses()
+        self.assertGreaterEqual(int(followed["saved_until"]), written)
+
     # Regression: the CLI released the pin and then swapped, and lost the race if the follower pinned again in between.
     def test_a_swap_overrides_the_pin_of_a_running_follower(self):
         self.create("shop")
@@ -523,7 +541,9 @@ class Version11Test(CatalogCase):
         Follower(self, "v2").saves("v2").stop()
         self.assertIn("`backup stop`", self.cli("keyspace", "alter", "v2", "--name", "shop", "--replace", code=1).stderr)
         self.cli("backup", "stop", "v2")
-        self.rename("v2", "shop", "--replace")
+        Follower(self, "shop").saves("shop").stop()
+        self.assertIn("alert may be off", self.cli("keyspace", "alter", "v2", "--name", "shop", "--replace").stderr)
+        self.assertEqual([it["kind"] for it in self.ask("backup", "status")["backups"]], ["none"])
 
 
 class ExpiryTest(CatalogCase):

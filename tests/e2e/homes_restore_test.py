@@ -230,6 +230,12 @@ class ReplaceTest(RestoreCase):
         self.cli("keyspace", "restore", self.name, "--name", f"{self.name}-old")
         self.assertEqual(self.connect("us", f"{self.name}-old").get("k"), b"bad")
 
+    def test_a_backup_alert_stays_in_its_region(self) -> None:
+        self.cli("backup", "create", self.in_us, "--to", self.folder, "--alert-after", "1h")
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.restore("--replace")
+        self.assertRegex(self.cli("backup", "status"), f"(?s){self.in_eu} +none.*{self.in_us} +scheduled")
+
     def test_a_past_state_needs_no_backup(self) -> None:
         self.converge()
         moment = self.eu.put("k", "v")

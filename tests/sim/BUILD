@@ -545,6 +545,7 @@ lightcone_cc_test(
         ":fleet",
         "//controlplane/node:node_core",
         "//dataplane/obs",
+        "//txn/command",
     ],
 )
 

@@ -3,6 +3,7 @@
 #include "controlplane/node/node_swap.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
+#include "txn/command/command_backup.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +14,8 @@
 #define OLD_KEY SLICE_LITERAL("\0\0\0\1a")
 #define NEW_KEY SLICE_LITERAL("\0\0\0\2a")
 #define CALL_NS UINT64_C(3000000000)
-enum { NODES = 3, OLD = 1, NEW = 2, SETTLE_MS = 6000, REFUSALS = 7 };
+#define HOUR_US UINT64_C(3600000000)
+enum { NODES = 3, OLD = 1, NEW = 2, SETTLE_MS = 6000, REFUSALS = 7, FOLLOWER = 77 };
 
 static struct fleet *fleet;
 static struct node_swap swap;
@@ -119,9 +121,6 @@ static void begin(void) {
 static int setup(void **state) {
     (void)state;
     fleet = fleet_create(NODES);
-    for (uint32_t node = 1; node <= NODES; node++) {
-        fleet_start(fleet, node);
-    }
     fleet_run(fleet, SETTLE_MS);
     assert_int_equal(fleet_keyspace(fleet, "shop", 1), STATUS_OK);
     assert_int_equal(fleet_keyspace(fleet, "restoring-1", 1), STATUS_OK);
@@ -170,13 +169,17 @@ static void test_a_silent_shard_is_reported(void **state) {
     fleet_run(fleet, SETTLE_MS);
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
     assert_int_equal(swap.unsealed, 1);
+    assert_true(swap.lacks_alert);
+}
+
+static void retain(struct slice key, struct command_retain order) {
+    struct codec_writer w = fleet_writer(fleet);
+    command_retain_encode(&w, &order);
+    assert_int_equal(fleet_call(fleet, 1, COMMAND_RETAIN, key), STATUS_OK);
 }
 
 static void pin_new_keyspace(void) {
-    struct codec_writer w = fleet_writer(fleet);
-    command_retain_encode(
-        &w, &(struct command_retain){COMMAND_RETAIN_PIN, HLC_ZERO, 1, .ttl_us = 600000000});
-    assert_int_equal(fleet_call(fleet, 1, COMMAND_RETAIN, NEW_KEY), STATUS_OK);
+    retain(NEW_KEY, (struct command_retain){COMMAND_RETAIN_PIN, HLC_ZERO, 1, .ttl_us = HOUR_US});
 }
 
 static void test_a_failed_floor_unseals_the_old_keyspace(void **state) {
@@ -227,6 +230,53 @@ static void test_a_topic_created_after_the_seal_fails_the_rename(void **state) {
     assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
 }
 
+static struct hlc_ts now(void) {
+    return hlc_from_wall(fleet_true_time_us(fleet));
+}
+
+static struct hlc_ts follow(struct slice key) {
+    const struct hlc_ts at = now();
+    retain(key, (struct command_retain){COMMAND_RETAIN_PIN, at, FOLLOWER, HOUR_US,
+                                        SHARD_FOLLOW_PIN_OWNER, true});
+    return at;
+}
+
+static struct command_backup new_backups(void) {
+    fleet_run(fleet, 1000);
+    const struct shard_map *map = catalog_shard_map(node_core_catalog(core()));
+    return apply_backup_status(node_core_apply(core()), shard_map_find(map, NEW_KEY)->id);
+}
+
+// Regression: the alert of a stopped backup ended with the replaced keyspace.
+static void test_the_lag_carries_over_until_the_new_keyspace_is_followed(void **state) {
+    (void)state;
+    const struct hlc_ts saved = now();
+    retain(OLD_KEY, (struct command_retain){COMMAND_RETAIN_BACKUP, saved, .id = FOLLOWER});
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    assert_false(swap.lacks_alert);
+    pin_new_keyspace();
+    assert_int_equal(new_backups().saved.v, saved.v);
+    const struct hlc_ts followed = follow(NEW_KEY);
+    assert_int_equal(new_backups().saved.v, followed.v);
+}
+
+static void test_an_overdue_backup_stays_overdue(void **state) {
+    (void)state;
+    retain(OLD_KEY, (struct command_retain){COMMAND_RETAIN_BACKUP, now(), COMMAND_BACKUP_SCHEDULE,
+                                            .ttl_us = 1});
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    const struct command_backup backups = new_backups();
+    assert_in_range(backups.due.v, 1, now().v);
+    assert_int_equal(backups.saved.v, 0);
+}
+
+static void test_the_pin_of_a_follower_gives_way(void **state) {
+    (void)state;
+    (void)follow(NEW_KEY);
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    assert_true(swap.followed);
+}
+
 int main(void) {
 #define SWAP_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -238,6 +288,9 @@ int main(void) {
         SWAP_TEST(test_missing_topics_are_copied),
         SWAP_TEST(test_a_second_swap_completes_a_copied_topic),
         SWAP_TEST(test_a_topic_created_after_the_seal_fails_the_rename),
+        SWAP_TEST(test_the_lag_carries_over_until_the_new_keyspace_is_followed),
+        SWAP_TEST(test_an_overdue_backup_stays_overdue),
+        SWAP_TEST(test_the_pin_of_a_follower_gives_way),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

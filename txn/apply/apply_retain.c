@@ -12,6 +12,7 @@
 #include "txn/apply/apply_fence.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
+#include "txn/command/command_backup.h"
 
 #include <string.h>
 
@@ -132,7 +133,8 @@ static void override_pins(struct command_held *held, const struct command_retain
     for (uint32_t i = held->pin_count; i > 0 && owner.size > 0; i--) {
         const struct command_pin *pin = &held->pins[i - 1];
         if (hlc_before(pin->at, order->at) &&
-            slice_has_prefix(slice_from_string(pin->owner), owner)) {
+            (slice_has_prefix(slice_from_string(pin->owner), owner) ||
+             MUTANT(FLOOR_DROPS_ANY_PIN))) {
             remove_pin(held, i - 1);
         }
     }
@@ -229,6 +231,17 @@ static void remove_backup(struct command_held *held, uint64_t id) {
     if (at < held->backup_count) { held->backups[at] = held->backups[--held->backup_count]; }
 }
 
+// The follower of a swapped-in keyspace has a new id, so it would never update this status.
+static void drop_inherited_if_followed(struct command_held *held) {
+    struct command_held own = *held;
+    struct command_backup worst = {0};
+    remove_backup(&own, COMMAND_BACKUP_INHERITED);
+    command_backup_add(&worst, &own);
+    if (worst.saved.v != 0 && !MUTANT(INHERITED_ALERT_STAYS)) {
+        remove_backup(held, COMMAND_BACKUP_INHERITED);
+    }
+}
+
 // An entry never lowers the frontier, nor raises it past its closed timestamp or a pin.
 static void check_frontier(const struct command_held *held, struct hlc_ts before,
                            const struct log_entry *entry) {
@@ -272,6 +285,7 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
         out->status = set_backup(held, &order, entry->timestamp);
     }
     if (order.action == COMMAND_RETAIN_UNPIN) { remove_backup(held, order.id); }
+    drop_inherited_if_followed(held);
     check_frontier(held, before, entry);
     apply__journal_follow_pins(self, shard, entry->timestamp);
     apply__held_store(self, shard, entry->timestamp);
@@ -296,14 +310,8 @@ struct hlc_ts apply_followed_from(struct apply *self, struct shard_id id) {
 }
 
 struct command_backup apply_backup_status(struct apply *self, struct shard_id id) {
-    const struct command_held *held = &apply__shard(self, id)->held;
-    struct command_backup worst = {.saved = apply_followed_from(self, id)};
-    for (uint32_t i = 0; i < held->backup_count; i++) {
-        const struct command_backup *it = &held->backups[i];
-        struct hlc_ts *earliest = it->due.v != 0 ? &worst.due : &worst.saved;
-        const struct hlc_ts time = it->due.v != 0 ? it->due : it->saved;
-        if (time.v != 0 && (earliest->v == 0 || hlc_before(time, *earliest))) { *earliest = time; }
-    }
+    struct command_backup worst = {0};
+    command_backup_add(&worst, &apply__shard(self, id)->held);
     return worst;
 }
 

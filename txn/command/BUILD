@@ -6,6 +6,7 @@ lightcone_cc_library(
     srcs = [
         "command_act.c",
         "command_claim.c",
+        "command_backup.c",
         "command_commit.c",
         "command_counters.c",
         "command_effect.c",
@@ -34,6 +35,7 @@ lightcone_cc_library(
     ],
     hdrs = [
         "command.h",
+        "command_backup.h",
         "command_act.h",
         "command_claim.h",
         "command_counters.h",

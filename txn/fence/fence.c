@@ -9,6 +9,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "txn/command/command_backup.h"
 #include "txn/fence/fence_survey.h"
 
 #include <inttypes.h>
@@ -28,6 +29,7 @@ enum round {
     ROUND_CLOCKS,
     ROUND_FLOOR,
     ROUND_BROADCAST,
+    ROUND_ALERT,
 };
 
 static const struct {
@@ -40,6 +42,7 @@ static const struct {
     [FENCE_LIFT] = {ROUND_LOOK, ROUND_LIFT_FIRST},
     [FENCE_FLOOR] = {ROUND_CLOCKS, ROUND_FLOOR},
     [FENCE_BROADCAST] = {ROUND_BROADCAST, ROUND_BROADCAST},
+    [FENCE_ALERT] = {ROUND_ALERT, ROUND_ALERT},
 };
 
 // The range of one shard, as the map had it when the job began.
@@ -127,6 +130,9 @@ static void encode_order(const struct fence_job *self, struct codec_writer *w) {
     case ROUND_FLOOR:
         encode_floor(self, w);
         return;
+    case ROUND_ALERT:
+        command_retain_encode(w, &self->config.alert);
+        return;
     case ROUND_RAISE_FIRST:
     case ROUND_RAISE_ALL:
         order.action = COMMAND_FENCE_RAISE;
@@ -154,7 +160,8 @@ static void encode_order(const struct fence_job *self, struct codec_writer *w) {
 
 // These rounds stop after the first shard even if it has split.
 static bool is_for_first_shard(enum round round) {
-    return round == ROUND_RAISE_FIRST || round == ROUND_FREEZE_FIRST || round == ROUND_DECIDE;
+    return round == ROUND_RAISE_FIRST || round == ROUND_FREEZE_FIRST || round == ROUND_DECIDE ||
+           round == ROUND_ALERT;
 }
 
 static void begin_round(struct fence_job *self, enum round round) {
@@ -200,7 +207,10 @@ static void check_obstacles(struct fence_job *self, const struct command_held *h
     const struct fence_config *config = &self->config;
     const uint32_t holder = held->fence.restore.id;
     struct err *err = &self->result.err;
-    if (config->goal == FENCE_LOOK || config->goal == FENCE_BROADCAST) { return; }
+    if (config->goal == FENCE_LOOK || config->goal == FENCE_BROADCAST ||
+        config->goal == FENCE_ALERT) {
+        return;
+    }
     const bool floors = config->goal == FENCE_FLOOR;
     if (held->fence.raised && (floors || holder != config->order.restore.id)) {
         (void)err_set(err, STATUS_FAILED_PRECONDITION,
@@ -223,6 +233,7 @@ static void take_space(struct part *part, const struct command_space *space) {
     }
     self->result.raised = self->result.raised || space->held.fence.raised;
     self->result.open = self->result.open || !space->held.fence.raised;
+    command_backup_add(&self->result.backups, &space->held);
     if (self->round == ROUND_LOOK) { fence_survey_add(&self->survey, &space->held.fence); }
     if (self->round == ROUND_DECIDE) { extend_first_part(self, space->end); }
     check_obstacles(self, &space->held);

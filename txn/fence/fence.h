@@ -17,6 +17,7 @@ enum fence_goal {
     FENCE_LIFT,
     FENCE_FLOOR,
     FENCE_BROADCAST,  // sends `order` as it is, and skips the shards that do not answer
+    FENCE_ALERT,      // sends `alert` to the first shard
 };
 
 struct fence_config {
@@ -27,8 +28,9 @@ struct fence_config {
     // RAISE takes its restore and note, and begins a new run for run 0.
     // DECIDE and LIFT also take the decision.
     struct command_fence_order order;
-    // FLOOR releases the pins of `backup follow` instead of failing. CLUSTER_VERSION_BACKUP_ALERT.
+    // FLOOR releases the pins of `backup follow` instead of failing. CLUSTER_VERSION_SWAP_BACKUPS.
     bool overrides_followers;
+    struct command_retain alert;
     uint32_t random;  // tells concurrent new runs apart
     uint64_t deadline_ns;
     // Asks for the next fence_step, which must not be called from within.
@@ -38,13 +40,14 @@ struct fence_config {
 
 struct fence_result {
     struct err err;
-    struct command_fence first;  // of the first shard
-    bool raised;                 // on any shard
-    bool open;                   // any shard is not fenced
-    bool followed;               // FLOOR has overridden the pin of a `backup follow`
-    uint32_t skipped;            // shards
-    struct hlc_ts floor;         // that FLOOR has set
-    struct hlc_ts latest;        // of the job's log entries
+    struct command_fence first;     // of the first shard
+    bool raised;                    // on any shard
+    bool open;                      // any shard is not fenced
+    bool followed;                  // FLOOR has overridden the pin of a `backup follow`
+    uint32_t skipped;               // shards
+    struct hlc_ts floor;            // that FLOOR has set
+    struct hlc_ts latest;           // of the job's log entries
+    struct command_backup backups;  // command_backup_add of the shards that answered
 };
 
 struct fence_job;

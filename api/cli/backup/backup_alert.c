@@ -9,6 +9,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/command/command_backup.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -43,7 +44,7 @@ static void record_schedule(struct cli *cli, const struct session *session, cons
                             uint64_t saved) {
     const uint64_t ttl_ms = args_number(&cli->args, "alert-after") / 1000;
     struct err err = {0};
-    if (record(session, status_of(BACKUP_SCHEDULE_ID, saved), ttl_ms, &err) != STATUS_OK) {
+    if (record(session, status_of(COMMAND_BACKUP_SCHEDULE, saved), ttl_ms, &err) != STATUS_OK) {
         cli_warn(cli, "warning: cannot set the backup alert of keyspace %s: %s", name, err.message);
     }
 }

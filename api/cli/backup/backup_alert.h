@@ -9,9 +9,6 @@
 #include "api/cli/backup/format/backup_shelf.h"
 #include "api/cli/session/session.h"
 
-// The id of the status of scheduled backups. That of a continuous backup is its pin's.
-enum { BACKUP_SCHEDULE_ID = 1 };
-
 // Reports the progress of a continuous backup. A failure is ignored: the next segment reports
 // again, and below cluster version 12 the pin alone shows the lag.
 void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved);

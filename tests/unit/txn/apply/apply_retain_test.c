@@ -364,7 +364,7 @@ static void test_a_backup_status_stays_until_it_is_removed(void **state) {
     const uint64_t saved = run(&f, OPS(PUT("a", "1")));
     assert_int_equal(backup(1, saved, HOUR_US), STATUS_OK);
     for (uint64_t id = 2; id <= COMMAND_BACKUPS_MAX; id++) {
-        assert_int_equal(backup(id, saved + id, 0), STATUS_OK);
+        assert_int_equal(backup(10 + id, saved + id, 0), STATUS_OK);
     }
     assert_int_equal(backup(9, saved, 0), STATUS_RESOURCE_EXHAUSTED);
     f.clock = hlc_add_us(f.clock, 2 * COMMAND_PIN_TTL_US_MAX);
@@ -376,7 +376,7 @@ static void test_a_backup_status_stays_until_it_is_removed(void **state) {
     assert_int_equal(status.saved.v, saved + 2);
     assert_int_equal(status.due.v, hlc_add_us((struct hlc_ts){saved}, HOUR_US).v);
     assert_int_equal(digest(&other), digest(&f));
-    assert_int_equal(order(&f, (struct command_retain){COMMAND_RETAIN_UNPIN, .id = 2}), STATUS_OK);
+    assert_int_equal(order(&f, (struct command_retain){COMMAND_RETAIN_UNPIN, .id = 12}), STATUS_OK);
     split_at_m();
     assert_int_equal(apply_backup_status(f.apply, ONE).saved.v, saved + 3);
     assert_int_equal(apply_backup_status(f.apply, (struct shard_id){17}).saved.v, 0);
