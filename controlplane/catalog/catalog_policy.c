@@ -263,6 +263,14 @@ static enum status check_name(const struct catalog *catalog,
         return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s was modified concurrently",
                        holder->name);
     }
+    // A swap and its undo expect the name to be taken.
+    if (self->replaced_version != 0 && catalog->cluster_version >= CLUSTER_VERSION_SWAP_HOLDER &&
+        catalog_keyspace_or_home(catalog, slice_from_string(self->name)) == NULL &&
+        !MUTANT(SWAP_TAKES_FREE_NAME)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "keyspace %s was renamed or deleted concurrently; see `keyspace list`",
+                       self->name);
+    }
     return catalog__check_base_name(catalog, self->keyspace, self->name, err);
 }
 

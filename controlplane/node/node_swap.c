@@ -184,7 +184,8 @@ static enum node_swap_request request_undo(struct node_swap *self, const struct 
         self->phase = NODE_SWAP_DONE;
         return NODE_SWAP_NO_REQUEST;
     }
-    struct catalog_alter_keyspace touch = {.keyspace = old->id, .sets = CATALOG_ALTER_NAME};
+    struct catalog_alter_keyspace touch = {
+        .keyspace = old->id, .sets = CATALOG_ALTER_NAME, .replaced_version = old->version};
     memcpy(touch.name, old->name, catalog_base_name(old).size);
     catalog_alter_keyspace_encode(w, &touch);
     return NODE_SWAP_PROPOSAL;
@@ -251,8 +252,10 @@ enum node_swap_request node_swap_request(struct node_swap *self, const struct ca
 
 void node_swap_on_proposal(struct node_swap *self, const struct router_result *result) {
     if (self->phase == NODE_SWAP_UNDO) {
-        // NOT_FOUND: the keyspace is deleted, so a rename with an unknown outcome has applied.
-        self->stays_sealed = result->status != STATUS_OK && result->status != STATUS_NOT_FOUND;
+        // The catalog refuses if the keyspace was deleted or renamed, which also unseals it.
+        const enum status st = result->status;
+        self->stays_sealed = st != STATUS_OK && st != STATUS_NOT_FOUND &&
+                             st != STATUS_ALREADY_EXISTS && st != STATUS_FAILED_PRECONDITION;
         self->phase = NODE_SWAP_DONE;
         return;
     }

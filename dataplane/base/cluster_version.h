@@ -88,6 +88,7 @@ enum cluster_version {
     CLUSTER_VERSION_DELETED_WATCH = CLUSTER_VERSION_12,  // backups read deleted keyspaces
     CLUSTER_VERSION_BACKUP_ALERT = CLUSTER_VERSION_12,   // shards record the time of backups
     CLUSTER_VERSION_SWAP_BACKUPS = CLUSTER_VERSION_12,   // swaps override pins and copy alerts
+    CLUSTER_VERSION_SWAP_HOLDER = CLUSTER_VERSION_12,    // a swap fails if its name has become free
     CLUSTER_VERSION_SPLIT_PROOFS = CLUSTER_VERSION_12,   // snapshot offers prove recent splits
     CLUSTER_VERSION_LOG_REPAIR = CLUSTER_VERSION_12,     // a damaged Raft log is repaired in place
     CLUSTER_VERSION_DATA_REPAIR = CLUSTER_VERSION_12,    // a corrupt data store is rebuilt

@@ -92,6 +92,13 @@ static void run_job(struct fence_config config) {
     fence_destroy(job);
 }
 
+static void propose(struct slice payload) {
+    struct router_call call = {COMMAND_CATALOG, .payload = payload,
+                               .deadline_ns = fleet->now_ns + CALL_NS, .done = on_proposal};
+    router_start(node_core_router(core()), &call);
+    await();
+}
+
 static void step(void) {
     const struct catalog *current = catalog();
     struct codec_writer w = fleet_writer(fleet);
@@ -99,11 +106,7 @@ static void step(void) {
     const enum node_swap_request request = node_swap_request(&swap, current, &w, &job);
     waiting = true;
     if (request == NODE_SWAP_JOB) { run_job(job); }
-    if (request != NODE_SWAP_PROPOSAL) { return; }
-    struct router_call call = {COMMAND_CATALOG, .payload = buf_slice(&fleet->payload),
-                               .deadline_ns = fleet->now_ns + CALL_NS, .done = on_proposal};
-    router_start(node_core_router(core()), &call);
-    await();
+    if (request == NODE_SWAP_PROPOSAL) { propose(buf_slice(&fleet->payload)); }
 }
 
 static enum status run_until(enum node_swap_phase phase) {
@@ -277,6 +280,40 @@ static void test_the_pin_of_a_follower_gives_way(void **state) {
     assert_true(swap.followed);
 }
 
+static void rename_old_keyspace(void) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_alter_keyspace_encode(
+        &w, &(struct catalog_alter_keyspace){OLD, CATALOG_ALTER_NAME, .name = "retired"});
+    assert_int_equal(fleet_order(fleet, 2), STATUS_OK);
+}
+
+// Regression: the swap succeeded, but the old keyspace stayed writable and kept the grants.
+static void test_a_concurrent_rename_fails_the_swap(void **state) {
+    (void)state;
+    assert_int_equal(run_until(NODE_SWAP_FLOOR), STATUS_OK);
+    rename_old_keyspace();
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
+}
+
+// Regression: the undo gave the keyspace its former name back.
+static void test_an_undo_keeps_a_concurrent_rename(void **state) {
+    (void)state;
+    pin_new_keyspace();
+    (void)run_until(NODE_SWAP_UNDO);
+    struct buf undo;
+    buf_init(&undo, COMMAND_PAYLOAD_SIZE_MAX);
+    struct codec_writer w = codec_rewrite(&undo);
+    assert_int_equal(node_swap_request(&swap, catalog(), &w, &(struct fence_config){0}),
+                     NODE_SWAP_PROPOSAL);
+    rename_old_keyspace();
+    propose(buf_slice(&undo));
+    buf_deinit(&undo);
+    assert_string_equal(catalog_keyspace_by_id(catalog(), OLD)->name, "retired");
+    assert_false(swap.stays_sealed);
+    assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
+}
+
 int main(void) {
 #define SWAP_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -291,6 +328,8 @@ int main(void) {
         SWAP_TEST(test_the_lag_carries_over_until_the_new_keyspace_is_followed),
         SWAP_TEST(test_an_overdue_backup_stays_overdue),
         SWAP_TEST(test_the_pin_of_a_follower_gives_way),
+        SWAP_TEST(test_a_concurrent_rename_fails_the_swap),
+        SWAP_TEST(test_an_undo_keeps_a_concurrent_rename),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
