@@ -182,6 +182,7 @@ SLOW = {
         "NodeFaultTest",
         "QuorumLossTest",
         "ResumeAllTest",
+        "SurvivalTest.test_a_restore_warns_if_it_brings_back_delivered_messages",
         "SurvivalTest.test_rows_larger_than_one_read",
     ],
     "s3_protocol_test": [

@@ -108,7 +108,7 @@ class ReplaceCase(unittest.TestCase):
                 return "write" if fenced.is_set() else "fill"
             if method == "Batch" and b"z-last\x12\x06spoilt" in message:
                 return "copy"
-            return {"Watch": "list", "KeyspaceDelete": "delete", "RecordExport": "export"}.get(method)
+            return {"Watch": "list", "KeyspaceDelete": "delete", "RecordExport": "export", "KeyspaceAlter": "alter"}.get(method)
 
         def go_on():
             proxy.release()
@@ -325,6 +325,23 @@ class SurvivalTest(ReplaceCase):
         self.assertNotEqual(keyspace["id"], self.keyspace_id)
         self.assertEqual((self.values(), self.effects(), keyspace["policy"]["regions"]), ({b"good": 2}, {}, "region1"))
         self.refused("--format json " + line, "SNAPSHOT_TOO_OLD")
+
+    # Regression: only the response to the swap had this warning, so a kill or a lost response hid it.
+    def test_a_swap_warns_before_it_leaves_messages_behind(self):
+        self.kill_at(self.spoil() + " --swap", "alter")
+        self.assertIn("does not carry over the pending messages", self.frozen.stderr.read())
+
+    # Regression: delivered messages came back without a warning.
+    def test_a_restore_warns_if_it_brings_back_delivered_messages(self):
+        self.command("outbox topics create KS mail")
+        self.commit(pb.Mutation(emit=pb.Effect(topic="mail", key=b"a", payload=b"ship")))
+        saved = self.effects()
+        self.command("backup create KS --to DIR")
+        for options, returns in ("", False), ("", False), ("--swap", True), ("", True), ("--rows-only", False):
+            if self.effects():
+                self.command(f"outbox skip KS mail a {saved[b'ship'][1]}")
+            warnings = self.command(f"backup restore DIR --into KS --replace {options}").stderr
+            self.assertEqual((self.effects(), "even if they have been delivered" in warnings), (saved if returns else {}, returns))
 
     def test_a_recreated_keyspace_gets_the_outbox_outcomes_and_settings_of_the_backup(self):
         self.command("keyspace alter KS --regions region1 --retention 36h")

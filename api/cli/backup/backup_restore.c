@@ -124,6 +124,35 @@ static enum status check_residency(const struct backup_manifest *source,
                    option, saved, present);
 }
 
+// If the source itself stays in place, its outbox and outcomes are newer than the saved ones.
+static bool imports_records(const struct restoring *self) {
+    return self->order->records != NULL && (self->foreign || !self->in_place);
+}
+
+// This comes before the target changes, because the process may not see the end of the restore.
+static void warn_of_outbox(const struct restoring *self) {
+    const struct backup_restore *order = self->order;
+    if (order->swap) {
+        cli_warn(
+            self->cli,
+            "warning: a swap does not carry over the pending messages, outcomes and locks of %s; "
+            "to recover them, run within a day: lightcone keyspace restore %s --name NAME",
+            order->into, order->into);
+    } else if (!self->in_place) {
+        cli_warn(
+            self->cli,
+            "warning: below cluster version 11, --replace swaps keyspaces: outcomes, messages and "
+            "locks are not carried over, and commits in flight may be lost");
+    }
+    if (imports_records(self) && order->shelf != NULL &&
+        self->session.cluster_version >= CLUSTER_VERSION_BACKUP_RECORDS &&
+        json_array_size(json_object_get(order->of->definition, "topics")) > 0) {
+        cli_warn(self->cli,
+                 "warning: the backup's pending messages are restored under their original IDs, "
+                 "even if they have been delivered since; --rows-only omits them and the outcomes");
+    }
+}
+
 static enum status find_target(struct restoring *self) {
     const struct backup_restore *order = self->order;
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
@@ -145,12 +174,7 @@ static enum status find_target(struct restoring *self) {
         st = check_residency(order->of, &self->replaced, &self->err);
         if (st != STATUS_OK) { return st; }
     }
-    if (!self->in_place && !order->swap) {
-        cli_warn(
-            self->cli,
-            "warning: below cluster version 11, --replace swaps keyspaces: outcomes, messages and "
-            "locks are not carried over, and commits in flight may be lost");
-    }
+    warn_of_outbox(self);
     return STATUS_OK;
 }
 
@@ -302,8 +326,7 @@ static enum status merge_homes(struct restoring *self) {
                              &self->err);
 }
 
-// A keyspace that is replaced keeps its own grants and topic settings. If it is the source and
-// stays in place, its outbox and outcomes are newer than the saved ones.
+// A keyspace that is replaced keeps its own grants and topic settings.
 static enum status add_contents(struct restoring *self) {
     const struct backup_restore *order = self->order;
     enum status st =
@@ -314,7 +337,7 @@ static enum status add_contents(struct restoring *self) {
     }
     if (st == STATUS_OK && order->all_homes) {
         st = merge_homes(self);
-    } else if (st == STATUS_OK && order->records != NULL && (self->foreign || !self->in_place)) {
+    } else if (st == STATUS_OK && imports_records(self)) {
         st =
             backup_records_import(self->cli, &self->session, order->of, order->records, &self->err);
     }
