@@ -12,6 +12,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -245,7 +246,8 @@ struct name_times {
 
 static struct name_times name_times(const struct catalog *self,
                                     const struct catalog_keyspace *keyspace) {
-    if (self->applying.v == 0 || self->cluster_version < CLUSTER_VERSION_NAME_TIMES) {
+    if (self->applying.v == 0 ||
+        (self->cluster_version < CLUSTER_VERSION_NAME_TIMES && !MUTANT(NAME_TIMES_UNGATED))) {
         return (struct name_times){keyspace->named_at, keyspace->previously_named_at};
     }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(self, keyspace->id);

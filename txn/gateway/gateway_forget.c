@@ -188,7 +188,8 @@ static void step(struct gateway *gateway) {
         return;
     }
     self->is_forgetting = true;
-    const bool ends_rivals = env_has_version(gateway->config.env, CLUSTER_VERSION_RIVALS_END);
+    const bool ends_rivals = env_has_version(gateway->config.env, CLUSTER_VERSION_RIVALS_END) ||
+                             MUTANT(RIVALS_END_UNGATED);
     send_forgets(gateway, shard, batch->items, batch->count,
                  ends_rivals ? batch->newest : HLC_ZERO);
 }
