@@ -68,9 +68,24 @@ static bool logs_survive(const struct loss *self, const struct sim_shard_record 
     return true;
 }
 
+// A keyspace that is being created may get any three nodes, or a single one if there are fewer.
+static bool new_voters_survive(const struct sim_world *world, const struct catalog *newest,
+                               uint32_t lost) {
+    uint32_t live = 0;
+    uint32_t failed = 0;
+    for (uint32_t i = 0; i < catalog_node_count(newest); i++) {
+        const struct catalog_node *member = catalog_node_at(newest, i);
+        const struct sim_node *node = sim_world_node(world, member->id);
+        if (member->state == CATALOG_NODE_DECOMMISSIONED) { continue; }
+        live += member->state == CATALOG_NODE_LIVE;
+        failed += node == NULL || node->damaged || (lost >> node->position & 1) != 0;
+    }
+    return live >= CATALOG_REPLICAS_DEFAULT_MAX && failed <= 1;
+}
+
 bool sim_quorums_survive(const struct sim_world *world, const struct catalog *newest,
                          uint32_t lost) {
-    if (sim_swaps_are_placing(world)) { return false; }
+    if (sim_swaps_are_placing(world) && !new_voters_survive(world, newest, lost)) { return false; }
     for (uint32_t i = 0; i < catalog_shard_count(newest); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(newest, i);
         struct raft_membership members;
