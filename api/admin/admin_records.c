@@ -1,10 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 // RecordExport and RecordImport: each is one request to the leader of one shard.
 #include "api/admin/admin_internal.h"
+#include "dataplane/base/mutant.h"
 #include "txn/command/command_records.h"
 
 static ProtobufCBinaryData binary(struct slice bytes) {
     return (ProtobufCBinaryData){bytes.size, (uint8_t *)bytes.data};
+}
+
+static enum status strip_origins(struct slice records, struct buf *out) {
+    struct codec_reader r;
+    struct codec_writer w = codec_rewrite(out);
+    uint8_t key[COMMAND_RECORD_KEY_SIZE_MAX];
+    uint8_t value[COMMAND_FACT_VALUE_SIZE_MAX];
+    codec_reader_init(&r, records);
+    for (struct command_record record; command_record_next(&r, &record);) {
+        struct command_fact fact;
+        if (command_fact_decode(&record, &fact) == STATUS_OK && fact.origin.keyspace != 0) {
+            fact.origin = (struct command_origin){0};
+            record.key = command_fact_key(&fact, key);
+            record.value = command_fact_value(&fact, value);
+        }
+        command_record_encode(&w, &record);
+    }
+    return r.status != STATUS_OK ? r.status : w.status;
 }
 
 static void exported(struct router_call *router, const struct router_result *result) {
@@ -16,10 +35,20 @@ static void exported(struct router_call *router, const struct router_result *res
         return;
     }
     Lightcone__V1__RecordExportResponse response = LIGHTCONE__V1__RECORD_EXPORT_RESPONSE__INIT;
-    response.records = binary(page.records);
+    const Lightcone__V1__RecordExportRequest *request = (const void *)call->request;
+    const bool strips = !request->origins && !MUTANT(ORIGINS_FOR_OLD_CLI);
+    struct buf stripped;
+    buf_init(&stripped, page.records.size + 1);
+    const enum status st = strips ? strip_origins(page.records, &stripped) : STATUS_OK;
+    response.records = binary(strips ? buf_slice(&stripped) : page.records);
     response.resume = binary(page.next);
     response.inexact = page.inexact;
-    admin__reply(call, &response.base);
+    if (st == STATUS_OK) {
+        admin__reply(call, &response.base);
+    } else {
+        admin__fail(call, st, NULL, "cannot convert the records for an older client");
+    }
+    buf_deinit(&stripped);
 }
 
 void admin__record_export(struct admin_call *call) {

@@ -1209,6 +1209,7 @@ message RecordExportRequest {
   fixed64 at = 3;
   fixed64 outcomes_after = 4;
   bytes resume = 5;
+  bool origins = 6;
 }
 message RecordExportResponse {
   bytes records = 1;

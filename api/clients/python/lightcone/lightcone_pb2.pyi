@@ -1711,18 +1711,20 @@ class ReadSpan(_message.Message):
     def __init__(self, start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
 
 class RecordExportRequest(_message.Message):
-    __slots__ = ["after", "at", "keyspace_id", "outcomes_after", "resume"]
+    __slots__ = ["after", "at", "keyspace_id", "origins", "outcomes_after", "resume"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     AT_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    ORIGINS_FIELD_NUMBER: _ClassVar[int]
     OUTCOMES_AFTER_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     after: int
     at: int
     keyspace_id: int
+    origins: bool
     outcomes_after: int
     resume: bytes
-    def __init__(self, keyspace_id: _Optional[int] = ..., after: _Optional[int] = ..., at: _Optional[int] = ..., outcomes_after: _Optional[int] = ..., resume: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, keyspace_id: _Optional[int] = ..., after: _Optional[int] = ..., at: _Optional[int] = ..., outcomes_after: _Optional[int] = ..., resume: _Optional[bytes] = ..., origins: bool = ...) -> None: ...
 
 class RecordExportResponse(_message.Message):
     __slots__ = ["inexact", "records", "resume"]
