@@ -58,6 +58,7 @@ lightcone_cc_library(
     ],
     hdrs = [
         "admin.h",
+        "home_state.h",
         "lightcone.h",
         "lightcone_homes.h",
         "lightcone_lock.h",

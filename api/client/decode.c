@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Answers from the wire, as views into the message that brought them.
 #include "api/client/client_internal.h"
+#include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -97,7 +98,8 @@ enum status lc__decode_row(struct slice message, bool scan, struct lc_row *out) 
             out->type = (enum lc_merge_type)proto_get_uint32(&r, &field);
         }
         if (field.number == (scan ? 5 : 4)) { lc__row_set_end(out, proto_get_fixed64(&r, &field)); }
-        has_others |= field.number == LC_FIELD_OTHERS || field.number == LC_FIELD_STOCK;
+        has_others |= field.number == LC_FIELD_OTHERS || field.number == LC_FIELD_STOCK ||
+                      field.number == LC_FIELD_HOME_STATE;
     }
     return has_others && r.status == STATUS_OK ? lc__row_set_others(out, message) : r.status;
 }

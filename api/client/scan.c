@@ -4,6 +4,7 @@
 // and in order, though from snapshots of different pages.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "api/client/partial.h"
 #include "dataplane/base/assert.h"
@@ -40,6 +41,7 @@ struct lc_scan {
     struct lc_certificate certificate;
     struct lc_partial_scan partial;  // on_missing is NULL for an ordinary scan
     struct buf token;
+    bool home_state;
 
     // The stream; call == NULL: none.
     grpc_completion_queue *cq;
@@ -75,6 +77,7 @@ static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, bool ignore
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, hlc);
     proto_put_uint(&w, 14, self->options.one_snapshot ? 1 : 0);
     proto_put_uint(&w, PROTO_IGNORE_FENCE, ignores_fence);
+    proto_put_uint(&w, 19, self->home_state);
     if (self->partial.on_missing != NULL) {
         lc__put_partial(&w, self->partial.shard_timeout_ms, buf_slice(&self->token));
     }
@@ -313,7 +316,7 @@ static enum status lc_check_options(struct lc_client *client, const struct lc_sc
 }
 
 static enum status lc_scan_create(struct lc_client *self, const struct lc_partial_scan *partial,
-                                  struct lc_scan **out_scan, struct err *err) {
+                                  bool home_state, struct lc_scan **out_scan, struct err *err) {
     const struct lc_scan_options *options = &partial->scan;
     ASSERT(!lc__is_own_thread(self));
     enum status st = lc_check_options(self, options, err);
@@ -323,6 +326,7 @@ static enum status lc_scan_create(struct lc_client *self, const struct lc_partia
     scan->options = *options;
     scan->options.one_snapshot |= partial->on_missing != NULL;
     scan->partial = *partial;
+    scan->home_state = home_state;
     buf_init(&scan->token, LC_SCAN_TOKEN_MAX);
     if (options->consistency == LC_SESSION && options->at_least == 0) {
         scan->options.at_least = lc_session_token(self);
@@ -347,7 +351,12 @@ static enum status lc_scan_create(struct lc_client *self, const struct lc_partia
 
 enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *options,
                          struct lc_scan **out_scan, struct err *err) {
-    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, out_scan, err);
+    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, false, out_scan, err);
+}
+
+enum status lc_scan_open_home(struct lc_client *self, const struct lc_scan_options *options,
+                              struct lc_scan **out_scan, struct err *err) {
+    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, true, out_scan, err);
 }
 
 enum status lc_scan_open_partial(struct lc_client *self, const struct lc_partial_scan *options,
@@ -355,7 +364,7 @@ enum status lc_scan_open_partial(struct lc_client *self, const struct lc_partial
     if (options->on_missing == NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "a partial scan requires on_missing");
     }
-    return lc_scan_create(self, options, out_scan, err);
+    return lc_scan_create(self, options, false, out_scan, err);
 }
 
 enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row, struct err *err) {

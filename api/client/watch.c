@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holds changes back until they are resolved: those of a stream that breaks come again in the next.
 #include "api/client/follow.h"
+#include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/mem.h"
@@ -44,6 +45,7 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     proto_put_uint(&w, 9, (flags & LC_WATCH_EXPIRATIONS) != 0);
     proto_put_uint(&w, 10, (flags & LC_WATCH_ATOMIC_RESTORES) != 0);
     proto_put_uint(&w, 11, (flags & LC_WATCH_ALLOW_DELETED) != 0);
+    proto_put_uint(&w, 12, (flags & LC_WATCH_HOME_STATE) != 0);
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
     self->is_home = shard_is_home(options->keyspace);
     if (options->after > 1 && lc__home_is_implicit(client, options->keyspace)) {

@@ -15,6 +15,7 @@ enum status data__decode_count(struct data_scratch *scratch, struct slice reques
     const size_t at = scratch->encoded.size;
     struct codec_writer w;
     codec_writer_init(&w, &scratch->encoded);
+    range.scan.tombstones = false;
     command_scan_encode(&w, &range.scan);
     return data__span_since(scratch, at, &w, &out->payload, refusal);
 }

@@ -2,6 +2,7 @@
 // Scans, from the wire into the command that reads one page.
 #include "api/data/data_internal.h"
 #include "api/data/partial.h"
+#include "dataplane/shard/shard_home.h"
 
 struct data_scan_fields {
     struct data_common common;
@@ -12,6 +13,7 @@ struct data_scan_fields {
     bool reverse;
     bool keys_only;
     bool one_snapshot;
+    bool home_state;
 };
 
 static void data_scan_field(struct proto_reader *r, const struct proto_field *field,
@@ -37,6 +39,9 @@ static void data_scan_field(struct proto_reader *r, const struct proto_field *fi
         break;
     case 14:
         out->one_snapshot = proto_get_bool(r, field);
+        break;
+    case 19:
+        out->home_state = proto_get_bool(r, field);
         break;
     default:
         break;
@@ -90,7 +95,8 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
                  .start = data__full_key(scratch, keyspace, fields.start),
                  .row_limit = fields.page_rows == 0 ? DATA_PAGE_ROWS : fields.page_rows,
                  .reverse = fields.reverse,
-                 .keys_only = fields.keys_only},
+                 .keys_only = fields.keys_only,
+                 .tombstones = fields.home_state && !fields.keys_only && shard_is_home(keyspace)},
         .limit = fields.limit == 0 ? UINT64_MAX : fields.limit,
         .pins = fields.one_snapshot && fields.common.snapshot.at.v == 0,
         .hlc = fields.common.hlc,

@@ -4,6 +4,7 @@
 #include "api/data/data_internal.h"
 #include "api/data/partial.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_home.h"
 
 #include <string.h>
 
@@ -167,8 +168,8 @@ struct rpc_error data__encode_error(const struct data_answer *answer, enum statu
 
 // --- Pages of a scan ---
 
-void data__put_scan_row(struct data *self, struct proto_writer *w, uint32_t field,
-                        const struct command_row *row) {
+static void put_scan_row(struct data *self, struct proto_writer *w, uint32_t field,
+                         const struct command_row *row, bool with_state) {
     ASSERT(row->key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
     size_t mark = proto_open(w, field, row->key.size + row->value.size + DATA_ROW_OVERHEAD);
     proto_put_bytes(w, 1, shard_user_key(row->key));
@@ -176,13 +177,19 @@ void data__put_scan_row(struct data *self, struct proto_writer *w, uint32_t fiel
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_uint(w, 4, row->type);
     proto_put_fixed64(w, 5, row->expires.v);
-    if (row->meta.size > 0) {
+    if (row->meta.size > 0 && !shard_key_is_progress(row->key)) {
         data__put_others(self, w, row->key, row);
         proto_put_uint(w, 10,
                        env_has_version(self->config.env, CLUSTER_VERSION_HOME_RESTORE) &&
                            crdt_is_stock(row));
     }
+    if (with_state) { proto_put_bytes(w, 11, row->meta); }
     proto_close(w, mark);
+}
+
+void data__put_scan_row(struct data *self, struct proto_writer *w, uint32_t field,
+                        const struct command_row *row) {
+    put_scan_row(self, w, field, row, false);
 }
 
 enum status data__encode_page(struct data *self, struct proto_writer *w, struct codec_reader *r,
@@ -197,7 +204,7 @@ enum status data__encode_page(struct data *self, struct proto_writer *w, struct 
         if (!row.found) { break; }
         if (row.key.size < SHARD_KEYSPACE_PREFIX_SIZE) { return STATUS_CORRUPT; }
         const size_t size = w->buf->size;
-        if (out->rows < scan->row_limit) { data__put_scan_row(self, w, 2, &row); }
+        if (out->rows < scan->row_limit) { put_scan_row(self, w, 2, &row, scan->tombstones); }
         if (out->rows == scan->row_limit || (w->buf->size > DATA_PAGE_SIZE_MAX && out->rows > 0)) {
             w->buf->size = size;
             *r = before;

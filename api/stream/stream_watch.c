@@ -15,6 +15,7 @@ struct watcher {
     bool old_values;
     bool types;
     bool expirations;
+    bool home_state;
     bool atomic_restores;
     bool awaits_upgrade;     // expirations were requested, but the cluster version was too low
     struct hlc_ts resolved;  // as the client was told
@@ -46,6 +47,7 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 9) { config->expirations = proto_get_bool(&r, &field); }
         if (field.number == 10) { out->atomic_restores = proto_get_bool(&r, &field); }
         if (field.number == 11) { out->allow_deleted = proto_get_bool(&r, &field); }
+        if (field.number == 12) { config->progress = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
@@ -105,6 +107,7 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     config->start = full_key(keyspace->id, config->start, bounds[0]);
     config->end = full_key(keyspace->id + (config->end.size == 0), config->end, bounds[1]);
     self->old_values = config->old_values;
+    self->home_state = config->progress;
     self->types = request.types;
     self->atomic_restores = request.atomic_restores;
     self->awaits_upgrade = config->expirations && !supports_expirations(stream);
@@ -145,7 +148,8 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
     proto_put_fixed64(w, 6, change->now.expires.v);
     if (self->types) { proto_put_uint(w, 7, change->now.type); }
     proto_put_uint(w, 8, change->expired);
-    if (self->old_values) {
+    const bool is_row = !shard_key_is_progress(change->key);
+    if (self->old_values && is_row) {
         const size_t old = proto_open(w, 5, change->old.value.size);
         proto_put_uint(w, 1, change->old.found);
         proto_put_bytes(w, 2, change->old.value);
@@ -154,11 +158,12 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
         put_others(self, w, &change->old);
         proto_close(w, old);
     }
-    put_others(self, w, &change->now);
+    if (is_row) { put_others(self, w, &change->now); }
     if (self->types && crdt_is_stock(&change->now)) {
         proto_put_uint(
             w, 10, node_core_cluster_version(self->stream.core) >= CLUSTER_VERSION_HOME_RESTORE);
     }
+    if (self->home_state) { proto_put_bytes(w, 11, change->now.meta); }
     proto_close(w, mark);
 }
 
