@@ -102,6 +102,15 @@ static void reply(struct admin_call *call, const struct fence_result *result) {
     admin__reply(call, &response.base);
 }
 
+// A restore into new homes fences them to store its plan, and the old ones to copy their outboxes.
+static bool is_for_new_homes(const struct catalog *catalog, enum fence_goal goal,
+                             uint32_t restore) {
+    if (catalog_cluster_version(catalog) < CLUSTER_VERSION_HOME_RESTORE) { return false; }
+    return goal == FENCE_LIFT ||
+           (goal == FENCE_RAISE && restore <= SHARD_HOME_SERIAL_MAX &&
+            catalog_keyspace_by_id(catalog, shard_home_keyspace(restore, 0)) != NULL);
+}
+
 static enum status take_request(struct admin_call *call, struct fence_config *out,
                                 struct err *err) {
     // By FenceAction.
@@ -121,13 +130,8 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
             "%s requires cluster version %u: run `lightcone cluster upgrade`",
             out->goal == FENCE_FLOOR ? "raising the GC threshold" : "an in-place restore", version);
     }
-    // A restore stores its plan in its own staging keyspace by fencing it briefly.
-    const bool stores_plan =
-        slice_has_prefix(slice_from_string(catalog_keyspace_by_id(catalog, out->keyspace)->name),
-                         SLICE_LITERAL("restoring-")) &&
-        out->goal != FENCE_FLOOR &&
-        catalog_cluster_version(catalog) >= CLUSTER_VERSION_HOME_RESTORE;
-    if (out->goal != FENCE_LOOK && shard_is_home(out->keyspace) && !stores_plan) {
+    if (out->goal != FENCE_LOOK && shard_is_home(out->keyspace) &&
+        !is_for_new_homes(catalog, out->goal, request->restore)) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
             "an active-active keyspace cannot be restored in place, because its other homes "
@@ -160,7 +164,11 @@ void admin__keyspace_fence(struct admin_call *call) {
     const Lightcone__V1__KeyspaceFenceRequest *request = (const void *)call->request;
     struct fence_config config = {.keyspace = request->keyspace_id};
     struct err err;
-    if (admin__keyspace_of(call, "", config.keyspace) == NULL) { return; }
+    // A restore lifts its fence from the keyspace that it has replaced, which is deleted by then.
+    const bool lifts =
+        request->action == LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_ABORT &&
+        catalog_keyspace_by_id(node_core_catalog(admin__core(call)), config.keyspace) != NULL;
+    if (!lifts && admin__keyspace_of(call, "", config.keyspace) == NULL) { return; }
     const enum status st = take_request(call, &config, &err);
     if (st == STATUS_OK) {
         admin__fence_run(call, config, reply);

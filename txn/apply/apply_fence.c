@@ -4,6 +4,7 @@
 #include "txn/apply/apply_fence.h"
 
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -56,7 +57,8 @@ static enum status raise_fence(struct apply_shard *shard, const struct command_f
 }
 
 // FREEZE, DECIDE and LIFT.
-static enum status advance(struct command_fence *fence, const struct command_fence_order *order) {
+static enum status advance(struct apply_shard *shard, const struct command_fence_order *order) {
+    struct command_fence *fence = &shard->held.fence;
     if (order->restore.id != fence->restore.id ||
         (order->restore.run != fence->restore.run && !MUTANT(STALE_RUN_DECIDES))) {
         return STATUS_PERMISSION_DENIED;
@@ -72,7 +74,8 @@ static enum status advance(struct command_fence *fence, const struct command_fen
     }
     if (order->action != COMMAND_FENCE_LIFT) { return STATUS_OK; }
     fence->raised = false;
-    if (!MUTANT(GAP_FORGOTTEN)) {
+    // No restore writes to a fenced home, so all of its snapshots stay valid.
+    if (!shard_key_is_in_home(bytes_slice(shard->range_start)) && !MUTANT(GAP_FORGOTTEN)) {
         add_gap(fence, (struct command_gap){fence->frozen, fence->reopened});
     }
     if (MUTANT(RUN_FORGOTTEN)) { fence->restore = (struct command_restore){0}; }
@@ -109,7 +112,7 @@ enum status apply__fence_order(struct apply_shard *shard, const struct log_entry
     case COMMAND_FENCE_FREEZE:
     case COMMAND_FENCE_DECIDE:
     case COMMAND_FENCE_LIFT:
-        return advance(fence, &order);
+        return advance(shard, &order);
     case COMMAND_FENCE_SEAL:
     case COMMAND_FENCE_UNSEAL:
         set_seal(fence, order.action == COMMAND_FENCE_SEAL, order.version);
