@@ -414,7 +414,7 @@ const struct cli_command commands_backup_restore = {
         "existing keyspace is unavailable while the changed rows are written. It keeps its topics, "
         "policy, grants, outcomes, watches and locks. If the replacement is interrupted, the "
         "keyspace stays unavailable until you use --resume or --abort. An active-active keyspace "
-        "is restored as a new one with the rows of one home and the outboxes of all; --replace "
+        "is restored as a new one with the merged rows and the outboxes of all homes; --replace "
         "swaps it in.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
                 "  lightcone backup restore /srv/backups --all --tokens --until latest\n"

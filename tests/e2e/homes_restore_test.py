@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """An active-active keyspace comes back as one, under its own name, and the restore says what was lost."""
+import contextlib
 import json
 import pathlib
 import re
 import subprocess
 import tempfile
+from collections.abc import Iterator
 
 import lightcone
 from active_case import ActiveCase, place
+from breakpoint import Breakpoint
 from cluster import LIGHTCONE, Cluster, cli, wait
 from stubs import pb, rpc
 
@@ -26,6 +29,19 @@ def crc32c(data: bytes) -> int:
         for _ in range(8):
             crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
     return crc ^ 0xFFFFFFFF
+
+
+@contextlib.contextmanager
+def definition_in(file: pathlib.Path) -> Iterator[dict]:
+    manifest = json.loads(file.read_text())
+    yield manifest["definition"]
+    del manifest["crc32c"]
+    manifest["crc32c"] = crc32c(json.dumps(manifest, separators=(",", ":"), sort_keys=True).encode())
+    file.write_text(json.dumps(manifest))
+
+
+def saved(follower: subprocess.Popen[str], timestamp: int) -> None:
+    next(line for line in follower.stdout if int(json.loads(line).get("saved_until", 0)) >= timestamp)
 
 
 class RestoreCase(ActiveCase):
@@ -77,8 +93,8 @@ class RestoreCase(ActiveCase):
         self.eu.add("n", -1)
         self.assertRaisesRegex(lightcone.FailedPrecondition, "stock", self.eu.add, "sold-out", 1)
 
-    def spawn(self, *words: object, region: str = "eu") -> subprocess.Popen[str]:
-        line = [LIGHTCONE, "--address", self.nodes[region].rpc, *map(str, words)]
+    def spawn(self, *words: object, region: str = "eu", address: str = "") -> subprocess.Popen[str]:
+        line = [LIGHTCONE, "--address", address or self.nodes[region].rpc, *map(str, words)]
         process = self.enterContext(subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True))
         self.addCleanup(process.kill)
         return process
@@ -108,40 +124,7 @@ class KeyspaceTest(RestoreCase):
             self.assertEqual(sell(self.connect(region, f"{self.name}@{region}")), self.sold_at)
         self.assertEqual(dict(self.connect("ap").scan()), ROWS)
 
-    def test_writes_that_only_another_home_had_are_reported(self) -> None:
-        self.converge()
-        with self.partitioned():
-            self.us.commit(lightcone.add("seats", -5, min=0), lightcone.delete("n"), lightcone.put("new", ""))
-            for region in "us", "eu":
-                self.cli("backup", "create", f"{self.name}@{region}", "--to", self.folder, region=region)
-        self.erase()
-        output = self.restore()
-        self.assertEqual(re.findall("lost: writes of (.*)", output),
-                         [f"{self.in_us} that had not reached {self.in_eu}, in up to 3 rows: n new seats"])
-        self.assertIn("may be for sale again: 1", output)
-        self.assertIn(f"home {self.in_us} was last saved at", output)
-        self.check_rows()
-        self.restore("--keyspace", self.in_us, "--replace")
-        self.assertEqual(self.us.get("seats"), b"75")
-
-    # Regression: a stock of which both homes had sold equally much was restored without a word.
-    def test_equal_sales_in_both_homes_are_reported(self) -> None:
-        self.cli("backup", "create", self.name, "--to", self.folder)
-        self.eu.add("n", 1)
-        self.converge()
-        with self.partitioned():
-            self.us.add("n", -1)  # the value that its previous backup has
-            self.us.commit(lightcone.add("seats", -5, min=0), lightcone.put("order", ""))
-            moment = self.eu.commit(lightcone.add("seats", -5, min=0))
-            for region in "us", "eu":
-                self.cli("backup", "create", f"{self.name}@{region}", "--to", self.folder, "--since", "last", region=region)
-        for source in (self.folder,), (self.name, "--from", "live", "--at", moment):
-            lost = self.json("backup", "restore", *source, "--into", f"{self.name}-{len(source)}")["other_homes"][0]
-            self.assertEqual((lost["keys"], int(lost["stocks_differing"])), (["n", "order", "seats"], 1))
-
     def test_a_point_in_time_comes_from_the_log_that_reaches_it(self) -> None:
-        def saved(follower: subprocess.Popen[str], timestamp: int) -> None:
-            next(line for line in follower.stdout if int(json.loads(line).get("saved_until", 0)) >= timestamp)
         followers = []
         for name in self.in_us, self.in_eu:  # so the newest backup has the shorter log
             followers.append(self.spawn("--format", "json", "backup", "follow", name, "--to", self.folder, "--interval", "1s"))
@@ -168,8 +151,8 @@ class KeyspaceTest(RestoreCase):
         run.kill()
         run.wait()
         self.cli("backup", "create", self.name, "--to", self.folder, "--resume")
-        saved = self.json("backup", "list", self.folder)["backups"]
-        self.assertEqual([(it["finished"], it["timestamp"]) for it in saved], [(True, saved[0]["timestamp"])] * 2)
+        listed = self.json("backup", "list", self.folder)["backups"]
+        self.assertEqual([(it["finished"], it["timestamp"]) for it in listed], [(True, listed[0]["timestamp"])] * 2)
         self.erase()
         for ending in "--abort", "--resume":
             run = self.spawn("backup", "restore", self.folder, "--into", self.name, "--rate", "2KB")
@@ -207,7 +190,165 @@ class KeyspaceTest(RestoreCase):
         self.check_sells_once()
 
 
+class MergeTest(RestoreCase):
+    MERGED = {b"both": b"us", b"empty": b"", b"n": b"2", b"order": b"", b"seats": b"70", b"set": b"\1b\1c", b"sold-out": b"0"}
+
+    def order(self) -> int:
+        return self.connect("us", self.in_us).commit(lightcone.add("seats", -5, min=0), lightcone.put("order", ""), txn_id=b"order-0000000043")
+
+    def prepare(self) -> None:
+        self.eu.commit(lightcone.put("empty", ""), lightcone.put("from-eu", ""))
+        self.converge()
+
+    def diverge(self) -> int:
+        """Both homes sell equally much, and delete what the other has written. Returns a time after that."""
+        self.ordered_at = self.order()
+        self.us.commit(lightcone.delete("n"), lightcone.delete("from-eu"), lightcone.remove_element("set", "a"))
+        first = self.eu.commit(lightcone.add("seats", -5, min=0), lightcone.add("n", 2), lightcone.delete("k"), lightcone.add_element("set", "c"),
+                               lightcone.put("both", "eu"))
+        wait(lambda: self.us.put("both", "us") > first)
+        return self.us.put("both", "us")
+
+    def save_each(self) -> None:
+        for region in "us", "eu":
+            self.cli("backup", "create", f"{self.name}@{region}", "--to", self.folder, "--since", "last", region=region)
+
+    # Regression: the writes that only another home had were lost, and their retries reported success.
+    def test_backups_and_live_homes_are_merged(self) -> None:
+        self.prepare()
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        with self.partitioned():
+            moment = self.diverge()
+            self.save_each()
+        self.assertEqual(dict(self.eu.scan()), self.MERGED)
+        self.cli("backup", "verify", self.folder)
+        self.cli("backup", "restore", self.folder, "--keyspace", self.in_us, "--into", "us-alone")
+        self.assertEqual(list(dict(self.connect("us", "us-alone").scan())), b"both empty k order seats set sold-out".split())
+        self.assertIn("1 left out: both", self.cli("backup", "restore", self.name, "--from", "live", "--at", moment, "--into", "past"))
+        self.assertEqual(dict(self.connect("us", "past").scan()), self.MERGED)
+        self.assertNotIn("backup by", self.cli("pin", "list", self.in_us))
+        self.erase()
+        report = self.json("backup", "restore", self.folder, "--into", self.name)
+        self.assertEqual((report["other_homes"][0]["merged"], report["concurrent_values"]), (True, [{"key": "both", "value": "eu"}]))
+        self.reconnect()
+        self.assertEqual(self.order(), self.ordered_at)
+        self.check_rows(self.MERGED)
+        self.check_sells_once(70)
+
+    # Regression: a point-in-time restore lost a sale without listing it.
+    def test_logs_are_merged(self) -> None:
+        follow = ("--format", "json", "backup", "follow", "--to", self.folder, "--interval", "1s")
+        followers = [self.spawn(*follow, name) for name in (self.in_eu, self.in_us)]
+        for follower in followers:
+            saved(follower, 1)
+        self.prepare()
+        with self.partitioned():
+            moment = self.diverge()
+        for follower in followers:
+            saved(follower, moment)
+            follower.kill()
+        self.assertNotIn("lost", self.restore("--until", moment, "--replace"))
+        self.check_rows(self.MERGED)
+
+    def test_a_home_that_cannot_be_merged_is_reported(self) -> None:
+        self.prepare()
+        with self.partitioned():
+            self.diverge()
+            self.save_each()
+        manifest = next(it for it in self.folder.glob("*/MANIFEST") if json.loads(it.read_text())["keyspace"] == self.in_us)
+        with definition_in(manifest) as definition:
+            definition["home"]["detached"] = True
+        for expected in "in up to 5 rows: both from-eu n order set\nunverified: 1 counter .*: seats\n", "could not be read":
+            self.erase()
+            self.assertRegex(self.restore(), expected)
+            self.assertRaises(lightcone.InvalidArgument, self.order)
+            self.assertEqual((sell(self.connect("us", self.in_us)), self.us.get("seats")), (self.sold_at, b"75"))
+            for rows in manifest.parent.glob("*.rows"):
+                rows.write_text("damaged")
+
+
+class RemovedHomeTest(RestoreCase):
+    # Regression: the restore was silent about the backup of a removed home, and failed on a negative stock.
+    def test_an_oversold_stock_returns_empty(self) -> None:
+        self.converge()
+        self.nodes["eu"].kill()
+        self.us.add("seats", -5, min=0)
+        self.cli("backup", "create", self.in_us, "--to", self.folder, region="us")
+        self.nodes["us"].kill()
+        self.nodes["eu"].start()
+        wait(lambda: cli("kv", "get", self.in_eu, "k", address=self.nodes["eu"].rpc, check=False).returncode == 0, 60)
+        self.cli("keyspace", "alter", self.name, "--homes", "eu", "--force", "--heir", "eu")
+        wait(lambda: cli("kv", "incr", self.name, "seats", "-80", "--min", "0", address=self.nodes["eu"].rpc, check=False).returncode == 0, 60)
+        self.nodes["us"].start()
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        advice = re.search("removed home .* lightcone (.*)", self.cli("backup", "restore", self.folder, "--into", "without-us"))[1]
+        self.cli(*({"DIR": self.folder, "NAME": "removed"}.get(word, word) for word in advice.split()))
+        self.assertEqual(self.connect("eu", "removed").get("seats"), b"75")
+        wait(lambda: cli("keyspace", "restore", self.in_us, address=self.nodes["eu"].rpc, check=False).returncode == 0, 60)
+        wait(lambda: self.eu.get("seats") == b"-5", 60)
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.name += "-new"
+        self.assertIn("stock seats was oversold to -5", self.restore("--homes", "eu,us"))
+        self.check_rows(ROWS | {b"seats": b"0"})
+
+
 class ReplaceTest(RestoreCase):
+    def deliver(self, region: str) -> None:
+        self.cli("outbox", "skip", f"{self.name}@{region}", "mails", "k", self.show(region)[0].position)
+
+    def kill_restore(self, stops) -> None:
+        with Breakpoint(self.nodes["eu"].rpc, stops) as proxy:
+            run = self.spawn("backup", "restore", self.folder, "--into", self.name, "--replace", address=proxy.address)
+            self.assertTrue(proxy.reached.wait(90))
+            run.kill()
+            run.wait()
+
+    # Regression: a restored keyspace has a new ID, so the next restore brought back the saved messages.
+    def test_repeated_restores_deliver_nothing_twice(self) -> None:
+        first = self.json("backup", "create", self.name, "--to", self.folder)["timestamp"]
+        self.us.commit(lightcone.emit("mails", "later", "later"))
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.erase()
+        self.restore("--at", first)
+        self.deliver("us")
+        self.kill_restore(lambda method, _: method == "KeyspaceAlter")
+        self.cli("backup", "restore", "--into", self.name, "--abort")
+        self.converge()
+        for options, expected in ((), [[b"later"], []]), (("--at", first), [[], [b"later"]]), ((), [[b"later"], []]):
+            self.restore("--replace", *options)
+            self.assertEqual([self.messages("us"), self.messages("us", dead=True)], expected)
+        self.assertEqual(self.messages("eu"), [b"eu"])
+
+    # Regression: they became pending in another home.
+    def test_the_messages_of_a_removed_home_are_not_delivered_again(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.deliver("us")
+        self.cli("keyspace", "alter", self.name, "--homes", "eu")
+        self.assertIn("they are dead letters in region eu", self.restore("--replace"))
+        self.assertEqual([self.messages("eu"), self.messages("eu", dead=True)], [[b"eu"], [b"us"]])
+
+    # Regression: the last outcomes and messages were copied after the swap, if the CLI lived that long.
+    def test_a_cli_that_dies_around_the_swap_leaves_nothing_behind(self) -> None:
+        def order() -> int:
+            return self.connect("us", self.in_us).commit(lightcone.emit("mails", "k", "last"), txn_id=b"order-0000000044")
+
+        def after_swap(method: str, _: bytes) -> bool:
+            calls.append(method)
+            return "KeyspaceAlter" in calls[:-1]
+        calls = []
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        ordered_at = order()
+        self.kill_restore(after_swap)
+        self.cli("keyspace", "restore", self.name, "--name", f"{self.name}-old")
+        self.cli("backup", "restore", "--into", f"{self.name}-old", "--abort")
+        self.connect("us", f"{self.name}-old").put("k", "writable")
+        self.kill_restore(lambda method, _: method == "KeyspaceAlter")
+        late = cli("--timeout", "1s", "kv", "put", self.in_us, "k", "late", address=self.nodes["us"].rpc, check=False)
+        self.assertNotEqual(late.returncode, 0)
+        self.restore("--replace", "--resume")
+        self.assertEqual((order(), self.messages("us"), self.messages("us", dead=True)), (ordered_at, [b"us"], [b"last"]))
+        self.check_rows()
+
     def test_a_bad_deploy_is_undone(self) -> None:
         self.cli("backup", "create", self.name, "--to", self.folder)
         self.cli("outbox", "skip", self.in_eu, "mails", "k", self.show("eu")[0].position)
@@ -318,10 +459,8 @@ class OlderBackupTest(RestoreCase):
     def test_stocks_are_named_by_the_operator(self) -> None:
         self.cli("backup", "create", "--all", "--to", self.folder)
         for file in self.folder.glob("*/MANIFEST"):
-            manifest = json.loads(file.read_text())
-            del manifest["crc32c"], manifest["definition"]["home"], manifest["definition"]["positions"]
-            manifest["crc32c"] = crc32c(json.dumps(manifest, separators=(",", ":"), sort_keys=True).encode())
-            file.write_text(json.dumps(manifest))
+            with definition_in(file) as definition:
+                del definition["home"], definition["positions"]
         self.assertIn("requires cluster version 12", self.cli("backup", "restore", self.folder, "--all", "--replace", code=1))
         for node in self.cluster.nodes:
             node.stop()
@@ -331,7 +470,8 @@ class OlderBackupTest(RestoreCase):
         wait(lambda: "unreachable" not in self.cli("keyspace", "list", "--lag"), 90)
         self.erase()
         self.assertRegex(self.cli("backup", "restore", self.folder, "--all"), "2 became plain counters.*--stocks PREFIX")
-        self.restore("--replace", "--stocks", "s")
+        # Regression: equal sales in two homes were lost without a word.
+        self.assertRegex(self.restore("--replace", "--stocks", "s"), "unverified: 3 counters .*: n seats sold-out")
         self.check_rows()
         self.assertEqual(sell(self.connect("us", self.in_us)), self.sold_at)
         self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu"], [b"us"]])

@@ -4,6 +4,7 @@
 #include "api/cli/backup/backup_create.h"
 
 #include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_home_wait.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
@@ -226,7 +227,7 @@ static enum status write_row(struct creating *self, const struct backup_row *row
     }
     // A restore tells from a home's versions which of its writes another home may lack.
     const bool same =
-        backup_rows_equal(&self->old, row) &&
+        backup_rows_equal(&self->old, row) && slice_equal(self->old.state, row->state) &&
         (self->old.version == row->version || !shard_is_home(self->backup->keyspace_id));
     const enum status st = same ? STATUS_OK : backup_writer_add(self->writer, row, self->err);
     return st == STATUS_OK ? step_parent(self) : st;
@@ -234,7 +235,8 @@ static enum status write_row(struct creating *self, const struct backup_row *row
 
 static enum status copy(struct creating *self) {
     struct backup_manifest moment = {.timestamp = self->backup->timestamp,
-                                     .pin = self->owns_pin ? self->backup->pin : 0};
+                                     .pin = self->owns_pin ? self->backup->pin : 0,
+                                     .definition = self->backup->definition};
     struct backup_source *live =
         backup_live_open(self->order->session, &moment, bytes_slice(self->backup->last_key));
     struct backup_pace pace = {.rate = self->order->rate};
@@ -332,6 +334,9 @@ enum status backup_create(struct cli *cli, const struct backup_create *order,
     enum status st = begin(&self);
     if (st != STATUS_OK) { return st; }
     st = save_records(&self);
+    if (st == STATUS_OK && out->object_count == 0) {
+        st = backup_home_read_progress(order->session, out, err);
+    }
     if (st != STATUS_OK) { return st; }
     self.writer = backup_writer_create(out, order->object_size);
     st = copy(&self);

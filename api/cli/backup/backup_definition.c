@@ -3,6 +3,7 @@
 
 #include "api/cli/backup/backup_access.h"
 #include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_placement.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/session/admin_json.h"
@@ -14,17 +15,6 @@
 enum { VOTERS_DEFAULT = 3 };
 
 // --- Reading
-
-// A follower may have connected before the cluster was upgraded, so this asks again.
-static bool marks_stocks(const struct session *session) {
-    const Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    if (session->cluster_version >= CLUSTER_VERSION_HOME_RESTORE) { return true; }
-    Lightcone__V1__ClusterStatusResponse *status =
-        backup_call(session, "ClusterStatus", &request.base, &(struct err){0});
-    const bool marks = status != NULL && status->cluster_version >= CLUSTER_VERSION_HOME_RESTORE;
-    backup_call_free(status);
-    return marks;
-}
 
 static bool is_removed(const Lightcone__V1__Keyspace *keyspace) {
     return keyspace->home != NULL && keyspace->home->removed;
@@ -67,17 +57,19 @@ static json_t *find_keyspace(const struct session *session, bool deleted, struct
         backup_call(session, "KeyspaceList", &request.base, err);
     if (list == NULL) { return NULL; }
     json_t *found = NULL;
+    bool detached = false;
     for (size_t i = 0; i < list->n_keyspaces && found == NULL; i++) {
         if (list->keyspaces[i]->id == session->keyspace &&
             backup_definition_is_readable(list->keyspaces[i])) {
             found = admin_json_keyspace(list->keyspaces[i]);
+            detached = list->keyspaces[i]->home != NULL && list->keyspaces[i]->home->detached;
         }
     }
     if (found != NULL && shard_is_home(session->keyspace)) {
-        (void)json_object_set_new(found, "home",
-                                  json_pack("{s:o,s:b}", "homes",
-                                            list_homes(list, session->keyspace), "stocks",
-                                            marks_stocks(session)));
+        (void)json_object_set_new(
+            found, "home",
+            json_pack("{s:o,s:b,s:b}", "homes", list_homes(list, session->keyspace), "stocks",
+                      backup_home_saves_state(session), "detached", detached));
     }
     backup_call_free(list);
     if (found == NULL) { (void)err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }

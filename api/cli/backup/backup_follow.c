@@ -4,6 +4,7 @@
 
 #include "api/cli/backup/backup_alert.h"
 #include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/format/backup_segment.h"
@@ -11,6 +12,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/retain.h"
+#include "api/client/home_state.h"
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard.h"
@@ -44,20 +46,31 @@ struct segment {
     struct backup_segment_writer writer;
     uint64_t resolved;
     uint64_t rows_with_others;
-    bool deleted;  // another keyspace may have the name by now, so progress is not printed
+    bool deleted;      // another keyspace may have the name by now, so progress is not printed
+    bool saves_state;  // of a home
 };
+
+static void add_change(struct segment *self, const struct lc_row *row) {
+    const struct slice state = self->saves_state ? lc_row_home_state(row) : SLICE_EMPTY;
+    self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
+    if (row->key.size > 0) {
+        backup_segment_add(&self->writer, BACKUP_ENTRY_ROW,
+                           &(struct backup_row){row->key, row->value, row->version,
+                                                MUTANT(LOG_UNTYPED) ? 0 : row->type, !row->found,
+                                                lc_row_expires_at(row), lc_row_is_stock(row),
+                                                state});
+    } else if (self->saves_state) {
+        backup_segment_add(&self->writer, BACKUP_ENTRY_PROGRESS,
+                           &(struct backup_row){BACKUP_ENTRY_KEY, state, .version = row->version});
+    }
+}
 
 static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
     struct lc_changes changes;
     const enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < changes.count; i++) {
-        const struct lc_row *row = &changes.items[i].row;
-        self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
-        backup_segment_add(&self->writer, BACKUP_ENTRY_ROW,
-                           &(struct backup_row){row->key, row->value, row->version,
-                                                MUTANT(LOG_UNTYPED) ? 0 : row->type, !row->found,
-                                                lc_row_expires_at(row), lc_row_is_stock(row)});
+        add_change(self, &changes.items[i].row);
     }
     if (changes.resolved > self->resolved) {
         self->resolved = changes.resolved;
@@ -83,6 +96,7 @@ static enum status add_records(void *ctx, const struct fan_range *range, struct 
 
 static void add_fences(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
     struct segment *self = ctx;
+    if (shard_is_home(self->follow->session->keyspace)) { return; }  // no restore writes to it
     for (size_t i = 0; i < shard->n_fences; i++) {
         const uint64_t until =
             shard->fences[i]->before != 0 ? shard->fences[i]->before : UINT64_MAX;
@@ -109,6 +123,7 @@ static enum status add_settings(struct segment *self, struct err *err) {
         json_t *settings =
             json_pack("{s:O,s:I,s:I}", "definition", now.definition, "retention_ms",
                       (json_int_t)now.retention_ms, "ttl_ms", (json_int_t)now.ttl_ms);
+        if (self->saves_state) { cli_json_bool(settings, "home_state", true); }
         char *text = json_dumps(settings, JSON_COMPACT);
         backup_segment_add(&self->writer, BACKUP_ENTRY_SETTINGS,
                            &(struct backup_row){BACKUP_ENTRY_KEY, slice_from_string(text),
@@ -159,7 +174,9 @@ struct schedule {
 
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
                                  struct schedule *schedule, struct err *err) {
-    struct segment self = {.follow = follow, .resolved = follow->saved};
+    struct segment self = {.follow = follow,
+                           .resolved = follow->saved,
+                           .saves_state = backup_home_saves_state(follow->session)};
     const uint64_t begin_ns = progress_now_ns();
     enum status st = STATUS_OK;
     // The watch gets time to catch up, however long the last segment took to finish.
@@ -185,8 +202,8 @@ enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *
     const struct lc_watch_options options = {.keyspace = self->session->keyspace,
                                              .after = self->saved,
                                              .resolved_interval_ms = RESOLVED_INTERVAL_MS};
-    struct lc_watch *watch =
-        lc_watch_open_with(self->session->client, &options, LC_WATCH_ALLOW_DELETED);
+    struct lc_watch *watch = lc_watch_open_with(self->session->client, &options,
+                                                LC_WATCH_ALLOW_DELETED | LC_WATCH_HOME_STATE);
     struct schedule schedule = {.last = UINT64_MAX};
     enum status st = STATUS_OK;
     self->advanced_ns = progress_now_ns();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_home.h - the homes of an active-active keyspace, in a cluster and in a backup store.
-// Invariants: each home has backups of its own. A restore loads the rows of one of them.
+// Invariants: each home has backups of its own. One of them sets the time of a restore.
 // Ownership:  everything is borrowed.
 // Thread:     one.
 // See:        docs/internals/protocols/home-restore.md; tests/e2e/homes_backup_test.py

@@ -51,6 +51,18 @@ static void decide_stock(struct loading *self, struct backup_row *row) {
     self->load->unknown_counters += !row->stock;
 }
 
+// A stock is negative if a removed home and its heir have both sold the same share.
+static void empty_if_oversold(const struct loading *self, struct backup_row *row) {
+    if (!row->stock || !slice_has_prefix(row->value, SLICE_LITERAL("-"))) { return; }
+    struct buf key;
+    buf_init(&key, TEXT_BUF_MAX);
+    text_escape(&key, row->key, TEXT_LINE);
+    cli_warn_always(self->load->cli, "warning: stock %s was oversold to %.*s, and is restored as 0",
+                    text_string(&key), (int)row->value.size, (const char *)row->value.data);
+    buf_deinit(&key);
+    row->value = SLICE_LITERAL("0");
+}
+
 // --- Rows that are too large for one home
 
 // Commits in the home at *place or, while that is full, in a later one.
@@ -161,6 +173,7 @@ static enum status write_rows(struct loading *self, struct backup_source *staged
     while (st == STATUS_OK && (st = rows->next(rows, &row, self->err)) == STATUS_OK &&
            row.key.size > 0) {
         decide_stock(self, &row);
+        empty_if_oversold(self, &row);
         backup_row_digest(&load->rows, &row);
         load->stocks += row.stock;
         // Rows that this run has written may show up too.

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// Backups hold the values that readers see, without the entries that a join needs. So the rows of
-// two homes cannot be merged, but they can be compared.
+// A copy without replication state does not show whether a missing row was deleted or never
+// arrived. It cannot be merged, so it is compared with the restored rows instead.
 #include "api/cli/backup/backup_home_peers.h"
 
+#include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
@@ -16,45 +18,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { KEYS_LISTED = 100, KEYS_PRINTED = 10 };
+enum { KEYS_PRINTED = 10 };
 
-// Another home of the source, at the restored time or as close before it as possible.
-struct peer {
-    struct backup_home home;
-    struct backup_replay saved;
-    struct backup_manifest live;
-    struct backup_manifest outbox;
-    struct session session;
-    const struct backup_manifest *of;  // NULL = there is no copy
-    struct backup_source *rows;
-    struct backup_source *records;  // NULL = none
-    struct backup_source *live_records;
-};
-
-enum status backup_home_import(const struct backup_home_merge *self,
-                               const struct backup_manifest *of, struct backup_source *records,
-                               struct err *err) {
-    const struct backup_home from = backup_home_named(of->keyspace_id, of->keyspace);
-    const struct backup_home *local = backup_home_in(self->to, from.region);
-    struct backup_source *outcomes = backup_records_outcomes(records);
-    enum status st = STATUS_OK;
-    for (size_t i = 0; i < self->to->count && st == STATUS_OK; i++) {
-        struct session home = *self->session;
-        home.keyspace = self->to->items[i].id;
-        if (local != NULL && local->id != home.keyspace) { continue; }
-        const bool takes_messages = local != NULL || i == 0 || MUTANT(MESSAGES_IN_EVERY_HOME);
-        records->rewind(records);
-        st = backup_definition_add_topics(&home, of->definition, false, err);
-        if (st == STATUS_OK) {
-            st = backup_records_import(self->cli, &home, of, takes_messages ? records : outcomes,
-                                       err);
-        }
-    }
-    outcomes->close(outcomes);
-    return st;
-}
-
-// --- Finding the other homes
+// --- Opening
 
 // Backups of release 0.3 do not list the homes, so all that have a backup count.
 static void list_saved(const struct backup_restore *order, struct backup_homes *out) {
@@ -77,14 +43,16 @@ void backup_home_saved(const struct backup_restore *order, struct backup_homes *
     }
 }
 
-static enum status open_saved(const struct backup_home_merge *self, struct peer *peer,
-                              struct err *err) {
-    const struct backup_restore *order = self->order;
+// Reads the rows once, so that a damaged backup is left out as a whole.
+static enum status open_saved(struct cli *cli, const struct backup_restore *order,
+                              struct backup_home_peer *peer, struct err *err) {
     const struct backup_manifest *backup =
         backup_home_newest(order->shelf, order->of, peer->home.id, order->of->timestamp);
-    if (backup == NULL) { return err_set(err, STATUS_NOT_FOUND, "there is no backup of it"); }
+    if (backup == NULL) {
+        return err_set(err, STATUS_NOT_FOUND, "there is no backup of it up to that time");
+    }
     enum status st = STATUS_OK;
-    if (args_has(&self->cli->args, "until")) {
+    if (args_has(&cli->args, "until")) {
         st = backup_replay_open(order->shelf, backup,
                                 backup_home_reach(backup, order->of->timestamp), &peer->saved, err);
         peer->rows = peer->saved.rows;
@@ -93,27 +61,33 @@ static enum status open_saved(const struct backup_home_merge *self, struct peer 
         st = backup_source_open(order->shelf, backup, &peer->rows, err);
         peer->records = backup_records_open(order->shelf, backup);
     }
-    if (st == STATUS_OK) { peer->of = peer->saved.rows != NULL ? &peer->saved.state : backup; }
-    return st;
+    if (st != STATUS_OK) { return st; }
+    peer->of = peer->saved.rows != NULL ? &peer->saved.state : backup;
+    peer->base = backup;
+    struct backup_source *rows = NULL;
+    st = backup_source_open(order->shelf, backup, &rows, err);
+    return st == STATUS_OK ? backup_source_drain(cli, rows, &(struct digest){0}, err) : st;
 }
 
-// As for the source itself, a live home gives its outcomes and keeps its messages.
-static enum status open_live(const struct backup_home_merge *self, struct peer *peer,
-                             struct err *err) {
+// As for the source itself, a live home is pinned under the timestamp, and keeps its messages.
+static enum status open_live(const struct session *session, uint64_t at,
+                             struct backup_home_peer *peer, struct err *err) {
     if (!peer->home.reachable) { return err_set(err, STATUS_UNAVAILABLE, "it is not serving"); }
-    peer->session = *self->session;
+    peer->session = *session;
     peer->session.keyspace = peer->home.id;
-    peer->live.timestamp = peer->outbox.timestamp = self->order->of->timestamp;
-    const enum status st = backup_describe(&peer->session, &peer->live, err);
+    peer->live.pin = peer->live.timestamp = peer->outbox.timestamp = at;
+    enum status st = backup_describe(&peer->session, &peer->live, err);
+    if (st == STATUS_OK) { st = backup_pin(&peer->session, &peer->live, err); }
+    if (st == STATUS_OK) { st = backup_home_read_progress(&peer->session, &peer->live, err); }
     if (st != STATUS_OK) { return st; }
-    peer->of = &peer->live;
+    peer->base = peer->of = &peer->live;
     peer->rows = backup_live_open(&peer->session, &peer->live, SLICE_EMPTY);
     peer->live_records = backup_records_of(&peer->session, &peer->outbox);
     peer->records = backup_records_outcomes(peer->live_records);
     return STATUS_OK;
 }
 
-static void close_peer(struct peer *peer) {
+static void close_peer(struct backup_home_peer *peer) {
     if (peer->saved.rows != NULL) {
         backup_replay_close(&peer->saved);
         return;
@@ -122,44 +96,119 @@ static void close_peer(struct peer *peer) {
     for (size_t i = 0; i < sizeof(sources) / sizeof(sources[0]); i++) {
         if (sources[i] != NULL) { sources[i]->close(sources[i]); }
     }
+    // A pin that cannot be released expires.
+    if (peer->live.pin != 0) { (void)!retain_release(&peer->session, peer->live.pin, &peer->err); }
     backup_manifest_deinit(&peer->live);
+}
+
+// A damaged copy of another home must not stop the restore.
+static enum status tolerate(struct backup_home_peer *peer, enum status st, const struct err *err) {
+    const bool is_away = peer->rows == NULL && peer->records == NULL && backup_is_unavailable(st);
+    if (st != STATUS_CORRUPT && st != STATUS_NOT_FOUND && st != STATUS_SNAPSHOT_TOO_OLD &&
+        !is_away) {
+        return st;
+    }
+    peer->err = *err;
+    return STATUS_OK;
+}
+
+// Returns a command that copies a home's rows at a time into an ordinary keyspace.
+static json_t *command_for(const struct backup_manifest *of, uint64_t at) {
+    char time[TEXT_SIZE];
+    (void)text_format_timestamp(at, time);
+    const bool is_live = of->store == NULL;
+    const bool has_time = is_live || at != of->timestamp;
+    return json_sprintf("lightcone backup restore %s%s%s%s --into NAME --ignore-policy",
+                        is_live ? "" : "DIR --backup ", is_live ? of->keyspace : of->id,
+                        is_live    ? " --from live --at "
+                        : has_time ? " --until "
+                                   : "",
+                        has_time ? time : "");
+}
+
+// An heir may have sold the stock of a removed home again, so its backup is not merged.
+static void warn_of_removed(struct cli *cli, const struct backup_home_peers *self,
+                            const struct backup_homes *homes) {
+    const struct backup_manifest *of = self->order.of;
+    uint32_t listed = 0;
+    for (size_t i = 0; i < homes->count; i++) {
+        listed |= 1U << shard_home_number(homes->items[i].id);
+    }
+    for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
+        const uint32_t id = shard_home_keyspace(shard_keyspace_serial(of->keyspace_id), number);
+        const struct backup_manifest *it =
+            backup_home_newest(self->order.shelf, of, id, of->timestamp);
+        if (it == NULL || (listed >> number & 1) != 0) { continue; }
+        const uint64_t reach = backup_home_reach(it, of->timestamp);
+        if (reach <= backup_home_join_position(&self->join, id)) { continue; }
+        json_t *command = command_for(it, reach);
+        cli_warn_always(cli,
+                        "warning: the backup of the removed home %s may have writes that are not "
+                        "restored; to see its rows: %s",
+                        it->keyspace, json_string_value(command));
+        json_decref(command);
+    }
+}
+
+enum status backup_home_peers_open(struct cli *cli, const struct session *session,
+                                   const struct backup_restore *order,
+                                   struct backup_home_peers **out, struct err *err) {
+    struct backup_home_peers *self = *out = mem_alloc(sizeof(*self));
+    struct backup_homes homes;
+    char name[BACKUP_NAME_SIZE];
+    self->order = *order;
+    self->order.rows = &self->join.source;
+    backup_home_join_init(&self->join, order->of, order->rows);
+    if (!shard_is_home(order->of->keyspace_id)) { return STATUS_OK; }
+    backup_home_saved(order, &homes);
+    enum status st =
+        order->shelf != NULL
+            ? STATUS_OK
+            : backup_home_list(session, backup_home_target(order->of, name), &homes, err);
+    for (size_t i = 0; i < homes.count && st == STATUS_OK; i++) {
+        if (homes.items[i].id == order->of->keyspace_id) { continue; }
+        struct backup_home_peer *peer = &self->items[self->count++];
+        peer->home = homes.items[i];
+        st = order->shelf != NULL ? open_saved(cli, order, peer, err)
+                                  : open_live(session, order->of->timestamp, peer, err);
+        peer->is_merged = st == STATUS_OK && !MUTANT(RESTORE_MERGES_NOTHING) &&
+                          backup_home_join_add(&self->join, peer->of, peer->rows);
+        st = tolerate(peer, st, err);
+    }
+    if (st == STATUS_OK && order->shelf != NULL) { warn_of_removed(cli, self, &homes); }
+    return st;
+}
+
+void backup_home_peers_close(struct backup_home_peers *self) {
+    if (self == NULL) { return; }
+    self->join.source.close(&self->join.source);
+    for (size_t i = 0; i < self->count; i++) {
+        close_peer(&self->items[i]);
+    }
+    mem_free(self);
 }
 
 // --- Comparing
 
 struct difference {
-    uint64_t rows;
+    struct backup_key_list rows;
     uint64_t stocks;
-    json_t *keys;
-    uint64_t unsure_from;  // equal counters count as different from this version of the other home
-    uint64_t first_lost;   // the earliest version in which the other home is ahead
+    struct backup_key_list equal_counters;  // each home may have sold as much as the other
 };
 
-static void note_difference(struct difference *self, const struct backup_row *row) {
-    self->stocks += row->stock;
-    if (self->rows++ >= KEYS_LISTED) { return; }
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, row->key, TEXT_LINE);
-    (void)json_array_append_new(self->keys, json_string(text_string(&text)));
-    buf_deinit(&text);
-}
-
-static bool may_lack(const struct backup_row *ours, const struct backup_row *theirs,
-                     struct difference *out) {
-    if (backup_rows_equal(ours, theirs)) {
-        // Equal sums prove nothing: each home may have sold as much as the other.
-        return (theirs->type == LC_COUNTER || theirs->type == LC_GROW_COUNTER) &&
-               theirs->version >= out->unsure_from;
+// `other` is what the other side has at or after the row's key.
+static void note_row(struct difference *self, const struct backup_row *row,
+                     const struct backup_row *other) {
+    if (!backup_rows_equal(row, other)) {
+        self->stocks += row->stock;
+        backup_key_list_add(&self->rows, row->key, NULL);
+    } else if (row->type == LC_COUNTER || row->type == LC_GROW_COUNTER) {
+        backup_key_list_add(&self->equal_counters, row->key, NULL);
     }
-    if (!slice_equal(ours->key, theirs->key) || theirs->version > ours->version) {
-        out->first_lost = min_u64(out->first_lost, theirs->version);
-    }
-    return true;
 }
 
 // Leaves out the rows in which the other home is known to be the one that is behind.
-static enum status compare(struct backup_source *restored, const struct peer *peer,
+static enum status compare(struct backup_source *restored, const struct backup_home_peer *peer,
                            uint64_t position, struct difference *out, struct err *err) {
     struct backup_row ours = {0};
     struct backup_row theirs = {0};
@@ -167,118 +216,149 @@ static enum status compare(struct backup_source *restored, const struct peer *pe
     restored->rewind(restored);
     for (int order = 0; st == STATUS_OK;) {
         if (order <= 0) { st = restored->next(restored, &ours, err); }
-        if (order >= 0 && st == STATUS_OK) { st = peer->rows->next(peer->rows, &theirs, err); }
+        for (bool reads = order >= 0; reads && st == STATUS_OK; reads = theirs.gone) {
+            st = peer->rows->next(peer->rows, &theirs, err);
+        }
         if (st != STATUS_OK || ours.key.size + theirs.key.size == 0) { break; }
         order = ours.key.size == 0     ? 1
                 : theirs.key.size == 0 ? -1
                                        : slice_compare(ours.key, theirs.key);
-        if (order < 0 ? ours.version <= peer->of->timestamp
-                      : theirs.version > position && may_lack(&ours, &theirs, out)) {
-            note_difference(out, order < 0 ? &ours : &theirs);
-        }
+        if (order < 0 && ours.version <= peer->of->timestamp) { note_row(out, &ours, &theirs); }
+        if (order >= 0 && theirs.version > position) { note_row(out, &theirs, &ours); }
     }
     return st;
 }
 
-// Only a backup has the position at the restored time. Otherwise the earliest write that is seen to
-// be lost stands in for it, which takes a second pass.
-static enum status find_losses(const struct backup_restore *order, const struct peer *peer,
-                               uint64_t position, struct difference *out, struct err *err) {
-    const bool is_exact =
-        position != 0 && order->base != NULL && order->base->timestamp == order->of->timestamp;
-    out->unsure_from = is_exact ? position : UINT64_MAX;
-    out->first_lost = UINT64_MAX;
-    const enum status st = compare(order->rows, peer, position, out, err);
-    if (st != STATUS_OK || out->first_lost >= out->unsure_from) { return st; }
-    (void)json_array_clear(out->keys);
-    *out = (struct difference){.keys = out->keys, .unsure_from = out->first_lost};
-    peer->rows->rewind(peer->rows);
-    return compare(order->rows, peer, position, out, err);
+static void put_list(json_t *item, const char *count, const char *keys,
+                     struct backup_key_list *list) {
+    cli_json_u64(item, count, list->count);
+    (void)json_array_extend(cli_json_array(item, keys), list->items);
+    backup_key_list_reset(list);
 }
 
-// A damaged copy of another home must not stop the restore.
-static bool is_unusable(enum status st) {
-    return st == STATUS_CORRUPT || st == STATUS_NOT_FOUND || st == STATUS_SNAPSHOT_TOO_OLD;
+// --- Records
+
+static enum status import(struct backup_home_peers *self, const struct backup_home_records *to,
+                          const struct backup_home_peer *from, uint64_t complete_until,
+                          struct err *err) {
+    if (from->of == NULL || from->records == NULL || args_flag(&to->cli->args, "rows-only")) {
+        return STATUS_OK;
+    }
+    const enum status st =
+        backup_home_import_source(to, from->of, from->records, complete_until, err);
+    if (st == STATUS_OK && from->of->records.saved) {
+        self->imported[backup_home_index(from->of->keyspace_id)] = from->of->timestamp;
+    }
+    return st;
 }
 
-static enum status merge_peer(const struct backup_home_merge *self, struct peer *peer, json_t *item,
-                              struct err *err) {
-    const struct backup_restore *order = self->order;
-    const uint64_t position =
-        backup_home_position(order->base != NULL ? order->base : order->of, peer->home.region);
-    const bool is_carried = (self->carried >> shard_home_number(peer->home.id) & 1) != 0;
-    struct difference difference = {.keys = cli_json_array(item, "keys")};
+static enum status finish_peer(struct backup_home_peers *self, const struct backup_home_records *to,
+                               struct backup_home_peer *peer, json_t *item, struct err *err) {
+    const struct backup_restore *order = &self->order;
+    const uint64_t position = max_u64(
+        backup_home_join_position(&self->join, peer->home.id),
+        backup_home_position(order->base != NULL ? order->base : order->of, peer->home.region));
+    const uint64_t saved = peer->of != NULL ? peer->of->timestamp : 0;
+    const bool is_kept = to->superseded[backup_home_index(peer->home.id)] == UINT64_MAX;
+    const bool is_readable = peer->err.status == STATUS_OK;
+    struct difference difference = {0};
+    ASSERT_IF(peer->is_merged, position >= saved);
+    enum status st = is_readable && saved > position && !MUTANT(RESTORE_HIDES_LOSS)
+                         ? compare(order->rows, peer, position, &difference, err)
+                         : STATUS_OK;
+    // Without a position, every counter is listed, which alone is no sign of a loss.
+    const bool is_doubtful =
+        saved > position && (!is_readable || difference.rows.count > 0 ||
+                             (difference.equal_counters.count > 0 && position != 0));
+    if (st == STATUS_OK) {
+        st = tolerate(peer, import(self, to, peer, is_doubtful ? position : UINT64_MAX, err), err);
+    }
+    if (is_readable && !peer->is_merged) {
+        (void)json_object_set_new(item, "command", command_for(peer->base, saved));
+    }
+    cli_json_bool(item, "merged", peer->is_merged);
     cli_json_timestamp(item, "replicated_until", position);
-    enum status st =
-        order->shelf != NULL ? open_saved(self, peer, err) : open_live(self, peer, err);
-    const bool opened = st == STATUS_OK;
-    if (opened && !is_carried && !args_flag(&self->cli->args, "rows-only")) {
-        st = backup_home_import(self, peer->of, peer->records, err);
-    }
-    if (opened && st == STATUS_OK && peer->of->timestamp > position &&
-        !MUTANT(RESTORE_HIDES_LOSS)) {
-        st = find_losses(order, peer, position, &difference, err);
-    }
-    cli_json_timestamp(item, "timestamp", opened ? peer->of->timestamp : 0);
-    cli_json_bool(item, "current", opened && peer->of->timestamp == order->of->timestamp);
-    cli_json_bool(item, "outbox_kept", is_carried);
-    cli_json_u64(item, "rows_differing", difference.rows);
+    cli_json_timestamp(item, "timestamp", saved);
+    cli_json_bool(item, "current", saved == order->of->timestamp);
+    cli_json_bool(item, "outbox_kept", is_kept);
+    cli_json_bool(item, "retries_refused", is_doubtful && !is_kept);
     cli_json_u64(item, "stocks_differing", difference.stocks);
-    cli_json_string(item, "error", st != STATUS_OK ? err->message : NULL);
-    const bool is_away = !opened && order->shelf == NULL;
-    return is_unusable(st) || is_away ? STATUS_OK : st;
+    put_list(item, "rows_differing", "keys", &difference.rows);
+    put_list(item, "counters_unverified", "counters", &difference.equal_counters);
+    cli_json_string(item, "error", peer->err.status != STATUS_OK ? peer->err.message : NULL);
+    return st;
 }
 
-static enum status list_peers(const struct backup_home_merge *self, struct backup_homes *out,
-                              struct err *err) {
-    char name[BACKUP_NAME_SIZE];
-    const struct backup_restore *order = self->order;
-    backup_home_saved(order, out);
-    return order->shelf != NULL
-               ? STATUS_OK
-               : backup_home_list(self->session, backup_home_target(order->of, name), out, err);
+static void warn_of_concurrent(struct cli *cli, const struct backup_key_list *values) {
+    if (values->count == 0) { return; }
+    struct buf keys;
+    buf_init(&keys, TEXT_BUF_MAX);
+    for (size_t i = 0; i < json_array_size(values->items) && i < KEYS_PRINTED; i++) {
+        text_addf(&keys, " %.60s", backup_json_text(json_array_get(values->items, i), "key"));
+    }
+    cli_warn_always(cli,
+                    "warning: of concurrent values, only the newest is restored; %" PRIu64
+                    " left out:%s%s; --format json lists them",
+                    values->count, text_string(&keys), values->count > KEYS_PRINTED ? " ..." : "");
+    buf_deinit(&keys);
 }
 
-enum status backup_home_merge(const struct backup_home_merge *self, struct err *err) {
-    const struct backup_restore *order = self->order;
-    const uint32_t loaded = order->of->keyspace_id;
-    struct backup_homes peers = {0};
-    enum status st = shard_is_home(loaded) ? list_peers(self, &peers, err) : STATUS_OK;
-    const uint32_t number = shard_is_home(loaded) ? shard_home_number(loaded) : 0;
-    if (st == STATUS_OK && order->records != NULL && (self->carried >> number & 1) == 0) {
-        st = backup_home_import(self, order->of, order->records, err);
+enum status backup_home_peers_finish(struct backup_home_peers *self,
+                                     const struct backup_home_records *to, json_t *report,
+                                     struct err *err) {
+    const struct backup_home_peer first = {.of = self->order.of, .records = self->order.records};
+    enum status st = import(self, to, &first, UINT64_MAX, err);
+    for (size_t i = 0; i < self->count && st == STATUS_OK; i++) {
+        json_t *item = json_pack("{s:s}", "home", self->items[i].home.name);
+        (void)json_array_append_new(report, item);
+        st = finish_peer(self, to, &self->items[i], item, err);
     }
-    for (size_t i = 0; i < peers.count && st == STATUS_OK; i++) {
-        if (peers.items[i].id == loaded) { continue; }
-        struct peer peer = {.home = peers.items[i]};
-        json_t *item = json_pack("{s:s}", "home", peer.home.name);
-        (void)json_array_append_new(self->report, item);
-        st = merge_peer(self, &peer, item, err);
-        close_peer(&peer);
-    }
+    warn_of_concurrent(to->cli, &self->join.concurrent);
+    self->order.concurrent = self->join.concurrent.items;
     return st;
 }
 
 // --- The report
 
-static void print_difference(FILE *out, const char *loaded, const json_t *item) {
-    const uint64_t rows = backup_json_number(item, "rows_differing");
-    const uint64_t stocks = backup_json_number(item, "stocks_differing");
-    const json_t *keys = json_object_get(item, "keys");
-    if (rows == 0) { return; }
-    (void)fprintf(out, "lost: writes of %s that had not reached %s, in up to %" PRIu64 " row%s:",
-                  backup_json_text(item, "home"), loaded, rows, plural(rows));
+static void print_keys(FILE *out, const json_t *keys) {
     for (size_t i = 0; i < json_array_size(keys) && i < KEYS_PRINTED; i++) {
         (void)fprintf(out, " %s", json_string_value(json_array_get(keys, i)));
     }
-    (void)fprintf(out, "%s\n", rows > KEYS_PRINTED ? " ..." : "");
+    (void)fprintf(out, "%s\n", json_array_size(keys) > KEYS_PRINTED ? " ..." : "");
+}
+
+static void print_difference(FILE *out, const char *loaded, const json_t *item) {
+    const char *home = backup_json_text(item, "home");
+    const uint64_t rows = backup_json_number(item, "rows_differing");
+    const uint64_t stocks = backup_json_number(item, "stocks_differing");
+    const uint64_t counters = backup_json_number(item, "counters_unverified");
+    if (rows > 0) {
+        (void)fprintf(
+            out, "lost: writes of %s that had not reached %s, in up to %" PRIu64 " row%s:", home,
+            loaded, rows, plural(rows));
+        print_keys(out, json_object_get(item, "keys"));
+    }
     if (stocks > 0) {
         (void)fprintf(out,
                       "  stocks among them, whose sold units may be for sale again: %" PRIu64 "\n",
                       stocks);
     }
-    (void)fprintf(out, "  to see its rows, restore %s under another name\n",
-                  backup_json_text(item, "home"));
+    if (counters > 0) {
+        (void)fprintf(out,
+                      "unverified: %" PRIu64
+                      " counter%s that %s and %s may each have changed by the same amount:",
+                      counters, plural(counters), home, loaded);
+        print_keys(out, json_object_get(item, "counters"));
+    }
+    if (rows + counters > 0) {
+        (void)fprintf(out, "  to see its rows: %s\n", backup_json_text(item, "command"));
+    }
+    if (json_is_true(json_object_get(item, "retries_refused"))) {
+        (void)fprintf(out,
+                      "commits of %s that may be missing: their retries fail with "
+                      "INVALID_ARGUMENT, and their messages are delivered\n",
+                      home);
+    }
 }
 
 void backup_home_print_losses(FILE *out, const char *loaded, const json_t *report) {
@@ -289,6 +369,9 @@ void backup_home_print_losses(FILE *out, const char *loaded, const json_t *repor
         const uint64_t position = backup_json_number(item, "replicated_until");
         const bool kept = json_is_true(json_object_get(item, "outbox_kept"));
         char time[TEXT_SIZE];
+        if (json_is_true(json_object_get(item, "merged"))) {
+            (void)fprintf(out, "merged with %s\n", home);
+        }
         print_difference(out, loaded, item);
         if (error[0] == '\0' && json_is_true(json_object_get(item, "current"))) { continue; }
         if (error[0] != '\0') {
@@ -300,7 +383,8 @@ void backup_home_print_losses(FILE *out, const char *loaded, const json_t *repor
         (void)fprintf(out, "lost: any %swrites of %s that had not reached %s",
                       error[0] == '\0' ? "later " : "", home, loaded);
         if (position != 0) {
-            (void)fprintf(out, ", which has all up to %s", text_format_timestamp(position, time));
+            (void)fprintf(out, "; all up to %s are restored",
+                          text_format_timestamp(position, time));
         }
         (void)fprintf(out, "\n");
         if (kept) { continue; }

@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //   create the staging homes -> load one -> all have converged -> outboxes -> rename or swap
 //
-// Every step may be repeated, and only the last one changes the target.
+// Every step may be repeated, and only the last one replaces the target.
 #include "api/cli/backup/backup_home_restore.h"
 
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_effects.h"
+#include "api/cli/backup/backup_home_handover.h"
 #include "api/cli/backup/backup_home_load.h"
-#include "api/cli/backup/backup_home_peers.h"
 #include "api/cli/backup/backup_home_wait.h"
 #include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_report.h"
 #include "api/cli/backup/backup_resume.h"
 #include "api/cli/backup/format/backup_json.h"
@@ -21,7 +19,6 @@
 #include "api/cli/session/operation.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -37,14 +34,12 @@ struct restoring {
     char name[BACKUP_NAME_SIZE];
     struct backup_homes staging;
     bool resumes;
-    struct backup_homes old;                      // of the target; none if there is none
-    struct backup_manifest replaced;              // describes the target
-    bool is_own_past;                             // the target is the source
-    uint64_t outcomes_until[SHARD_HOME_NUMBERS];  // by place in `old`; 0 = not carried over
-    // By the same place: the last copy of each outbox, whose pin is kept until after the swap.
-    struct backup_manifest copied[SHARD_HOME_NUMBERS];
+    struct backup_homes old;          // of the target; none if there is none
+    struct backup_manifest replaced;  // describes the target
+    struct backup_home_peers *source;
     struct backup_home_load load;
-    struct backup_home_merge merge;
+    struct backup_home_records records;
+    struct backup_home_handover handover;
     struct backup_report report;
     struct err err;
 };
@@ -75,7 +70,6 @@ static enum status check_old_homes(struct restoring *self) {
 
 static enum status find_target(struct restoring *self) {
     const struct backup_restore *order = self->order;
-    char cluster_id[BACKUP_CLUSTER_ID_SIZE];
     enum status st = backup_home_list(&self->session, order->into, &self->old, &self->err);
     if (st != STATUS_OK || self->old.count == 0) { return st; }
     if (!order->replace) {
@@ -84,12 +78,7 @@ static enum status find_target(struct restoring *self) {
     }
     const struct session first = session_of(self, &self->old.items[0]);
     st = check_old_homes(self);
-    if (st == STATUS_OK) { st = backup_describe(&first, &self->replaced, &self->err); }
-    if (st == STATUS_OK) { st = backup_origin_ask(&first, cluster_id, &self->err); }
-    self->is_own_past =
-        st == STATUS_OK && !backup_is_foreign(order->of, cluster_id) &&
-        shard_keyspace_serial(first.keyspace) == shard_keyspace_serial(order->of->keyspace_id);
-    return st;
+    return st == STATUS_OK ? backup_describe(&first, &self->replaced, &self->err) : st;
 }
 
 // --- The staging keyspace
@@ -153,12 +142,13 @@ static enum status open_staging(struct restoring *self, const struct backup_home
 
 static struct backup_plan plan_of(const struct restoring *self) {
     const struct backup_restore *order = self->order;
-    return (struct backup_plan){
-        .timestamp = order->of->timestamp,
-        .flags = (uint8_t)(order->all * BACKUP_PLAN_ALL + order->latest * BACKUP_PLAN_LATEST),
-        .rows = self->load.rows.rows,
-        .bytes = self->load.rows.bytes,
-        .source = backup_staging_source(order->of)};
+    return (struct backup_plan){.timestamp = order->of->timestamp,
+                                .flags =
+                                    (uint8_t)((order->all && order->replace) * BACKUP_PLAN_ALL +
+                                              order->latest * BACKUP_PLAN_LATEST),
+                                .rows = self->load.rows.rows,
+                                .bytes = self->load.rows.bytes,
+                                .source = backup_staging_source(order->of)};
 }
 
 static enum status add_definition(struct restoring *self) {
@@ -173,11 +163,6 @@ static enum status add_definition(struct restoring *self) {
 
 // --- Outboxes and outcomes
 
-// A pin that cannot be released expires.
-static void release(const struct session *home, uint64_t pin) {
-    (void)!retain_release(home, pin, &(struct err){0});
-}
-
 static enum status amend(struct restoring *self, uint64_t after, uint64_t until,
                          Lightcone__V1__Amendment how, uint64_t *count) {
     enum status st = STATUS_OK;
@@ -191,102 +176,22 @@ static enum status amend(struct restoring *self, uint64_t after, uint64_t until,
     return st;
 }
 
-// Copies a replaced home's outcomes since the last call, and at the end also its messages.
-static enum status carry(struct restoring *self, size_t place, bool with_messages) {
-    const struct session home = session_of(self, &self->old.items[place]);
-    struct backup_manifest now = {.pin_effects = with_messages,
-                                  .records.outcomes_after = self->outcomes_until[place]};
-    enum status st = backup_describe(&home, &now, &self->err);
-    if (st == STATUS_OK) { st = backup_pin(&home, &now, &self->err); }
-    if (st == STATUS_OK) {
-        struct backup_manifest state = now;  // notes that the outcomes have no journal
-        struct backup_source *records = backup_records_of(&home, &state);
-        struct backup_source *outcomes = backup_records_outcomes(records);
-        st = backup_home_import(&self->merge, &now, with_messages ? records : outcomes, &self->err);
-        outcomes->close(outcomes);
-        records->close(records);
-        if (!with_messages) { release(&home, now.pin); }
-    }
-    if (st == STATUS_OK) { self->outcomes_until[place] = now.timestamp; }
-    if (with_messages) {
-        self->copied[place] = now;
-    } else {
-        backup_manifest_deinit(&now);
-    }
-    return st;
-}
-
-// Copies what a home committed between carry() and its seal. Those commits are undone, so their
-// messages are wanted only with --effects keep.
-static void carry_rest(struct restoring *self, size_t place) {
-    const struct session home = session_of(self, &self->old.items[place]);
-    struct backup_manifest *copied = &self->copied[place];
-    struct backup_manifest end = {0};
-    struct err err = {0};
-    enum status st = backup_pin(&home, &end, &err);
-    if (st == STATUS_OK) {
-        const struct fan_range all = {0};
-        struct backup_source *records =
-            backup_records_changed(&home, &all, copied->timestamp, end.timestamp);
-        struct backup_source *outcomes = backup_records_outcomes(records);
-        copied->timestamp = end.timestamp;
-        st = backup_home_import(&self->merge, copied,
-                                self->order->keep_effects ? records : outcomes, &err);
-        outcomes->close(outcomes);
-        records->close(records);
-        release(&home, end.pin);
-    }
-    if (st == STATUS_OK) { return; }
-    cli_warn(self->cli,
-             "warning: the outbox messages and transaction outcomes of the last commits in %s stay "
-             "in the replaced keyspace: %s",
-             self->old.items[place].name, err.message);
-}
-
-static void finish_carrying(struct restoring *self, bool swapped) {
-    for (size_t i = 0; i < self->old.count; i++) {
-        const struct session home = session_of(self, &self->old.items[i]);
-        if (swapped && self->copied[i].pin != 0) { carry_rest(self, i); }
-        if (self->copied[i].pin != 0) { release(&home, self->copied[i].pin); }
-        backup_manifest_deinit(&self->copied[i]);
-    }
-}
-
-// The outbox of a replaced home is newer than its backup, unless a recovery has rolled it back.
-static enum status carry_outcomes(struct restoring *self, size_t place) {
-    const struct backup_home *home = &self->old.items[place];
-    const enum status st = home->reachable ? carry(self, place, false) : STATUS_UNAVAILABLE;
-    if (self->order->swap && backup_is_unavailable(st)) {
-        cli_warn(self->cli,
-                 "warning: %s is unavailable, so its current outbox messages and transaction "
-                 "outcomes stay in the replaced keyspace",
-                 home->name);
-        return STATUS_OK;
-    }
-    if (self->is_own_past && !home->detached && !MUTANT(REPLACE_RESENDS_MESSAGES)) {
-        self->merge.carried |= 1U << (shard_is_home(home->id) ? shard_home_number(home->id) : 0);
-    }
-    return st;
-}
-
-// The messages of the target come last, so that few are delivered between here and the swap.
 static enum status add_records(struct restoring *self) {
     const struct backup_restore *order = self->order;
     enum status st =
         self->resumes ? amend(self, 0, UINT64_MAX, AMENDMENT(SKIP), &(uint64_t){0}) : STATUS_OK;
-    for (size_t i = 0; i < self->old.count && st == STATUS_OK; i++) {
-        st = carry_outcomes(self, i);
+    if (st == STATUS_OK) { st = backup_home_handover_begin(&self->handover, &self->err); }
+    if (st == STATUS_OK) {
+        st = backup_home_peers_finish(self->source, &self->records, self->report.other_homes,
+                                      &self->err);
     }
-    if (st == STATUS_OK) { st = backup_home_merge(&self->merge, &self->err); }
-    for (size_t i = 0; i < self->old.count && st == STATUS_OK; i++) {
-        if (self->outcomes_until[i] != 0) { st = carry(self, i, true); }
-        self->report.previous = max_u64(self->report.previous, self->outcomes_until[i]);
-    }
+    if (st == STATUS_OK) { st = backup_home_handover_finish(&self->handover, &self->err); }
+    self->report.previous = self->handover.frozen;
     if (st != STATUS_OK || self->old.count == 0 || order->keep_effects) { return st; }
     const uint64_t at = order->of->timestamp;
     st = amend(self, at, UINT64_MAX, AMENDMENT(BURY), &self->report.dead_letters);
-    // A live source from before an earlier restore undoes that restore.
-    if (st != STATUS_OK || order->shelf != NULL) { return st; }
+    // A source from before an earlier restore undoes that restore.
+    if (st != STATUS_OK || (order->shelf != NULL && !self->handover.is_related)) { return st; }
     return amend(self, 0, at, AMENDMENT(BACK), &self->report.requeued);
 }
 
@@ -317,10 +222,11 @@ static enum status give_name(struct restoring *self) {
 }
 
 static enum status fill(struct restoring *self) {
-    const struct session first = session_of(self, &self->staging.items[0]);
+    bool was_fenced = false;  // by a run that was interrupted while it stored its plan
     enum status st = STATUS_OK;
-    if (self->order->replace && first.cluster_version >= CLUSTER_VERSION_HOME_RESTORE) {
-        st = backup_resume_record(&first, plan_of(self), &self->err);
+    for (size_t i = 0; i < self->staging.count && self->resumes && st == STATUS_OK; i++) {
+        const struct session home = session_of(self, &self->staging.items[i]);
+        st = backup_home_handover_abort(&home, &was_fenced, &self->err);
     }
     self->load.resumes = self->resumes;
     if (st == STATUS_OK) { st = backup_home_load(&self->load, &self->err); }
@@ -355,7 +261,7 @@ static void print_result(struct restoring *self) {
     }
     const uint64_t omitted =
         order->base != NULL ? backup_json_number(order->base->definition, "rows_with_others") : 0;
-    if (omitted > 0) {
+    if (omitted > 0 && order->concurrent == NULL) {
         cli_warn(self->cli, "warning: rows whose concurrent values the backup lacks: %" PRIu64,
                  omitted);
     }
@@ -365,25 +271,32 @@ static void print_result(struct restoring *self) {
     backup_report_print(self->cli, order, &plan, &self->report);
 }
 
-enum cli_exit backup_home_restore(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *source,
                                   const struct session *session,
                                   const struct backup_homes *regions) {
-    struct restoring self = {cli, order, *session, .report.other_homes = json_array()};
+    const struct backup_restore *order = &source->order;
+    struct restoring self = {cli, order, *session, .source = source,
+                             .report.other_homes = json_array()};
     self.load = (struct backup_home_load){cli, order, &self.session, .homes = &self.staging};
-    self.merge = (struct backup_home_merge){cli, order, &self.session, &self.staging,
-                                            .report = self.report.other_homes};
+    self.records = (struct backup_home_records){cli, &self.session, .to = &self.staging};
+    self.handover =
+        (struct backup_home_handover){source, &self.old, &self.records, .plan = plan_of(&self)};
     enum status st = find_target(&self);
     if (st == STATUS_OK && order->resume) {
         st = backup_resume_check(cli, session, order, &self.err);
     }
     if (st == STATUS_OK) { st = open_staging(&self, regions); }
     if (st == STATUS_OK) { st = fill(&self); }
-    finish_carrying(&self, st == STATUS_OK);
     enum cli_exit exit = CLI_OK;
     if (st == STATUS_OK) {
+        backup_home_handover_release(&self.handover);
         await_streaming(&self);
         print_result(&self);
     } else {
+        if (self.handover.frozen != 0) {
+            cli_warn_always(cli, "warning: %s is unavailable until you resume or abort the restore",
+                            order->into);
+        }
         exit = self.staging.count > 0 ? backup_report_failure(cli, order, &self.err)
                                       : cli_fail_err(cli, &self.err, NULL);
     }
@@ -392,30 +305,56 @@ enum cli_exit backup_home_restore(struct cli *cli, const struct backup_restore *
     return exit;
 }
 
-// A pin of --from live that cannot be released expires.
-static void release_pins(const struct backup_restore *order, const struct session *session,
-                         uint32_t staging) {
-    struct backup_homes homes;
-    struct err err;
-    if (backup_home_list(session, order->into, &homes, &err) != STATUS_OK) { return; }
-    for (size_t i = 0; i < homes.count; i++) {
-        struct session home = *session;
-        struct backup_unfinished undo = {homes.items[i].name, .order = *order};
-        home.keyspace = homes.items[i].id;
-        if (homes.items[i].reachable && backup_staging_find_live(&home, &undo, &err) == STATUS_OK &&
+// Returns the pin of --from live, or 0.
+static uint64_t find_pin(const struct backup_restore *order, struct session home,
+                         const struct backup_homes *homes, uint32_t staging) {
+    for (size_t i = 0; i < homes->count; i++) {
+        struct backup_unfinished undo = {homes->items[i].name, .order = *order};
+        home.keyspace = homes->items[i].id;
+        if (homes->items[i].reachable &&
+            backup_staging_find_live(&home, &undo, &(struct err){0}) == STATUS_OK &&
             undo.staging == staging) {
-            (void)!retain_release(&home, undo.timestamp, &err);
+            return undo.timestamp;
         }
     }
+    return 0;
+}
+
+// The staging keyspace goes first, so that no other run can swap it in once the target is writable.
+static enum status abort_restore(struct cli *cli, const struct backup_restore *order,
+                                 struct session home, const struct backup_staging *staging,
+                                 struct err *err) {
+    struct backup_homes homes;
+    bool found = staging->id != 0;
+    enum status st = backup_home_list(&home, order->into, &homes, err);
+    const uint64_t pin = find_pin(order, home, &homes, staging->id);
+    if (st == STATUS_OK && found) { st = backup_staging_delete(&home, staging, "", err); }
+    if (st != STATUS_OK) { return st; }
+    for (size_t i = 0; i < homes.count; i++) {
+        home.keyspace = homes.items[i].id;
+        if (!homes.items[i].reachable ||
+            backup_home_handover_abort(&home, &found, err) != STATUS_OK) {
+            cli_warn_always(cli,
+                            "warning: %s is unavailable; if it returns fenced, repeat this command",
+                            homes.items[i].name);
+        } else if (pin != 0) {
+            (void)!retain_release(&home, pin, err);  // otherwise it expires
+        }
+    }
+    return found ? STATUS_OK
+                 : err_set(err, STATUS_NOT_FOUND, "found no unfinished restore of %.63s",
+                           order->into);
 }
 
 enum cli_exit backup_home_abort(struct cli *cli, const struct backup_restore *order,
                                 const struct session *session,
                                 const struct backup_staging *staging) {
     struct err err = {0};
-    release_pins(order, session, staging->id);
-    if (backup_staging_delete(session, staging, "", &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, NULL);
+    if (strchr(order->into, '@') != NULL) {
+        return cli_usage(cli, "--abort applies to all homes: name the keyspace without its region");
+    }
+    if (abort_restore(cli, order, *session, staging, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, "lightcone keyspace list");
     }
     backup_report_print(cli, order, &staging->plan, &(struct backup_report){.aborted = true});
     return CLI_OK;

@@ -7,14 +7,14 @@
 // See:        docs/internals/protocols/home-restore.md; tests/e2e/homes_backup_test.py
 #pragma once
 
-#include "api/cli/backup/backup_home.h"
+#include "api/cli/backup/backup_home_peers.h"
 #include "api/cli/backup/backup_staging.h"
 
 // Creates homes in `regions`. Reports the result or the failure.
-enum cli_exit backup_home_restore(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *source,
                                   const struct session *session,
                                   const struct backup_homes *regions);
-// Deletes the staging keyspace of such a restore. Reports likewise.
+// Deletes the staging keyspace of such a restore, if any, and lifts its fences. Reports likewise.
 enum cli_exit backup_home_abort(struct cli *cli, const struct backup_restore *order,
                                 const struct session *session,
                                 const struct backup_staging *staging);

@@ -5,15 +5,18 @@
 
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_home_state.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/operation.h"
+#include "api/client/home_state.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 
 #define SECOND UINT64_C(1000000000)
@@ -121,16 +124,21 @@ struct live {
     uint64_t with_others_max;
 };
 
-// Begins at the last key, which may be as long as a key can be, and passes over it.
+// Begins at the last key, which may be as long as a key can be, and passes over it. At first that
+// is the empty key, which holds the progress of a home.
 static enum status read_row(struct live *self, const struct lc_row **out, struct err *err) {
     const struct lc_scan_options options = {.keyspace = self->session->keyspace,
                                             .start = buf_slice(&self->after),
                                             .consistency = self->backup != NULL ? LC_AT : LC_STRONG,
                                             .at =
                                                 self->backup != NULL ? self->backup->timestamp : 0};
-    enum status st = self->scan == NULL
-                         ? lc_scan_open(self->session->client, &options, &self->scan, err)
-                         : STATUS_OK;
+    enum status st = STATUS_OK;
+    if (self->scan == NULL) {
+        st = self->backup != NULL &&
+                     json_object_get(self->backup->definition, BACKUP_HOME_PROGRESS) != NULL
+                 ? lc_scan_open_home(self->session->client, &options, &self->scan, err)
+                 : lc_scan_open(self->session->client, &options, &self->scan, err);
+    }
     if (st == STATUS_OK) { st = lc_scan_next(self->scan, out, err); }
     if (st == STATUS_OK && *out != NULL && slice_equal((*out)->key, buf_slice(&self->after))) {
         st = lc_scan_next(self->scan, out, err);
@@ -163,7 +171,10 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
                                row->version,
                                row->type,
                                .expires_at = lc_row_expires_at(row),
-                               .stock = lc_row_is_stock(row)};
+                               .stock = lc_row_is_stock(row),
+                               .state = lc_row_home_state(row)};
+    out->gone = backup_home_is_tombstone(out);
+    if (out->gone && MUTANT(BACKUP_DROPS_TOMBSTONES)) { out->state = SLICE_EMPTY; }
     buf_reset(&self->after);
     text_add(&self->after, row->key);
     if (lc_row_others(row, NULL, 0) > 0) {

@@ -51,7 +51,7 @@ NODISCARD enum status backup_pin(const struct session *session, struct backup_ma
 bool backup_retries(enum status st, uint64_t begin_ns);
 
 // Opens the rows of the session's keyspace behind `after`. They are those at backup->timestamp, or
-// without a backup the newest of each page.
+// without a backup the newest of each page. They have their state if the backup has a progress.
 struct backup_source *backup_live_open(const struct session *session,
                                        struct backup_manifest *backup, struct slice after);
 // Returns how many rows of such a source had concurrent values, in its longest pass.

@@ -18,6 +18,10 @@ void backup_plan_encode(const struct backup_plan *self, struct buf *out) {
     codec_put_varint(&w, self->rows_expired);
     codec_put_varint(&w, self->bytes);
     codec_put_u32(&w, self->source);
+    for (size_t i = 0; i < self->lineage.count; i++) {
+        codec_put_u32(&w, self->lineage.items[i].source);
+        codec_put_u64(&w, self->lineage.items[i].until);
+    }
     ASSERT(w.status == STATUS_OK);
 }
 
@@ -36,6 +40,11 @@ enum status backup_plan_decode(struct slice note, struct backup_plan *out, struc
     plan.rows_expired = codec_get_varint(&r);
     plan.bytes = codec_get_varint(&r);
     plan.source = codec_get_u32(&r);
+    while (codec_remaining(&r) > 0 && plan.lineage.count < BACKUP_LINEAGE_MAX) {
+        struct backup_ancestor *it = &plan.lineage.items[plan.lineage.count++];
+        it->source = codec_get_u32(&r);
+        it->until = codec_get_u64(&r);
+    }
     if (codec_finish(&r) != STATUS_OK || plan.flags > BACKUP_PLAN_FLAGS) {
         return err_set(err, STATUS_NOT_SUPPORTED,
                        "the restore was started by another program, or by a newer release");

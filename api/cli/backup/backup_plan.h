@@ -21,6 +21,17 @@ enum backup_plan_flag {
     BACKUP_PLAN_FLAGS = 127,
 };
 
+enum { BACKUP_LINEAGE_MAX = 3 };  // what fits into the note of a fence
+
+// The outboxes that a restored home continues. It has taken over each one's messages up to `until`.
+struct backup_lineage {
+    size_t count;
+    struct backup_ancestor {
+        uint32_t source;  // see backup_staging_source
+        uint64_t until;
+    } items[BACKUP_LINEAGE_MAX];
+};
+
 struct backup_plan {
     uint64_t timestamp;
     uint32_t target;  // the staging keyspace itself, if that is to be renamed
@@ -34,6 +45,7 @@ struct backup_plan {
     uint64_t rows_expired;
     uint64_t bytes;
     uint32_t source;  // see backup_staging_source
+    struct backup_lineage lineage;
 };
 
 void backup_plan_encode(const struct backup_plan *self, struct buf *out);

@@ -65,9 +65,6 @@ static enum status abandon(const struct backup_restore *order, const struct sess
     struct backup_plan *plan = &staging->plan;
     struct backup_unfinished undo = {order->into, .order = *order};
     *plan = (struct backup_plan){.target = target->keyspace, .flags = BACKUP_PLAN_ABANDONED};
-    if (staging->id == 0) {
-        return err_set(err, STATUS_NOT_FOUND, "found no unfinished restore of %.63s", order->into);
-    }
     if (target->keyspace == 0) { return STATUS_OK; }
     const enum status st = backup_staging_find_live(target, &undo, err);
     if (undo.staging == staging->id) {
@@ -101,7 +98,9 @@ static enum cli_exit take_over(struct cli *cli, const struct backup_restore *ord
                                uint64_t timestamp, const struct session *target,
                                struct backup_staging *staging) {
     struct err err = {0};
-    if (shard_is_home(staging->id)) { return backup_home_abort(cli, order, target, staging); }
+    if (staging->id == 0 || shard_is_home(staging->id)) {
+        return backup_home_abort(cli, order, target, staging);
+    }
     if (!staging->sealed && abandon(order, target, staging, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone keyspace list");
     }

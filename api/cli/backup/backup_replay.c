@@ -2,6 +2,7 @@
 // All changes of a transaction have one timestamp, so any time cuts between transactions.
 #include "api/cli/backup/backup_replay.h"
 
+#include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_topics.h"
 #include "api/cli/backup/format/backup_log_reader.h"
@@ -78,6 +79,7 @@ struct replaying {
     struct backup_sort *rows;
     struct backup_sort *records;
     struct backup_topics topics;
+    json_t *progress;  // of a home; NULL if the backup or a segment lacks its state
 };
 
 // Settings are saved at the end of a segment. Of later ones only the topics count: an effect may
@@ -102,6 +104,10 @@ static enum status take_settings(struct replaying *self, const struct backup_row
         json_decref(self->topics.later);
         self->topics.later = json_incref(definition);
     }
+    if (!json_is_true(json_object_get(settings, "home_state"))) {
+        json_decref(self->progress);
+        self->progress = NULL;
+    }
     json_decref(settings);
     return valid ? STATUS_OK : STATUS_CORRUPT;
 }
@@ -112,6 +118,12 @@ static enum status take(void *ctx, enum backup_entry kind, const struct backup_r
     if (kind == BACKUP_ENTRY_SETTINGS) { return take_settings(self, row); }
     if (kind == BACKUP_ENTRY_FENCE || row->version <= self->after ||
         row->version > self->state->timestamp) {
+        return STATUS_OK;
+    }
+    if (kind == BACKUP_ENTRY_PROGRESS) {
+        if (self->progress == NULL || MUTANT(LOG_DROPS_PROGRESS)) { return STATUS_OK; }
+        json_decref(self->progress);
+        self->progress = backup_home_progress_json(row->value);
         return STATUS_OK;
     }
     if (kind == BACKUP_ENTRY_RECORD) {
@@ -138,11 +150,13 @@ static enum status take_saved_records(struct replaying *self, struct backup_sour
 enum status backup_replay_open(const struct backup_shelf *shelf,
                                const struct backup_manifest *backup, uint64_t until,
                                struct backup_replay *out, struct err *err) {
-    struct replaying self = {&out->state,
-                             backup->timestamp,
-                             backup_sort_create(backup, SORT_MEMORY_SIZE),
-                             backup_sort_create(backup, SORT_MEMORY_SIZE),
-                             {.earlier_at = backup->timestamp, .current_at = backup->timestamp}};
+    struct replaying self = {
+        &out->state,
+        backup->timestamp,
+        backup_sort_create(backup, SORT_MEMORY_SIZE),
+        backup_sort_create(backup, SORT_MEMORY_SIZE),
+        {.earlier_at = backup->timestamp, .current_at = backup->timestamp},
+        json_incref(json_object_get(backup->definition, BACKUP_HOME_PROGRESS))};
     struct backup_log log = {0};
     struct backup_source *saved = NULL;
     out->state = *backup;
@@ -162,6 +176,8 @@ enum status backup_replay_open(const struct backup_shelf *shelf,
         out->state.state.rows = 0;  // no longer known
     }
     backup_log_reader_deinit(&reader);
+    (void)json_object_del(out->state.definition, BACKUP_HOME_PROGRESS);
+    (void)json_object_set_new(out->state.definition, BACKUP_HOME_PROGRESS, self.progress);
     backup_topics_finish(&self.topics, out->state.definition);
     out->rows = backup_sort_finish(self.rows, saved, out->state.timestamp);
     out->records = backup_sort_finish(self.records, NULL, out->state.timestamp);

@@ -38,6 +38,7 @@ struct restoring {
     struct backup_manifest replaced;  // describes the target
     bool foreign;                     // the source is another keyspace than the target
     bool in_place;
+    struct backup_home_peers *peers;  // NULL unless homes are merged or created
     struct backup_report report;
     char name[BACKUP_NAME_SIZE];
     struct backup_row row;  // at which the source stands
@@ -202,8 +203,10 @@ static enum status step(struct restoring *self) {
     enum status st = STATUS_OK;
     do {
         st = self->order->rows->next(self->order->rows, &self->row, &self->err);
-    } while (st == STATUS_OK && !self->in_place &&
-             backup_locks_skip(&self->report.locks, &self->row, &(struct backup_row){0}));
+    } while (st == STATUS_OK &&
+             (self->row.gone ||
+              (!self->in_place &&
+               backup_locks_skip(&self->report.locks, &self->row, &(struct backup_row){0}))));
     self->row.stock = false;  // here any counter can have a minimum
     return st;
 }
@@ -321,9 +324,8 @@ static enum status read_back(struct restoring *self) {
 static enum status merge_homes(struct restoring *self) {
     const struct backup_homes to = {1, {backup_home_named(self->session.keyspace, self->name)}};
     self->report.other_homes = json_array();
-    return backup_home_merge(&(struct backup_home_merge){self->cli, self->order, &self->session,
-                                                         &to, .report = self->report.other_homes},
-                             &self->err);
+    const struct backup_home_records records = {self->cli, &self->session, .to = &to};
+    return backup_home_peers_finish(self->peers, &records, self->report.other_homes, &self->err);
 }
 
 // A keyspace that is replaced keeps its own grants and topic settings.
@@ -406,8 +408,13 @@ static enum cli_exit restore(struct restoring *self) {
     if (st == STATUS_OK) {
         st = backup_home_regions(self->cli, &self->session, self->order, &regions, &self->err);
     }
-    if (regions.count > 0) {
-        return backup_home_restore(self->cli, self->order, &self->session, &regions);
+    if (st == STATUS_OK && (regions.count > 0 || self->order->all_homes)) {
+        st = backup_home_peers_open(self->cli, &self->session, self->order, &self->peers,
+                                    &self->err);
+        self->order = &self->peers->order;
+    }
+    if (st == STATUS_OK && regions.count > 0) {
+        return backup_home_restore(self->cli, self->peers, &self->session, &regions);
     }
     if (st == STATUS_OK) { st = find_target(self); }
     if (st == STATUS_OK && self->order->resume) {
@@ -450,6 +457,7 @@ enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order
     exit = session_open(cli, &(struct session_options){0}, &self.session);
     if (exit != CLI_OK) { return exit; }
     exit = restore(&self);
+    backup_home_peers_close(self.peers);
     backup_locks_reset(&self.report.locks);
     json_decref(self.report.other_homes);
     backup_manifest_deinit(&self.replaced);

@@ -18,6 +18,7 @@ struct backup_restore {
     const struct backup_manifest *base;  // in the shelf: `of` before a log was replayed
     bool all_homes;       // the source is an active-active keyspace, and not just this home of it
     json_t *other_homes;  // for the report of an in-place restore, as in backup_report
+    json_t *concurrent;   // for the report: the values that the merge of homes has left out
     bool ignore_policy;
     const char *into;
     uint32_t replicas;  // 0 = as for a new keyspace

@@ -2,6 +2,7 @@
 // `backup restore --from live`. The pin's id is its timestamp, so that a later run finds it.
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_home.h"
+#include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_staging.h"
 #include "api/cli/base/progress.h"
@@ -99,6 +100,7 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
         st = is_empty(source, NULL, &order.allow_empty, &err);
     }
     if (st == STATUS_OK && !order.allow_empty) { st = check_existed(source, &moment, &err); }
+    if (st == STATUS_OK) { st = backup_home_read_progress(source, &moment, &err); }
     order.of = &moment;
     order.rows = backup_live_open(source, &moment, SLICE_EMPTY);
     // Messages stay with the source, whose consumers go on delivering them.

@@ -131,6 +131,8 @@ static enum status look(const struct session *session, uint32_t keyspace,
         out->id = fence->restore;
         st = backup_plan_decode(slice_make(fence->note.data, fence->note.len), &out->plan, err);
         out->sealed = out->plan.target != out->id;
+        // A restore into new homes has only paused this keyspace.
+        if (shard_is_home(out->plan.target)) { *out = (struct backup_staging){0}; }
     }
     backup_call_free(fence);
     return st;

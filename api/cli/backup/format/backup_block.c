@@ -14,6 +14,10 @@ void backup_row_encode(struct buf *out, const struct backup_row *row) {
     codec_writer_init(&w, out);
     const uint32_t ends = row->expires_at != 0 ? BACKUP_ENDS : 0;
     const uint32_t stock = row->stock ? BACKUP_STOCK : 0;
+    if (row->state.size > 0) {
+        codec_put_u8(&w, BACKUP_STATE);
+        codec_put_slice(&w, row->state);
+    }
     codec_put_u8(&w, row->gone ? BACKUP_GONE : (uint8_t)(row->type | ends | stock));
     codec_put_slice(&w, row->key);
     codec_put_varint(&w, row->version);
@@ -24,7 +28,11 @@ void backup_row_encode(struct buf *out, const struct backup_row *row) {
 
 void backup_row_decode(struct codec_reader *r, struct backup_row *out) {
     *out = (struct backup_row){0};
-    const uint8_t type = codec_get_u8(r);
+    uint8_t type = codec_get_u8(r);
+    if (type == BACKUP_STATE) {
+        out->state = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
+        type = codec_get_u8(r);
+    }
     out->gone = type == BACKUP_GONE;
     out->type = out->gone ? 0 : type & ~(uint32_t)(BACKUP_ENDS | BACKUP_STOCK);
     out->stock = !out->gone && (type & BACKUP_STOCK) != 0;

@@ -15,12 +15,14 @@
 // body:  rows, in format 3 optionally compressed and then encrypted
 // row:   u8 type, or BACKUP_GONE | slice key | varint version | slice value | varint end
 //        The end is there only when the type has the bit BACKUP_ENDS.
+//        A home's row may be preceded by: u8 BACKUP_STATE | slice state
 enum {
     BACKUP_BLOCK_HEAD_SIZE = 8,
     BACKUP_BLOCK_SIZE = 256 << 10,  // a block ends with the row that reaches it
     BACKUP_BLOCK_SIZE_MAX = 32 << 20,
     BACKUP_STOCK = 32,  // added to the type
     BACKUP_ENDS = 64,
+    BACKUP_STATE = 254,
     BACKUP_GONE = 255,
 };
 

@@ -19,6 +19,7 @@ enum {
 };
 
 void backup_row_digest(struct digest *digest, const struct backup_row *row) {
+    if (row->gone) { return; }
     digest_add(digest, row->key, row->value);
     digest->hash = hash64_u64(digest->hash + row->type);
     if (row->expires_at != 0) { digest->hash = hash64_u64(digest->hash + row->expires_at); }
@@ -236,7 +237,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     enum status st = STATUS_OK;
     do {
         st = merge(self, out, err);
-    } while (st == STATUS_OK && out->gone);
+    } while (st == STATUS_OK && out->gone && out->state.size == 0);
     if (st != STATUS_OK) { return st; }
     if (out->key.size > 0) {
         backup_row_digest(&self->state, out);

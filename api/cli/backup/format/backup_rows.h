@@ -20,9 +20,12 @@ struct backup_row {
     bool gone;                // in an incremental backup: its parent has the key
     uint64_t expires_at;      // 0 = never
     bool stock;               // of an active-active keyspace; its type is LC_COUNTER
+    // In a home: the version's CRDT metadata. Sources also yield `gone` rows that have any.
+    struct slice state;
 };
 
 // Adds key, type, value and end. Versions are left out: a restore gives rows new ones.
+// Ignores a row that is gone.
 void backup_row_digest(struct digest *digest, const struct backup_row *row);
 // Compares what the digest covers, and `stock`, which older backups lack.
 bool backup_rows_equal(const struct backup_row *a, const struct backup_row *b);

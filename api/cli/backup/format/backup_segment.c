@@ -98,7 +98,7 @@ static enum status read_entries(struct reading *self, struct err *err) {
         struct backup_row row;
         const uint8_t kind = codec_get_u8(&r);
         backup_row_decode(&r, &row);
-        if (r.status != STATUS_OK || kind > BACKUP_ENTRY_END || self->ended) {
+        if (r.status != STATUS_OK || kind >= BACKUP_ENTRY_COUNT || self->ended) {
             return STATUS_CORRUPT;
         }
         if (kind == BACKUP_ENTRY_END) {

@@ -16,6 +16,8 @@ enum backup_entry {
     BACKUP_ENTRY_FENCE,     // a restore was in progress from `version` up to `expires_at`
     BACKUP_ENTRY_SETTINGS,  // JSON: the keyspace's definition, retention_ms and ttl_ms
     BACKUP_ENTRY_END,  // `version` is the segment's end, `expires_at` a checksum of all entries
+    BACKUP_ENTRY_PROGRESS,  // a home's crdt_progress from `version` on
+    BACKUP_ENTRY_COUNT,
 };
 // The key of the entries that need none.
 #define BACKUP_ENTRY_KEY SLICE_LITERAL("-")

@@ -237,8 +237,8 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     enum status st = STATUS_OK;
     do {
         st = self->runs[0]->next(self->runs[0], out, err);
-    } while (st == STATUS_OK &&
-             (out->gone || (out->expires_at != 0 && out->expires_at <= self->at)));
+    } while (st == STATUS_OK && ((out->gone && out->state.size == 0) ||
+                                 (out->expires_at != 0 && out->expires_at <= self->at)));
     return st;
 }
 

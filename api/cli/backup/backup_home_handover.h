@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_home_handover.h - passes the outboxes and outcomes of a replaced keyspace to new homes.
+// Invariants: an old home is fenced from its last copy until after the swap, so nothing is left to
+//             copy then. Every step may be repeated.
+// Ownership:  everything is borrowed.
+// Thread:     one.
+// See:        docs/internals/protocols/home-restore.md; tests/e2e/homes_restore_test.py
+#pragma once
+
+#include "api/cli/backup/backup_home_peers.h"
+#include "api/cli/backup/backup_plan.h"
+
+struct backup_old_home {
+    bool is_serving;
+    struct backup_lineage lineage;
+    uint64_t copied_until;
+    uint64_t run;     // of its fence; 0 = none
+    uint64_t frozen;  // the timestamp of that fence
+};
+
+struct backup_home_handover {
+    const struct backup_home_peers *source;
+    const struct backup_homes *old;  // none without --replace
+    struct backup_home_records *to;
+    struct backup_plan plan;  // without numbers of rows, which leaves room for a lineage
+    // Read-only.
+    bool is_related;  // the replaced keyspace is the source, or was restored from it
+    uint64_t frozen;  // above all commits of the old homes
+    // Private.
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE];
+    struct backup_old_home homes[SHARD_HOME_NUMBERS];  // by place in `old`
+};
+
+// Copies most outcomes, and tells `to` which records of the source are outdated.
+NODISCARD enum status backup_home_handover_begin(struct backup_home_handover *self,
+                                                 struct err *err);
+// Fences the old homes, copies the rest, and stores the plan and lineage in each new home.
+NODISCARD enum status backup_home_handover_finish(struct backup_home_handover *self,
+                                                  struct err *err);
+// Lifts the fences after the swap, and warns if that fails.
+void backup_home_handover_release(const struct backup_home_handover *self);
+// Lifts the fence that an interrupted handover has left in the session's keyspace, if any, and then
+// sets *lifted.
+NODISCARD enum status backup_home_handover_abort(const struct session *home, bool *lifted,
+                                                 struct err *err);

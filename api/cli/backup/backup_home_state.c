@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/backup/backup_home_state.h"
+
+#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/backup_live.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
+#include "api/client/home_state.h"
+#include "dataplane/base/mutant.h"
+
+// A follower may have connected before the cluster was upgraded, so this asks again.
+bool backup_home_saves_state(const struct session *session) {
+    const Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
+    if (!shard_is_home(session->keyspace)) { return false; }
+    if (session->cluster_version >= CLUSTER_VERSION_HOME_RESTORE) { return true; }
+    Lightcone__V1__ClusterStatusResponse *status =
+        backup_call(session, "ClusterStatus", &request.base, &(struct err){0});
+    const bool saves = status != NULL && status->cluster_version >= CLUSTER_VERSION_HOME_RESTORE;
+    backup_call_free(status);
+    return saves;
+}
+
+json_t *backup_home_progress_json(struct slice encoded) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_hex(&text, encoded);
+    json_t *value = json_string(text_string(&text));
+    buf_deinit(&text);
+    return value;
+}
+
+// Only the empty key is below a zero byte. A home that has received nothing lacks it.
+static enum status scan_progress(const struct session *session, struct backup_manifest *of,
+                                 struct err *err) {
+    const struct lc_scan_options options = {session->keyspace, .end = slice_make("", 1),
+                                            .consistency = LC_AT, .at = of->timestamp};
+    struct lc_scan *scan = NULL;
+    const struct lc_row *row = NULL;
+    enum status st = lc_scan_open_home(session->client, &options, &scan, err);
+    if (st == STATUS_OK) { st = lc_scan_next(scan, &row, err); }
+    if (st == STATUS_OK) {
+        const struct slice encoded = row != NULL ? lc_row_home_state(row) : SLICE_EMPTY;
+        (void)json_object_set_new(of->definition, BACKUP_HOME_PROGRESS,
+                                  backup_home_progress_json(encoded));
+    }
+    lc_scan_close(scan);
+    return st;
+}
+
+enum status backup_home_read_progress(const struct session *session, struct backup_manifest *of,
+                                      struct err *err) {
+    const uint64_t begin_ns = progress_now_ns();
+    enum status st = backup_home_saves_state(session) ? scan_progress(session, of, err) : STATUS_OK;
+    while (backup_retries(st, begin_ns)) {
+        session_note_retry(session, err);
+        st = scan_progress(session, of, err);
+    }
+    return st;
+}
+
+// A detached home may have lost entries that its progress covers. A join would delete them.
+bool backup_home_progress(const struct backup_manifest *of, struct crdt_progress *out) {
+    const char *text = json_string_value(json_object_get(of->definition, BACKUP_HOME_PROGRESS));
+    const bool is_detached =
+        json_is_true(json_object_get(json_object_get(of->definition, "home"), "detached"));
+    if (text == NULL || (is_detached && !MUTANT(DETACHED_HOME_MERGED))) { return false; }
+    struct buf encoded;
+    buf_init(&encoded, TEXT_BUF_MAX);
+    const bool is_valid =
+        text_unhex(&encoded, text) == STATUS_OK &&
+        crdt_progress_load(out, buf_slice(&encoded), shard_home_number(of->keyspace_id),
+                           (struct hlc_ts){of->timestamp}) == STATUS_OK;
+    buf_deinit(&encoded);
+    return is_valid;
+}
+
+enum status backup_home_entries(const struct backup_row *row, uint32_t home, struct crdt *out) {
+    const struct command_row version = {.found = !row->gone,
+                                        .value = row->value,
+                                        .version = {row->version},
+                                        .type = (uint8_t)row->type,
+                                        .meta = row->state};
+    return crdt_from_row(&version, home, out);
+}
+
+// Such a row looks like an empty plain value, but that would have an item.
+bool backup_home_is_tombstone(const struct backup_row *row) {
+    if (row->state.size == 0 || row->value.size > 0) { return false; }
+    struct crdt entries;
+    const bool is_tombstone =
+        backup_home_entries(row, 0, &entries) == STATUS_OK && entries.item_count == 0;
+    crdt_deinit(&entries);
+    return is_tombstone;
+}
