@@ -296,9 +296,9 @@ class ReplaceTest(RestoreCase):
     def deliver(self, region: str) -> None:
         self.cli("outbox", "skip", f"{self.name}@{region}", "mails", "k", self.show(region)[0].position)
 
-    def kill_restore(self, stops) -> None:
+    def kill_restore(self, stops, *source: object) -> None:
         with Breakpoint(self.nodes["eu"].rpc, stops) as proxy:
-            run = self.spawn("backup", "restore", self.folder, "--into", self.name, "--replace", address=proxy.address)
+            run = self.spawn("backup", "restore", *(source or [self.folder]), "--into", self.name, "--replace", address=proxy.address)
             self.assertTrue(proxy.reached.wait(90))
             run.kill()
             run.wait()
@@ -348,6 +348,17 @@ class ReplaceTest(RestoreCase):
         self.restore("--replace", "--resume")
         self.assertEqual((order(), self.messages("us"), self.messages("us", dead=True)), (ordered_at, [b"us"], [b"last"]))
         self.check_rows()
+
+    def test_a_fenced_target_resumes_from_its_own_past(self) -> None:
+        self.converge()
+        self.cli("backup", "restore", self.in_eu, "--from", "live", "--at", "now", "--into", "ordinary")
+        for self.name, endings in (self.name, ["--resume"]), ("ordinary", ["--abort", "--resume"]):
+            source = (self.name, "--from", "live", "--at", "now", "--homes", "eu,us")
+            for ending in endings:
+                self.kill_restore(lambda method, _: method == "KeyspaceAlter", *source)
+                self.cli("backup", "restore", *source, "--into", self.name, "--replace", ending)
+            self.reconnect()
+            self.check_rows()
 
     def test_a_bad_deploy_is_undone(self) -> None:
         self.cli("backup", "create", self.name, "--to", self.folder)

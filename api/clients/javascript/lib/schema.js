@@ -98,6 +98,7 @@ message WatchRequest {
   bool expirations = 9;
   bool atomic_restores = 10;
   bool allow_deleted = 11;
+  bool home_state = 12;
 }
 message Change {
   bytes key = 1;
@@ -110,6 +111,7 @@ message Change {
   bool expired = 8;
   repeated OtherValue others = 9;
   bool stock = 10;
+  bytes home_state = 11;
 }
 message WatchResponse {
   repeated Change changes = 1;
@@ -135,13 +137,14 @@ message ScanRequest {
   bool partial = 16;
   uint32 shard_timeout_ms = 17;
   bytes partial_token = 18;
+  bool home_state = 19;
 }
 message CountRequest {
   string keyspace = 1;
   uint32 keyspace_id = 2;
   bytes start = 3;
   bytes end = 4;
-  reserved 5 to 8, 14, 16 to 18;
+  reserved 5 to 8, 14, 16 to 19;
   Consistency consistency = 9;
   fixed64 at_least = 10;
   fixed64 hlc = 11;
@@ -161,6 +164,7 @@ message ScanRow {
   fixed64 expires_at = 5;
   repeated OtherValue others = 9;
   bool stock = 10;
+  bytes home_state = 11;
 }
 message ScanResponse {
   ResponseHeader header = 1;

@@ -260,10 +260,11 @@ class Certificate(_message.Message):
     def __init__(self, method: _Optional[_Union[CertificateMethod, str]] = ..., shard: _Optional[int] = ..., config_epoch: _Optional[int] = ..., term: _Optional[int] = ..., index: _Optional[int] = ..., timestamp: _Optional[int] = ..., closed: _Optional[int] = ..., age_us: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ["deleted", "expired", "expires_at", "key", "old", "others", "stock", "timestamp", "type", "value"]
+    __slots__ = ["deleted", "expired", "expires_at", "home_state", "key", "old", "others", "stock", "timestamp", "type", "value"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    HOME_STATE_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OLD_FIELD_NUMBER: _ClassVar[int]
     OTHERS_FIELD_NUMBER: _ClassVar[int]
@@ -274,6 +275,7 @@ class Change(_message.Message):
     deleted: bool
     expired: bool
     expires_at: int
+    home_state: bytes
     key: bytes
     old: ReadRow
     others: _containers.RepeatedCompositeFieldContainer[OtherValue]
@@ -281,7 +283,7 @@ class Change(_message.Message):
     timestamp: int
     type: MergeType
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ..., home_state: _Optional[bytes] = ...) -> None: ...
 
 class ClusterInitRequest(_message.Message):
     __slots__ = ["replicas"]
@@ -1823,12 +1825,13 @@ class ResponseHeader(_message.Message):
     def __init__(self, hlc: _Optional[int] = ..., certificate: _Optional[_Union[Certificate, _Mapping]] = ..., served_by: _Optional[int] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "reverse", "shard_timeout_ms", "start"]
+    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "home_state", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "reverse", "shard_timeout_ms", "start"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
+    HOME_STATE_FIELD_NUMBER: _ClassVar[int]
     IGNORE_FENCE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
@@ -1847,6 +1850,7 @@ class ScanRequest(_message.Message):
     consistency: Consistency
     end: bytes
     hlc: int
+    home_state: bool
     ignore_fence: bool
     keys_only: bool
     keyspace: str
@@ -1860,7 +1864,7 @@ class ScanRequest(_message.Message):
     reverse: bool
     shard_timeout_ms: int
     start: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ..., home_state: bool = ...) -> None: ...
 
 class ScanResponse(_message.Message):
     __slots__ = ["header", "missing", "more", "partial_token", "resume", "rows"]
@@ -1879,8 +1883,9 @@ class ScanResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ..., missing: _Optional[_Union[MissingRange, _Mapping]] = ..., partial_token: _Optional[bytes] = ...) -> None: ...
 
 class ScanRow(_message.Message):
-    __slots__ = ["expires_at", "key", "others", "stock", "type", "value", "version"]
+    __slots__ = ["expires_at", "home_state", "key", "others", "stock", "type", "value", "version"]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    HOME_STATE_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     OTHERS_FIELD_NUMBER: _ClassVar[int]
     STOCK_FIELD_NUMBER: _ClassVar[int]
@@ -1888,13 +1893,14 @@ class ScanRow(_message.Message):
     VALUE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     expires_at: int
+    home_state: bytes
     key: bytes
     others: _containers.RepeatedCompositeFieldContainer[OtherValue]
     stock: bool
     type: MergeType
     value: bytes
     version: int
-    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expires_at: _Optional[int] = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ...) -> None: ...
+    def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expires_at: _Optional[int] = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ..., home_state: _Optional[bytes] = ...) -> None: ...
 
 class Setting(_message.Message):
     __slots__ = ["default_value", "help", "name", "value"]
@@ -2929,12 +2935,13 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "allow_deleted", "atomic_restores", "end", "expirations", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
+    __slots__ = ["after", "allow_deleted", "atomic_restores", "end", "expirations", "home_state", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     ALLOW_DELETED_FIELD_NUMBER: _ClassVar[int]
     ATOMIC_RESTORES_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     EXPIRATIONS_FIELD_NUMBER: _ClassVar[int]
+    HOME_STATE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
@@ -2946,13 +2953,14 @@ class WatchRequest(_message.Message):
     atomic_restores: bool
     end: bytes
     expirations: bool
+    home_state: bool
     keyspace: str
     keyspace_id: int
     old_values: bool
     resolved_interval_ms: int
     start: bytes
     types: bool
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
     __slots__ = ["changes", "expirations", "resolved"]
