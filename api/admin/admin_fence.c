@@ -106,9 +106,11 @@ static void reply(struct admin_call *call, const struct fence_result *result) {
 static bool is_for_new_homes(const struct catalog *catalog, enum fence_goal goal,
                              uint32_t restore) {
     if (catalog_cluster_version(catalog) < CLUSTER_VERSION_HOME_RESTORE) { return false; }
-    return goal == FENCE_LIFT ||
-           (goal == FENCE_RAISE && restore <= SHARD_HOME_SERIAL_MAX &&
-            catalog_keyspace_by_id(catalog, shard_home_keyspace(restore, 0)) != NULL);
+    if (goal != FENCE_RAISE || restore > SHARD_HOME_SERIAL_MAX) { return goal == FENCE_LIFT; }
+    const struct catalog_keyspace *staging =
+        catalog_keyspace_by_id(catalog, shard_home_keyspace(restore, 0));
+    return staging != NULL &&
+           slice_has_prefix(slice_from_string(staging->name), SLICE_LITERAL("restoring-"));
 }
 
 static enum status take_request(struct admin_call *call, struct fence_config *out,
