@@ -123,6 +123,7 @@ NODISCARD enum status catalog__keyspace_decode(struct codec_reader *r,
 struct catalog__report_split {
     uint64_t epoch;
     struct shard_split split;
+    struct shard_origin origin;
 };
 struct catalog__merge {
     enum shard_merge_state state;  // that the right shard enters

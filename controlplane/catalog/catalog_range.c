@@ -14,27 +14,26 @@ void catalog_take_id_encode(struct codec_writer *w) {
 }
 
 void catalog_report_split_encode(struct codec_writer *w, const struct shard_split *split,
-                                 uint64_t epoch) {
+                                 uint64_t epoch, struct shard_origin origin) {
     codec_put_u8(w, CATALOG_REPORT_SPLIT);
-    if (split->origin.term != 0) {
+    if (origin.term != 0) {
         codec_put_varint(w, 0);
-        shard_origin_encode(w, split->origin);
+        shard_origin_encode(w, origin);
     }
     codec_put_varint(w, epoch);
     shard_split_encode(w, split);
 }
 
 void catalog__report_split_decode(struct codec_reader *r, struct catalog__report_split *out) {
-    struct shard_origin origin = {0};
+    out->origin = (struct shard_origin){0};
     out->epoch = codec_get_varint(r);
     if (out->epoch == 0) {
-        origin = shard_origin_decode(r);
+        out->origin = shard_origin_decode(r);
         out->epoch = codec_get_varint(r);
     }
     if (shard_split_decode(codec_get_raw(r, codec_remaining(r)), &out->split) != STATUS_OK) {
         codec_fail(r);
     }
-    out->split.origin = origin;
 }
 
 enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id, struct err *err) {
@@ -78,6 +77,7 @@ enum status catalog__apply_report_split(struct catalog *self,
     struct shard_descriptor halves[2] = {0};
     shard_descriptor_copy(&halves[0], held);
     shard_split_describe(split, command->epoch, bytes_slice(held->end), &halves[1]);
+    halves[1].origin = command->origin;
     bytes_unref(halves[0].end);
     halves[0].end = bytes_ref(halves[1].start);
     halves[0].epoch = command->epoch;

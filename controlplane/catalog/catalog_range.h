@@ -19,7 +19,7 @@ enum { CATALOG_SPLIT_SHARDS_MAX = CATALOG_SHARDS_MAX / 10 * 9 };
 void catalog_take_id_encode(struct codec_writer *w);
 // The command REPORT_SPLIT: a right half exists, since that epoch. A repeat changes nothing.
 void catalog_report_split_encode(struct codec_writer *w, const struct shard_split *split,
-                                 uint64_t epoch);
+                                 uint64_t epoch, struct shard_origin origin);
 
 // Returns whether a delta was lost and a later one taken: some shards are then newer than others.
 bool catalog_has_gap(const struct catalog *self);

@@ -356,7 +356,7 @@ void node_core__report_splits(struct node_core *self, bool first);
 void node_core__on_split(void *ctx, const struct shard_descriptor *left,
                          const struct shard_descriptor *right);
 enum replica_split_outcome node_core__split_outcome(void *ctx, const struct shard_split *split,
-                                                    uint64_t epoch);
+                                                    const struct log_entry *entry);
 // Returns for how long a shard may hold back prepares before a split or a merge.
 uint64_t node_core__pause_ns(const struct node_core *self);
 // Returns whether the replica leads, and the catalog allows a split of its shard.

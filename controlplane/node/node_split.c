@@ -278,13 +278,14 @@ static void report(struct node_splits *self, const struct shard_descriptor *righ
     if (right->config_epoch != 1 || !shard_split_take_members(&split, right)) { return; }
     if (split.first_leader.v == 0) { split.first_leader = split.members[0].node; }
     const struct shard_descriptor *left = catalog_shard_holding(self->core->catalog, split.key);
+    struct shard_origin origin = {0};
     if (env_has_version(self->core->config.env, CLUSTER_VERSION_SPLIT_PROOFS) &&
         !MUTANT(ORIGIN_NOT_REPORTED)) {
-        split.origin =
+        origin =
             replica_table_origin(self->core->table, left != NULL ? left->id : right->id, right->id);
     }
     struct codec_writer w = codec_rewrite(&self->payload);
-    catalog_report_split_encode(&w, &split, right->epoch);
+    catalog_report_split_encode(&w, &split, right->epoch, origin);
     self->report =
         (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->payload),
                              .deadline_ns = now_ns(self) + CALL_MS * MS, .done = on_reported};
@@ -328,17 +329,17 @@ void node_core__on_split(void *ctx, const struct shard_descriptor *left,
 }
 
 enum replica_split_outcome node_core__split_outcome(void *ctx, const struct shard_split *split,
-                                                    uint64_t epoch) {
+                                                    const struct log_entry *entry) {
     const struct node_core *self = ctx;
     const struct shard_descriptor *right = catalog_shard(self->catalog, split->right);
     if (right == NULL) { right = catalog_absorbed(self->catalog, split->right); }
-    if (right != NULL && right->origin.term == split->origin.term &&
-        hlc_equal(right->origin.timestamp, split->origin.timestamp)) {
+    if (right != NULL && right->origin.term == entry->term &&
+        hlc_equal(right->origin.timestamp, entry->timestamp)) {
         return REPLICA_SPLIT_COMMITTED;
     }
     // The epoch of a key only grows.
     const struct shard_descriptor *holder = catalog_shard_holding(self->catalog, split->key);
-    return holder != NULL && holder->epoch > epoch && !catalog_has_gap(self->catalog)
+    return holder != NULL && holder->epoch > entry->shard_epoch && !catalog_has_gap(self->catalog)
                ? REPLICA_SPLIT_OBSOLETE
                : REPLICA_SPLIT_UNKNOWN;
 }

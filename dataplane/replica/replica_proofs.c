@@ -142,7 +142,6 @@ static enum replica_split_outcome outcome_of(const struct replica *self,
         shard_split_decode(entry->payload, &split) != STATUS_OK) {
         return REPLICA_SPLIT_OBSOLETE;
     }
-    split.origin = (struct shard_origin){entry->term, entry->timestamp};
     for (uint32_t i = 0; offered != NULL && i < offered->count; i++) {
         const struct replica_proof *it = &offered->items[i];
         if (shard_id_equal(it->shard, self->descriptor.id) && it->index == entry->index &&
@@ -152,9 +151,8 @@ static enum replica_split_outcome outcome_of(const struct replica *self,
         }
     }
     if (offered != NULL && covers(offered, entry->timestamp)) { return REPLICA_SPLIT_OBSOLETE; }
-    return config->split_outcome != NULL
-               ? config->split_outcome(config->ctx, &split, entry->shard_epoch)
-               : REPLICA_SPLIT_OBSOLETE;
+    return config->split_outcome != NULL ? config->split_outcome(config->ctx, &split, entry)
+                                         : REPLICA_SPLIT_OBSOLETE;
 }
 
 // Commits the SPLIT entries of this log that are proven. Returns false if the outcome of one is

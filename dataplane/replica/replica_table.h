@@ -77,9 +77,9 @@ struct replica_table_config {
     // Likewise: a shard is known to have ceded; a replica has absorbed `right`.
     void (*ceded)(void *ctx, struct shard_id shard);
     void (*absorbed)(void *ctx, const struct shard_descriptor *left, struct shard_id right);
-    // Returns what the catalog knows about a SPLIT entry of that epoch (may be NULL: nothing).
+    // Returns what the catalog knows about a SPLIT entry (may be NULL: nothing).
     enum replica_split_outcome (*split_outcome)(void *ctx, const struct shard_split *split,
-                                                uint64_t epoch);
+                                                const struct log_entry *entry);
 };
 
 enum {

@@ -74,8 +74,7 @@ void shard_split_describe(const struct shard_split *self, uint64_t epoch, struct
                                      .config_epoch = 1,
                                      .leader = self->first_leader,
                                      .replica_count = self->member_count,
-                                     .split_off = true,
-                                     .origin = self->origin};
+                                     .split_off = true};
     for (uint32_t i = 0; i < self->member_count; i++) {
         out->replicas[i] = (struct shard_replica){
             .node = self->members[i].node, .role = self->members[i].role, .incarnation = 1};

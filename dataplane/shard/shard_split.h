@@ -27,7 +27,6 @@ struct shard_split {
     struct node_id first_leader;  // campaigns at once
     uint32_t member_count;
     struct shard_target members[SHARD_REPLICAS_MAX];
-    struct shard_origin origin;  // not in the payload of the entry
 };
 
 // Returns whether the payload of a command entry is a split.

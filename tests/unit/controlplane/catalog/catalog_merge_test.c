@@ -113,7 +113,7 @@ static enum status split(uint64_t right, struct slice key, uint64_t epoch) {
     OK(apply());
     catalog_report_split_encode(
         writer(), &(struct shard_split){{right}, key, {1}, 1, .members = {{{1}, SHARD_VOTER}}},
-        epoch);
+        epoch, (struct shard_origin){0});
     return apply();
 }
 

@@ -52,7 +52,8 @@ static struct kit_answer take_id(void) {
 static enum status report(uint64_t right, struct slice key, uint64_t epoch) {
     struct codec_writer w = writer();
     catalog_report_split_encode(
-        &w, &(struct shard_split){{right}, key, {2}, 1, .members = {{{2}, SHARD_VOTER}}}, epoch);
+        &w, &(struct shard_split){{right}, key, {2}, 1, .members = {{{2}, SHARD_VOTER}}}, epoch,
+        (struct shard_origin){0});
     return kit_apply(catalog, buf_slice(&bytes)).status;
 }
 

@@ -64,7 +64,8 @@ static uint64_t split_first(void) {
     catalog_take_id_encode(writer());
     struct shard_split split = {{apply()}, SLICE_LITERAL("\0\0\0\1\1"), .first_leader = {1}};
     assert_true(shard_split_take_members(&split, shard(FIRST)));
-    catalog_report_split_encode(writer(), &split, shard(FIRST)->epoch + 1);
+    catalog_report_split_encode(writer(), &split, shard(FIRST)->epoch + 1,
+                                (struct shard_origin){0});
     (void)apply();
     return split.right.v;
 }

@@ -101,7 +101,8 @@ static void split(uint8_t count) {
         catalog_take_id_encode(writer());
         struct shard_split half = {{apply()}, slice_make(key, sizeof(key)), .first_leader = {1}};
         assert_true(shard_split_take_members(&half, shard(16)));
-        catalog_report_split_encode(writer(), &half, shard(16)->epoch + 1);
+        catalog_report_split_encode(writer(), &half, shard(16)->epoch + 1,
+                                    (struct shard_origin){0});
         apply();
     }
 }
