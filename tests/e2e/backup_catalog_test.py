@@ -231,6 +231,22 @@ class FollowerTest(CatalogCase):
         self.cli("keyspace", "erase", "a")
         wait(lambda: not self.ask("keyspace", "list", "--deleted")["keyspaces"], 60, "the erasure, despite the pin")
 
+    # Regression: the follower removed its status and recorded it again, so a kill in between ended the alert.
+    def test_a_new_chain_never_interrupts_the_alert(self):
+        self.create("a", "staging")
+        Follower(self, "a").saves("a").stop()
+        shutil.rmtree(next(self.saved.glob("a-*")))
+        keyspace, staging = (it["id"] for it in self.ask("keyspace", "list")["keyspaces"])
+        fence = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=staging)
+        self.node.admin.KeyspaceFence(fence, timeout=30)
+        follower = Follower(self, "a", "--timeout", "1s")
+
+        def has_failed():
+            self.assertTrue(self.node.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=keyspace), timeout=30).backups)
+            return "keyspace a: retrying" in follower.err.read_text()
+        wait(has_failed, 90, "a failed attempt")
+        self.assertEqual(list(self.saved.glob("a-*")), [])
+
     # Regression: a swap ended the alert of a stopped follower.
     def test_a_swap_keeps_the_alert(self):
         self.create("shop", "v2")

@@ -6,6 +6,7 @@
 #include "api/cli/backup/backup_alert.h"
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_create.h"
+#include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -13,6 +14,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
+#include "dataplane/shard/shard.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -160,11 +162,17 @@ static enum status take_backup(struct backup_follower *self, const struct backup
     return st;
 }
 
-// Only a new pin waits until no in-place restore is in progress. Releasing the old one also ends
-// the alert, which must stay on while attempts to take the backup keep failing.
+// Only a new pin waits until no in-place restore is in progress, so a temporary one finds the
+// present. The log's own pin is never released, since that would also end the alert.
 static enum status pin_anew(struct backup_follower *self, uint64_t *out_present) {
-    enum status st = retain_release(&self->session, self->log.pin, &self->err);
-    if (st == STATUS_OK) { st = backup_follow_pin(&self->follow, 0, out_present, &self->err); }
+    enum status st = backup_follow_pin(&self->follow, 0, out_present, &self->err);
+    const struct backup_pin_spec probe = {.id = backup_pin_alias(self->log.pin, *out_present),
+                                          .ttl_ms = 1,
+                                          .owner_prefix = SHARD_FOLLOW_PIN_OWNER};
+    if (st == STATUS_OK) {
+        st = backup_set_pin(&self->session, probe, retain_note_present, out_present, &self->err);
+    }
+    if (st == STATUS_OK) { st = retain_release(&self->session, probe.id, &self->err); }
     if (st == STATUS_OK && self->first_base == 0) { self->first_base = *out_present; }
     backup_alert_follow(&self->session, self->log.pin,
                         self->log.end != 0 ? self->log.end : self->first_base);
