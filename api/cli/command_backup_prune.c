@@ -277,7 +277,20 @@ static void report_deleted(const struct pruning *self) {
     json_decref(counts);
 }
 
+static void report_missing(const struct pruning *self) {
+    for (size_t i = 0; i < self->shelf.count; i++) {
+        const struct backup_manifest *it = &self->shelf.items[i];
+        if (json_is_null(json_object_get(self->deleted, it->folder)) && !is_victim(self, it)) {
+            cli_warn(self->cli,
+                     "kept backup %s: keyspace %s is missing from the catalog, but no deletion was "
+                     "recorded; if you no longer need it, remove its directory",
+                     it->folder, it->keyspace);
+        }
+    }
+}
+
 static void report(const struct pruning *self, bool dry_run) {
+    if (args_flag(&self->cli->args, "deleted")) { report_missing(self); }
     report_deleted(self);
     const size_t kept = self->shelf.count - json_array_size(self->removed);
     if (self->cli->format == CLI_TABLE) {

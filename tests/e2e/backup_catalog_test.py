@@ -531,6 +531,9 @@ class GrantsTest(CatalogCase):
         self.cli("grant", "add", "ann", "operator")
         for call in calls:
             ask(*call)
+        ungranted = self.ask("keyspace", "list")["keyspaces"][0]["id"]
+        self.delete("b")
+        self.assertRaisesRegex(grpc.RpcError, "PERMISSION_DENIED", ask, "Data/Watch", pb.WatchRequest(keyspace_id=ungranted, allow_deleted=True))
 
 
 class Version11Test(CatalogCase):
@@ -637,6 +640,42 @@ class RegionTest(CatalogCase):
         self.nodes["us"].start()
         follower.saves("carts@us", during).stop()
         self.assertEqual((len(self.backups()), self.restore("shop", during)[0]), (3, "during"))
+
+    # Regression: a keyspace that a stale or rebuilt catalog lacked counted as erased, and prune removed its only backup.
+    def test_prune_keeps_a_keyspace_that_a_survivor_never_saw(self):
+        survivor, *others = self.nodes.values()
+        gone = ",".join(str(number) for number, node in self.cluster.node_ids().items() if node in others)
+        self.cluster.create("erased", shards=1)
+        survivor.stop()
+        self.node = others[0]
+        self.cluster.create("lost", shards=1, node=1)
+        Follower(self, "lost").saves("lost").stop()
+        for node in others:
+            node.kill()
+        self.node = survivor
+        survivor.start()
+        followed, self.saved = self.saved, pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(followed, self.saved, ignore=shutil.ignore_patterns("catalog.*"), dirs_exist_ok=True)
+        recover = "cluster", "unsafe-recover", "--gone", gone
+        wait(lambda: cli(*recover, address=survivor.rpc, check=False).returncode == 0, 60, "a plan")
+
+        def prune():
+            done = self.cli("backup", "prune", self.saved, "--keep", 1, "--deleted")
+            self.assertIn("keyspace lost is missing", done.stderr, done.stdout)
+            return sorted(it.split("-")[0] for it in self.backups())
+        follower = Follower(self, "--all")
+        wait(lambda: list(self.saved.glob("catalog.*/names-" + "?" * 16)), 60, "a stale snapshot")
+        follower.process.kill()
+        with self.subTest("stale"):
+            self.assertEqual(prune(), ["lost"])
+        self.saved = followed
+        self.cli(*recover, "--confirm", self.ask(*recover)["token"], "--force", "--reason", "test")
+        self.create("new")
+        Follower(self, "erased").saves("erased").stop()
+        self.delete("erased")
+        self.erase("erased")
+        Follower(self, "new").saves("new").stop()
+        self.assertEqual(prune(), ["lost", "new"])
 
     # Regression: prune removed the only backup of an active-active keyspace, because that home was gone.
     def test_prune_keeps_a_removed_home_until_another_has_a_backup(self):

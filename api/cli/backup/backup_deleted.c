@@ -7,12 +7,17 @@
 #include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_home.h"
 
 #include <string.h>
+
+// An unsafe recovery starts a new generation of the catalog, and adds 2^32 to its version.
+enum { GENERATION_SHIFT = 32 };
 
 struct evidence {
     uint64_t cutoff;
@@ -71,6 +76,77 @@ static const struct backup_manifest *last_of(const struct backup_shelf *shelf,
     return last;
 }
 
+// --- Proof of erasure
+
+// A keyspace is also missing from a stale catalog, and from one that lost it in an unsafe recovery.
+struct candidate {
+    const struct backup_manifest *backup;
+    uint64_t listed;  // the highest catalog version that has the keyspace undeleted; 0 = none
+    bool proven;
+};
+
+struct candidates {
+    struct candidate *items;
+    size_t count;
+};
+
+static void note_listed(void *ctx, const json_t *snapshot) {
+    const struct candidates *self = ctx;
+    for (struct candidate *it = self->items; it < self->items + self->count; it++) {
+        const json_t *entry = entry_of(snapshot, it->backup->keyspace_id);
+        if (entry != NULL && json_object_get(entry, "deleted") == NULL) {
+            it->listed = max_u64(it->listed, backup_json_number(snapshot, "version"));
+        }
+    }
+}
+
+static bool has_known(const json_t *snapshot, const struct candidate *candidate) {
+    const uint64_t generation = backup_json_number(snapshot, "version") >> GENERATION_SHIFT;
+    const uint32_t serial = shard_keyspace_serial(candidate->backup->keyspace_id);
+    const json_t *keyspaces = json_object_get(snapshot, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const uint32_t other =
+            shard_keyspace_serial((uint32_t)backup_json_number(json_array_get(keyspaces, i), "id"));
+        // Serials have no gaps until the first recovery.
+        if (other == serial || (generation == 0 && other > serial)) { return true; }
+    }
+    return candidate->listed != 0 && candidate->listed >> GENERATION_SHIFT == generation;
+}
+
+static void note_proof(void *ctx, const json_t *snapshot) {
+    const struct candidates *self = ctx;
+    const uint64_t version = backup_json_number(snapshot, "version");
+    for (struct candidate *it = self->items; it < self->items + self->count; it++) {
+        it->proven = it->proven || (version > it->listed && has_known(snapshot, it));
+    }
+}
+
+static enum status require_proof(const struct backup_shelf *shelf,
+                                 const struct backup_history *history, json_t *out,
+                                 struct err *err) {
+    struct candidates all = {.items = mem_alloc_array(shelf->count, sizeof(*all.items))};
+    for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+        if (strcmp(it->cluster_id, history->cluster_id) == 0 &&
+            json_is_string(json_object_get(out, it->folder))) {
+            all.items[all.count++].backup = it;
+        }
+    }
+    enum status st = STATUS_OK;
+    if (all.count > 0) {
+        st = backup_history_visit(history, note_listed, &all, err);
+        if (st == STATUS_OK) { st = backup_history_visit(history, note_proof, &all, err); }
+    }
+    for (const struct candidate *it = all.items; it < all.items + all.count; it++) {
+        if (!it->proven) {
+            (void)json_object_set_new_nocheck(out, it->backup->folder, json_null());
+        }
+    }
+    mem_free(all.items);
+    return st;
+}
+
+// --- The result
+
 static enum status find_in_cluster(const struct backup_shelf *shelf, const char *cluster_id,
                                    uint64_t cutoff, json_t *out, struct err *err) {
     const struct backup_history history = {shelf->store, cluster_id, BACKUP_HISTORY_NAMES};
@@ -91,7 +167,7 @@ static enum status find_in_cluster(const struct backup_shelf *shelf, const char 
     }
     backup_snapshots_deinit(&evidence.at_cutoff);
     backup_snapshots_deinit(&evidence.latest);
-    return st;
+    return st == STATUS_OK ? require_proof(shelf, &history, out, err) : st;
 }
 
 enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_us, json_t *out,

@@ -11,6 +11,7 @@
 
 // Adds the backups of keyspaces that were deleted at least `age_us` ago to the object `out`, as
 // folder -> the keyspace's name in its last backup. Adds folder -> false for the last finished
-// backup of each keyspace that still exists.
+// backup of each keyspace that still exists, and folder -> null for those of a keyspace that is
+// missing from the catalog without proof of its deletion.
 NODISCARD enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_us,
                                           json_t *out, struct err *err);

@@ -104,6 +104,23 @@ void backup_snapshots_deinit(struct backup_snapshots *self) {
     *self = (struct backup_snapshots){0};
 }
 
+enum status backup_history_visit(const struct backup_history *self,
+                                 void (*visit)(void *ctx, const json_t *snapshot), void *ctx,
+                                 struct err *err) {
+    json_t *files = json_object();
+    enum status st = list(self, 0, files, &(struct neighbors){0}, err);
+    for (void *it = json_object_iter(files); it != NULL && st == STATUS_OK;
+         it = json_object_iter_next(files, it)) {
+        json_t *snapshot = NULL;
+        st = read_snapshot(self, time_of(self, json_object_iter_key(it)), &snapshot, err);
+        if (st != STATUS_UNAVAILABLE && st != STATUS_UNAUTHENTICATED) { st = STATUS_OK; }
+        if (snapshot != NULL) { visit(ctx, snapshot); }
+        json_decref(snapshot);
+    }
+    json_decref(files);
+    return st;
+}
+
 const json_t *backup_history_entry(const json_t *keyspaces, uint32_t id) {
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *it = json_array_get(keyspaces, i);

@@ -31,6 +31,10 @@ struct backup_snapshots {
 NODISCARD enum status backup_history_read(const struct backup_history *self, uint64_t at,
                                           struct backup_snapshots *out, struct err *err);
 void backup_snapshots_deinit(struct backup_snapshots *self);
+// Visits every readable snapshot, in any order. Fails only if the store does.
+NODISCARD enum status backup_history_visit(const struct backup_history *self,
+                                           void (*visit)(void *ctx, const json_t *snapshot),
+                                           void *ctx, struct err *err);
 // Returns the entry of a keyspace in the "keyspaces" of a snapshot, or NULL.
 const json_t *backup_history_entry(const json_t *keyspaces, uint32_t id);
 // Adds or replaces a snapshot, an object with a "timestamp". May take the store's lock.
