@@ -12,7 +12,15 @@
 enum { PREFIX_SPACE = 1 << 16, PREFIX_SPACE_SIZE = 2 };
 
 // Nodes in order of preference. A voter that may return is worth more than none.
-enum tier { TIER_FIT, TIER_UNFIT, TIER_DRAINED, TIER_SUSPECT, TIER_DEAD, TIER_EXCLUDED };
+enum tier {
+    TIER_FIT,
+    TIER_UNFIT,
+    TIER_DRAINED,
+    TIER_SUSPECT,
+    TIER_DEAD,
+    TIER_LEAVING,
+    TIER_EXCLUDED
+};
 
 bool catalog__is_placed_creation(const struct catalog_create_keyspace *command) {
     return command->policy.voters != 0 || command->unfit_count > 0 || command->homes[0] != '\0';
@@ -38,7 +46,20 @@ static enum tier tier_of(const struct catalog *self, const struct catalog_create
     if (self->cluster_version < CLUSTER_VERSION_PLACEMENT) { return TIER_EXCLUDED; }
     if (node->state == CATALOG_NODE_DRAINED) { return TIER_DRAINED; }
     if (node->state == CATALOG_NODE_SUSPECT) { return TIER_SUSPECT; }
+    if (node->state == CATALOG_NODE_LEAVING && !node->fenced) { return TIER_LEAVING; }
     return node->state == CATALOG_NODE_DEAD ? TIER_DEAD : TIER_EXCLUDED;
+}
+
+static struct placement_node candidate(const struct catalog_create_keyspace *command,
+                                       const struct catalog_node *node) {
+    const struct slice region = slice_from_string(node->region);
+    return (struct placement_node){.id = node->id,
+                                   .region = region,
+                                   .zone = slice_from_string(node->zone),
+                                   .leader_rank =
+                                       is_unfit(command, node->id)
+                                           ? CATALOG_REGIONS_MAX + 1
+                                           : catalog_region_place(command->policy.leaders, region)};
 }
 
 // Takes all fit nodes, and others only until there are `wanted`.
@@ -47,21 +68,43 @@ static uint32_t catalog_placement_nodes(const struct catalog *self,
                                         uint32_t wanted,
                                         struct placement_node out[CATALOG_NODES_MAX]) {
     uint32_t count = 0;
-    for (enum tier tier = TIER_FIT; tier < TIER_EXCLUDED; tier++) {
+    for (enum tier tier = TIER_FIT; tier <= TIER_DEAD; tier++) {
         for (uint32_t i = 0; i < self->node_count && (tier == TIER_FIT || count < wanted); i++) {
             const struct catalog_node *node = &self->nodes[i];
-            if (tier_of(self, command, node) != tier) { continue; }
-            const struct slice region = slice_from_string(node->region);
-            out[count++] = (struct placement_node){
-                .id = node->id,
-                .region = region,
-                .zone = slice_from_string(node->zone),
-                .leader_rank = is_unfit(command, node->id)
-                                   ? CATALOG_REGIONS_MAX + 1
-                                   : catalog_region_place(command->policy.leaders, region)};
+            if (tier_of(self, command, node) == tier) { out[count++] = candidate(command, node); }
         }
     }
     return count;
+}
+
+static bool may_be_down(const struct catalog_create_keyspace *command,
+                        const struct catalog_node *node) {
+    return is_unfit(command, node->id) || node->state == CATALOG_NODE_SUSPECT ||
+           node->state == CATALOG_NODE_DEAD;
+}
+
+// A shard that starts without a quorum can never move. Working nodes that are drained or leaving
+// therefore replace the worst candidates until there is one.
+static void secure_quorum(const struct catalog *self, const struct catalog_create_keyspace *command,
+                          struct placement_node *nodes, uint32_t count) {
+    if (self->cluster_version < CLUSTER_VERSION_FIRST_QUORUM || MUTANT(CREATED_WITHOUT_QUORUM)) {
+        return;
+    }
+    for (const struct catalog_node *spare = self->nodes; spare < self->nodes + self->node_count;
+         spare++) {
+        bool usable =
+            tier_of(self, command, spare) != TIER_EXCLUDED && !may_be_down(command, spare);
+        uint32_t down = 0;
+        uint32_t worst = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            usable &= !node_id_equal(nodes[i].id, spare->id);
+            if (!may_be_down(command, catalog_node(self, nodes[i].id))) { continue; }
+            down++;
+            worst = i;
+        }
+        if (2 * down < count) { return; }
+        if (usable) { nodes[worst] = candidate(command, spare); }
+    }
 }
 
 static void catalog_count_load(const struct catalog *self, struct placement_node *nodes,
@@ -115,6 +158,7 @@ void catalog__create_shards(struct catalog *self, const struct catalog_create_ke
     const uint32_t count = count_shards(command);
     struct placement_node nodes[CATALOG_NODES_MAX];
     uint32_t node_count = catalog_placement_nodes(self, command, keyspace->replicas, nodes);
+    secure_quorum(self, command, nodes, node_count);
     catalog_count_load(self, nodes, node_count);
     struct bytes *start = catalog_boundary(command, keyspace->id, 0, count);
     for (uint32_t i = 0; i < count; i++) {

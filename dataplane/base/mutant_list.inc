@@ -212,6 +212,7 @@ X(STOCK_HAS_TWO_OWNERS, 64, "a restored home keeps the stock rights that its hei
 X(FROZEN_BLOCKS_DELETE, 64, "a frozen share keeps a stock from being deleted")
 X(HOME_REMOVED_WITH_OUTBOX, 64, "a home is removed with its outbox messages")
 X(CREATED_ANYWHERE, 54, "new shards ignore the regions of their policy")
+X(CREATED_WITHOUT_QUORUM, 54, "a new shard prefers a majority of failed nodes to working ones that are leaving")
 X(CREATED_ON_UNFIT, 54, "new shards go to unreachable nodes and bad disks")
 X(REPAIR_TO_IMPAIRED, 54, "a repair prefers a slow disk to a healthy one")
 X(UNKNOWN_REGION_BLOCKS, 54, "a policy whose regions have no node stops repairs")

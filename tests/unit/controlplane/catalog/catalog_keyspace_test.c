@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where the shards of a new keyspace go, given a policy or unfit nodes.
+#include "controlplane/catalog/catalog_orders.h"
 #include "dataplane/base/cluster_version.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
@@ -68,6 +69,42 @@ static void test_unfit_nodes_are_the_last_resort(void **state) {
     assert_placed(&command, 0x11100, 0x00100);
 }
 
+// Regression: two lost nodes became the majority, so the shard could neither serve nor be repaired
+// (v12-swaps seed 921637).
+static void test_leaving_nodes_give_a_new_shard_its_quorum(void **state) {
+    (void)state;
+    static const struct {
+        uint32_t version;
+        uint32_t unfit_count;
+        uint32_t leaving_voters;
+    } cases[] = {
+        {CLUSTER_VERSION_12, 2, 1}, {CLUSTER_VERSION_12, 1, 0}, {CLUSTER_VERSION_11, 2, 0}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct catalog *catalog = cluster_at(cases[i].version);
+        struct buf order;
+        buf_init(&order, 256);
+        struct codec_writer w = codec_rewrite(&order);
+        catalog_set_state_encode(&w,
+                                 &(struct catalog_set_state){
+                                     .count = 2,
+                                     .items = {{{1}, CATALOG_NODE_LIVE, CATALOG_NODE_LEAVING, 0},
+                                               {{3}, CATALOG_NODE_LIVE, CATALOG_NODE_LEAVING, 0}}});
+        assert_int_equal(kit_apply(catalog, buf_slice(&order)).status, STATUS_OK);
+        const struct catalog_create_keyspace command = {
+            "t", .shard_count = 1, .unfit_count = cases[i].unfit_count, .unfit = {{2}, {4}}};
+        assert_int_equal(kit_create(catalog, &command).status, STATUS_OK);
+        const struct shard_descriptor *shard =
+            catalog_shard_at(catalog, catalog_shard_count(catalog) - 1);
+        assert_int_equal(shard->replica_count, 3);
+        assert_true(shard_descriptor_has_node(shard, (struct node_id){5}));
+        assert_int_equal(shard_descriptor_has_node(shard, (struct node_id){1}) +
+                             shard_descriptor_has_node(shard, (struct node_id){3}),
+                         cases[i].leaving_voters);
+        buf_deinit(&order);
+        catalog_destroy(catalog);
+    }
+}
+
 static void test_a_refused_creation_changes_nothing(void **state) {
     (void)state;
     static const struct {
@@ -92,6 +129,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_new_shards_meet_their_policy),
         cmocka_unit_test(test_unfit_nodes_are_the_last_resort),
+        cmocka_unit_test(test_leaving_nodes_give_a_new_shard_its_quorum),
         cmocka_unit_test(test_a_refused_creation_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
