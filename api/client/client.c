@@ -198,10 +198,15 @@ static enum status lc_first_map(struct lc_client *self, struct err *err) {
     const uint64_t whole_ns = (uint64_t)self->timeout_ms * UINT64_C(1000000);
     const uint64_t until_ns = lc__now_ns() + whole_ns;
     enum status st = STATUS_UNAVAILABLE;
+    struct err cause = {0};  // a later attempt that only runs out of time must not hide it
     for (uint32_t i = lc_pass_silent(self, until_ns - whole_ns / 2); lc__now_ns() < until_ns; i++) {
         uint64_t turn_ns = lc__now_ns() + whole_ns / addresses;
         st = lc_map_from(self, self->nodes[i % addresses], turn_ns < until_ns ? turn_ns : until_ns,
                          err);
+        if (st == STATUS_UNAVAILABLE && err != NULL) { cause = *err; }
+        if (st == STATUS_DEADLINE_EXCEEDED && cause.status != STATUS_OK) {
+            st = err_set(err, st, "timed out after: %s", cause.message);
+        }
         struct err refusal = {0};
         if ((st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) &&
             lc__nodes_refusal(self, &refusal)) {
