@@ -112,7 +112,8 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "Minimum election timeout. The measured round trip to the farthest voter is added "
              "to it."},
     {NUMBER("clock.max_lead_ms", clock_max_lead_ms, 1, 60000),
-     .help = "Timestamps further ahead of the local clock than this are rejected."},
+     .help = "Timestamps further ahead of the local clock than this are rejected. Must "
+             "exceed the clock skew plus the one-way delay between any two nodes."},
     {NUMBER("clock.doubt_ms", clock_doubt_ms, 1000, 86400000),
      .help = "A restarted node rejects commits if its clock may lag by more than this."},
     {NUMBER("disk.slow_ms", disk_slow_ms, 10, 600000),

@@ -506,7 +506,9 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
                                                  .sick_ns = 4 * plan->disk_slow_ns,
                                                  .fail_ns = 16 * plan->disk_slow_ns,
                                                  .recover_ns = 8 * plan->disk_slow_ns};
-    if (plan->lead_us_max != 0) { config->clock_lead_us_max = plan->lead_us_max; }
+    // A detour takes two hops.
+    const uint64_t delay_us = plan->id >= SIM_PLAN_V12_SWAPS ? 2 * plan->far_ns_max / 1000 : 0;
+    if (plan->lead_us_max != 0) { config->clock_lead_us_max = plan->lead_us_max + delay_us; }
     config->operates = plan->operates;
     config->homes.page_keys = plan->home_page_keys;
     config->homes.join_keys = plan->home_join_keys;

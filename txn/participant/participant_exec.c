@@ -216,7 +216,7 @@ bool participant_execute(struct participant_exec *self, const struct command_req
         *out = (struct command_response){0};
         participant__refuse(
             out, STATUS_CLOCK_AHEAD,
-            "this node's clock is too far ahead of the gateway's to prepare the transaction");
+            "clock skew plus network delay from the gateway exceeds clock.max_lead_ms");
         return true;
     }
     const bool ended = participant__exec_again(self, out);
