@@ -584,6 +584,14 @@ static bool await_rest(struct sim_world *self) {
     return sim_world_within(self, 20 + moves_ns / SECOND, is_at_rest, "all replicas equal");
 }
 
+// A move to a disk that is always slow rightly waits, unless the disk goes idle.
+static void replace_slow_disks(struct sim_world *self) {
+    for (uint32_t i = 0; i < self->plan.node_count; i++) {
+        uint64_t *scale = &self->nodes[i].sync_scale;
+        if (*scale * self->plan.sync_ns_max >= self->plan.disk_slow_ns) { *scale = 1; }
+    }
+}
+
 static void settle(struct sim_world *self) {
     if (self->failed) { return; }
     self->seen.features[SIM_FEATURE_UPGRADE] = self->upgrade.raised > 0;
@@ -593,6 +601,7 @@ static void settle(struct sim_world *self) {
     self->broken = 0;
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
+    replace_slow_disks(self);
     if (self->plan.completes_upgrade &&
         !sim_world_within(self, 40, sim_upgrade_is_complete, "upgraded")) {
         return;
