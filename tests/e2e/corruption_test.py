@@ -237,7 +237,8 @@ class CorruptionTest(unittest.TestCase):
         flip(bad.data.glob("data/*.sst"), rows[b"k15"])
         bad.start()
         cluster.wait_until_whole()
-        cli("kv", "get", "t", "k15", "--consistency", "any", address=bad.rpc, check=False)
+        # Another replica may serve the first reads after the restart.
+        wait(lambda: output(bad, "kv get t k15 --consistency any") and "store.corrupt" in bad.log_text(), 60, "a read of the bad block")
 
         status, nodes = (command[1:] for command in commands("Find out what happened", bad))
         finding = f"node {old_id} has corrupt or unreadable data"

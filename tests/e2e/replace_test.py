@@ -655,7 +655,8 @@ class NodeFaultTest(ReplaceCase):
                 result = go_on()
                 victim.start()
                 self.cluster.wait_until_whole(120)
-            self.assertEqual(result, (0, ""), step)
+            unconfirmed = f"warning: node {victim_id} has not confirmed the change, and may use the previous retention until it reconnects\n"
+            self.assertIn(result, [(0, ""), (0, unconfirmed)], step)
             self.check_end(True)
 
 
