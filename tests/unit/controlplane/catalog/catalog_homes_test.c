@@ -301,8 +301,8 @@ static void test_a_new_home_stops_a_topic_deletion(void **state) {
     assert_true(catalog_topic_is_deleted(held(EU), 1));
 }
 
-static const struct shard_recovery RECOVERY = {{1},   1,     SHARD_RECOVERY_LEAP + 1, 4, 17, {5},
-                                               "ada", "fire"};
+static const struct shard_recovery RECOVERY = {{1}, 1,     SHARD_RECOVERY_LEAP + 1, 4, 17,
+                                               {5}, "ada", .reason = "fire"};
 
 static void test_a_recovered_home_stays_alone(void **state) {
     (void)state;

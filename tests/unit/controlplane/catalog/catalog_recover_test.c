@@ -33,7 +33,7 @@ static int setup(void **state) {
     const struct catalog_create_keyspace keyspace = kit_keyspace("some", 1);
     assert_int_equal(kit_create(catalog, &keyspace).status, STATUS_OK);
     order = (struct catalog_recover){
-        {SHARD}, 1, 1, {2, {{2}, {3}}}, {{1}, 1, EPOCH, 4, 17, {5}, "ada", "fire"}};
+        {SHARD}, 1, 1, {2, {{2}, {3}}}, {{1}, 1, EPOCH, 4, 17, {5}, "ada", .reason = "fire"}};
     return 0;
 }
 

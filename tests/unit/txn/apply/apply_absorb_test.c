@@ -91,7 +91,7 @@ static enum status split(char at) {
     const struct log_entry entry = next_entry(id, SLICE_EMPTY);
     const struct state_split order = {&entry,
                                       &(struct shard_split){{++last_shard}, .key = key_of(at)}, 10,
-                                      SLICE_LITERAL("base")};
+                                      .base = SLICE_LITERAL("base")};
     struct apply_result result;
     for (int i = 0; i < 2; i++) {
         stores[i]->machine->split(stores[i]->apply, id, &order, &result);

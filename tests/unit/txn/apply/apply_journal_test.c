@@ -117,7 +117,8 @@ static void split_at_m(void) {
     const struct shard_split split = {RIGHT, .key = KEY("m")};
     struct apply_result result;
     f.machine->split(f.machine->ctx, ONE,
-                     &(struct state_split){&entry, &split, 10, SLICE_LITERAL("base")}, &result);
+                     &(struct state_split){&entry, &split, 10, .base = SLICE_LITERAL("base")},
+                     &result);
     assert_int_equal(result.status, STATUS_OK);
     upper = RIGHT;
 }

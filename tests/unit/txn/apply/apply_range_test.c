@@ -88,7 +88,7 @@ static enum status split_as(uint64_t shard, struct slice key, uint64_t right, bo
     const struct log_entry entry = next_entry(shard, epoch_of(shard), SLICE_EMPTY);
     const struct state_split order = {&entry, &(struct shard_split){id(right), .key = key},
                                       RIGHT_INDEX,
-                                      lives_here ? SLICE_LITERAL("base") : SLICE_EMPTY};
+                                      .base = lives_here ? SLICE_LITERAL("base") : SLICE_EMPTY};
     struct apply_result result;
     f.machine->split(f.machine->ctx, id(shard), &order, &result);
     f.machine->end(f.machine->ctx);

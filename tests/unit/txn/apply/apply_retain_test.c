@@ -184,7 +184,7 @@ static void split_at_m(void) {
     struct apply_result result;
     f.machine->split(f.machine->ctx, ONE,
                      &(struct state_split){&entry, &(struct shard_split){{17}, .key = KEY("m")}, 10,
-                                           SLICE_LITERAL("base")},
+                                           .base = SLICE_LITERAL("base")},
                      &result);
 }
 
