@@ -32,6 +32,8 @@ lightcone_cc_library(
         "node_home_status.c",
         "node_homes.c",
         "node_inventory.c",
+        "node_last_copy.c",
+        "node_last_copy.h",
         "node_load.c",
         "node_log_rebuild.c",
         "node_members.c",

@@ -100,7 +100,7 @@ bool node_convergence_step(struct node_convergence *self, struct node_core *core
     for (const uint64_t end = min_u64(count, self->position + STEP_SHARDS); self->position < end;
          self->position++) {
         const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position);
-        const struct replica *replica = replica_table_find(core->table, shard->id);
+        const struct replica *replica = node_health_replica(core, shard);
         if (!is_in_use(core->catalog, shard)) { continue; }
         self->leaderless += !node_health_is_led(core, &hearing, shard);
         self->behind +=

@@ -80,7 +80,8 @@ bool node_hearing_has(const struct node_hearing *self, struct node_id node) {
     return node_id_equal(self->self, node);
 }
 
-static bool has_majority(const struct node_hearing *hearing, const struct shard_descriptor *shard) {
+bool node_hearing_has_majority(const struct node_hearing *hearing,
+                               const struct shard_descriptor *shard) {
     uint32_t voters = 0;
     uint32_t heard = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
@@ -91,18 +92,27 @@ static bool has_majority(const struct node_hearing *hearing, const struct shard_
     return heard > voters / 2;
 }
 
+const struct replica *node_health_replica(const struct node_core *self,
+                                          const struct shard_descriptor *shard) {
+    const struct replica *replica = replica_table_find(self->table, shard->id);
+    return replica != NULL && !node_core__is_removed(self, shard, replica_incarnation(replica))
+               ? replica
+               : NULL;
+}
+
 bool node_health_is_led(const struct node_core *self, const struct node_hearing *hearing,
                         const struct shard_descriptor *shard) {
-    const struct replica *replica = replica_table_find(self->table, shard->id);
+    const struct replica *replica = node_health_replica(self, shard);
     uint64_t term = 0;
-    return has_majority(hearing, shard) &&
+    return node_hearing_has_majority(hearing, shard) &&
            (replica == NULL || node_hearing_has(hearing, replica_leader(replica, &term)));
 }
 
 bool node_health_is_electing(const struct node_core *self, const struct node_hearing *hearing,
                              const struct shard_descriptor *shard) {
-    const struct replica *replica = replica_table_find(self->table, shard->id);
-    if (replica == NULL || replica_vacant_ns(replica) == 0 || !has_majority(hearing, shard)) {
+    const struct replica *replica = node_health_replica(self, shard);
+    if (replica == NULL || replica_vacant_ns(replica) == 0 ||
+        !node_hearing_has_majority(hearing, shard)) {
         return false;
     }
     uint64_t farthest_ns = 0;
@@ -118,7 +128,7 @@ bool node_health_is_lost(const struct node_core *self, const struct shard_descri
     struct node_hearing hearing;
     node_health_hearing(self, &hearing);
     return env_now(self->config.env) - self->started_ns > SILENCE_NS_MAX &&
-           !has_majority(&hearing, shard);
+           !node_hearing_has_majority(&hearing, shard);
 }
 
 // One shard is enough: a shard that is lost to all nodes must not take all of them out of service.
@@ -129,7 +139,8 @@ static bool reaches_data(const struct node_core *self) {
     node_health_hearing(self, &hearing);
     for (uint32_t i = 0; i < count; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
-        if ((count == 1 || shard->id.v != SHARD_CATALOG.v) && has_majority(&hearing, shard)) {
+        if ((count == 1 || shard->id.v != SHARD_CATALOG.v) &&
+            node_hearing_has_majority(&hearing, shard)) {
             return true;
         }
     }

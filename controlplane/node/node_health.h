@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_health.h - which nodes and shards this node can reach now, and what it can serve.
-// Invariants: these verdicts inform operators and load balancers; no protocol depends on them.
+// Invariants: these verdicts inform operators and load balancers; no safety rule depends on them.
 // Ownership:  reads the core and keeps nothing.
 // Thread:     the shard loop.
 // See:        docs/how-to/monitoring.md "gRPC health checks"; tests/e2e/health_test.py
@@ -28,7 +28,12 @@ struct node_hearing {
 };
 void node_health_hearing(const struct node_core *self, struct node_hearing *out);
 bool node_hearing_has(const struct node_hearing *self, struct node_id node);
+bool node_hearing_has_majority(const struct node_hearing *hearing,
+                               const struct shard_descriptor *shard);
 
+// Returns the replica here, or NULL. One that awaits its removal says nothing about the shard.
+const struct replica *node_health_replica(const struct node_core *self,
+                                          const struct shard_descriptor *shard);
 // Returns whether a majority of the shard is heard, and its leader too when a replica is here.
 bool node_health_is_led(const struct node_core *self, const struct node_hearing *hearing,
                         const struct shard_descriptor *shard);

@@ -9,7 +9,7 @@
 
 // A shard without a majority cannot catch up, and no restart of another node makes it worse.
 static bool is_back(const struct node_core *core, const struct shard_descriptor *shard) {
-    const struct replica *replica = replica_table_find(core->table, shard->id);
+    const struct replica *replica = node_health_replica(core, shard);
     return replica == NULL || replica_is_caught_up(replica) || node_health_is_lost(core, shard);
 }
 

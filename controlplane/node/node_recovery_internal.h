@@ -23,6 +23,8 @@ void node_core__plans_end(struct node_core *self);
 enum status node_plan__decide(struct node_plan *self, struct err *err);
 
 // node_takeover.c
+// Calls node_core__place_again after at most this delay.
+void node_core__place_within(struct node_core *self, uint64_t delay_ns);
 // Has the replica here continue alone, if the catalog orders that.
 void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at);
 // Returns whether the epoch or incarnation stems from a recovery that `at` does not reflect yet.

@@ -14,6 +14,7 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -21,6 +22,8 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
+
+enum { LAST_COPY_CHECK_NS = 500000000 };
 
 // Until the survivor of a recovery has reported, any replica may be the last copy of its shard.
 static bool keeps_replicas(const struct node_core *self, const struct shard_descriptor *at) {
@@ -157,11 +160,15 @@ static void open_replica(struct node_core *self, const struct shard_descriptor *
     }
 }
 
-// Returns false while the replica has to stay for a flush or a donation.
+// Returns false while the replica has to stay for a flush or a recovery.
 static bool remove_if_removed(struct node_core *self, const struct shard_descriptor *at) {
     const struct replica *replica = replica_table_find(self->table, at->id);
     if (replica == NULL || !node_core__is_removed(self, at, replica_incarnation(replica))) {
         return true;
+    }
+    if (node_last_copy_must_stay(self, at->id)) {
+        node_core__place_within(self, LAST_COPY_CHECK_NS);
+        return false;
     }
     const enum status st = !shard_id_equal(at->id, SHARD_CATALOG) && node_core__owes_donation(self)
                                ? STATUS_UNAVAILABLE

@@ -4,6 +4,7 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -62,7 +63,8 @@ static bool may_be_revived(struct node_core *self) {
 static bool retire(struct node_core *self, struct shard_id id, struct slice start) {
     if (replica_table_is_retiring(self->table, id)) { return true; }
     if (is_awaited(self, start) || is_being_recovered(self, start) || may_be_revived(self) ||
-        node_core__owes_donation(self) || replica_table_retire(self->table, id) != STATUS_OK) {
+        node_last_copy_must_stay(self, id) || node_core__owes_donation(self) ||
+        replica_table_retire(self->table, id) != STATUS_OK) {
         return false;
     }
     MARK("node.retires_absorbed");

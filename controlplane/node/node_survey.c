@@ -52,7 +52,7 @@ static void survey_members(const struct replica *leader, uint64_t last,
 void node_survey_shard(struct node_core *core, const struct node_hearing *hearing,
                        const struct shard_descriptor *shard, struct node_trouble *out) {
     *out = (struct node_trouble){.leaderless = !node_health_is_led(core, hearing, shard)};
-    const struct replica *replica = replica_table_find(core->table, shard->id);
+    const struct replica *replica = node_health_replica(core, shard);
     if (replica == NULL) { return; }
     struct replica_frontiers at;
     replica_frontiers(replica, &at);

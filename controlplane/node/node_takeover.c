@@ -177,6 +177,12 @@ static void on_again(void *ctx) {
     node_core__place_again(ctx);
 }
 
+void node_core__place_within(struct node_core *self, uint64_t delay_ns) {
+    self->recover_timer.fire = on_again;
+    self->recover_timer.ctx = self;
+    timer_by(&self->timers, &self->recover_timer, env_now(self->config.env) + delay_ns);
+}
+
 void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at) {
     struct shard_recovery order;
     if (!is_ordered_here(self, at, &order)) { return; }
@@ -202,9 +208,7 @@ void node_core__recover_here(struct node_core *self, const struct shard_descript
             return;
         }
     }
-    self->recover_timer.fire = on_again;
-    self->recover_timer.ctx = self;
-    timer_by(&self->timers, &self->recover_timer, env_now(self->config.env) + RETRY_NS);
+    node_core__place_within(self, RETRY_NS);
 }
 
 static void infer_commit(void *ctx, struct replica *replica) {

@@ -3,6 +3,7 @@
 // nodes 1 to 3, and node 2 leads it. Both shards begin on nodes 1, 4 and 5, and node 4 leads them.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_ready.h"
 #include "controlplane/node/node_split.h"
 #include "controlplane/node/node_survey.h"
 #include "dataplane/obs/log.h"
@@ -432,6 +433,89 @@ static void test_a_merged_shard_donates_its_keys(void **state) {
     AWAIT(fleet_replica(fleet, 1, RIGHT) == NULL)
 }
 
+// Regression: a returning node learned that its shard had moved, and removed the last copy.
+static void test_a_returning_node_keeps_the_last_copy(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    place(0, (uint32_t[]){4, 5, 6}, 0);
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}, {6}));
+    assert_null(fleet_replica(fleet, 1, RIGHT));
+    crash_in_isolation(1);
+    fleet_run(fleet, 3 * SECOND);
+    recover(2, LEFT, GONE({4}, {5}, {6}));
+    expect_values((uint64_t[]){1, 1, 1, 2});
+}
+
+// Node 1 returns with both original shards. Only key 3 is lost, in a shard that it has never seen.
+static void lose_the_end_of_a_union(void) {
+    begin();
+    stop(1);
+    merge(2, 3);
+    split(3);
+    place(0, (uint32_t[]){2, 3, 7}, 0);
+    place(3, (uint32_t[]){4, 5, 6}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}, {6}));
+}
+
+// Regression: a returning node retired a merged shard that was the last copy of some keys.
+static void test_a_returning_node_keeps_a_merged_shard(void **state) {
+    (void)state;
+    lose_the_end_of_a_union();
+    recover(2, holder(2, 3)->id.v, GONE({4}, {5}, {6}));
+    expect_values((uint64_t[]){2, 2, 2, 1});
+}
+
+// The half that has a quorum moves away, and the other keeps node 1 as a member.
+static void lose_a_right_half(void) {
+    begin();
+    stop(1);
+    split(1);
+    place(0, (uint32_t[]){2, 3, 7}, 0);
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}));
+}
+
+// Regression: the removal of the left half took the last copy of the right half with it.
+static void test_a_returning_node_keeps_a_lost_half(void **state) {
+    (void)state;
+    lose_a_right_half();
+    struct node_ready ready = {0};
+    node_ready_advance(&ready, fleet->nodes[1].core);
+    assert_int_equal(ready.step, NODE_READY);
+    const struct command_snapshot any = {.consistency = COMMAND_ANY};
+    assert_int_equal(fleet_get_at(fleet, 1, key(0), any), 2);
+    recover(2, holder(2, 1)->id.v, GONE({4}, {5}));
+    expect_values((uint64_t[]){2, 1, 1, 2});
+}
+
+static void test_a_kept_copy_is_removed_when_the_quorum_returns(void **state) {
+    (void)state;
+    lose_a_right_half();
+    lose(GONE({5}));
+    AWAIT(fleet_replica(fleet, 1, LEFT) == NULL)
+    expect_values((uint64_t[]){2, 2, 2, 2});
+    lose_the_end_of_a_union();
+    lose(GONE({5}));
+    AWAIT(fleet_replica(fleet, 1, RIGHT) == NULL)
+}
+
+// The shard of key 3 needs node 1 for its quorum. There, RIGHT waits for LEFT, which is lost.
+static void test_a_kept_copy_blocks_no_quorum(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    merge(2, 3);
+    split(3);
+    place(0, (uint32_t[]){5, 6, 7}, 0);
+    lose(GONE({5}, {6}, {7}));
+    OK(fleet_put(fleet, 2, key(3), 2));
+}
+
 static void on_commit(struct router_call *call, const struct router_result *result) {
     (void)call, (void)result;
 }
@@ -670,6 +754,11 @@ int main(void) {
         TEST(test_an_old_copy_donates_the_keys_that_only_it_has),
         TEST(test_a_donor_outlasts_its_removal),
         TEST(test_a_merged_shard_donates_its_keys),
+        TEST(test_a_returning_node_keeps_the_last_copy),
+        TEST(test_a_returning_node_keeps_a_merged_shard),
+        TEST(test_a_returning_node_keeps_a_lost_half),
+        TEST(test_a_kept_copy_is_removed_when_the_quorum_returns),
+        TEST(test_a_kept_copy_blocks_no_quorum),
         TEST(test_an_old_copy_aborts_what_it_has_prepared),
         TEST(test_a_rebuild_keeps_every_survivor),
         TEST(test_a_new_log_outlasts_a_crash_at_any_step),
