@@ -8,10 +8,11 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 
+import grpc
 import lightcone
 from active_case import ActiveCase, place
 from breakpoint import Breakpoint
-from cluster import LIGHTCONE, Cluster, cli, wait
+from cluster import LIGHTCONE, Cluster, Node, cli, wait
 from stubs import pb, rpc
 
 ROWS = {b"k": b"v", b"n": b"-3", b"seats": b"80", b"set": b"\1a\1b", b"sold-out": b"0"}
@@ -292,6 +293,23 @@ class RemovedHomeTest(RestoreCase):
         self.check_rows(ROWS | {b"seats": b"0"})
 
 
+class TornFence(Breakpoint):
+    """Responds for one home as if an unsafe recovery had cut its fence short."""
+
+    def __init__(self, node: Node, home: int) -> None:
+        super().__init__(node.rpc, lambda *_: False)
+        self.node, self.home = node, home
+
+    def service(self, details):
+        def fence(request, context):
+            if request.keyspace_id == self.home:
+                context.abort(grpc.StatusCode.FAILED_PRECONDITION, "restore again with --replace --swap")
+            return self.node.admin.KeyspaceFence(request, timeout=60).SerializeToString()
+        if details.method.endswith("/KeyspaceFence"):
+            return grpc.unary_unary_rpc_method_handler(fence, pb.KeyspaceFenceRequest.FromString)
+        return super().service(details)
+
+
 class ReplaceTest(RestoreCase):
     def deliver(self, region: str) -> None:
         self.cli("outbox", "skip", f"{self.name}@{region}", "mails", "k", self.show(region)[0].position)
@@ -347,6 +365,46 @@ class ReplaceTest(RestoreCase):
         self.assertNotEqual(late.returncode, 0)
         self.restore("--replace", "--resume")
         self.assertEqual((order(), self.messages("us"), self.messages("us", dead=True)), (ordered_at, [b"us"], [b"last"]))
+        self.check_rows()
+
+    # Regression: --swap gave up the outboxes of healthy homes. Without it, the refusal came only after the load.
+    def test_a_target_fenced_by_another_restore_is_refused_at_once(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        self.deliver("us")
+        self.us.commit(lightcone.emit("mails", "k", "later"))
+        self.kill_restore(lambda method, _: method == "KeyspaceAlter")
+        for more in ["--swap"], ["--effects", "keep"]:
+            self.assertIn("another restore has fenced", self.restore("--replace", *more, code=1))
+        self.cli("backup", "restore", "--into", self.name, "--abort")
+        self.assertNotIn(f"restoring-{self.name}-", self.cli("keyspace", "list"))
+        self.restore("--replace", "--swap")
+        self.assertEqual([self.messages("us"), self.messages("us", dead=True)], [[], [b"later"]])
+
+    # Regression: its messages and outcomes stayed in the replaced keyspace, without a warning.
+    def test_a_home_added_during_the_load_keeps_its_messages(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        options = ("--replace", "--effects", "keep")
+        with Breakpoint(self.nodes["eu"].rpc, lambda method, _: method == "ShardRetain") as proxy:
+            run = self.spawn("--timeout", "90s", "backup", "restore", self.folder, "--into", self.name, *options, address=proxy.address)
+            self.assertTrue(proxy.reached.wait(90))
+            self.cli("keyspace", "alter", self.name, "--homes", "eu,us,ap")
+            self.connect("ap", f"{self.name}@ap").commit(lightcone.emit("mails", "k", "ap"))
+            proxy.release()
+            self.assertEqual(run.wait(90), 1, self.messages("eu"))
+        self.restore(*options, "--resume")
+        self.assertEqual(self.messages("eu"), [b"ap", b"eu"])
+
+    # Regression: --swap failed with the advice to use --swap, and --abort hid that advice.
+    def test_a_swap_gives_up_a_home_with_a_torn_fence(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        home = next(it["id"] for it in self.json("keyspace", "list")["keyspaces"] if it["name"] == self.in_us)
+        with TornFence(self.nodes["eu"], home) as proxy:
+            runs = [cli("backup", "restore", str(self.folder), "--into", self.name, "--replace", *more, address=proxy.address, check=False)
+                    for more in ([], ["--abort"], ["--swap"])]
+        self.assertEqual(runs[2].returncode, 0, runs[2].stderr)
+        for run, text in zip(runs, ("--swap", "--swap", "stay in the replaced keyspace")):
+            self.assertIn(text, run.stderr)
+        self.reconnect()
         self.check_rows()
 
     def test_a_fenced_target_resumes_from_its_own_past(self) -> None:

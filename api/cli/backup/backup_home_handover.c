@@ -129,17 +129,29 @@ static enum status copy(struct backup_home_handover *self, size_t place, struct 
     return st;
 }
 
-static enum status begin_home(struct backup_home_handover *self, size_t place, struct err *err) {
+// Reads an old home's fence. UNAVAILABLE means that only --swap gets past it.
+static enum status inspect_home(const struct backup_home_handover *self, size_t place,
+                                uint32_t staging, struct fence *out, struct err *err) {
     const struct backup_home *home = &self->old->items[place];
     const struct session session = session_of(self, home);
-    struct fence fence = {0};
-    enum status st =
-        home->reachable ? call_fence(&session, FENCE(LOOK), &fence, err) : STATUS_UNAVAILABLE;
+    *out = (struct fence){0};
+    const enum status st =
+        home->reachable ? call_fence(&session, FENCE(LOOK), out, err) : STATUS_UNAVAILABLE;
+    // After an unsafe recovery, the fence may be impossible to lift.
+    if (st == STATUS_FAILED_PRECONDITION) { return STATUS_UNAVAILABLE; }
+    if (!out->is_raised || out->restore == shard_keyspace_serial(staging)) { return st; }
+    // Unlike an in-place restore, a handover can be aborted at any point.
+    return err_set(
+        err, shard_is_home(out->plan.target) ? STATUS_FAILED_PRECONDITION : STATUS_UNAVAILABLE,
+        "another restore has fenced %s: resume it with its original options, or use --abort",
+        home->name);
+}
+
+static enum status begin_home(struct backup_home_handover *self, size_t place, struct err *err) {
+    const struct backup_home *home = &self->old->items[place];
+    struct fence fence;
+    enum status st = inspect_home(self, place, self->to->to->items[0].id, &fence, err);
     if (st == STATUS_OK && !fence.is_raised) { st = copy(self, place, err); }
-    if (fence.is_raised && fence.restore != fence_of(self, place).restore) {
-        st = err_set(err, STATUS_UNAVAILABLE, "another restore has fenced %s: resume or abort it",
-                     home->name);
-    }
     self->homes[place].is_serving = st == STATUS_OK;
     self->homes[place].lineage = fence.plan.lineage;
     if (!self->source->order.swap || !backup_is_unavailable(st)) { return st; }
@@ -250,6 +262,33 @@ static struct backup_lineage lineage_of(const struct backup_home_handover *self,
 
 // --- The steps
 
+enum status backup_home_handover_check(const struct backup_home_handover *self, const char *staging,
+                                       struct err *err) {
+    uint32_t id = 0;
+    enum status st = backup_keyspace_id(self->to->session, staging, &id, err);
+    for (size_t i = 0; i < self->old->count && st == STATUS_OK; i++) {
+        st = inspect_home(self, i, id, &(struct fence){0}, err);
+        if (self->source->order.swap && backup_is_unavailable(st)) { st = STATUS_OK; }
+    }
+    return st;
+}
+
+// The load may have taken hours. A home that was added meanwhile would not be fenced or copied.
+static enum status check_same_homes(const struct backup_home_handover *self, struct err *err) {
+    const char *target = self->source->order.into;
+    struct backup_homes now;
+    const enum status st = backup_home_list(self->to->session, target, &now, err);
+    bool is_same = now.count == self->old->count;
+    for (size_t i = 0; i < now.count && is_same; i++) {
+        is_same = now.items[i].id == self->old->items[i].id;
+    }
+    if (st != STATUS_OK || is_same) { return st; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "keyspace %s was renamed, replaced or given other homes during the restore: "
+                   "resume with the regions chosen at the start, or abort and start again",
+                   target);
+}
+
 enum status backup_home_handover_begin(struct backup_home_handover *self, struct err *err) {
     const struct backup_manifest *of = self->source->order.of;
     enum status st = backup_origin_ask(self->to->session, self->cluster_id, err);
@@ -271,8 +310,8 @@ enum status backup_home_handover_begin(struct backup_home_handover *self, struct
 }
 
 enum status backup_home_handover_finish(struct backup_home_handover *self, struct err *err) {
-    enum status st = STATUS_OK;
     if (self->to->session->cluster_version < CLUSTER_VERSION_HOME_RESTORE) { return STATUS_OK; }
+    enum status st = self->old->count > 0 ? check_same_homes(self, err) : STATUS_OK;
     for (size_t i = 0; i < self->old->count && st == STATUS_OK; i++) {
         if (self->homes[i].is_serving) { st = raise_fence(self, i, err); }
     }

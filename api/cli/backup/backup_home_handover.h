@@ -31,6 +31,9 @@ struct backup_home_handover {
     struct backup_old_home homes[SHARD_HOME_NUMBERS];  // by place in `old`
 };
 
+// Refuses a target that another restore has fenced. The staging keyspace need not exist yet.
+NODISCARD enum status backup_home_handover_check(const struct backup_home_handover *self,
+                                                 const char *staging, struct err *err);
 // Copies most outcomes, and tells `to` which records of the source are outdated.
 NODISCARD enum status backup_home_handover_begin(struct backup_home_handover *self,
                                                  struct err *err);

@@ -125,12 +125,12 @@ static enum status open_staging(struct restoring *self, const struct backup_home
         longest = max_u64(longest, strlen(regions->items[i].region));
     }
     backup_staging_home_name(self->order, longest, self->name);
-    enum status st = create(self, regions);
+    enum status st = backup_home_handover_check(&self->handover, self->name, &self->err);
+    if (st == STATUS_OK) { st = create(self, regions); }
     self->resumes = st == STATUS_ALREADY_EXISTS;
     if (self->resumes && !self->order->resume) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
-                       "this restore was already started: use --resume, or delete keyspace %s",
-                       self->name);
+                       "this restore was already started: use --resume or --abort");
     }
     if (st != STATUS_OK && !self->resumes) { return st; }
     st = backup_home_list(&self->session, self->name, &self->staging, &self->err);
@@ -332,8 +332,12 @@ static enum status abort_restore(struct cli *cli, const struct backup_restore *o
     if (st != STATUS_OK) { return st; }
     for (size_t i = 0; i < homes.count; i++) {
         home.keyspace = homes.items[i].id;
-        if (!homes.items[i].reachable ||
-            backup_home_handover_abort(&home, &found, err) != STATUS_OK) {
+        st = homes.items[i].reachable ? backup_home_handover_abort(&home, &found, err)
+                                      : STATUS_UNAVAILABLE;
+        if (st != STATUS_OK && !backup_is_unavailable(st)) {
+            cli_warn_always(cli, "warning: %s may still be fenced: %s", homes.items[i].name,
+                            err->message);
+        } else if (st != STATUS_OK) {
             cli_warn_always(cli,
                             "warning: %s is unavailable; if it returns fenced, repeat this command",
                             homes.items[i].name);
