@@ -407,6 +407,17 @@ class ReplaceTest(RestoreCase):
         self.reconnect()
         self.check_rows()
 
+    # Regression: only the nearest home stayed pinned, so the others could lose their history before the resume.
+    def test_a_failed_restore_keeps_all_live_homes_pinned(self) -> None:
+        for db in self.eu, self.us:
+            db.add("huge", 10 ** 17)
+        self.converge()
+        source = (self.name, "--from", "live", "--at", self.eu.put("k", "v"), "--homes", "eu")
+        self.assertIn("too large", self.cli("backup", "restore", *source, "--into", self.name, "--replace", code=1))
+        self.assertIn("backup by", self.cli("pin", "list", self.in_us))
+        self.cli("backup", "restore", "--into", self.name, "--abort")
+        self.assertNotIn("backup by", self.cli("pin", "list", self.in_us))
+
     def test_a_fenced_target_resumes_from_its_own_past(self) -> None:
         self.converge()
         self.cli("backup", "restore", self.in_eu, "--from", "live", "--at", "now", "--into", "ordinary")

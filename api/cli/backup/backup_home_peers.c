@@ -183,6 +183,7 @@ void backup_home_peers_close(struct backup_home_peers *self) {
     if (self == NULL) { return; }
     self->join.source.close(&self->join.source);
     for (size_t i = 0; i < self->count; i++) {
+        if (self->keeps_pins) { self->items[i].live.pin = 0; }
         close_peer(&self->items[i]);
     }
     mem_free(self);

@@ -30,6 +30,7 @@ struct backup_home_peer {
 
 // All fields are read-only.
 struct backup_home_peers {
+    bool keeps_pins;  // of live homes, because a resumed restore must merge the same rows
     struct backup_restore order;  // with the merged rows
     struct backup_home_join join;
     size_t count;

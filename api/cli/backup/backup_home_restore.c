@@ -297,6 +297,7 @@ enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *sou
             cli_warn_always(cli, "warning: %s is unavailable until you resume or abort the restore",
                             order->into);
         }
+        source->keeps_pins = self.staging.count > 0;
         exit = self.staging.count > 0 ? backup_report_failure(cli, order, &self.err)
                                       : cli_fail_err(cli, &self.err, NULL);
     }
