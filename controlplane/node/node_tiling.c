@@ -408,7 +408,11 @@ static bool may_have_tombstone(const struct node_tiling *self, const struct node
     for (const struct node_copy *it = group.begin; it != group.end; it++) {
         if (it->kind == NODE_COPY_REMOVED && it->incarnation == UINT64_MAX) { return true; }
     }
-    return catalog_shard(self->catalog, range->shard) == NULL;
+    // A right half that the catalog has yet to record cannot have merged.
+    const struct shard_descriptor *holder =
+        catalog_shard_holding(self->catalog, bytes_slice(range->start));
+    return catalog_shard(self->catalog, range->shard) == NULL &&
+           (holder == NULL || holder->epoch >= range->epoch);
 }
 
 // Every shard map keeps the highest epoch that it has seen for a key. So a range that differs from
