@@ -40,9 +40,11 @@ static struct slice end_of_merged_neighbors(const struct node_core *core, struct
 bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shard) {
     const struct replica *replica = replica_table_find(core->table, shard);
     if (replica == NULL || !replica_has_copy(replica) || shard_id_equal(shard, SHARD_CATALOG) ||
-        MUTANT(REBUILD_REMOVES)) {
+        MUTANT(LAST_COPY_REMOVED)) {
         return false;
     }
+    // This rule would mask the following bugs.
+    if (MUTANT(REBUILD_REMOVES)) { return false; }
     if (MUTANT(REBUILD_RETIRES)) { return false; }
     if (MUTANT(RETIRES_UNCONFIRMED)) { return false; }
     const struct shard_range held = shard_range_of(replica_descriptor(replica));

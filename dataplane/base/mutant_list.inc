@@ -166,6 +166,7 @@ X(RECOVER_KEEPS_EPOCH, 52, "a range that returns to an earlier state keeps its o
 X(RECOVER_OLDER_RANGE, 52, "the older of two overlapping copies is recovered")
 X(RECOVER_DROPS_TAIL, 52, "keys beyond a newer neighbor are dropped from an older copy")
 X(RECOVER_NO_DONOR, 52, "a copy whose first key has a newer copy is not used")
+X(LAST_COPY_REMOVED, 52, "a returning node removes the last copy of a shard that has lost its quorum")
 X(RECOVER_REUSES_ID, 52, "a merged shard is recovered under an id that nodes have retired")
 X(SURVIVOR_OLD_TARGETS, 52, "a survivor follows a placement from before its recovery")
 X(DONOR_REMOVED, 52, "a replica is removed before it has donated its keys")
