@@ -138,7 +138,7 @@ static enum cli_exit find_shards(struct recovering *self) {
 // Other refusals share this status, and the operator can resolve them.
 static bool is_dispensable(const struct item *item) {
     return item->deleted != NULL && item->plan == NULL &&
-           strstr(item->refusal.message, "no live node has a") != NULL;
+           strstr(item->refusal.message, "no live node has a complete replica") != NULL;
 }
 
 // Plans for the shard, or confirms the plan that it has.
