@@ -99,7 +99,8 @@ static enum cli_exit report(struct cli *cli, const struct session *session,
                             const struct lc_read *read, const struct lc_result *result) {
     const struct slice key = read->keys[0];
     struct err err = {0};
-    const struct elements_read how = {session, snapshot_of(read, result), cli->timeout_ms};
+    const struct elements_read how = {session, snapshot_of(read, result), cli->timeout_ms,
+                                      SLICE_EMPTY};
     if (wants_set(cli) && elements_check(&how, key, &result->rows[0], &err) != STATUS_OK) {
         return cli_fail_err(cli, &err,
                             err.status == STATUS_CONDITION_FAILED ? "lightcone kv get" : NULL);

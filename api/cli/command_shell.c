@@ -35,6 +35,7 @@ struct shell {
     bool quits;
     uint32_t ttl_checked;  // the keyspace whose default TTL was last looked up
     char prompt[SHELL_PROMPT_SIZE];
+    struct buf other_types;  // of the current transaction, for the sink
 };
 
 static enum cli_exit complain(struct shell *self, enum status st, const char *message) {
@@ -77,6 +78,7 @@ static enum cli_exit begin(struct shell *self) {
     }
     const struct lc_txn_options options = {.keyspace = self->session.keyspace,
                                            .timeout_ms = SHELL_TXN_TIMEOUT_MS};
+    buf_reset(&self->other_types);
     self->txn = lc_txn_begin(self->session.client, &options);
     return CLI_OK;
 }
@@ -138,6 +140,7 @@ struct single {
     struct buf *out;
     struct err *err;
     const struct session *session;
+    struct buf *other_types;
 };
 
 // A get is answered by values alone.
@@ -153,7 +156,9 @@ static void add_row(void *ctx, const struct statement *statement, struct slice k
 
 static enum status run_single(struct lc_txn *txn, void *ctx) {
     struct single *single = ctx;
-    const struct statement_sink sink = {add_row, single, single->session, single->cli->timeout_ms};
+    const struct statement_sink sink = {add_row, single, single->session, single->cli->timeout_ms,
+                                        single->other_types};
+    buf_reset(single->other_types);
     buf_reset(single->out);
     return statement_run(single->statement, txn, &sink, single->err);
 }
@@ -177,7 +182,7 @@ static enum cli_exit delete_in_parts(struct shell *self, const struct statement 
 static enum cli_exit run_alone(struct shell *self, const struct statement *statement,
                                struct buf *out) {
     struct err err = {0};
-    struct single single = {self->cli, statement, out, &err, &self->session};
+    struct single single = {self->cli, statement, out, &err, &self->session, &self->other_types};
     struct lc_reply reply = {0};
     const struct lc_txn_options options = {.keyspace = self->session.keyspace,
                                            .timeout_ms = self->cli->timeout_ms};
@@ -199,7 +204,7 @@ static enum cli_exit run_inside(struct shell *self, const struct statement *stat
                                 struct buf *out) {
     struct err err = {0};
     const struct statement_sink sink = {add_row, &(struct single){.cli = self->cli, .out = out},
-                                        &self->session, self->cli->timeout_ms};
+                                        &self->session, self->cli->timeout_ms, &self->other_types};
     const enum status st = statement_run(statement, self->txn, &sink, &err);
     if (st == STATUS_OK) { return CLI_OK; }
     if (st == STATUS_CONDITION_FAILED) { return cli_fail_err(self->cli, &err, NULL); }
@@ -475,6 +480,7 @@ static enum cli_exit run_stream(struct shell *self) {
 
 static enum cli_exit run(struct cli *cli) {
     struct shell self = {.cli = cli};
+    buf_init(&self.other_types, TEXT_BUF_MAX);
     cli->verbose = args_flag(&cli->args, "verbose");
     enum cli_exit exit = CLI_OK;
     const char *keyspace = args_operand(&cli->args, 0);
@@ -488,6 +494,7 @@ static enum cli_exit run(struct cli *cli) {
         if (exit == CLI_OK && !cli->in_terminal) { exit = CLI_FAILED; }
     }
     if (self.connected) { session_close(&self.session); }
+    buf_deinit(&self.other_types);
     return exit;
 }
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Point reads do not return the type, so a scan of the one key asks for it.
-// LIMIT: a scan cannot see a transaction's own writes, so only their encoding is checked.
+// That scan cannot see a transaction's own writes, so the transaction lists them.
 #include "api/cli/elements.h"
 
 #include "api/cli/base/text.h"
 #include "api/cli/session/range.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/codec/codec.h"
 
@@ -25,7 +26,7 @@ static bool is_encoded_set(struct slice value) {
     return true;
 }
 
-// Leaves *is_set alone if the key has been deleted since a stale read.
+// Leaves *is_set alone if the key is new in a transaction, or was deleted since a stale read.
 static enum status check_type(const struct elements_read *read, struct slice key, bool *is_set,
                               struct err *err) {
     struct buf end;
@@ -50,11 +51,25 @@ static enum status check_type(const struct elements_read *read, struct slice key
     return st;
 }
 
+void elements_note_other_type(struct buf *keys, struct slice key) {
+    struct codec_writer w;
+    codec_writer_init(&w, keys);
+    codec_put_slice(&w, key);
+    ASSERT(w.status == STATUS_OK);  // a transaction's writes are far smaller
+}
+
+static bool is_listed(struct slice keys, struct slice key) {
+    for (struct slice it; elements_next(&keys, &it);) {
+        if (slice_equal(it, key)) { return true; }
+    }
+    return false;
+}
+
 enum status elements_check(const struct elements_read *read, struct slice key,
                            const struct lc_row *row, struct err *err) {
-    bool is_set = is_encoded_set(row->value);
-    const bool has_type = row->found && row->version != 0 &&
-                          read->session->cluster_version >= CLUSTER_VERSION_TYPED_VALUES;
+    if (!row->found) { return STATUS_OK; }
+    bool is_set = is_encoded_set(row->value) && !is_listed(read->other_types, key);
+    const bool has_type = read->session->cluster_version >= CLUSTER_VERSION_TYPED_VALUES;
     const enum status st = is_set && has_type ? check_type(read, key, &is_set, err) : STATUS_OK;
     if (st != STATUS_OK || is_set) { return st; }
     return err_set(err, STATUS_CONDITION_FAILED, "the key's value is not a set");

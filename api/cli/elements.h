@@ -13,7 +13,12 @@ struct elements_read {
     const struct session *session;
     struct lc_snapshot snapshot;
     uint32_t timeout_ms;
+    struct slice other_types;  // from elements_note_other_type; empty outside a transaction
 };
+
+// Adds to the list of keys to which a transaction has written something other than a set. It cannot
+// turn them into sets afterward.
+void elements_note_other_type(struct buf *keys, struct slice key);
 
 // CONDITION_FAILED: the row exists and is not a set.
 NODISCARD enum status elements_check(const struct elements_read *read, struct slice key,

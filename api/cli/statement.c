@@ -233,7 +233,8 @@ static enum status run_get(const struct statement *self, struct lc_txn *txn,
         const struct elements_read how = {
             sink->session,
             {.consistency = LC_AT, .at = reply.result.certificate.timestamp},
-            sink->timeout_ms};
+            sink->timeout_ms,
+            buf_slice(sink->other_types)};
         st = elements_check(&how, read.keys[i], &row, err);
         for (struct slice rest = row.value; st == STATUS_OK && elements_next(&rest, &row.value);) {
             sink->row(sink->ctx, self, read.keys[i], &row);
@@ -362,6 +363,10 @@ enum status statement_run(const struct statement *self, struct lc_txn *txn,
     ASSERT(statement_is_data(self->kind));
     if (self->kind == STATEMENT_GET) { return run_get(self, txn, sink, err); }
     if (self->kind == STATEMENT_SCAN) { return run_scan(self, txn, sink, err); }
+    if (self->kind == STATEMENT_PUT || self->kind == STATEMENT_INCR ||
+        is_word(self, 0, "register")) {
+        elements_note_other_type(sink->other_types, self->words[1]);
+    }
     return statement_writes(self->kind) ? run_write(self, txn, err) : run_assert(self, txn, err);
 }
 

@@ -75,6 +75,7 @@ struct statement_sink {
     void *ctx;
     const struct session *session;  // of the transaction
     uint32_t timeout_ms;            // for reads beside the transaction
+    struct buf *other_types;        // see elements.h; empty when the transaction begins
 };
 
 // One of those, within the transaction. CONDITION_FAILED when an assert does not hold. Other errors

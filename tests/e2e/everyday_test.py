@@ -107,6 +107,17 @@ class EverydayTest(CommandCase):
         self.sh("lightcone kv put $KS grows later")
         self.assertEqual(self.sh(f"lightcone kv members $KS grows --at {written}"), b"a\n")
 
+    # Regression: only the encoding of a transaction's own writes was checked.
+    def test_members_checks_the_type_of_own_writes(self):
+        self.sh("lightcone kv put $KS plain $'\\x01a'; lightcone kv add $KS set a")
+        for writes, key in ((r"put k \x01a", "k"), ("put k ''", "k"), (r"register k \x01a", "k"), (r"put set \x01a", "set"),
+                            ("add k a\nput k \\x01a", "k"), ("add plain b", "plain")):
+            script = f"{writes}\nmembers {key}\n".encode()
+            self.sh("lightcone shell $KS", b"begin\n" + script + b"rollback\n", code=1, says="not a set")
+            self.sh("lightcone txn run $KS -", script, code=1, says="not a set")
+        script = b"begin\nput k x\nrollback\nbegin\nput other x\nadd k b\nadd set c\nmembers k set\nput k x\ndelete k\nmembers k\ncommit\n"
+        self.assertEqual(self.sh("lightcone shell $KS", script), b"b\na\nc\n")
+
     # Regression: rows that differed only in their types or expiry times had the same checksum.
     # Regression: the fix changed the default, so checksums saved with release 0.3 no longer matched.
     def test_the_checksum_covers_types_and_expiry_times(self):
