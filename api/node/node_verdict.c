@@ -375,6 +375,19 @@ static void tally_home(struct home_tally *self, const char *name) {
     self->count++;
 }
 
+// Returns false if no source is holding up the home.
+static bool report_silent_source(struct node_verdict *self, struct node_core *core,
+                                 const struct catalog_keyspace *home) {
+    const struct catalog_keyspace *source =
+        catalog_keyspace_by_id(node_core_catalog(core), node_home_silent_source(core, home->id));
+    if (source == NULL) { return false; }
+    report(self, NODE_CHECK_HOMES, NODE_WARNING,
+           "home %s is initializing, and gets no response from its source in %s; check that "
+           "region's nodes and clocks and the `detours` setting, or remove one of the two homes",
+           home->name, catalog_region_of(source));
+    return true;
+}
+
 // Names one home of each kind, so that the number of findings stays bounded.
 static void check_homes(struct node_verdict *self, struct node_core *core) {
     const struct catalog *catalog = node_core_catalog(core);
@@ -383,6 +396,7 @@ static void check_homes(struct node_verdict *self, struct node_core *core) {
     struct home_tally detached = {0};
     struct home_tally initializing = {0};
     struct home_tally removed = {0};
+    bool stuck = false;
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *home = catalog_keyspace_at(catalog, i);
         struct node_home_report found;
@@ -391,6 +405,7 @@ static void check_homes(struct node_verdict *self, struct node_core *core) {
         if (found.status.catching_up) {
             tally_home(catalog_home_is_initializing(home) ? &initializing : &copying, home->name);
         }
+        stuck = stuck || (!home->homes.detached && report_silent_source(self, core, home));
         if (home->homes.detached) { tally_home(&detached, home->name); }
         for (uint32_t k = 0; k < found.status.source_count; k++) {
             if (found.lag_us[k] > HOME_LAG_US_MAX) {

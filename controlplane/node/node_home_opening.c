@@ -15,7 +15,8 @@
 #include <string.h>
 
 enum { COMMAND_SIZE_MAX = 1024 };
-#define ROUND_NS UINT64_C(5000000000)
+#define ROUND_NS  UINT64_C(5000000000)
+#define SILENT_NS UINT64_C(10000000000)
 
 struct node_home_opening {
     struct router_call call;  // first
@@ -67,6 +68,20 @@ void node_home_opening_on_goal(struct node_home_opening *list, struct node_home_
     LL_SEARCH_SCALAR(list, self, round, goal.round);
     const uint32_t number = shard_home_number(goal.source);
     if (self != NULL && self->goals[number].v == 0) { self->goals[number] = goal.position; }
+}
+
+uint32_t node_home_opening_silent_source(const struct node_home_opening *list,
+                                         const struct node_core *core, uint32_t keyspace) {
+    const struct node_home_opening *self;
+    LL_SEARCH_SCALAR(list, self, keyspace, keyspace);
+    if (self == NULL || env_now(core->config.env) < self->started_ns + SILENT_NS) { return 0; }
+    const uint32_t sources = self->sources & open_homes(self, core);
+    for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
+        if ((sources >> number & 1) != 0 && self->goals[number].v == 0) {
+            return shard_home_keyspace(shard_keyspace_serial(keyspace), number);
+        }
+    }
+    return 0;
 }
 
 static bool has_reached_goals(const struct node_home_opening *self, struct node_core *core) {

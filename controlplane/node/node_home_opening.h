@@ -16,5 +16,8 @@ void node_home_opening_prune(struct node_home_opening **list, struct node_core *
 void node_home_opening_tend(struct node_home_opening **list, struct node_core *core,
                             const struct catalog_keyspace *home);
 void node_home_opening_on_goal(struct node_home_opening *list, struct node_home_goal goal);
+// See node_home_silent_source.
+uint32_t node_home_opening_silent_source(const struct node_home_opening *list,
+                                         const struct node_core *core, uint32_t keyspace);
 // Call it before the router ends.
 void node_home_opening_clear(struct node_home_opening **list, struct node_core *core);

@@ -32,5 +32,8 @@ NODISCARD enum status node_home_status_receive(struct node_core *core, struct no
 bool node_home_is_unreachable(struct node_core *core, uint32_t keyspace);
 // Returns whether the home refuses clients because it lacks data, by this node's catalog.
 bool node_home_is_initializing(const struct node_core *core, uint32_t keyspace);
+// For an initializing home that this node reports, returns a source that has not named its goal for
+// 10 s; 0 = there is none.
+uint32_t node_home_silent_source(const struct node_core *core, uint32_t keyspace);
 // Sets the metrics of the homes that this node reports, and removes those of other homes.
 void node_home_status_publish(struct node_core *core);

@@ -60,6 +60,10 @@ enum status node_core__on_home_status(struct node_core *self, struct node_id fro
     return STATUS_OK;
 }
 
+uint32_t node_home_silent_source(const struct node_core *core, uint32_t keyspace) {
+    return node_home_opening_silent_source(core->homes->openings, core, keyspace);
+}
+
 void node_core__homes_turn(struct node_core *self) {
     if (self->homes->catalog_version == catalog_version(self->catalog)) { return; }
     self->homes->catalog_version = catalog_version(self->catalog);

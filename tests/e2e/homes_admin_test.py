@@ -257,6 +257,8 @@ class MembershipTest(HomesCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         for line in ("kv put NAME@region3 new value", "history NAME@region3 old", f"backup create NAME@region3 --to {folder}"):
             self.refused(f"--timeout 3s {line}", "is initializing", via=3)
+        finding = f"{self.home(3)} is initializing, and gets no response from its source in region2"
+        wait(lambda: finding in " ".join(self.run_cli("cluster status", via=3, check=False).stdout.split()), 60, "the source's name")
         self.block(2)
         self.wait_until_streaming()
         self.assertEqual(self.ask("kv get NAME old", via=3)["home"], self.home(3))

@@ -2,6 +2,9 @@
 // When a new home opens. Node 1 has the catalog, and node 2 + n has home n. Pages hold one key, so
 // a home that opens too early lacks the last write.
 #include "controlplane/catalog/catalog_homes.h"
+#include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_home_status.h"
+#include "controlplane/node/node_skew.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
 #include "txn/homes/homes_wire.h"
@@ -142,6 +145,57 @@ static void test_a_new_home_waits_for_the_commits_of_a_drained_home(void **state
     assert_complete(C);
 }
 
+static uint32_t silent_source(void) {
+    return node_home_silent_source(fleet->nodes[node_of(C)].core, first_home + C);
+}
+
+static void add_home_that_waits_for(uint32_t source) {
+    set_homes((struct catalog_set_homes){.regions = "r0,r1,r2"});
+    fleet_run(fleet, 2000);
+    assert_int_equal(silent_source(), 0);
+    assert_false(opens(C));
+    assert_int_equal(silent_source(), first_home + source);
+    assert_complete(C);
+}
+
+static void assert_opens(void) {
+    assert_true(opens(C));
+    assert_complete(C);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(silent_source(), 0);
+}
+
+// Regression: the source kept streaming but refused the read for its goal, and nothing said so.
+static void test_a_new_home_names_a_quarantined_source(void **state) {
+    (void)state;
+    struct fleet_node *source = &fleet->nodes[node_of(B)];
+    fill(B);
+    source->wall_offset_us = 5000000;
+    fleet_run(fleet, SETTLE_MS);
+    assert_false(node_core_may_coordinate(source->core, NULL));
+    add_home_that_waits_for(B);
+    source->wall_offset_us = 0;
+    assert_opens();
+}
+
+static void set_detours(bool on) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_encode(&w, &(struct catalog_set){1, {{CATALOG_KEY_DETOURS, on}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
+// Regression: the source's commits arrived through a third home, but its goal did not.
+static void test_a_new_home_names_a_source_that_needs_a_detour(void **state) {
+    (void)state;
+    fill(B);
+    set_detours(false);
+    fleet->nodes[node_of(B)].broken_links = 1U << node_of(C);
+    fleet->nodes[node_of(C)].broken_links = 1U << node_of(B);
+    add_home_that_waits_for(B);
+    set_detours(true);
+    assert_opens();
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, create, destroy)
 
 int main(void) {
@@ -150,6 +204,8 @@ int main(void) {
         CASE(test_a_new_home_waits_for_sources_whose_clocks_are_ahead),
         CASE(test_a_new_home_does_not_wait_for_clocks_that_are_behind),
         CASE(test_a_new_home_waits_for_the_commits_of_a_drained_home),
+        CASE(test_a_new_home_names_a_quarantined_source),
+        CASE(test_a_new_home_names_a_source_that_needs_a_detour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
