@@ -273,8 +273,8 @@ static void test_recovery_refuses_an_outdated_answer(void **state) {
 // --- Erasure ---
 
 static enum status retire(enum catalog_retire_step step) {
-    const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(fleet_catalog(fleet, 1), 1);
-    struct catalog_retire command = {step, 1, keyspace->deletion, "some"};
+    const struct catalog_keyspace *keyspace = catalog_keyspace_at(fleet_catalog(fleet, 1), 0);
+    struct catalog_retire command = {step, keyspace->id, keyspace->deletion, "some"};
     if (step == CATALOG_RETIRE_DELETE) { command.deletion.version = keyspace->version; }
     struct codec_writer w = fleet_writer(fleet);
     catalog_retire_encode(&w, &command);
@@ -342,6 +342,35 @@ static void test_erasure_reaches_every_node(void **state) {
     }
     fleet_run(fleet, 3 * SECOND);
     assert_int_equal(fleet_get(fleet, 6, SLICE_LITERAL("\0\0\0\2key")), 5);
+}
+
+// Goal: a node finds its logs by its stored catalog, after the list of erased shards has lost them.
+static void test_erasure_reaches_a_node_after_a_long_absence(void **state) {
+    (void)state;
+    // Only stopped nodes get replicas, which keeps the test fast.
+    const struct catalog_create_keyspace large = {"some", .replicas = 1,
+                                                  .shard_count = CATALOG_KEYSPACE_SHARDS_MAX,
+                                                  .unfit_count = 4, .unfit = {{1}, {2}, {3}, {4}}};
+    for (uint32_t id = 4; id <= 6; id++) {
+        fleet_stop(fleet, id);
+    }
+    for (;;) {
+        assert_int_equal(retire(CATALOG_RETIRE_DELETE), STATUS_OK);
+        assert_int_equal(retire(CATALOG_RETIRE_ERASE), STATUS_OK);
+        if (catalog_erased_shard_at(fleet_catalog(fleet, 1), 0).v != SHARD) { break; }
+        struct codec_writer w = fleet_writer(fleet);
+        catalog_create_keyspace_encode(&w, &large);
+        assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    }
+    fleet_start(fleet, 4);
+    const struct log_store *log = raftlog_store(fleet->nodes[4].log);
+    struct log_bounds bounds;
+    assert_int_equal(log->bounds(log->ctx, (struct shard_id){SHARD}, &bounds), STATUS_OK);
+    assert_true(bounds.last_index > 0);
+    fleet_run(fleet, 3 * SECOND);
+    assert_int_equal(log->bounds(log->ctx, (struct shard_id){SHARD}, &bounds), STATUS_OK);
+    assert_int_equal(bounds.last_index, 0);
+    assert_false(holds_data(4));
 }
 
 // Goal: the data of a replica that has moved go, also when a crash undoes their first removal.
@@ -425,6 +454,7 @@ int main(void) {
         FLEET_TEST(test_recovery_refuses_an_outdated_answer),
         FLEET_TEST(test_deleted_keyspace_is_kept_for_its_time),
         FLEET_TEST(test_erasure_reaches_every_node),
+        FLEET_TEST(test_erasure_reaches_a_node_after_a_long_absence),
         FLEET_TEST(test_moved_replica_leaves_nothing),
         FLEET_TEST(test_places_of_nodes_return),
         FLEET_TEST(test_traffic_outlasts_the_catalogue),
