@@ -13,7 +13,7 @@
 //
 // LIMIT: the mark is made durable beside the work, not before it. A timestamp that was given out
 // right after a long silence, within the few milliseconds that the first mark takes, is forgotten
-// by a crash in between.
+// by a crash in between. If the clock is also set back, that token may get CLOCK_AHEAD.
 
 #include "controlplane/node/node_clock.h"
 

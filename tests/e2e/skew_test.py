@@ -5,6 +5,7 @@ The node whose clock is off leads nothing and takes no commits, and the others d
 that was set back gives out nothing below what was given out before.
 """
 import json
+import pathlib
 import time
 import unittest
 
@@ -197,6 +198,25 @@ class RestartTest(unittest.TestCase):
             self.assertGreater(later.timestamp, committed.timestamp)
             self.assertGreater(later.header.hlc, token)
             self.assertIn("node.clock.behind", node.log_text())
+
+    def test_a_lost_clock_mark_reorders_nothing(self):
+        with Cluster(1) as cluster:
+            cluster.found(1).create("t", shards=2, replicas=1)
+            node = cluster.nodes[0]
+            put(node, "t", b"a", b"0")
+            wait(lambda: skew(node).clock_mark, 5, "a mark")
+            file = pathlib.Path(node.data, "clock")
+            old_mark = file.read_bytes()
+            shift(node, 600 * 1000)
+            wait(lambda: (put(node, "t", b"a", b"1").timestamp >> 12) / 1e6 > time.time() + 590, 30, "a commit at the new time")
+            read = node.data_service.Read(pb.ReadRequest(keyspace="t", keys=[b"a"]), timeout=5)
+            snapshot = read.header.certificate.timestamp
+            self.assertGreater((snapshot >> 12) / 1e6, time.time() + 590)
+            node.kill()
+            file.write_bytes(old_mark)  # as if the crash had come before the newer marks were synced
+            node.start()
+            cluster.wait_until_whole()
+            self.assertGreater(put(node, "t", b"a", b"2").timestamp, snapshot)
 
 
 if __name__ == "__main__":
