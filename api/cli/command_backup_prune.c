@@ -21,9 +21,9 @@
 struct pruning {
     struct cli *cli;
     struct backup_shelf shelf;
+    struct backup_deleted deleted;
     uint64_t age_us;            // 0 = any age
     json_t *victims;            // an object: folder -> the length of its chain
-    json_t *deleted;            // from backup_deleted_find
     json_t *removed;            // an array, for the report
     uint64_t unreadable_until;  // the backups up to here have been spared
     struct err err;
@@ -33,20 +33,24 @@ static bool is_victim(const struct pruning *self, const struct backup_manifest *
     return json_object_get(self->victims, backup->folder) != NULL;
 }
 
-// Returns NULL unless the keyspace was deleted before the cutoff, and --keyspace allows it.
-static const char *deleted_name(const struct pruning *self, const struct backup_manifest *backup) {
+// Returns the name of the backup's keyspace if it has this fate, and --keyspace allows it.
+static const char *name_if(const struct pruning *self, const struct backup_manifest *backup,
+                           enum backup_fate fate) {
     const char *only = args_text(&self->cli->args, "keyspace");
-    const char *name = json_string_value(json_object_get(self->deleted, backup->folder));
-    return name != NULL && (only == NULL || strcmp(name, only) == 0) ? name : NULL;
+    const struct backup_verdict *it = backup_deleted_verdict(&self->deleted, backup);
+    return it->fate == fate && (only == NULL || strcmp(it->keyspace, only) == 0) ? it->keyspace
+                                                                                 : NULL;
 }
 
 static bool goes_with_keyspace(const struct pruning *self, const struct backup_manifest *backup) {
-    return args_flag(&self->cli->args, "deleted") && deleted_name(self, backup) != NULL;
+    return args_flag(&self->cli->args, "deleted") &&
+           name_if(self, backup, BACKUP_FATE_ERASED) != NULL;
 }
 
-// Another keyspace may have taken its name since.
-static bool is_last_of_existing(const struct pruning *self, const struct backup_manifest *backup) {
-    return json_is_false(json_object_get(self->deleted, backup->folder));
+// Such a keyspace keeps a backup even if another has taken its name.
+static bool needs_backup(const struct pruning *self, const struct backup_manifest *backup) {
+    const enum backup_fate fate = backup_deleted_verdict(&self->deleted, backup)->fate;
+    return fate == BACKUP_FATE_NEEDED || (fate == BACKUP_FATE_MISSING && !MUTANT(PRUNE_AGES_LOST));
 }
 
 static void add_victim(struct pruning *self, const struct backup_manifest *backup) {
@@ -90,20 +94,23 @@ static enum status choose(struct pruning *self) {
     enum status st = STATUS_OK;
     for (size_t i = self->shelf.count; i > 0 && st == STATUS_OK; i--) {
         const struct backup_manifest *it = &self->shelf.items[i - 1];
-        char series[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE + TEXT_SIZE];
+        char own[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE + TEXT_SIZE];
+        char namesakes[sizeof(own)];
         if (goes_with_keyspace(self, it)) { add_victim(self, it); }
         if (!it->finished || is_victim(self, it)) { continue; }
         const char *name = latest_name(&self->shelf, it);
         if (keyspace != NULL && strcmp(name, keyspace) != 0) { continue; }
+        (void)snprintf(own, sizeof(own), "%s/%s/%u", it->cluster_id, name, it->keyspace_id);
+        (void)snprintf(namesakes, sizeof(namesakes), "%s/%s", it->cluster_id, name);
         // Only age lets a keyspace that was created again displace the backups of its predecessor.
-        (void)snprintf(series, sizeof(series), "%s/%s/%u", it->cluster_id, name,
-                       self->age_us == 0 ? it->keyspace_id : 0);
-        const json_int_t kept = json_integer_value(json_object_get(counts, series));
-        if ((uint64_t)kept < args_number(&self->cli->args, "keep")) {
+        const uint64_t kept = backup_json_number(counts, self->age_us == 0 ? own : namesakes);
+        if (kept < args_number(&self->cli->args, "keep") ||
+            (backup_json_number(counts, own) == 0 && needs_backup(self, it))) {
             bool complete = false;
             st = is_complete(self, it, checked, &complete);
-            (void)json_object_set_new(counts, series, json_integer(kept + complete));
-        } else if (backup_manifest_age_us(it) >= self->age_us && !is_last_of_existing(self, it)) {
+            cli_json_u64(counts, own, backup_json_number(counts, own) + complete);
+            cli_json_u64(counts, namesakes, backup_json_number(counts, namesakes) + complete);
+        } else if (backup_manifest_age_us(it) >= self->age_us) {
             add_victim(self, it);
         }
     }
@@ -230,7 +237,7 @@ static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool 
 
 // Children go before their parents, so an interrupted run leaves only complete chains.
 static enum status prune(struct pruning *self, bool dry_run) {
-    enum status st = backup_deleted_find(&self->shelf, self->age_us, self->deleted, &self->err);
+    enum status st = backup_deleted_find(&self->shelf, self->age_us, &self->deleted, &self->err);
     if (st == STATUS_OK) { st = choose(self); }
     if (st == STATUS_OK && self->age_us != 0) { st = spare_log_bases(self); }
     if (st == STATUS_OK) {
@@ -260,7 +267,7 @@ static enum status prune(struct pruning *self, bool dry_run) {
 static void report_deleted(const struct pruning *self) {
     json_t *counts = json_object();
     for (size_t i = 0; i < self->shelf.count; i++) {
-        const char *name = deleted_name(self, &self->shelf.items[i]);
+        const char *name = name_if(self, &self->shelf.items[i], BACKUP_FATE_ERASED);
         if (name != NULL && !is_victim(self, &self->shelf.items[i])) {
             cli_json_u64(counts, name, backup_json_number(counts, name) + 1);
         }
@@ -280,7 +287,7 @@ static void report_deleted(const struct pruning *self) {
 static void report_missing(const struct pruning *self) {
     for (size_t i = 0; i < self->shelf.count; i++) {
         const struct backup_manifest *it = &self->shelf.items[i];
-        if (json_is_null(json_object_get(self->deleted, it->folder)) && !is_victim(self, it)) {
+        if (name_if(self, it, BACKUP_FATE_MISSING) != NULL && !is_victim(self, it)) {
             cli_warn(self->cli,
                      "kept backup %s: keyspace %s is missing from the catalog, but no deletion was "
                      "recorded; if you no longer need it, remove its directory",
@@ -290,7 +297,13 @@ static void report_missing(const struct pruning *self) {
 }
 
 static void report(const struct pruning *self, bool dry_run) {
-    if (args_flag(&self->cli->args, "deleted")) { report_missing(self); }
+    if (self->deleted.unreadable.status != STATUS_OK) {
+        cli_warn(self->cli,
+                 "warning: keeping the last backups of keyspaces that may have been erased, "
+                 "because the catalog history is unreadable: %s",
+                 self->deleted.unreadable.message);
+    }
+    report_missing(self);
     report_deleted(self);
     const size_t kept = self->shelf.count - json_array_size(self->removed);
     if (self->cli->format == CLI_TABLE) {
@@ -309,14 +322,13 @@ static enum cli_exit run(struct cli *cli) {
         return cli_usage(cli, "specify --keep, --older-than or both");
     }
     self.victims = json_object();
-    self.deleted = json_object();
     self.removed = json_array();
     enum status st =
         backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &self.shelf, &self.err);
     if (st == STATUS_OK) { st = prune(&self, dry_run); }
     if (st == STATUS_OK) { report(&self, dry_run); }
     json_decref(self.victims);
-    json_decref(self.deleted);
+    backup_deleted_deinit(&self.deleted);
     json_decref(self.removed);
     backup_shelf_deinit(&self.shelf);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, NULL);

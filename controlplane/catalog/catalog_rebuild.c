@@ -10,8 +10,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 
-#define VERSION_LEAP (UINT64_C(1) << 32)
-
 void catalog_rebuild_put(struct codec_writer *w, const struct catalog_rebuild *self) {
     if (self->token == 0) { return; }
     codec_put_u64(w, self->token);
@@ -210,7 +208,7 @@ static void replace_nodes(struct catalog *self, const struct catalog_rebuild *or
 
 void catalog__leap(struct catalog *self, const struct catalog_rebuild *order) {
     const uint32_t leap = MUTANT(IDS_SAME) ? 0 : CATALOG_REBUILD_ID_LEAP;
-    self->version += VERSION_LEAP;
+    self->version += UINT64_C(1) << CATALOG_REBUILD_VERSION_SHIFT;
     self->next_keyspace += leap;
     self->access.version = self->version;
     self->access.last_grant += leap;

@@ -13,6 +13,7 @@
 enum {
     CATALOG_REBUILD_NODE_LEAP = 1000,  // smaller than that of other ids: operators type these
     CATALOG_REBUILD_ID_LEAP = 1 << 16,
+    CATALOG_REBUILD_VERSION_SHIFT = 32,  // the bits above count the rebuilds of the catalog
     CATALOG_REBUILD_SIZE_MAX = 16 << 20,
 };
 

@@ -628,6 +628,8 @@ X(MISSED_RENAME_IGNORED, 61, "a point-in-time restore assumes that only the last
 X(DELETED_LOG_CUT, 61, "the backup log of a deleted keyspace lacks its last interval")
 X(PARTIAL_CATALOG_SAVED, 61, "the catalog history omits keyspaces that the user may not see")
 X(PRUNE_BEFORE_ERASURE, 61, "prune removes the last backup of a keyspace that can be undeleted")
+X(PRUNE_SKIPS_SNAPSHOT, 61, "prune accepts the proof of an erasure although a snapshot is unreadable")
+X(PRUNE_AGES_LOST, 61, "prune ages out the last backup of a lost keyspace whose name was reused")
 X(NAME_TIMES_UNGATED, 61, "the catalog stores the time of a rename before the upgrade")
 X(DELETED_RESTORED, 61, "a point-in-time restore of the cluster ignores deletions")
 X(BASE_NOT_CHECKED, 61, "the backup log continues a backup that has lost its files")

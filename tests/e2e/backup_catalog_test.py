@@ -417,6 +417,13 @@ class FollowerTest(CatalogCase):
         self.assertEqual(len(list(self.saved.glob("catalog.*/names-*"))), 1)
         self.cli("backup", "verify", self.saved)
 
+    def test_the_backups_of_a_recreated_keyspace_age_out(self):
+        for _ in range(2):
+            self.create("a")
+            self.cli("backup", "create", "a", "--to", self.saved)
+            self.delete("a")
+        self.assertEqual([self.ask("backup", "prune", self.saved, *words)["kept"] for words in (("--keep", 1), ("--older-than", "1ms"))], [2, 1])
+
     def test_a_cluster_backup_keeps_its_deleted_keyspace(self):
         self.create("a")
         follower = Follower(self, "--all").saves("a")
@@ -492,6 +499,28 @@ class UnobservedTest(CatalogCase):
         self.create("shop")
         Follower(self, "shop").saves("shop").stop()
         self.assertEqual(self.ask("backup", "prune", self.saved, "--older-than", "1ms")["removed"], [])
+
+    # Regression: prune skipped an unreadable snapshot, which may be the only one to show that a keyspace exists.
+    def test_prune_keeps_the_last_backups_while_a_snapshot_is_unreadable(self):
+        self.create("shop", "erased")
+        follower = Follower(self, "--all").saves("shop").saves("erased")
+        self.rename("shop", "archive")
+        self.delete("erased")
+        follower.says("keyspace erased was deleted")
+        self.erase("erased")
+        self.create("shop")
+        follower.saves("shop").stop()
+        prune = "backup", "prune", self.saved, "--older-than", "1ms", "--deleted"
+        first, *_, last = sorted(self.saved.glob("catalog.*/names-*"))
+        for snapshot in first, last:
+            content = snapshot.read_bytes()
+            snapshot.write_text("{")
+            with self.subTest(snapshot.name):
+                done = self.cli(*prune, "--dry-run")
+                self.assertEqual(done.stdout, "backups kept: 3\n")
+                self.assertIn(snapshot.name, done.stderr)
+            snapshot.write_bytes(content)
+        wait(lambda: [it["keyspace"] for it in self.ask(*prune)["removed"]] == ["erased"], 60, "the removal")
 
 
 class GrantsTest(CatalogCase):
@@ -676,6 +705,14 @@ class RegionTest(CatalogCase):
         self.erase("erased")
         Follower(self, "new").saves("new").stop()
         self.assertEqual(prune(), ["lost", "new"])
+        # Regression: the backups of a new keyspace with that name displaced the only one of the lost keyspace.
+        self.create("lost")
+        self.cli("backup", "create", "lost", "--to", self.saved)
+        age = "backup", "prune", self.saved, "--older-than", "1ms", "--dry-run"
+        with self.subTest("reused name"):
+            self.assertEqual(self.ask(*age)["removed"], [])
+        shutil.rmtree(next(self.saved.glob("catalog.*")))
+        self.assertEqual(self.ask(*age)["removed"], [])
 
     # Regression: prune removed the only backup of an active-active keyspace, because that home was gone.
     def test_prune_keeps_a_removed_home_until_another_has_a_backup(self):

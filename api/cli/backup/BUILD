@@ -100,6 +100,7 @@ lightcone_cc_library(
         "//api/cli/bulk",
         "//api/cli/session",
         "//api/client",
+        "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",

@@ -6,7 +6,7 @@
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_json.h"
-#include "api/cli/backup/format/backup_log.h"
+#include "controlplane/catalog/catalog_rebuild.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
@@ -16,173 +16,245 @@
 
 #include <string.h>
 
-// An unsafe recovery starts a new generation of the catalog, and adds 2^32 to its version.
-enum { GENERATION_SHIFT = 32 };
+static const json_t *entry_of(const json_t *snapshot, uint32_t id) {
+    return backup_history_entry(json_object_get(snapshot, "keyspaces"), id);
+}
+
+static bool is_listed(const json_t *snapshot, uint32_t id) {
+    const json_t *entry = entry_of(snapshot, id);
+    return entry != NULL && json_object_get(entry, "deleted") == NULL;
+}
+
+// Returns a time by which the keyspace was deleted, or UINT64_MAX if the snapshot does not show
+// that. A snapshot lists a deleted keyspace until it is erased.
+static uint64_t deleted_by(const json_t *snapshot, const struct backup_verdict *keyspace) {
+    const uint64_t time = backup_json_number(snapshot, "timestamp");
+    const json_t *entry = entry_of(snapshot, keyspace->keyspace_id);
+    if (time <= keyspace->timestamp || is_listed(snapshot, keyspace->keyspace_id)) {
+        return UINT64_MAX;
+    }
+    const uint64_t since = backup_json_number(entry, "since");
+    return since != 0 ? since : time;
+}
+
+// --- The latest snapshot
 
 struct evidence {
+    const struct backup_shelf *shelf;
     uint64_t cutoff;
     struct backup_snapshots at_cutoff;
     struct backup_snapshots latest;
 };
 
-static const json_t *entry_of(const json_t *snapshot, uint32_t id) {
-    return backup_history_entry(json_object_get(snapshot, "keyspaces"), id);
-}
-
-// Returns a time by which the keyspace was deleted, or UINT64_MAX if the snapshot does not show
-// that. A snapshot lists a deleted keyspace until it is erased.
-static uint64_t deleted_by(const json_t *snapshot, const struct backup_manifest *last) {
-    const uint64_t time = backup_json_number(snapshot, "timestamp");
-    const json_t *entry = entry_of(snapshot, last->keyspace_id);
-    if (time <= last->timestamp) { return UINT64_MAX; }
-    if (entry != NULL && !json_is_true(json_object_get(entry, "deleted"))) { return UINT64_MAX; }
-    const uint64_t since = backup_json_number(entry, "since");
-    return since != 0 ? since : time;
-}
-
-static bool is_deleted(const struct evidence *self, const struct backup_manifest *last) {
-    const uint64_t time = deleted_by(self->latest.before, last);
+static bool is_missing(const struct evidence *self, const struct backup_verdict *keyspace) {
     // Snapshots leave out staging keyspaces.
-    if (time == UINT64_MAX || backup_is_staging(last->keyspace)) { return false; }
-    if (entry_of(self->latest.before, last->keyspace_id) != NULL && !MUTANT(PRUNE_BEFORE_ERASURE)) {
-        return false;
-    }
+    return deleted_by(self->latest.before, keyspace) != UINT64_MAX &&
+           !backup_is_staging(keyspace->keyspace) &&
+           (entry_of(self->latest.before, keyspace->keyspace_id) == NULL ||
+            MUTANT(PRUNE_BEFORE_ERASURE));
+}
+
+static bool is_past_cutoff(const struct evidence *self, const struct backup_verdict *keyspace) {
     const json_t *next = self->at_cutoff.after;
-    if (time <= self->cutoff || deleted_by(next, last) <= self->cutoff) { return true; }
-    return entry_of(next, last->keyspace_id) == NULL &&
-           deleted_by(self->at_cutoff.before, last) <= self->cutoff;
+    if (min_u64(deleted_by(self->latest.before, keyspace), deleted_by(next, keyspace)) <=
+        self->cutoff) {
+        return true;
+    }
+    return entry_of(next, keyspace->keyspace_id) == NULL &&
+           deleted_by(self->at_cutoff.before, keyspace) <= self->cutoff;
 }
 
 // A removed home has the only backup of its keyspace until a remaining home gets one.
-static bool is_only_backup(const struct evidence *self, const struct backup_shelf *shelf,
-                           const struct backup_manifest *last) {
+static bool is_only_backup(const struct evidence *self, const struct backup_verdict *home) {
     const json_t *keyspaces = json_object_get(self->latest.before, "keyspaces");
     bool has_sibling = false;
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const uint32_t id = (uint32_t)backup_json_number(json_array_get(keyspaces, i), "id");
-        if (shard_keyspace_serial(id) != shard_keyspace_serial(last->keyspace_id)) { continue; }
-        if (backup_shelf_newest(shelf, last->cluster_id, id, UINT64_MAX) != NULL) { return false; }
+        if (shard_keyspace_serial(id) != shard_keyspace_serial(home->keyspace_id)) { continue; }
+        if (backup_shelf_newest(self->shelf, home->cluster_id, id, UINT64_MAX) != NULL) {
+            return false;
+        }
         has_sibling = true;
     }
     return has_sibling;
 }
 
-static const struct backup_manifest *last_of(const struct backup_shelf *shelf,
-                                             const struct backup_manifest *backup) {
-    const struct backup_manifest *last = &shelf->items[shelf->count - 1];
-    while (!backup_shares_log(last, backup)) {
-        last--;
+// Without a follower, only the leap in the ids reveals an unsafe recovery. The survivor's catalog
+// may have been behind, which shortens the leap.
+static bool precedes_recovery(const struct backup_shelf *shelf,
+                              const struct backup_verdict *keyspace) {
+    const uint32_t serial = shard_keyspace_serial(keyspace->keyspace_id);
+    for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+        if (shard_keyspace_serial(it->keyspace_id) > serial + CATALOG_REBUILD_ID_LEAP / 2 &&
+            strcmp(it->cluster_id, keyspace->cluster_id) == 0) {
+            return true;
+        }
     }
-    return last;
+    return false;
+}
+
+static enum backup_fate presume(const struct evidence *self,
+                                const struct backup_verdict *keyspace) {
+    if (is_missing(self, keyspace)) {
+        return is_only_backup(self, keyspace) ? BACKUP_FATE_NEEDED : BACKUP_FATE_MISSING;
+    }
+    if (deleted_by(self->latest.before, keyspace) != UINT64_MAX) { return BACKUP_FATE_UNKNOWN; }
+    const bool may_exist = is_listed(self->latest.before, keyspace->keyspace_id) ||
+                           self->latest.unreadable.status != STATUS_OK ||
+                           precedes_recovery(self->shelf, keyspace);
+    return may_exist ? BACKUP_FATE_NEEDED : BACKUP_FATE_UNKNOWN;
 }
 
 // --- Proof of erasure
 
 // A keyspace is also missing from a stale catalog, and from one that lost it in an unsafe recovery.
+// The proof is a snapshot after its last backup, from a catalog that knew the keyspace, with a
+// higher version than any that lists it undeleted.
 struct candidate {
-    const struct backup_manifest *backup;
+    struct backup_verdict *keyspace;
     uint64_t listed;  // the highest catalog version that has the keyspace undeleted; 0 = none
-    bool proven;
+    uint64_t known;   // the highest one after the last backup whose list shows that it knew it
 };
 
-struct candidates {
-    struct candidate *items;
-    size_t count;
+struct stamp {
+    uint64_t timestamp;
+    uint64_t version;
 };
 
-static void note_listed(void *ctx, const json_t *snapshot) {
-    const struct candidates *self = ctx;
-    for (struct candidate *it = self->items; it < self->items + self->count; it++) {
-        const json_t *entry = entry_of(snapshot, it->backup->keyspace_id);
-        if (entry != NULL && json_object_get(entry, "deleted") == NULL) {
-            it->listed = max_u64(it->listed, backup_json_number(snapshot, "version"));
-        }
-    }
+struct inquiry {
+    struct candidate *candidates;
+    size_t candidate_count;
+    struct stamp *stamps;  // of all snapshots
+    size_t stamp_count;
+};
+
+static uint64_t generation_of(uint64_t version) {
+    return version >> CATALOG_REBUILD_VERSION_SHIFT;
 }
 
-static bool has_known(const json_t *snapshot, const struct candidate *candidate) {
-    const uint64_t generation = backup_json_number(snapshot, "version") >> GENERATION_SHIFT;
-    const uint32_t serial = shard_keyspace_serial(candidate->backup->keyspace_id);
+static bool has_known(const json_t *snapshot, uint32_t id) {
+    const bool is_original = generation_of(backup_json_number(snapshot, "version")) == 0;
+    const uint32_t serial = shard_keyspace_serial(id);
     const json_t *keyspaces = json_object_get(snapshot, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const uint32_t other =
             shard_keyspace_serial((uint32_t)backup_json_number(json_array_get(keyspaces, i), "id"));
         // Serials have no gaps until the first recovery.
-        if (other == serial || (generation == 0 && other > serial)) { return true; }
+        if (other == serial || (is_original && other > serial)) { return true; }
     }
-    return candidate->listed != 0 && candidate->listed >> GENERATION_SHIFT == generation;
+    return false;
 }
 
-static void note_proof(void *ctx, const json_t *snapshot) {
-    const struct candidates *self = ctx;
-    const uint64_t version = backup_json_number(snapshot, "version");
-    for (struct candidate *it = self->items; it < self->items + self->count; it++) {
-        it->proven = it->proven || (version > it->listed && has_known(snapshot, it));
+static void note_snapshot(void *ctx, const json_t *snapshot) {
+    struct inquiry *self = ctx;
+    const struct stamp stamp = {backup_json_number(snapshot, "timestamp"),
+                                backup_json_number(snapshot, "version")};
+    self->stamps = mem_realloc(self->stamps, (self->stamp_count + 1) * sizeof(stamp));
+    self->stamps[self->stamp_count++] = stamp;
+    for (size_t i = 0; i < self->candidate_count; i++) {
+        struct candidate *it = &self->candidates[i];
+        const uint32_t id = it->keyspace->keyspace_id;
+        if (is_listed(snapshot, id)) { it->listed = max_u64(it->listed, stamp.version); }
+        if (stamp.timestamp > it->keyspace->timestamp && has_known(snapshot, id)) {
+            it->known = max_u64(it->known, stamp.version);
+        }
     }
 }
 
-static enum status require_proof(const struct backup_shelf *shelf,
-                                 const struct backup_history *history, json_t *out,
-                                 struct err *err) {
-    struct candidates all = {.items = mem_alloc_array(shelf->count, sizeof(*all.items))};
-    for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
-        if (strcmp(it->cluster_id, history->cluster_id) == 0 &&
-            json_is_string(json_object_get(out, it->folder))) {
-            all.items[all.count++].backup = it;
+static bool is_proven(const struct inquiry *self, const struct candidate *it) {
+    for (size_t i = 0; i < self->stamp_count && it->listed != 0; i++) {
+        const struct stamp stamp = self->stamps[i];
+        if (stamp.timestamp > it->keyspace->timestamp && stamp.version > it->listed &&
+            generation_of(stamp.version) == generation_of(it->listed)) {
+            return true;
         }
     }
-    enum status st = STATUS_OK;
-    if (all.count > 0) {
-        st = backup_history_visit(history, note_listed, &all, err);
-        if (st == STATUS_OK) { st = backup_history_visit(history, note_proof, &all, err); }
-    }
-    for (const struct candidate *it = all.items; it < all.items + all.count; it++) {
-        if (!it->proven) {
-            (void)json_object_set_new_nocheck(out, it->backup->folder, json_null());
-        }
-    }
-    mem_free(all.items);
-    return st;
+    return it->known > it->listed;
 }
 
 // --- The result
 
-static enum status find_in_cluster(const struct backup_shelf *shelf, const char *cluster_id,
-                                   uint64_t cutoff, json_t *out, struct err *err) {
-    const struct backup_history history = {shelf->store, cluster_id, BACKUP_HISTORY_NAMES};
-    struct evidence evidence = {.cutoff = cutoff};
-    enum status st = backup_history_read(&history, cutoff, &evidence.at_cutoff, err);
+// Any snapshot may show that a keyspace was undeleted, so an unreadable one voids every proof.
+static enum status judge_cluster(struct backup_deleted *self, struct evidence evidence,
+                                 const char *cluster_id, struct err *err) {
+    const struct backup_history history = {evidence.shelf->store, cluster_id, BACKUP_HISTORY_NAMES};
+    struct inquiry inquiry = {mem_alloc_array(self->count, sizeof(struct candidate)),
+                              .candidate_count = 0};
+    enum status st = backup_history_read(&history, evidence.cutoff, &evidence.at_cutoff, err);
     if (st == STATUS_OK) { st = backup_history_read(&history, UINT64_MAX, &evidence.latest, err); }
-    for (size_t i = 0; i < shelf->count && st == STATUS_OK; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < self->count && st == STATUS_OK; i++) {
+        struct backup_verdict *it = &self->items[i];
         if (strcmp(it->cluster_id, cluster_id) != 0) { continue; }
-        const struct backup_manifest *last = last_of(shelf, it);
-        const json_t *entry = entry_of(evidence.latest.before, it->keyspace_id);
-        if (is_deleted(&evidence, last) && !is_only_backup(&evidence, shelf, last)) {
-            (void)json_object_set_new_nocheck(out, it->folder, json_string_nocheck(last->keyspace));
-        } else if (entry != NULL && json_object_get(entry, "deleted") == NULL &&
-                   it == backup_shelf_newest(shelf, cluster_id, it->keyspace_id, UINT64_MAX)) {
-            (void)json_object_set_new_nocheck(out, it->folder, json_false());
+        it->fate = presume(&evidence, it);
+        if (it->fate == BACKUP_FATE_MISSING) {
+            inquiry.candidates[inquiry.candidate_count++].keyspace = it;
         }
     }
+    struct err why = evidence.latest.unreadable;
+    if (inquiry.candidate_count > 0) {
+        why.status = backup_history_visit(&history, note_snapshot, &inquiry, &why);
+    }
+    if (why.status != STATUS_OK) { self->unreadable = why; }
+    for (size_t i = 0; i < inquiry.candidate_count; i++) {
+        struct backup_verdict *it = inquiry.candidates[i].keyspace;
+        if (why.status != STATUS_OK) {
+            it->fate = BACKUP_FATE_NEEDED;
+        } else if (is_proven(&inquiry, &inquiry.candidates[i])) {
+            it->fate = is_past_cutoff(&evidence, it) ? BACKUP_FATE_ERASED : BACKUP_FATE_UNKNOWN;
+        }
+    }
+    mem_free(inquiry.candidates);
+    mem_free(inquiry.stamps);
     backup_snapshots_deinit(&evidence.at_cutoff);
     backup_snapshots_deinit(&evidence.latest);
-    return st == STATUS_OK ? require_proof(shelf, &history, out, err) : st;
+    return st;
 }
 
-enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_us, json_t *out,
-                                struct err *err) {
+static size_t position_of(const struct backup_deleted *self, const struct backup_manifest *backup) {
+    size_t at = 0;
+    while (at < self->count && (self->items[at].keyspace_id != backup->keyspace_id ||
+                                strcmp(self->items[at].cluster_id, backup->cluster_id) != 0)) {
+        at++;
+    }
+    return at;
+}
+
+enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_us,
+                                struct backup_deleted *out, struct err *err) {
+    *out = (struct backup_deleted){.items = mem_alloc_array(shelf->count + 1, sizeof(*out->items))};
     const uint64_t now_us = system_time_ns(CLOCK_REALTIME) / 1000;
     if (age_us >= now_us) { return STATUS_OK; }
-    const uint64_t cutoff = hlc_from_wall(now_us - age_us).v;
+    for (size_t i = shelf->count; i > 0; i--) {
+        const struct backup_manifest *last = &shelf->items[i - 1];
+        if (last->cluster_id[0] == '\0' || position_of(out, last) < out->count) { continue; }
+        struct backup_verdict *it = &out->items[out->count++];
+        memcpy(it->cluster_id, last->cluster_id, sizeof(it->cluster_id));
+        memcpy(it->keyspace, last->keyspace, sizeof(it->keyspace));
+        it->keyspace_id = last->keyspace_id;
+        it->timestamp = last->timestamp;
+    }
+    const struct evidence evidence = {shelf, .cutoff = hlc_from_wall(now_us - age_us).v};
     json_t *seen = json_object();
     enum status st = STATUS_OK;
-    for (size_t i = 0; i < shelf->count && st == STATUS_OK; i++) {
-        const char *cluster_id = shelf->items[i].cluster_id;
-        if (cluster_id[0] == '\0' || json_object_get(seen, cluster_id) != NULL) { continue; }
+    for (size_t i = 0; i < out->count && st == STATUS_OK; i++) {
+        const char *cluster_id = out->items[i].cluster_id;
+        if (json_object_get(seen, cluster_id) != NULL) { continue; }
         (void)json_object_set_new_nocheck(seen, cluster_id, json_true());
-        st = find_in_cluster(shelf, cluster_id, cutoff, out, err);
+        st = judge_cluster(out, evidence, cluster_id, err);
     }
     json_decref(seen);
     return st;
+}
+
+void backup_deleted_deinit(struct backup_deleted *self) {
+    mem_free(self->items);
+    *self = (struct backup_deleted){0};
+}
+
+const struct backup_verdict *backup_deleted_verdict(const struct backup_deleted *self,
+                                                    const struct backup_manifest *backup) {
+    static const struct backup_verdict none = {.fate = BACKUP_FATE_UNKNOWN};
+    const size_t at = position_of(self, backup);
+    return at < self->count && backup->timestamp <= self->items[at].timestamp ? &self->items[at]
+                                                                              : &none;
 }

@@ -6,6 +6,7 @@
 
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
+#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -113,7 +114,7 @@ enum status backup_history_visit(const struct backup_history *self,
          it = json_object_iter_next(files, it)) {
         json_t *snapshot = NULL;
         st = read_snapshot(self, time_of(self, json_object_iter_key(it)), &snapshot, err);
-        if (st != STATUS_UNAVAILABLE && st != STATUS_UNAUTHENTICATED) { st = STATUS_OK; }
+        if (MUTANT(PRUNE_SKIPS_SNAPSHOT)) { st = STATUS_OK; }
         if (snapshot != NULL) { visit(ctx, snapshot); }
         json_decref(snapshot);
     }

@@ -31,7 +31,7 @@ struct backup_snapshots {
 NODISCARD enum status backup_history_read(const struct backup_history *self, uint64_t at,
                                           struct backup_snapshots *out, struct err *err);
 void backup_snapshots_deinit(struct backup_snapshots *self);
-// Visits every readable snapshot, in any order. Fails only if the store does.
+// Visits every snapshot, in any order. Fails at the first that is unreadable.
 NODISCARD enum status backup_history_visit(const struct backup_history *self,
                                            void (*visit)(void *ctx, const json_t *snapshot),
                                            void *ctx, struct err *err);
