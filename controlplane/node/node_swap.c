@@ -288,9 +288,9 @@ void node_swap_on_job(struct node_swap *self, const struct fence_result *result)
     if (self->phase == NODE_SWAP_SEAL) {
         self->unsealed += MUTANT(SWAP_HIDES_UNSEALED) ? 0 : result->skipped;
         self->lacks_alert |= result->skipped > 0;
-        const struct command_backup *found = &result->backups;
-        note_alert(self, (struct command_backup){COMMAND_BACKUP_INHERITED, .saved = found->saved});
-        note_alert(self, (struct command_backup){COMMAND_BACKUP_SCHEDULE, .due = found->due});
+        for (uint32_t i = 0; i < result->backups.count; i++) {
+            note_alert(self, result->backups.items[i]);
+        }
         finish_home(self, NODE_SWAP_SEAL, NODE_SWAP_FLOOR);
     } else if (self->phase == NODE_SWAP_MARK) {
         self->unmarked += result->skipped;

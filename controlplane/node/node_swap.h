@@ -53,7 +53,7 @@ struct node_swap {
     bool has_next_home;    // after that one
     uint32_t sealing;      // the id of the home that is being sealed
     uint32_t alert_count;  // left to copy
-    struct node_swap_alert alerts[2 * SHARD_HOMES_MAX];
+    struct node_swap_alert alerts[(COMMAND_BACKUPS_MAX + 1) * SHARD_HOMES_MAX];
 };
 
 // Takes a checked rename. If it replaces no keyspace, the swap starts with the floor.

@@ -253,9 +253,25 @@ class FollowerTest(CatalogCase):
         Follower(self, "--all").saves("shop").saves("v2").stop()
         status = self.ask("backup", "status", "v2")["backups"][0]
         self.rename("v2", "shop", "--replace")
-        self.assertEqual(self.ask("backup", "status")["backups"], [{**status, "keyspace": "shop"}])
+        self.assertIn({**status, "keyspace": "shop"}, self.ask("backup", "status")["backups"])
         Follower(self, "--all").saves("shop", self.write("shop", "new")).stop()
         self.assertEqual([it["id"] for it in self.ask("backup", "status")["backups"]], [status["id"]])
+
+    # Regression: the first follower of the new keyspace ended the alert, although another store had no backup of it.
+    def test_each_store_ends_its_own_inherited_alert(self):
+        def lagging(timestamp):
+            return [int(it["saved_until"]) < timestamp for it in self.ask("backup", "status")["backups"]]
+        self.create("shop")
+        stores = [pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) for _ in range(3)]
+        for self.saved in stores[:2]:
+            Follower(self, "shop").saves("shop").stop()
+        for name in "v2", "v3":
+            self.create(name)
+            self.rename(name, "shop", "--replace")
+        written = self.write("shop", "new")
+        for self.saved, expected in zip(reversed(stores), (2, 1, 0)):
+            Follower(self, "shop").saves("shop", written).stop()
+            self.assertEqual((sum(lagging(written)), len(lagging(written))), (expected, 3))
 
     # Regression: the alerts ended with the replaced keyspace, although its backups were stopped.
     def test_a_restored_keyspace_inherits_the_alerts(self):

@@ -253,13 +253,32 @@ static struct command_backup new_backups(void) {
 // Regression: the alert of a stopped backup ended with the replaced keyspace.
 static void test_the_lag_carries_over_until_the_new_keyspace_is_followed(void **state) {
     (void)state;
-    const struct hlc_ts saved = now();
-    retain(OLD_KEY, (struct command_retain){COMMAND_RETAIN_BACKUP, saved, .id = FOLLOWER});
+    const struct hlc_ts saved = follow(OLD_KEY);
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
     assert_false(swap.lacks_alert);
     pin_new_keyspace();
     assert_int_equal(new_backups().saved.v, saved.v);
     const struct hlc_ts followed = follow(NEW_KEY);
+    assert_int_equal(new_backups().saved.v, followed.v);
+}
+
+// Regression: the first follower of the new keyspace ended the alerts of all earlier ones.
+static void test_the_lag_of_each_follower_stays_until_it_is_released(void **state) {
+    (void)state;
+    struct hlc_ts saved[2] = {follow(OLD_KEY)};
+    fleet_run(fleet, 1000);
+    saved[1] = now();
+    for (uint64_t i = 0; i < 2; i++) {
+        retain(OLD_KEY,
+               (struct command_retain){COMMAND_RETAIN_BACKUP, saved[i], .id = FOLLOWER + 2 * i});
+    }
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    const struct hlc_ts followed = follow(NEW_KEY);
+    for (uint64_t i = 0; i < 2; i++) {
+        assert_int_equal(new_backups().saved.v, saved[i].v);
+        const uint64_t id = command_backup_inherited_id(OLD, FOLLOWER + 2 * i);
+        retain(NEW_KEY, (struct command_retain){COMMAND_RETAIN_UNPIN, .id = id});
+    }
     assert_int_equal(new_backups().saved.v, followed.v);
 }
 
@@ -326,6 +345,7 @@ int main(void) {
         SWAP_TEST(test_a_second_swap_completes_a_copied_topic),
         SWAP_TEST(test_a_topic_created_after_the_seal_fails_the_rename),
         SWAP_TEST(test_the_lag_carries_over_until_the_new_keyspace_is_followed),
+        SWAP_TEST(test_the_lag_of_each_follower_stays_until_it_is_released),
         SWAP_TEST(test_an_overdue_backup_stays_overdue),
         SWAP_TEST(test_the_pin_of_a_follower_gives_way),
         SWAP_TEST(test_a_concurrent_rename_fails_the_swap),

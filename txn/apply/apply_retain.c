@@ -231,11 +231,14 @@ static void remove_backup(struct command_held *held, uint64_t id) {
     if (at < held->backup_count) { held->backups[at] = held->backups[--held->backup_count]; }
 }
 
-// The follower of a swapped-in keyspace has a new id, so it would never update this status.
+// A follower of release 0.3 would never release this status.
 static void drop_inherited_if_followed(struct command_held *held) {
     struct command_held own = *held;
     struct command_backup worst = {0};
-    remove_backup(&own, COMMAND_BACKUP_INHERITED);
+    for (uint32_t i = 0; i < held->backup_count; i++) {
+        const uint64_t id = held->backups[i].id;
+        if (command_backup_is_inherited(id)) { remove_backup(&own, id); }
+    }
     command_backup_add(&worst, &own);
     if (worst.saved.v != 0 && !MUTANT(INHERITED_ALERT_STAYS)) {
         remove_backup(held, COMMAND_BACKUP_INHERITED);

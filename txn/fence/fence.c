@@ -230,10 +230,10 @@ static void take_space(struct part *part, const struct command_space *space) {
     struct fence_job *self = part->job;
     if (part->call.key.size == SHARD_KEYSPACE_PREFIX_SIZE) {
         self->result.first = space->held.fence;
+        command_backup_bequeath(self->config.keyspace, &space->held, &self->result.backups);
     }
     self->result.raised = self->result.raised || space->held.fence.raised;
     self->result.open = self->result.open || !space->held.fence.raised;
-    command_backup_add(&self->result.backups, &space->held);
     if (self->round == ROUND_LOOK) { fence_survey_add(&self->survey, &space->held.fence); }
     if (self->round == ROUND_DECIDE) { extend_first_part(self, space->end); }
     check_obstacles(self, &space->held);

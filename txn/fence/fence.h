@@ -7,6 +7,7 @@
 // See:        docs/internals/protocols/restore.md; tests/sim/fence_test.c
 #pragma once
 
+#include "txn/command/command_backup.h"
 #include "txn/command/command_retain.h"
 #include "txn/router/router.h"
 
@@ -40,14 +41,14 @@ struct fence_config {
 
 struct fence_result {
     struct err err;
-    struct command_fence first;     // of the first shard
-    bool raised;                    // on any shard
-    bool open;                      // any shard is not fenced
-    bool followed;                  // FLOOR has overridden the pin of a `backup follow`
-    uint32_t skipped;               // shards
-    struct hlc_ts floor;            // that FLOOR has set
-    struct hlc_ts latest;           // of the job's log entries
-    struct command_backup backups;  // command_backup_add of the shards that answered
+    struct command_fence first;      // of the first shard
+    bool raised;                     // on any shard
+    bool open;                       // any shard is not fenced
+    bool followed;                   // FLOOR has overridden the pin of a `backup follow`
+    uint32_t skipped;                // shards
+    struct hlc_ts floor;             // that FLOOR has set
+    struct hlc_ts latest;            // of the job's log entries
+    struct command_backups backups;  // that a swap copies; none unless the first shard answered
 };
 
 struct fence_job;

@@ -4,9 +4,11 @@
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_log.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_backup.h"
@@ -36,6 +38,50 @@ static Lightcone__V1__BackupStatus status_of(uint64_t id, uint64_t saved) {
 
 void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved) {
     if (saved != 0) { (void)!record(session, status_of(pin, saved), 0, &(struct err){0}); }
+}
+
+// --- After a swap
+
+static enum status ask_first_shard(const struct session *session,
+                                   Lightcone__V1__ShardRetainResponse **out, struct err *err) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    return retain_ask(session->client, &request, 0, out, err);
+}
+
+static enum status release_if_own(const struct session *session, struct backup_store *store,
+                                  const char *cluster_id, uint64_t id, struct err *err) {
+    struct backup_manifest replaced = {.store = store,
+                                       .keyspace_id = command_backup_predecessor(id)};
+    struct backup_log log;
+    (void)snprintf(replaced.cluster_id, sizeof(replaced.cluster_id), "%s", cluster_id);
+    const enum status st = backup_log_open(&log, &replaced, err);
+    const bool is_own = command_backup_inherited_id(replaced.keyspace_id, log.pin) == id ||
+                        MUTANT(ANY_STORE_ENDS_ALERT);
+    backup_log_deinit(&log);
+    return st == STATUS_OK && is_own ? retain_release(session, id, err) : st;
+}
+
+// Listing a log is slow, so it happens only when the inherited statuses have changed.
+void backup_alert_take_over(const struct session *session, struct backup_store *store,
+                            const char *cluster_id, uint64_t *foreign) {
+    Lightcone__V1__ShardRetainResponse *shard = NULL;
+    struct err err = {0};
+    if (ask_first_shard(session, &shard, &err) != STATUS_OK) { return; }
+    uint64_t digest = 0;
+    for (size_t i = 0; i < shard->n_backups; i++) {
+        const uint64_t id = shard->backups[i]->id;
+        if (command_backup_predecessor(id) != 0) { digest ^= id; }
+    }
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < shard->n_backups && digest != *foreign && st == STATUS_OK; i++) {
+        const uint64_t id = shard->backups[i]->id;
+        if (command_backup_predecessor(id) != 0) {
+            st = release_if_own(session, store, cluster_id, id, &err);
+        }
+    }
+    if (st == STATUS_OK) { *foreign = digest; }
+    backup_call_free(shard);
 }
 
 // --- Scheduled backups
@@ -124,13 +170,6 @@ static void add_item(json_t *list, const Lightcone__V1__BackupStatus *status) {
 
 static bool is_follower_pin(const Lightcone__V1__Pin *pin) {
     return slice_has_prefix(slice_from_string(pin->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
-}
-
-static enum status ask_first_shard(const struct session *session,
-                                   Lightcone__V1__ShardRetainResponse **out, struct err *err) {
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = session->keyspace;
-    return retain_ask(session->client, &request, 0, out, err);
 }
 
 // Below cluster version 12, a continuous backup has only its pin.

@@ -12,6 +12,10 @@
 // Reports the progress of a continuous backup. A failure is ignored: the next segment reports
 // again, and below cluster version 12 the pin alone shows the lag.
 void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved);
+// Ends the alerts that the session's keyspace has inherited from logs in this store. A failure is
+// ignored likewise. *foreign starts as 0, and remembers the alerts of other stores between calls.
+void backup_alert_take_over(const struct session *session, struct backup_store *store,
+                            const char *cluster_id, uint64_t *foreign);
 
 // Both do nothing without --alert-after, and apply to the session's keyspace, or to all if it has
 // none. The first starts the clock before a backup, unless it is running. The second reloads the

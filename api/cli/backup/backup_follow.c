@@ -159,6 +159,9 @@ static enum status finish(struct segment *self, struct err *err) {
     if (st != STATUS_OK) { return st; }
     follow->saved = self->resolved;
     follow->advanced_ns = progress_now_ns();
+    // An inherited status may occupy the slot that this follower needs. Its pin shows the lag.
+    backup_alert_take_over(follow->session, follow->log->store, follow->recorder->cluster_id,
+                           &follow->foreign_alerts);
     backup_alert_follow(follow->session, follow->log->pin, follow->saved);
     if (!self->deleted) { backup_follow_report(follow); }
     home_warn_of_omitted(follow->cli, follow->keyspace, self->rows_with_others);

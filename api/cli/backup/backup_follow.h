@@ -24,6 +24,7 @@ struct backup_follow {
     _Atomic uint64_t advanced_ns;  // when the watch or the log last made progress
     atomic_bool stopping;          // save what has been acknowledged, and stop
     bool stopped;                  // that is done
+    uint64_t foreign_alerts;       // private: for backup_alert_take_over
 };
 
 // Pins the keyspace at `at`, or where its history begins for 0. *out_present is above all
