@@ -473,7 +473,9 @@ class UnobservedTest(CatalogCase):
         values, report = self.restore_all(migrated, code=4)
         self.assertEqual((values, report["keyspaces_missing"]), ({"other": "other"}, ["shop", "v2"]))
         shutil.rmtree(next(self.saved.glob("catalog.*")))  # as in release 0.3
-        self.assertIn("no record of renames", self.restore("shop", "latest")[1])
+        self.assertRegex(self.restore("shop", "latest")[1], "no record of renames.*`backup list`.*--backup ID --until TIME --into NAME\n")
+        self.cli("backup", "restore", self.saved, "--backup", choice, "--until", "latest", "--into", "chosen")
+        self.assertEqual(self.cli("kv", "get", "chosen", "k").stdout.strip(), "migrated")
 
     # Regression: the log of a deleted keyspace lacked its last interval.
     def test_the_log_reaches_a_deletion(self):
@@ -685,6 +687,60 @@ class RegionTest(CatalogCase):
         self.nodes["us"].start()
         follower.saves("carts@us", during).stop()
         self.assertEqual((len(self.backups()), self.restore("shop", during)[0]), (3, "during"))
+
+    def isolate(self, isolated):
+        """Partitions one node from the others, or heals that for None."""
+        ids = self.cluster.node_ids(self.nodes["us"])
+        for node in ids.values():
+            peers = [number for number, peer in ids.items() if (peer is isolated) != (node is isolated)]
+            node.admin.DevBlock(pb.DevBlockRequest(nodes=peers), timeout=30)
+        wait(lambda: all((node.admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=30).catalog_leader == 0) == (node is isolated)
+                         for node in ids.values()), 60, "the partition")
+
+    def watch_from_isolated_node(self):
+        """Runs a follower until it has recorded what that node knows."""
+        def snapshots():
+            return [path.read_bytes() for path in sorted(self.saved.glob("catalog.*/names-" + "?" * 16))]
+        known = snapshots()
+        self.node = self.nodes["eu"]
+        follower = Follower(self, "--all")
+        wait(lambda: snapshots() != known, 60, "a stale snapshot")
+        follower.process.kill()
+        follower.process.wait()
+        self.node = self.nodes["us"]
+
+    def migrate_behind_a_partition(self):
+        self.isolate(self.nodes["eu"])
+        self.node = self.nodes["us"]
+        self.rename("shop", "old")
+        self.rename("v2", "shop")
+        return self.write("shop", "migrated")
+
+    # Regression: a node with a stale catalog vouched for the old names, so the restore silently took the retired keyspace.
+    def test_a_stale_node_hides_no_series_of_renames(self):
+        self.cluster.create("shop", shards=1).create("v2", shards=1)
+        self.write("shop", "retired")
+        Follower(self, "--all").saves("shop").saves("v2").stop()
+        migrated = self.migrate_behind_a_partition()
+        for old, new in ("old", "a"), ("a", "b"), ("shop", "c"), ("c", "d"):
+            self.rename(old, new)
+        self.watch_from_isolated_node()
+        self.assertIn("no record of renames", self.restore("shop", "latest")[1])
+        self.isolate(None)
+        Follower(self, "--all").saves("b", migrated).saves("d", migrated).stop()
+        self.assertIn("cannot tell which keyspace", self.refusal("shop", migrated))
+
+    # Regression: the first snapshot after the migration came from a stale node, and still had the old names.
+    def test_a_stale_snapshot_hides_no_rename(self):
+        self.cluster.create("shop", shards=1).create("v2", shards=1)
+        self.write("shop", "retired")
+        Follower(self, "--all").saves("shop").saves("v2").stop()
+        self.cluster.create("other", shards=1)
+        migrated = self.migrate_behind_a_partition()
+        self.watch_from_isolated_node()
+        self.isolate(None)
+        Follower(self, "--all").saves("shop", migrated).saves("old", migrated).stop()
+        self.assertEqual(self.restore("shop", migrated), ("migrated", ""))
 
     # Regression: a keyspace that a stale or rebuilt catalog lacked counted as erased, and prune removed its only backup.
     def test_prune_keeps_a_keyspace_that_a_survivor_never_saw(self):

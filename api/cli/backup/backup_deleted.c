@@ -155,7 +155,8 @@ static void note_snapshot(void *ctx, const json_t *snapshot) {
         struct candidate *it = &self->candidates[i];
         const uint32_t id = it->keyspace->keyspace_id;
         if (is_listed(snapshot, id)) { it->listed = max_u64(it->listed, stamp.version); }
-        if (stamp.timestamp > it->keyspace->timestamp && has_known(snapshot, id)) {
+        if (stamp.timestamp > it->keyspace->timestamp && has_known(snapshot, id) &&
+            !backup_history_is_stale(snapshot, it->keyspace->timestamp)) {
             it->known = max_u64(it->known, stamp.version);
         }
     }

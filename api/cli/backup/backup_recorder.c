@@ -35,6 +35,7 @@ struct moment {
     uint64_t timestamp;
     uint64_t version;
     bool has_stamps;
+    bool has_leader;  // the node is in contact with the catalog's
 };
 
 // After a disaster, a new cluster may take over the addresses, and reuse the keyspace ids.
@@ -57,7 +58,8 @@ static enum status ask_moment(struct backup_recorder *self, struct moment *out, 
     Lightcone__V1__ClusterStatusResponse *status = ask(self, "ClusterStatus", &request.base, err);
     if (status == NULL) { return err->status; }
     *out = (struct moment){status->hlc, status->catalog_version,
-                           status->cluster_version >= CLUSTER_VERSION_NAME_TIMES};
+                           status->cluster_version >= CLUSTER_VERSION_NAME_TIMES,
+                           status->catalog_leader != 0 || MUTANT(STALE_NAMES_TRUSTED)};
     const enum status st =
         status->initialized ? check_cluster(self, status->cluster_id, err)
                             : err_set(err, STATUS_UNAVAILABLE, "the node has not joined a cluster");
@@ -190,17 +192,21 @@ static bool has_changed(const json_t *last, json_t *now) {
     return false;
 }
 
-static enum status compare_names(struct backup_recorder *self, bool has_stamps, struct err *err) {
+static enum status compare_names(struct backup_recorder *self, struct moment moment,
+                                 struct err *err) {
     const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
     Lightcone__V1__MapGetResponse *map = ask(self, "MapGet", &request.base, err);
     if (map == NULL) { return err->status; }
-    json_t *now = json_pack("{s:[],s:b}", "keyspaces", "unstamped", !has_stamps);
+    json_t *now = json_pack("{s:[],s:b}", "keyspaces", "unstamped", !moment.has_stamps);
     enum status st = STATUS_OK;
     if (map->version >= backup_json_number(self->names, "version")) {
         st = read_keyspaces(self, map, json_object_get(now, "keyspaces"), err);
         if (st == STATUS_OK && has_changed(self->names, now)) {
             add_number(now, "version", map->version);
-            add_number(now, "unchanged_until", self->reached);
+            add_number(now, "unchanged_until", self->observed);
+            if (!moment.has_leader || map->version < moment.version) {
+                add_number(now, "stale_since", max_u64(self->observed, 1));
+            }
             st = save(self, BACKUP_HISTORY_NAMES, now, &self->names, err);
         }
     }
@@ -214,10 +220,10 @@ static enum status compare_names(struct backup_recorder *self, bool has_stamps, 
 static void confirm(struct backup_recorder *self) {
     const struct backup_history history = {self->store, self->cluster_id, BACKUP_HISTORY_NAMES};
     self->confirm_ns = progress_now_ns() + CONFIRM_NS;
-    if (self->names == NULL || self->reached <= backup_json_number(self->names, "timestamp")) {
+    if (self->names == NULL || self->observed <= backup_json_number(self->names, "timestamp")) {
         return;
     }
-    add_number(self->names, "confirmed_until", self->reached);
+    add_number(self->names, "confirmed_until", self->observed);
     (void)!backup_history_write(&history, self->names, &(struct err){0});
 }
 
@@ -227,14 +233,36 @@ void backup_recorder_confirm(struct backup_recorder *self) {
     (void)pthread_mutex_unlock(&self->lock);
 }
 
+// The log must continue while the catalog is out of reach, so the last snapshot records the doubt.
+// A new snapshot could hide one that a follower on another node has written.
+static enum status note_contact(struct backup_recorder *self, struct moment now, struct err *err) {
+    const struct backup_history history = {self->store, self->cluster_id, BACKUP_HISTORY_NAMES};
+    const bool is_current = now.has_leader && self->version >= now.version &&
+                            now.version >= backup_json_number(self->names, "version");
+    if (is_current) { self->observed = max_u64(self->observed, now.timestamp); }
+    if (is_current == (json_object_get(self->names, "stale_since") == NULL)) { return STATUS_OK; }
+    json_t *snapshot = json_copy(self->names);
+    const uint64_t until =
+        max_u64(self->observed, max_u64(backup_json_number(snapshot, "timestamp"),
+                                        backup_json_number(snapshot, "confirmed_until")));
+    (void)json_object_del(snapshot, "stale_since");
+    add_number(snapshot, "confirmed_until", until);
+    if (!is_current) { add_number(snapshot, "stale_since", until); }
+    const enum status st = backup_history_write(&history, snapshot, err);
+    json_decref(st == STATUS_OK ? self->names : snapshot);
+    if (st == STATUS_OK) { self->names = snapshot; }
+    return st;
+}
+
 static enum status update(struct backup_recorder *self, struct err *err) {
     struct moment now = {0};
     enum status st = check_store(self, err);
     if (st == STATUS_OK) { st = ask_moment(self, &now, err); }
     // The version is hidden from a user without a cluster-wide role.
     if (st == STATUS_OK && (now.version != self->version || now.version == 0)) {
-        st = compare_names(self, now.has_stamps, err);
+        st = compare_names(self, now, err);
     }
+    if (st == STATUS_OK) { st = note_contact(self, now, err); }
     if (st != STATUS_OK) { return st; }
     self->reached = max_u64(self->reached, now.timestamp);
     if (progress_now_ns() >= self->confirm_ns) { confirm(self); }

@@ -27,8 +27,9 @@ struct backup_recorder {
     uint64_t check_ns;        // when that check is due
     uint64_t version;         // of the catalog, when `names` was last compared with it
     uint64_t access_version;  // likewise
-    uint64_t reached;         // all earlier changes of names are durable
-    uint64_t confirm_ns;      // when `reached` is next added to the last snapshot
+    uint64_t reached;         // all earlier changes of names are durable, or marked as in doubt
+    uint64_t observed;        // the last time at which the node's catalog was current
+    uint64_t confirm_ns;      // when `observed` is next added to the last snapshot
 };
 void backup_recorder_deinit(struct backup_recorder *self);
 

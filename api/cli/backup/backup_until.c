@@ -22,6 +22,7 @@ struct view {
     const json_t *cluster;  // a cluster backup, or NULL
     struct backup_names names;
     uint64_t snapshot;  // the time of the last snapshot before; 0 = there is none
+    bool is_stale;      // no snapshot is known to have all changes up to that time
 };
 
 static enum status look(const struct backup_until *self, uint64_t at, struct view *view,
@@ -39,6 +40,8 @@ static enum status look(const struct backup_until *self, uint64_t at, struct vie
         &(struct backup_name_sources){self->shelf, view->cluster_id, &snapshots, view->cluster}, at,
         &view->names);
     view->snapshot = backup_json_number(snapshots.before, "timestamp");
+    view->is_stale =
+        backup_history_is_stale(snapshots.after != NULL ? snapshots.after : snapshots.before, at);
     backup_snapshots_deinit(&snapshots);
     return st;
 }
@@ -87,15 +90,19 @@ static void warn_if_uncertain(const struct backup_until *self, const struct back
              name->name);
 }
 
-// Followers of release 0.3 write no catalog history, and continue a log across a rename.
+// Followers of release 0.3 write no catalog history, and continue a log across a rename. So does
+// one whose node has lost contact with the catalog.
 static void warn_if_unrecorded(const struct backup_until *self, const struct view *view) {
     bool has_several = false;
     for (size_t i = 1; i < view->names.count; i++) {
         has_several |= !are_siblings(view->names.items[0].id, view->names.items[i].id);
     }
-    if (view->snapshot != 0 || !has_several) { return; }
-    cli_warn(self->cli, "warning: no record of renames covers that time; if keyspaces were renamed "
-                        "after their last backups, choose one with --backup ID");
+    if ((view->snapshot != 0 && !view->is_stale) || !has_several) { return; }
+    cli_warn(self->cli,
+             "warning: no record of renames covers that time, so a name may stand for a keyspace "
+             "that was renamed or replaced by then; to restore another, find its ID in `backup "
+             "list`, and use --backup ID --until TIME --into NAME%s",
+             args_flag(&self->cli->args, "all") ? " without --all" : "");
 }
 
 enum { OPTIONS_SIZE = 3 * BACKUP_NAME_SIZE };

@@ -38,18 +38,20 @@ struct neighbors {
     uint64_t after;   // likewise
 };
 
-static enum status list(const struct backup_history *self, uint64_t at, json_t *files,
-                        struct neighbors *out, struct err *err) {
-    struct place place;
-    const enum status st =
-        self->store->list(self->store, path_of(self, 0, &place).folder, files, err);
-    *out = (struct neighbors){0};
+static struct neighbors neighbors_of(const struct backup_history *self, json_t *files,
+                                     uint64_t at) {
+    struct neighbors found = {0};
     for (void *it = json_object_iter(files); it != NULL; it = json_object_iter_next(files, it)) {
         const uint64_t time = time_of(self, json_object_iter_key(it));
-        if (time <= at && time > out->before) { out->before = time; }
-        if (time > at && (out->after == 0 || time < out->after)) { out->after = time; }
+        if (time <= at && time > found.before) { found.before = time; }
+        if (time > at && (found.after == 0 || time < found.after)) { found.after = time; }
     }
-    return st;
+    return found;
+}
+
+static enum status list(const struct backup_history *self, json_t *files, struct err *err) {
+    struct place place;
+    return self->store->list(self->store, path_of(self, 0, &place).folder, files, err);
 }
 
 // Leaves *out NULL if it fails.
@@ -80,20 +82,37 @@ static enum status read_snapshot(const struct backup_history *self, uint64_t tim
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }
 
+// Replaces *out. Fails only if the store does.
+static enum status read_or_note(const struct backup_history *self, uint64_t timestamp, json_t **out,
+                                struct err *unreadable, struct err *err) {
+    struct err why = {0};
+    json_decref(*out);
+    *out = NULL;
+    const enum status st = read_snapshot(self, timestamp, out, &why);
+    if (st != STATUS_OK) { *unreadable = why; }
+    return st == STATUS_UNAVAILABLE || st == STATUS_UNAUTHENTICATED
+               ? err_set(err, st, "%s", why.message)
+               : STATUS_OK;
+}
+
+bool backup_history_is_stale(const json_t *snapshot, uint64_t at) {
+    const uint64_t since = backup_json_number(snapshot, "stale_since");
+    return since != 0 && since < at;
+}
+
 enum status backup_history_read(const struct backup_history *self, uint64_t at,
                                 struct backup_snapshots *out, struct err *err) {
     json_t *files = json_object();
-    struct neighbors times;
     *out = (struct backup_snapshots){0};
-    enum status st = list(self, at, files, &times, err);
-    for (int after = 0; after <= 1 && st == STATUS_OK; after++) {
-        struct err why = {0};
-        const enum status read = after ? read_snapshot(self, times.after, &out->after, &why)
-                                       : read_snapshot(self, times.before, &out->before, &why);
-        if (read == STATUS_UNAVAILABLE || read == STATUS_UNAUTHENTICATED) {
-            st = err_set(err, read, "%s", why.message);
-        }
-        if (read != STATUS_OK) { out->unreadable = why; }
+    enum status st = list(self, files, err);
+    const struct neighbors times = neighbors_of(self, files, at);
+    if (st == STATUS_OK) {
+        st = read_or_note(self, times.before, &out->before, &out->unreadable, err);
+    }
+    for (uint64_t next = times.after; st == STATUS_OK && next != 0;
+         next = neighbors_of(self, files, next).after) {
+        st = read_or_note(self, next, &out->after, &out->unreadable, err);
+        if (!backup_history_is_stale(out->after, at) || MUTANT(STALE_SNAPSHOT_USED)) { break; }
     }
     json_decref(files);
     return st;
@@ -109,7 +128,7 @@ enum status backup_history_visit(const struct backup_history *self,
                                  void (*visit)(void *ctx, const json_t *snapshot), void *ctx,
                                  struct err *err) {
     json_t *files = json_object();
-    enum status st = list(self, 0, files, &(struct neighbors){0}, err);
+    enum status st = list(self, files, err);
     for (void *it = json_object_iter(files); it != NULL && st == STATUS_OK;
          it = json_object_iter_next(files, it)) {
         json_t *snapshot = NULL;
@@ -156,9 +175,9 @@ enum status backup_history_write(const struct backup_history *self, const json_t
 enum status backup_history_trim(const struct backup_history *self, uint64_t until,
                                 struct err *err) {
     json_t *files = json_object();
-    struct neighbors times;
     struct place place;
-    enum status st = list(self, until, files, &times, err);
+    enum status st = list(self, files, err);
+    const struct neighbors times = neighbors_of(self, files, until);
     for (void *it = json_object_iter(files); it != NULL && st == STATUS_OK;
          it = json_object_iter_next(files, it)) {
         const uint64_t time = time_of(self, json_object_iter_key(it));

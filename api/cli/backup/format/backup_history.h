@@ -24,13 +24,16 @@ struct backup_history {
 // The snapshots on either side of a timestamp. Each is NULL if it is missing or unreadable.
 struct backup_snapshots {
     json_t *before;  // the last at or before it
-    json_t *after;   // the first after it
+    json_t *after;   // the first after it that is not stale then, or else the last
     struct err unreadable;
 };
 // Fails only if the store does.
 NODISCARD enum status backup_history_read(const struct backup_history *self, uint64_t at,
                                           struct backup_snapshots *out, struct err *err);
 void backup_snapshots_deinit(struct backup_snapshots *self);
+// Returns whether the snapshot may lack a change before `at`: its "stale_since" is the last time at
+// which its writer's node was in contact with the catalog.
+bool backup_history_is_stale(const json_t *snapshot, uint64_t at);
 // Visits every snapshot, in any order. Fails at the first that is unreadable.
 NODISCARD enum status backup_history_visit(const struct backup_history *self,
                                            void (*visit)(void *ctx, const json_t *snapshot),
