@@ -149,6 +149,7 @@ struct admin_owner {
 void admin__fail(struct admin_call *call, enum status st, const char *field, const char *message) {
     struct rpc_error error = {.status = st, .field = field, .message = slice_from_string(message)};
     if (st == STATUS_OVERLOADED) { error.retry_after_ms = ADMIN_RETRY_MS; }
+    admin__log_failure(call, st);
     rpc_fail(call->call, &error);
 }
 
@@ -234,6 +235,7 @@ struct admin_call *admin__told(struct router_call *router, const struct router_r
     struct admin_call *call =
         (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router));
     if (result->status == STATUS_OK) { return call; }
+    admin__log_failure(call, result->status);
     rpc_fail(call->call, &(struct rpc_error){.status = result->status, .message = result->detail});
     return NULL;
 }

@@ -169,6 +169,8 @@ struct admin_call *admin__proposed(struct router_call *router, const struct rout
 bool admin__all_hold(struct admin_call *call);
 // admin_actions.c: logs a successful call if it was destructive.
 void admin__log_action(const struct admin_call *call, const void *response);
+// Logs a destructive call that fails, if it may have taken effect.
+void admin__log_failure(const struct admin_call *call, enum status st);
 // Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
 // admin__wait does until all nodes hold that version, then calls reply.
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));

@@ -134,7 +134,8 @@ class FilesTest(unittest.TestCase):
                   "keyspace.retention_changed keyspace=shop retention_ms=1000", "keyspace.restore keyspace=7 step=finished",
                   "keyspace.deleted keyspace=7 name=shop", "topic.deleted keyspace=shop topic=mail forced=1",
                   "outbox.discarded keyspace=shop count=2", "shard.unsafe_recovery shard=16 survivor=2", "cluster.unsafe_recovery survivor=1",
-                  "node.abandoned subject=3", "operations.node subject=4 to=decommissioned")
+                  "node.abandoned subject=3", "operations.node subject=4 to=decommissioned",
+                  "admin.unconfirmed action=swap name=next keyspace=0 status=UNAVAILABLE")
         self.log.write_text(alive(1) + "".join(alive(2 + i).replace("node.alive node=1", event) for i, event in enumerate(events)))
         expected = json.loads(cli("report", "--format", "json", str(self.log), address=self.nowhere).stdout)["actions"]
         self.assertEqual(len(expected), len(events))

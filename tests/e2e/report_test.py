@@ -290,6 +290,26 @@ class ActionsTest(ReportCase):
         texts = [action["text"] for action in self.report()["actions"]]
         self.assertEqual([sum(text.startswith(f"Keyspace shop was {what}") for text in texts) for what in ("restored", "deleted")], [1, 1])
 
+    def test_an_action_that_timed_out_is_listed(self):
+        # Regression: only successful requests were logged, although one that times out may still commit.
+        self.cluster = self.enterContext(Cluster(3)).found().create("shop", shards=1).create("next", shards=1)
+        leader = self.cluster.node_ids()[self.cluster.nodes[0].admin.ClusterStatus(pb.ClusterStatusRequest(), timeout=30).catalog_leader]
+        self.assertRaises(grpc.RpcError, leader.admin.KeyspaceDelete, pb.KeyspaceRetireRequest(keyspace="refused"), timeout=30)
+        keyspace = leader.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=30).keyspaces[0].id
+        others = [node for node in self.cluster.nodes if node is not leader]
+        for node in others:
+            node.pause()
+        for call, request in ((leader.admin.KeyspaceDelete, pb.KeyspaceRetireRequest(keyspace_id=keyspace)),
+                              (leader.admin.KeyspaceAlter, pb.KeyspaceAlterRequest(keyspace="next", retention_ms=3_600_000)),
+                              (leader.admin.KeyspaceCreate, pb.KeyspaceCreateRequest(name="harmless"))):
+            self.assertRaises(grpc.RpcError, call, request, timeout=2)
+        for node in others:
+            node.resume()
+        wait(lambda: len(self.report()["actions"]) >= 2, 30, "both requests")
+        self.assertEqual([it["text"] for it in self.report()["actions"]],
+                         [f"A request to {what} failed, but may have taken effect."
+                          for what in ("delete keyspace shop", "change the retention of keyspace next")])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -46,6 +46,7 @@ static const struct rule LOG_TEXTS[] = {
      "remote direction reason text cluster"},
     {"operations.shard apply.contradiction", "order cause"},
     {"keyspace.*", "keyspace homes name step"},
+    {"admin.unconfirmed", "action name status"},
     {"topic.deleted outbox.discarded", "keyspace topic"},
     {"home.opened home.removed home.restored home.erased home.stock_inherited",
      "keyspace region heir"},

@@ -4,6 +4,12 @@
 
 #include <string.h>
 
+#define UNCONFIRMED(action, what)                                      \
+    {                                                                  \
+        "admin.unconfirmed", "action", action,                         \
+            "a request to " what " failed, but may have taken effect." \
+    }
+
 // The first match counts. In a text, {NAME} stands for that field of the line.
 static const struct action {
     const char *event;
@@ -54,6 +60,17 @@ static const struct action {
     {"operations.node", "to", "decommissioned", "node {subject} was decommissioned."},
     {"node.log.rebuilt", .text = "a Raft log was rebuilt unsafely. Unflushed commits are lost."},
     {"node.clock.trusted", .text = "a node was told to trust its own clock."},
+    UNCONFIRMED("delete", "delete keyspace {keyspace}"),
+    UNCONFIRMED("undelete", "undelete keyspace {keyspace}"),
+    UNCONFIRMED("erase", "erase keyspace {keyspace}"),
+    UNCONFIRMED("rename", "rename keyspace {keyspace}"),
+    UNCONFIRMED("swap", "swap in keyspace {keyspace}"),
+    UNCONFIRMED("retention", "change the retention of keyspace {keyspace}"),
+    UNCONFIRMED("homes", "change the homes of keyspace {keyspace}"),
+    UNCONFIRMED("restore", "begin or end an in-place restore of keyspace {keyspace}"),
+    UNCONFIRMED("topic", "delete a topic of keyspace {keyspace}"),
+    UNCONFIRMED("discard", "discard outbox messages of keyspace {keyspace}"),
+    UNCONFIRMED("recover", "run an unsafe recovery"),
 };
 
 static const struct action *find_action(const struct report_line *line) {
@@ -108,10 +125,11 @@ static json_t *describe(const struct action *action, const json_t *entry, struct
 static void set_keyspace(const struct report *self, json_t *entry, const struct report_fact *fact,
                          struct slice event) {
     static const char *const by_id[] = {"keyspace.deleted", "keyspace.restored", "keyspace.erased",
-                                        "keyspace.restore"};
+                                        "keyspace.restore", "admin.unconfirmed"};
     for (size_t i = 0; i < sizeof(by_id) / sizeof(by_id[0]); i++) {
         if (!slice_equal(event, slice_from_string(by_id[i]))) { continue; }
-        report__set_keyspace(self, entry, report__number(fact->line, "keyspace"));
+        const int64_t id = report__number(fact->line, "keyspace");
+        if (id != 0) { report__set_keyspace(self, entry, id); }
         (void)report__copy_field(entry, "keyspace", fact->line, "name");
         return;
     }
