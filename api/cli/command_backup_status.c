@@ -49,9 +49,7 @@ static bool is_named(const Lightcone__V1__Keyspace *keyspace, const char *name) 
 }
 
 static enum status visit_all(struct visit *self, const struct session *session, struct err *err) {
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    Lightcone__V1__KeyspaceListResponse *list =
-        backup_call(session, "KeyspaceList", &request.base, err);
+    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, false, err);
     if (list == NULL) { return err->status; }
     enum status st = STATUS_OK;
     for (size_t i = 0; i < list->n_keyspaces && st == STATUS_OK; i++) {

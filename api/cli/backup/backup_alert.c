@@ -109,9 +109,7 @@ enum status backup_alert_expect(struct cli *cli, const struct session *session, 
             err, STATUS_FAILED_PRECONDITION,
             "--alert-after requires cluster version 12: run `lightcone cluster upgrade`");
     }
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    Lightcone__V1__KeyspaceListResponse *list =
-        backup_call(session, "KeyspaceList", &request.base, err);
+    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, false, err);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];

@@ -27,6 +27,13 @@ void *backup_call(const struct session *session, const char *method,
     }
 }
 
+Lightcone__V1__KeyspaceListResponse *backup_call_keyspaces(const struct session *session,
+                                                           bool deleted, struct err *err) {
+    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    request.deleted = deleted;
+    return backup_call(session, "KeyspaceList", &request.base, err);
+}
+
 void backup_call_free(void *response) {
     protobuf_c_message_free_unpacked(response, NULL);
 }

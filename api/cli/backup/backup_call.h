@@ -13,6 +13,9 @@
 // Returns the response, or NULL and the error.
 void *backup_call(const struct session *session, const char *method,
                   const ProtobufCMessage *request, struct err *err);
+// Likewise for the keyspaces that are deleted, or for all others.
+Lightcone__V1__KeyspaceListResponse *backup_call_keyspaces(const struct session *session,
+                                                           bool deleted, struct err *err);
 // NULL is allowed.
 void backup_call_free(void *response);
 // Calls, and drops the response.

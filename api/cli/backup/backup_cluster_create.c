@@ -134,9 +134,8 @@ static void give_up(struct saving *self) {
 // --- The beginning
 
 static enum status list_keyspaces(struct saving *self) {
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
     Lightcone__V1__KeyspaceListResponse *list =
-        backup_call(self->order->session, "KeyspaceList", &request.base, &self->err);
+        backup_call_keyspaces(self->order->session, false, &self->err);
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];

@@ -51,10 +51,7 @@ void backup_definition_homes(const json_t *definition, struct backup_homes *out)
 
 // Returns the session's keyspace as `keyspace list` shows it, or NULL and the error.
 static json_t *find_keyspace(const struct session *session, bool deleted, struct err *err) {
-    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    request.deleted = deleted;
-    Lightcone__V1__KeyspaceListResponse *list =
-        backup_call(session, "KeyspaceList", &request.base, err);
+    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, deleted, err);
     if (list == NULL) { return NULL; }
     json_t *found = NULL;
     bool detached = false;

@@ -206,10 +206,7 @@ static uint64_t superseded_until(const struct backup_home_handover *self, uint32
 
 // A home is erased once its outbox is empty, or some time after it was removed by force.
 static enum status find_drained(const struct backup_home_handover *self, struct err *err) {
-    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    request.deleted = true;
-    Lightcone__V1__KeyspaceListResponse *list =
-        backup_call(self->to->session, "KeyspaceList", &request.base, err);
+    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(self->to->session, true, err);
     if (list == NULL) { return err->status; }
     uint32_t existing = 0;
     for (size_t i = 0; i < list->n_keyspaces + self->old->count; i++) {

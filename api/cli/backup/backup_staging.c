@@ -62,15 +62,9 @@ size_t backup_staging_cuts(const struct backup_manifest *of, size_t copies,
     return count;
 }
 
-static Lightcone__V1__KeyspaceListResponse *list_keyspaces(const struct session *session,
-                                                           struct err *err) {
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    return backup_call(session, "KeyspaceList", &request.base, err);
-}
-
 enum status backup_keyspace_id(const struct session *session, const char *name, uint32_t *out,
                                struct err *err) {
-    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(session, err);
+    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, false, err);
     if (list == NULL) { return err->status; }
     *out = 0;
     for (size_t i = 0; i < list->n_keyspaces && *out == 0; i++) {
@@ -100,7 +94,7 @@ uint32_t backup_staging_source(const struct backup_manifest *of) {
 }
 
 json_t *backup_staging_list(const struct session *session, const char *target, struct err *err) {
-    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(session, err);
+    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, false, err);
     if (list == NULL) { return NULL; }
     json_t *found = json_object();
     for (size_t i = 0; i < list->n_keyspaces; i++) {
@@ -143,7 +137,7 @@ enum status backup_staging_find(const struct session *target, const char *name,
     *out = (struct backup_staging){0};
     enum status st = look(target, target->keyspace, out, err);
     if (st != STATUS_OK) { return st; }
-    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(target, err);
+    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(target, false, err);
     if (list == NULL) { return err->status; }
     for (size_t i = list->n_keyspaces; i > 0 && st == STATUS_OK; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
@@ -188,7 +182,7 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     Lightcone__V1__ShardRetainResponse *shard =
         backup_call(source, "ShardRetain", &request.base, err);
     if (shard == NULL) { return err->status; }
-    Lightcone__V1__KeyspaceListResponse *list = list_keyspaces(source, err);
+    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(source, false, err);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
         if (is_named_for(it->name, out->order.into)) { match_pins(shard, it, out); }
