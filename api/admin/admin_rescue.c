@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/replica/replica_recover.h"
 #include "storage/mvcc/mvcc.h"
+#include "txn/apply/apply_remnant.h"
 
 #include <string.h>
 
@@ -51,37 +52,48 @@ static struct slice lower(struct slice a, struct slice b) {
     return slice_compare(a, b) < 0 ? a : b;
 }
 
-// Returns the replica that holds the key, or NULL. Lowers `end` to where that answer changes.
-static const struct replica *find_holder(struct node_core *core, struct slice key,
-                                         struct slice *end) {
+// Returns whether the range has the key. Lowers `end` to where that answer changes.
+static bool holds(struct shard_range range, struct slice key, struct slice *end) {
+    const bool is_before = slice_compare(key, range.start) < 0;
+    if (!shard_before_end(key, range.end)) { return false; }
+    *end = lower(*end, is_before ? range.start : range.end);
+    return !is_before;
+}
+
+// Does the same for all copies on this node, and gives the time at which to read the key.
+static bool find_copy(struct node_core *core, struct slice key, struct slice *end,
+                      struct hlc_ts *out_now) {
     const struct replica_table *table = node_core_table(core);
+    struct apply *apply = node_core_apply(core);
     for (uint32_t i = 0; i < replica_table_count(table); i++) {
         const struct replica *replica = replica_table_at(table, i);
         const struct shard_descriptor *here = replica_descriptor(replica);
-        if (!replica_has_copy(replica)) { continue; }
-        if (shard_descriptor_contains(here, key)) {
-            *end = lower(*end, bytes_slice(here->end));
-            return replica;
+        if (!replica_has_copy(replica) || shard_descriptor_is_empty(here) ||
+            !holds(shard_range_of(here), key, end)) {
+            continue;
         }
-        if (slice_compare(key, bytes_slice(here->start)) < 0) {
-            *end = lower(*end, bytes_slice(here->start));
-        }
+        struct replica_frontiers frontiers;
+        replica_frontiers(replica, &frontiers);
+        // The rows of an idle shard expire after its last write.
+        *out_now = hlc_larger(apply_latest(apply, here->id), frontiers.closed);
+        return true;
+    }
+    struct apply_remnant remnant;
+    for (uint32_t position = 0; apply_remnant_next(apply, &position, &remnant);) {
+        if (!holds(remnant.range, key, end)) { continue; }
+        *out_now = apply_latest(apply, remnant.id);
+        return true;
     }
     // Another node may have this shard, and not the next.
     const struct shard_descriptor *shard = catalog_shard_holding(node_core_catalog(core), key);
     if (shard != NULL) { *end = lower(*end, bytes_slice(shard->end)); }
-    return NULL;
+    return false;
 }
 
-static enum status read_rows(struct page *self, const struct replica *replica, struct slice start,
+static enum status read_rows(struct page *self, struct hlc_ts now, struct slice start,
                              struct slice end) {
     struct apply *apply = node_core_apply(admin__core(self->call));
     struct mvcc_reader *reader = mvcc_reader_create_bounded(apply_store(apply));
-    struct replica_frontiers frontiers;
-    replica_frontiers(replica, &frontiers);
-    // The rows of an idle shard expire after its last write.
-    const struct hlc_ts now =
-        hlc_larger(apply_latest(apply, replica_shard(replica)), frontiers.closed);
     const struct mvcc_scan scan = {start, end, now, .visit = add_row, .ctx = self};
     self->response.held = true;
     self->response.rows = admin__alloc(self->call, ROWS_MAX * sizeof(Lightcone__V1__ScanRow *));
@@ -110,8 +122,9 @@ void admin__node_rescue(struct admin_call *call) {
     }
     struct page page = {call, .response = LIGHTCONE__V1__NODE_RESCUE_RESPONSE__INIT};
     struct slice limit = end;
-    const struct replica *replica = find_holder(admin__core(call), start, &limit);
-    const enum status st = replica != NULL ? read_rows(&page, replica, start, limit) : STATUS_OK;
+    struct hlc_ts now;
+    const bool is_held = find_copy(admin__core(call), start, &limit, &now);
+    const enum status st = is_held ? read_rows(&page, now, start, limit) : STATUS_OK;
     if (st != STATUS_OK) {
         admin__fail(call, st, NULL, "cannot read the store; see docs/how-to/corruption.md");
         return;

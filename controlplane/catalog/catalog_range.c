@@ -8,6 +8,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/shard/shard_recovery.h"
 
 void catalog_take_id_encode(struct codec_writer *w) {
     codec_put_u8(w, CATALOG_TAKE_ID);
@@ -40,7 +41,7 @@ enum status catalog__apply_take_id(struct catalog *self, uint64_t *out_id, struc
     const enum status st =
         catalog__check_version(self, CLUSTER_VERSION_SPLITS, "splitting a shard", err);
     if (st != STATUS_OK) { return st; }
-    if (self->shard_count >= CATALOG_SPLIT_SHARDS_MAX || self->next_shard >= SHARD_SPLIT_ID_MAX) {
+    if (self->shard_count >= CATALOG_SPLIT_SHARDS_MAX || self->next_shard >= SHARD_REMNANT_ID_MIN) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED,
                        "the cluster has %u of at most %d shards; the remainder is reserved for "
                        "splits in progress",

@@ -11,6 +11,7 @@
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_detour.h"
+#include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_readers.h"
 #include "controlplane/node/node_stored_catalog.h"
@@ -20,6 +21,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_repair.h"
 #include "dataplane/replica/replica_room.h"
+#include "txn/apply/apply_remnant.h"
 #include "txn/apply/apply_sweep.h"
 
 #include <assert.h>
@@ -252,6 +254,7 @@ static void upkeep(void *ctx) {
     node_core__read_age_check(self);
     node_core__detours_check(self);
     node_core__orphans_check(self);
+    node_last_copy_drop_remnants(self);
     node_core__infer_commits(self);
 }
 
@@ -299,6 +302,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     self->apply = apply_create(config->data);
     apply_set_trace(self->apply, self->trace);
     apply_set_jobs(self->apply, config->jobs);
+    apply_keep_remnants(self->apply, config->env);
     apply_recover(self->apply);
     apply_begin_turn(self->apply, config->turn_steps);
     uint64_t incarnation = 0;
@@ -550,9 +554,9 @@ bool node_core_flush_begin(struct node_core *self) {
     apply_flush_begin(self->apply);
     const bool saved = node_stored_catalog_save(self);
     const bool grants = node_grants_flush_begin(self);
-    const bool repairs = self->corruption.wants_flush;
-    self->corruption.wants_flush = false;
-    return replica_table_flush_begin(self->table) || saved || grants || repairs;
+    const bool wanted = self->wants_flush;
+    self->wants_flush = false;
+    return replica_table_flush_begin(self->table) || saved || grants || wanted;
 }
 
 void node_core_flush_done(struct node_core *self, bool flushed) {
@@ -573,7 +577,7 @@ void node_core_flush_done(struct node_core *self, bool flushed) {
 }
 
 bool node_core_flush_wanted(const struct node_core *self) {
-    return replica_table_flush_wanted(self->table) || self->corruption.wants_flush ||
+    return replica_table_flush_wanted(self->table) || self->wants_flush ||
            node_grants_flush_wanted(self);
 }
 

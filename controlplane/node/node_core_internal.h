@@ -147,6 +147,7 @@ struct node_core {
     uint64_t opened_version;  // catalogue version up to which replicas were opened
     bool waits_for_catalog;   // a replica was not opened for a gap in it
     bool removal_waits;       // of a replica, for a flush
+    bool wants_flush;         // to repair the log, or to free the space of a remnant
     struct node_splits *splits;
     struct node_absorb *absorb;
     struct node_detours *detours;

@@ -21,7 +21,7 @@ static void poll_log(struct node_core *core, uint64_t now_ns) {
     self->in_log = state != REPLICA_REPAIR_NONE;
     if (state == REPLICA_REPAIR_NEEDS_FLUSH && now_ns >= self->flush_due_ns) {
         self->flush_due_ns = now_ns + FLUSH_INTERVAL_NS;
-        self->wants_flush = true;
+        core->wants_flush = true;
     }
 }
 

@@ -15,7 +15,6 @@ struct node_corruption {
     uint64_t flush_due_ns;
     bool in_log;
     bool is_rebuilding;
-    bool wants_flush;
 };
 
 // Collects the stores' faults and acts on them. Called periodically.

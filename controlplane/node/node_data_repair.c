@@ -8,6 +8,7 @@
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_remnant.h"
 
 // A heartbeat names one fault, so a wrong clock may hide corruption.
 static bool is_healthy_peer(const struct node_core *core, struct node_id node) {
@@ -40,7 +41,9 @@ const char *node_data_repair_obstacle(struct node_core *core) {
             return "a shard has no healthy quorum without this node";
         }
     }
-    return NULL;
+    return apply_remnant_next(core->apply, &(uint32_t){0}, &(struct apply_remnant){0})
+               ? "this node may have the last copy of a shard"
+               : NULL;
 }
 
 struct new_store {

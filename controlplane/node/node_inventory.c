@@ -13,6 +13,7 @@
 #include "dataplane/replica/replica_recover.h"
 #include "dataplane/replica/replica_split.h"
 #include "dataplane/shard/shard_merge.h"
+#include "txn/apply/apply_remnant.h"
 
 enum { COPY_SIZE_MIN = 24 };
 
@@ -298,6 +299,11 @@ static bool is_wanted(const struct reader *self, const struct bytes *start) {
                                    shard_keyspace_of(bytes_slice(start)) == self->keyspace);
 }
 
+static struct hlc_ts restored_of(const struct reader *self, struct shard_id shard) {
+    const struct command_fence *fence = apply_fence(self->core->apply, shard);
+    return hlc_larger(fence->since, fence->reopened);
+}
+
 static void take_shard(const struct reader *self, struct shard_id shard) {
     struct walk walk;
     if (!begin(self, shard, shard, &walk)) { return; }
@@ -306,8 +312,7 @@ static void take_shard(const struct reader *self, struct shard_id shard) {
         return;
     }
     if (walk.copy.kind == NODE_COPY_COMPLETE && !shard_id_equal(shard, SHARD_CATALOG)) {
-        const struct command_fence *fence = apply_fence(self->core->apply, shard);
-        walk.copy.restored = hlc_larger(fence->since, fence->reopened);
+        walk.copy.restored = restored_of(self, shard);
     }
     if (walk.copy.kind == NODE_COPY_COMPLETE) { walk_until(self, &walk, walk.copy.last_index); }
     add(self->out, &walk.copy);
@@ -317,6 +322,20 @@ static void take_if_closed(void *ctx, struct shard_id shard, const struct log_bo
     const struct reader *self = ctx;
     (void)bounds;
     if (replica_table_find(self->core->table, shard) == NULL) { take_shard(self, shard); }
+}
+
+static void take_remnants(const struct reader *self) {
+    struct apply_remnant it;
+    for (uint32_t position = 0; apply_remnant_next(self->core->apply, &position, &it);) {
+        struct node_copy copy = {self->core->config.self.id, it.id, it.id, .closed = it.complete,
+                                 .restored = restored_of(self, it.id)};
+        set_range(&copy, it.range);
+        if (it.range.epoch != 0 && is_wanted(self, copy.start)) {
+            add(self->out, &copy);
+        } else {
+            copy_deinit(&copy);
+        }
+    }
 }
 
 static void add_bare(const struct reader *self, const struct shard_descriptor *shard,
@@ -353,6 +372,7 @@ void node_inventory_take(struct node_inventory *self, struct node_core *core,
         take_shard(&reader, replica_shard(replica_table_at(core->table, i)));
     }
     raftlog_each(core->config.log, take_if_closed, &reader);
+    take_remnants(&reader);
     take_tombstones_and_routes(&reader);
 }
 

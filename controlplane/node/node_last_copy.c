@@ -5,8 +5,10 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_health.h"
+#include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_recover.h"
+#include "txn/apply/apply_remnant.h"
 
 static bool is_placed_on(const struct shard_descriptor *at, struct node_id node) {
     return shard_descriptor_has_node(at, node) || shard_descriptor_target(at, node) != NULL;
@@ -37,16 +39,25 @@ static struct slice end_of_merged_neighbors(const struct node_core *core, struct
     return end;
 }
 
+// The rules of this file would mask these bugs.
+static bool is_disabled(void) {
+    if (MUTANT(REBUILD_REMOVES)) { return true; }
+    if (MUTANT(REBUILD_RETIRES)) { return true; }
+    return MUTANT(RETIRES_UNCONFIRMED);
+}
+
+// Returns NULL unless the shard has a complete replica with rows here.
+static struct replica *copy_of(const struct node_core *core, struct shard_id shard) {
+    struct replica *replica = replica_table_find(core->table, shard);
+    return replica != NULL && replica_has_copy(replica) && !shard_id_equal(shard, SHARD_CATALOG) &&
+                   !is_disabled()
+               ? replica
+               : NULL;
+}
+
 bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shard) {
-    const struct replica *replica = replica_table_find(core->table, shard);
-    if (replica == NULL || !replica_has_copy(replica) || shard_id_equal(shard, SHARD_CATALOG) ||
-        MUTANT(LAST_COPY_REMOVED)) {
-        return false;
-    }
-    // This rule would mask the following bugs.
-    if (MUTANT(REBUILD_REMOVES)) { return false; }
-    if (MUTANT(REBUILD_RETIRES)) { return false; }
-    if (MUTANT(RETIRES_UNCONFIRMED)) { return false; }
+    const struct replica *replica = copy_of(core, shard);
+    if (replica == NULL || MUTANT(LAST_COPY_REMOVED)) { return false; }
     const struct shard_range held = shard_range_of(replica_descriptor(replica));
     const struct slice end = end_of_merged_neighbors(core, held.end);
     struct node_hearing hearing;
@@ -60,4 +71,55 @@ bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shar
                    !node_hearing_has_majority(&hearing, it);
     }
     return is_lost;
+}
+
+// What the catalog shows for the keys of an outdated copy.
+struct successors {
+    bool is_unknown;  // it has no later shard for some of them
+    bool is_lost;     // a later shard has no quorum
+};
+
+static struct successors successors_of(const struct node_core *core, struct shard_range held) {
+    struct node_hearing hearing;
+    node_health_hearing(core, &hearing);
+    struct successors out = {.is_unknown = catalog_has_gap(core->catalog)};
+    for (const struct shard_descriptor *it = catalog_shard_holding(core->catalog, held.start);
+         it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
+         it = catalog_right_neighbor(core->catalog, it)) {
+        out.is_unknown |= it->epoch <= held.epoch;
+        out.is_lost |=
+            it->epoch > held.epoch && (!node_hearing_has_majority(&hearing, it) ||
+                                       shard_recovery_is_pending(it, &(struct shard_recovery){0}));
+    }
+    return out;
+}
+
+bool node_last_copy_save(struct node_core *core, struct shard_id shard) {
+    struct replica *replica = copy_of(core, shard);
+    if (replica == NULL || !env_has_version(core->config.env, CLUSTER_VERSION_RANGE_RECOVERY) ||
+        !successors_of(core, shard_range_of(replica_descriptor(replica))).is_lost ||
+        MUTANT(LAST_COPY_REPLACED)) {
+        return true;
+    }
+    if (replica_set_aside(replica) != STATUS_OK) { return false; }
+    participant_on_split(core->participant, shard);
+    return true;
+}
+
+static bool may_be_needed(struct node_core *core, struct shard_range held) {
+    if (held.epoch == 0 || MUTANT(REMNANT_DROPPED)) { return false; }
+    const struct successors successors = successors_of(core, held);
+    return successors.is_unknown || successors.is_lost || !node_core_was_confirmed(core) ||
+           node_core_is_rebuilding(core);
+}
+
+void node_last_copy_drop_remnants(struct node_core *core) {
+    const struct state_machine *machine = apply_machine(core->apply);
+    struct apply_remnant it;
+    for (uint32_t position = 0; apply_remnant_next(core->apply, &position, &it);) {
+        if (may_be_needed(core, it.range) || MUTANT(REMNANT_STAYS)) { continue; }
+        machine->remove(machine->ctx, it.id);
+        core->wants_flush = true;
+        position--;  // the last shard has taken its place
+    }
 }

@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_members.h"
+#include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply.h"
 
 enum { MEMBERSHIP_SIZE_MAX = 1024, US_PER_S = 1000000 };
@@ -63,7 +64,7 @@ static void submit_data_shards(const struct builder *self) {
         if (!shard_id_equal(id, SHARD_CATALOG)) { submit_base(self, apply_machine(apply), id); }
     }
     for (uint32_t i = 0; (id = apply_ranged_at(apply, i)).v != 0; i++) {
-        if (catalog_shard(self->catalog, id) == NULL) {
+        if (catalog_shard(self->catalog, id) == NULL && !shard_is_remnant(id)) {
             submit_base(self, apply_machine(apply), id);
         }
     }

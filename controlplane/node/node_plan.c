@@ -332,7 +332,8 @@ static enum status decide_cluster(struct node_plan *self, struct err *err) {
     const uint64_t digest = catalog_digest(self->catalog);
     struct shard_id largest = {0};
     for (uint32_t i = 0; i < self->inventory.count; i++) {
-        largest.v = max_u64(largest.v, self->inventory.copies[i].shard.v);
+        const struct shard_id id = self->inventory.copies[i].shard;
+        if (!shard_is_remnant(id)) { largest.v = max_u64(largest.v, id.v); }
     }
     make_order(self);
     self->epoch = self->order.recovery.epoch;

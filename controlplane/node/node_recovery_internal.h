@@ -31,6 +31,8 @@ void node_core__recover_here(struct node_core *self, const struct shard_descript
 bool node_core__predates_recovery(const struct shard_descriptor *at, uint64_t config_epoch);
 // Returns whether a replica here may have yet to donate keys. No replica is removed meanwhile.
 bool node_core__owes_donation(const struct node_core *self);
+// Returns whether the shard is about to get its state from a remnant here.
+bool node_core__awaits_remnant(const struct node_core *self, const struct shard_descriptor *at);
 // Lets replicas without a leader apply what their logs show to be committed.
 void node_core__infer_commits(struct node_core *self);
 

@@ -97,6 +97,7 @@ static bool must_wait(struct node_core *self, const struct shard_descriptor *at)
         self->waits_for_catalog = self->waits_for_catalog || catalog_has_gap(self->catalog);
         return true;
     }
+    if (node_core__awaits_remnant(self, at)) { return true; }
     return at->split_off &&
            (MUTANT(MUTE) || (!MUTANT(OPEN_BEFORE_SPLIT) &&
                              apply_awaits_split(self->apply, bytes_slice(at->start))));
@@ -170,11 +171,11 @@ static bool remove_if_removed(struct node_core *self, const struct shard_descrip
         node_core__place_within(self, LAST_COPY_CHECK_NS);
         return false;
     }
-    const enum status st = !shard_id_equal(at->id, SHARD_CATALOG) && node_core__owes_donation(self)
-                               ? STATUS_UNAVAILABLE
-                               : replica_table_remove(self->table, at->id);
-    self->removal_waits = self->removal_waits || st != STATUS_OK;
-    return st == STATUS_OK;
+    const bool removed =
+        (shard_id_equal(at->id, SHARD_CATALOG) || !node_core__owes_donation(self)) &&
+        node_last_copy_save(self, at->id) && replica_table_remove(self->table, at->id) == STATUS_OK;
+    self->removal_waits = self->removal_waits || !removed;
+    return removed;
 }
 
 // The log's tombstone is synced, the removal of the state is not: a crash may have undone it.
@@ -242,7 +243,7 @@ static void place_ranged(struct node_core *self) {
     struct shard_id id;
     for (uint32_t i = 0; (id = apply_ranged_at(self->apply, i)).v != 0;) {
         if (replica_table_find(self->table, id) != NULL || is_refused(self, id) ||
-            replica_table_is_retiring(self->table, id)) {
+            replica_table_is_retiring(self->table, id) || shard_is_remnant(id)) {
             i++;
             continue;
         }
@@ -329,5 +330,6 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
     bool placed = shard_descriptor_has_node(at, self->config.self.id) ||
                   shard_descriptor_target(at, self->config.self.id) != NULL;
     bool removed = node_core__is_removed(self, at, incarnation) && !MUTANT(TOMBSTONE_IGNORED);
-    return placed && !removed && !may_replace_donor(self, at, incarnation) ? at : NULL;
+    if (!placed || removed || may_replace_donor(self, at, incarnation)) { return NULL; }
+    return node_last_copy_save(self, shard) ? at : NULL;  // an older incarnation is about to go
 }

@@ -24,7 +24,9 @@ void node_core__note_absorbed(struct node_core *self, struct shard_id shard) {
 // The epoch of a key only grows. An unreported right half has a later one than the catalog shows.
 static bool is_absorbed(const struct node_core *self, struct shard_id id,
                         struct shard_range range) {
-    if (range.epoch == 0 || catalog_shard(self->catalog, id) != NULL) { return false; }
+    if (range.epoch == 0 || shard_is_remnant(id) || catalog_shard(self->catalog, id) != NULL) {
+        return false;
+    }
     const struct shard_descriptor *holder = catalog_shard_holding(self->catalog, range.start);
     return holder != NULL && holder->epoch > range.epoch;
 }
@@ -64,7 +66,7 @@ static bool retire(struct node_core *self, struct shard_id id, struct slice star
     if (replica_table_is_retiring(self->table, id)) { return true; }
     if (is_awaited(self, start) || is_being_recovered(self, start) || may_be_revived(self) ||
         node_last_copy_must_stay(self, id) || node_core__owes_donation(self) ||
-        replica_table_retire(self->table, id) != STATUS_OK) {
+        !node_last_copy_save(self, id) || replica_table_retire(self->table, id) != STATUS_OK) {
         return false;
     }
     MARK("node.retires_absorbed");

@@ -16,6 +16,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_recover.h"
+#include "txn/apply/apply_remnant.h"
 
 enum { RETRY_NS = 50000000, INFER_PASSES = 60, PAYLOAD_SIZE_MAX = 2 * SHARD_KEY_SIZE_MAX };
 #define INFER_NS UINT64_C(1000000000)
@@ -122,6 +123,11 @@ bool node_core__owes_donation(const struct node_core *self) {
     return catalog_has_gap(self->catalog);  // the order may be in the gap
 }
 
+bool node_core__awaits_remnant(const struct node_core *self, const struct shard_descriptor *at) {
+    return is_ordered_here(self, at, &(struct shard_recovery){0}) &&
+           apply_remnant_holding(self->apply, bytes_slice(at->start), &(struct apply_remnant){0});
+}
+
 static struct replica *find_holder(const struct node_core *self, struct slice key) {
     for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
         struct replica *it = replica_table_at(self->table, i);
@@ -158,6 +164,14 @@ static bool finish_log(struct node_core *self, struct replica *replica, uint64_t
 // The donor's log may split the keys off, either as the shard itself or as another holder.
 static void take_donation(struct node_core *self, const struct shard_descriptor *at,
                           const struct shard_recovery *order) {
+    struct apply_remnant remnant;
+    // Snapshots may have divided a remnant since the plan, so its id does not matter.
+    if (apply_remnant_holding(self->apply, bytes_slice(at->start), &remnant)) {
+        (void)!replica_table_revive(self->table, remnant.id, apply_latest(self->apply, remnant.id),
+                                    remnant.complete, at);
+        return;
+    }
+    if (order->donor.v == 0 || shard_is_remnant(order->donor)) { return; }
     struct replica *donor = replica_table_find(self->table, order->donor);
     struct replica *holder = find_holder(self, bytes_slice(at->start));
     if (holder == NULL ||
@@ -198,7 +212,7 @@ void node_core__recover_here(struct node_core *self, const struct shard_descript
     // A catalog with a gap may lack a cut, whose keys the takeover would erase.
     const bool may_start = catalog_cluster_version(self->catalog) <= self->cluster_version &&
                            !catalog_has_gap(self->catalog);
-    if (may_start && replica == NULL && order.donor.v != 0) { take_donation(self, at, &order); }
+    if (may_start && replica == NULL) { take_donation(self, at, &order); }
     if (may_start && replica != NULL) {
         const enum status st = take_over(self, at, order.epoch);
         if (st == STATUS_OK) { return; }

@@ -7,7 +7,7 @@
 //   3. What nobody claims stays a shard of the lost nodes: unavailable, never empty.
 //
 // A shard keeps its first key for life. A copy whose first key has a newer copy thus takes part
-// in step 2 as a donor: the keys that it claims become new shards.
+// in step 2 as a donor: the keys that it claims become new shards. So does every remnant.
 #include "controlplane/node/node_tiling.h"
 
 #include "controlplane/catalog/catalog_adopt.h"
@@ -223,7 +223,22 @@ static int compare_candidates(const void *left, const void *right) {
         return (a->epoch > b->epoch) != MUTANT(RECOVER_OLDER_RANGE) ? -1 : 1;
     }
     if (a->is_donated != b->is_donated) { return a->is_donated ? 1 : -1; }
-    return a->is_donated ? compare_copies(a->copy, b->copy) : compare(a->start, b->start);
+    if (!a->is_donated) { return compare(a->start, b->start); }
+    if (!hlc_equal(a->recency, b->recency) && !MUTANT(OLDER_REMNANT)) {
+        return hlc_before(b->recency, a->recency) ? -1 : 1;
+    }
+    return compare_copies(a->copy, b->copy);
+}
+
+// A remnant has no log to compare. A log has all the commits of those that are less up to date.
+static struct hlc_ts recency_of(const struct node_tiling *self, const struct node_copy *copy) {
+    struct hlc_ts closed = copy->closed;
+    const struct node_copy *end =
+        shard_is_remnant(copy->shard) ? copy : group_of(self, copy->shard).end;
+    for (const struct node_copy *it = copy; it != end; it++) {
+        if (it->kind == NODE_COPY_COMPLETE) { closed = hlc_larger(closed, it->closed); }
+    }
+    return closed;
 }
 
 // Returns the copy whose log has to be committed before this one exists.
@@ -277,7 +292,8 @@ static void find_candidates(struct work *self) {
             if (!may_donate(self, copy)) { continue; }
             add_candidate(self,
                           (struct node_range){copy->shard, copy->start, copy->end, copy->epoch,
-                                              NODE_FATE_RECOVERED, copy, .is_donated = true});
+                                              NODE_FATE_RECOVERED, copy, .is_donated = true,
+                                              .recency = recency_of(tiling, copy)});
             continue;
         }
         add_candidate(self, is_intact(tiling, copy)
@@ -404,6 +420,7 @@ static bool may_have_tombstone(const struct node_tiling *self, const struct node
         MUTANT(RECOVER_REUSES_ID)) {
         return false;
     }
+    if (shard_is_remnant(range->shard)) { return true; }
     const struct group group = group_of(self, range->shard);
     for (const struct node_copy *it = group.begin; it != group.end; it++) {
         if (it->kind == NODE_COPY_REMOVED && it->incarnation == UINT64_MAX) { return true; }
@@ -485,7 +502,8 @@ void node_tiling_compute(struct node_tiling *self) {
     sort(self->inventory);
     struct work work = {self, .usable = mem_alloc_array(self->inventory->count + 1, sizeof(bool))};
     for (uint32_t i = 0; i < self->inventory->count; i++) {
-        work.usable[i] = is_usable(self, &self->inventory->copies[i]);
+        const struct node_copy *copy = &self->inventory->copies[i];
+        work.usable[i] = is_usable(self, copy) && !shard_is_remnant(copy->shard);
     }
     while (!claim_all(&work)) {}
     mem_free(work.usable);

@@ -21,6 +21,7 @@ struct node_range {
     enum node_fate fate;
     const struct node_copy *copy;    // that it continues from; NULL if the catalog alone knows it
     const struct node_copy *unused;  // of a lost range: one that holds some of its keys, or NULL
+    struct hlc_ts recency;           // orders the donors of one epoch
     bool is_new;                     // it is cut off a copy, or off a lost shard
     bool is_donated;                 // it is the first range from a copy that does not continue
     bool unsettled;                  // it is changing, so that a later plan will differ

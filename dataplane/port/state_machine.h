@@ -130,6 +130,8 @@ struct state_machine {
     // Makes the shard hollow and gives it a free range, for a snapshot of another epoch. Shards
     // that the range has absorbed lose their state, and must be closed.
     void (*rerange)(void *ctx, struct shard_id shard, const struct shard_range *range);
+    // Makes the shard hollow, and keeps its rows in a remnant that belongs to no replica.
+    void (*set_aside)(void *ctx, struct shard_id shard);
     // Opaque proofs of committed splits, kept until the shard is removed. They may differ between
     // replicas, and are in no digest or export. Empty if there are none, or they cannot be read.
     void (*proofs)(void *ctx, struct shard_id shard, struct buf *out);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A snapshot of a left half erases the receiver's keys of the right half. A receiver that helped to
-// commit the SPLIT may hold the only other copy of them, without having heard of the commit. The
+// A snapshot of a left half gives the receiver no replica of the right half. One that helped to
+// commit the SPLIT may hold the only other copy of it, without having heard of the commit. The
 // sender's log no longer has the entry, so its offer has a proof, and the receiver splits first.
 // An offer has only the latest proofs. The catalog has the others, since a shard splits or merges
 // again only after the catalog has recorded its last split.

@@ -10,6 +10,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
+#include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
 #include "dataplane/replica/replica_tail.h"
 
@@ -112,32 +113,61 @@ bool replica_force_commit(struct replica *self, uint64_t index, uint64_t term) {
     return false;
 }
 
+// The recovery remains pending until a flush.
+static enum status open_heir(struct replica_table *self, struct shard_id donor,
+                             const struct log_entry *entry, const struct shard_descriptor *to) {
+    const struct node_id node = self->config.self;
+    ASSERT(replica_table_find(self, to->id) == NULL);
+    replica__split_off(self, donor, entry,
+                       &(struct shard_split){to->id, bytes_slice(to->start), node, 1,
+                                             .members = {{node, SHARD_VOTER}}});
+    struct replica *heir = replica_table_find(self, to->id);
+    if (heir == NULL) { return STATUS_CORRUPT; }
+    if (!MUTANT(DONATION_UNFLUSHED)) { heir->split_unflushed = heir->applied; }
+    return STATUS_OK;
+}
+
+// The log stays until a flush, since a crash gives the state back to this replica.
+static void leave_state(struct replica *self) {
+    if (!MUTANT(DONATION_UNFLUSHED)) { self->split_unflushed = self->applied + 1; }
+    replica__fence(self);
+}
+
 // The donor's log gets no entry, because its shard continues on other nodes.
 enum status replica_donate(struct replica *self, const struct shard_descriptor *to) {
     ASSERT(!self->hollow);
-    ASSERT(replica_table_find(self->table, to->id) == NULL);
     struct replica_frontiers f;
     replica_frontiers(self, &f);
     if (f.snapshot_in || !replica__may_go(self) || self->applied != f.applied) {
         return STATUS_UNAVAILABLE;
     }
-    const struct node_id node = self->table->config.self;
     // It depends only on the log, so a repeat after a crash stays below the new shard's entries.
     const struct hlc_ts now = {hlc_larger(self->ceiling_log, self->timestamp_log).v + 1};
-    const struct log_entry entry = {.index = self->applied + 1,
-                                    .shard_epoch = self->descriptor.epoch,
-                                    .timestamp = now,
-                                    .closed = self->closed,
-                                    .ceiling = hlc_larger(now, ceiling_of(self))};
-    replica__split_off(self, &entry,
-                       &(struct shard_split){to->id, bytes_slice(to->start), node, 1,
-                                             .members = {{node, SHARD_VOTER}}});
-    // Until a flush, the donor stays and the recovery remains pending.
-    struct replica *heir = replica_table_find(self->table, to->id);
-    if (MUTANT(DONATION_UNFLUSHED)) { return STATUS_OK; }
-    self->split_unflushed = entry.index;
-    if (heir == NULL) { return STATUS_CORRUPT; }
-    heir->split_unflushed = heir->applied;
+    const struct log_entry entry = {
+        .timestamp = now, .closed = self->closed, .ceiling = hlc_larger(now, ceiling_of(self))};
+    replica__digest_forget(self);
+    const enum status st = open_heir(self->table, self->descriptor.id, &entry, to);
+    leave_state(self);
+    return st;
+}
+
+enum status replica_table_revive(struct replica_table *self, struct shard_id remnant,
+                                 struct hlc_ts latest, struct hlc_ts complete,
+                                 const struct shard_descriptor *to) {
+    const struct hlc_ts now = {latest.v + 1};
+    return open_heir(self, remnant,
+                     &(struct log_entry){.timestamp = now, .closed = complete, .ceiling = now}, to);
+}
+
+enum status replica_set_aside(struct replica *self) {
+    ASSERT(!self->hollow);
+    if (!MUTANT(REMNANT_LACKS_LOG)) { replica_infer_commit(self); }
+    if (!replica__may_go(self)) { return STATUS_UNAVAILABLE; }
+    replica__snapshots_abort(self);
+    replica__snapshots_forget(self);
+    replica__digest_forget(self);
+    self->machine->set_aside(self->machine->ctx, self->descriptor.id);
+    leave_state(self);
     return STATUS_OK;
 }
 

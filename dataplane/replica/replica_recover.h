@@ -40,6 +40,13 @@ bool replica_force_commit(struct replica *self, uint64_t index, uint64_t term);
 // Gives the applied state from the shard's first key on to a new replica of that shard, and leaves
 // this one hollow. A crash before a flush undoes that. UNAVAILABLE as replica_table_go_alone.
 NODISCARD enum status replica_donate(struct replica *self, const struct shard_descriptor *to);
+// Does the same from a remnant, given its latest timestamp and that up to which it is complete.
+NODISCARD enum status replica_table_revive(struct replica_table *self, struct shard_id remnant,
+                                           struct hlc_ts latest, struct hlc_ts complete,
+                                           const struct shard_descriptor *to);
+// Turns the state into a remnant, and leaves the replica hollow. It can be removed after a flush.
+// UNAVAILABLE as replica_table_remove.
+NODISCARD enum status replica_set_aside(struct replica *self);
 // Closes the replica and keeps its log, so that it can be opened on another state.
 void replica_table_close(struct replica_table *self, struct shard_id shard);
 

@@ -16,6 +16,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
+#include "dataplane/replica/replica_recover.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
 #include "dataplane/replica/replica_tail.h"
@@ -156,7 +157,7 @@ static uint64_t right_incarnation(const struct replica *self,
 
 // Writes the base of the right half into table->chunk. It begins with what the entry has closed,
 // and writes above all that the left half has served.
-static void encode_base(const struct replica *self, const struct log_entry *entry,
+static void encode_base(struct replica_table *table, const struct log_entry *entry,
                         const struct shard_descriptor *right) {
     struct raft_membership members;
     struct buf encoded;
@@ -179,7 +180,7 @@ static void encode_base(const struct replica *self, const struct log_entry *entr
     if (MUTANT(CEILING_LOST)) {
         base.ceiling = base.committed = base.timestamp = base.closed = HLC_ZERO;
     }
-    replica__base_encode(&self->table->chunk, &base);
+    replica__base_encode(&table->chunk, &base);
     buf_deinit(&encoded);
 }
 
@@ -196,7 +197,7 @@ bool replica__apply_split(struct replica *self, const struct log_entry *entry,
     halves.incarnation = right_incarnation(self, &halves.right);
     struct state_split order = {entry, &split, .index = REPLICA_RIGHT_INDEX};
     if (halves.incarnation != 0) {
-        encode_base(self, entry, &halves.right);
+        encode_base(table, entry, &halves.right);
         order.base = buf_slice(&table->chunk);
     }
     replica__proofs_note(self, entry, split.right);
@@ -239,20 +240,19 @@ static void open_right(struct replica_table *table, const struct replica_halves 
     }
 }
 
-void replica__split_off(struct replica *self, const struct log_entry *entry,
-                        const struct shard_split *split) {
+void replica__split_off(struct replica_table *table, struct shard_id donor,
+                        const struct log_entry *entry, const struct shard_split *split) {
+    const struct state_machine *machine = table->config.machine_for(table->config.ctx, donor);
+    const struct shard_range held = machine->range(machine->ctx, donor);
     struct replica_halves halves = {.incarnation = 1};
     struct apply_result result;
-    shard_split_describe(split, self->descriptor.epoch + 1, bytes_slice(self->descriptor.end),
-                         &halves.right);
-    replica__digest_forget(self);
-    encode_base(self, entry, &halves.right);
-    const struct state_split order = {entry, split, REPLICA_RIGHT_INDEX,
-                                      buf_slice(&self->table->chunk), .donates = true};
-    self->machine->split(self->machine->ctx, self->descriptor.id, &order, &result);
+    shard_split_describe(split, held.epoch + 1, held.end, &halves.right);
+    encode_base(table, entry, &halves.right);
+    const struct state_split order = {entry, split, REPLICA_RIGHT_INDEX, buf_slice(&table->chunk),
+                                      .donates = true};
+    machine->split(machine->ctx, donor, &order, &result);
     ASSERT(result.status == STATUS_OK);
-    replica__fence(self);
-    open_right(self->table, &halves);
+    open_right(table, &halves);
     shard_descriptor_deinit(&halves.right);
 }
 
@@ -328,6 +328,7 @@ bool replica__range_differs(const struct replica *self, uint64_t epoch) {
 bool replica__must_replay(struct replica *self) {
     if (self->hollow || self->absorbing.stuck || MUTANT(SNAPSHOT_SKIPS_SPLIT)) { return false; }
     announce_splits(self);
+    if (!MUTANT(REMNANT_LACKS_LOG)) { replica_infer_commit(self); }  // for the remnant
     return self->applied < raft_commit_index(self->raft);
 }
 

@@ -18,9 +18,9 @@ void replica__entries_accepted(struct replica *self, const struct raft_message *
 // Applies the entry if it is a SPLIT, and returns whether it is one.
 bool replica__apply_split(struct replica *self, const struct log_entry *entry,
                           struct apply_result *out);
-// Splits the state at an entry that is in no log. Opens the right half, and drops the left.
-void replica__split_off(struct replica *self, const struct log_entry *entry,
-                        const struct shard_split *split);
+// Splits the state at an entry that is in no log. Opens the right half.
+void replica__split_off(struct replica_table *table, struct shard_id donor,
+                        const struct log_entry *entry, const struct shard_split *split);
 void replica__open_halves(struct replica_table *table);
 // Applies what is committed, and returns whether the log is no longer needed for a right half.
 bool replica__may_go(struct replica *self);

@@ -18,6 +18,12 @@ enum {
     SHARD_RECOVERY_LEAP = 1 << 20,
 };
 
+// Ids from here on are local to a store, and name its remnants (txn/apply/apply_remnant.h).
+#define SHARD_REMNANT_ID_MIN (UINT64_C(1) << 39)
+static inline bool shard_is_remnant(struct shard_id id) {
+    return id.v >= SHARD_REMNANT_ID_MIN;
+}
+
 struct shard_recovery {
     struct node_id survivor;
     uint64_t incarnation;  // of the survivor before

@@ -59,6 +59,7 @@ TABLE = [
     "//tests/sim:merge_recovery_test",
     "//tests/sim:missed_range_test",
     "//tests/sim:rebuild_test",
+    "//tests/sim:last_copy_test",
     "//tests/sim:survivors_test",
     "//tests/sim:progress_test",
     "//tests/sim:shard_merge_test",

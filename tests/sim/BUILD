@@ -576,10 +576,13 @@ lightcone_cc_test(
     ],
 )
 
-lightcone_cc_test(
-    name = "survivors_test",
+[lightcone_cc_test(
+    name = name,
     size = "medium",
-    srcs = ["survivors_test.c"],
+    srcs = [
+        name + ".c",
+        "survivors.h",
+    ],
     visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":fleet",
@@ -587,7 +590,10 @@ lightcone_cc_test(
         "//controlplane/node:node_core",
         "//dataplane/obs",
     ],
-)
+) for name in [
+    "last_copy_test",
+    "survivors_test",
+]]
 
 [lightcone_cc_test(
     name = name,

@@ -65,7 +65,7 @@ static struct run {
     bool has_lost;
 } run;
 
-static struct { uint32_t shards, clusters, reshaped, donated, lost; } reached;
+static struct { uint32_t shards, clusters, reshaped, donated, revived, lost; } reached;
 
 static uint32_t below(uint32_t bound) {
     return (uint32_t)prng_below(&run.prng, bound);
@@ -276,23 +276,6 @@ static void scatter_and_lose_a_shard(void) {
     }
 }
 
-// The node that was away survives, with what it had when it stopped.
-static void strike(uint32_t away) {
-    const uint32_t count = below(2) == 0 ? 2 : 2 + below(run.nodes - 2);
-    while (run.gone.count < count) {
-        lose(running_node());
-    }
-    if (away != 0) { fleet_start(run.fleet, away); }
-    for (uint32_t node = 1; node <= run.nodes; node++) {
-        if (core(node) != NULL && below(3) == 0) { crash(node); }
-        run.fleet->nodes[node].deaf_to_shard = 0;
-        run.fleet->nodes[node].flushes = true;
-    }
-    pass(6 * SECOND);
-}
-
-// --- The recovery ---
-
 static void note_what_is_held(uint32_t node) {
     const struct replica_table *table = node_core_table(core(node));
     for (uint32_t i = 0; i < replica_table_count(table); i++) {
@@ -308,6 +291,26 @@ static void note_what_is_held(uint32_t node) {
     }
 }
 
+// The node that was away survives, with what it had when it stopped.
+static void strike(uint32_t away) {
+    const uint32_t count = below(2) == 0 ? 2 : 2 + below(run.nodes - 2);
+    while (run.gone.count < count) {
+        lose(running_node());
+    }
+    if (away != 0) {
+        fleet_start(run.fleet, away);
+        note_what_is_held(away);  // before it hears what has become of its shards
+    }
+    for (uint32_t node = 1; node <= run.nodes; node++) {
+        if (core(node) != NULL && below(3) == 0) { crash(node); }
+        run.fleet->nodes[node].deaf_to_shard = 0;
+        run.fleet->nodes[node].flushes = true;
+    }
+    pass(6 * SECOND);
+}
+
+// --- The recovery ---
+
 static void note_plan(const struct fleet_plan *plan) {
     for (uint32_t k = 0; k < KEYS; k++) {
         const struct node_range *range = fleet_plan_range(plan, key(k));
@@ -319,6 +322,7 @@ static void note_plan(const struct fleet_plan *plan) {
         run.complete_until = hlc_smaller(run.complete_until, range->copy->closed);
         reached.reshaped += range->epoch != range->copy->epoch;
         reached.donated += range->is_donated;
+        reached.revived += shard_is_remnant(range->copy->shard);
     }
     run.has_lost |= fleet_plan_count(plan, NODE_FATE_LOST) > 0;
 }
@@ -539,8 +543,9 @@ int main(int argc, char **argv) {
         (void)fflush(stdout);
         run_seed(seed);
     }
-    (void)printf("%u shard and %u cluster recoveries; %u keys in changed ranges, %u from donors; "
-                 "%u runs lost keys\n",
-                 reached.shards, reached.clusters, reached.reshaped, reached.donated, reached.lost);
+    (void)printf("%u shard and %u cluster recoveries; %u keys in changed ranges, %u from donors, "
+                 "%u from remnants; %u runs lost keys\n",
+                 reached.shards, reached.clusters, reached.reshaped, reached.donated,
+                 reached.revived, reached.lost);
     return 0;
 }

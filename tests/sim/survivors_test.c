@@ -1,182 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Recovery from several survivors, and from ones that missed splits and merges. The catalog is on
-// nodes 1 to 3, and node 2 leads it. Both shards begin on nodes 1, 4 and 5, and node 4 leads them.
-#include "controlplane/catalog/catalog_merge.h"
+// Recovery from several survivors, and from ones that missed splits and merges.
+#include "tests/sim/survivors.h"
+
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_ready.h"
-#include "controlplane/node/node_split.h"
 #include "controlplane/node/node_survey.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
 #include "storage/mvcc/mvcc.h"
-#include "tests/sim/fleet_recovery.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <string.h>
-
-#include <cmocka.h>
-
-#define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
-#define GONE(...)                                                                             \
-    (&(struct catalog_gone){sizeof((struct node_id[]){__VA_ARGS__}) / sizeof(struct node_id), \
-                            {__VA_ARGS__}})
-#define OK(call) assert_int_equal(call, STATUS_OK)
-#define CALL_NS  UINT64_C(3000000000)
-#define AWAIT(condition)                                               \
-    for (uint32_t waited = 0; !(condition); waited += FLEET_STEP_MS) { \
-        assert_true(waited < 30 * SECOND);                             \
-        fleet_run(fleet, FLEET_STEP_MS);                               \
-    }
-enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, NODES = 7, SECOND = 1000, KEY_COUNT = 4 };
-
-static struct fleet *fleet;
-static struct fleet_plan plan;
-
-// Key 3 is in RIGHT, the others are in LEFT. Those from KEY_COUNT on are only boundaries.
-static struct slice key(uint32_t index) {
-    const struct slice keys[] = {KEY("a"), KEY("k"), KEY("t"), KEY("\xf0"), KEY("u"), KEY("w")};
-    return keys[index];
-}
-
-static const struct shard_descriptor *holder(uint32_t node, uint32_t index) {
-    return catalog_shard_holding(fleet_catalog(fleet, node), key(index));
-}
-
-static void lead(uint64_t shard, uint32_t node) {
-    for (uint32_t id = 1; id <= NODES; id++) {
-        struct replica *replica = fleet_replica(fleet, id, shard);
-        if (id == node || replica == NULL || !replica_is_leader(replica)) { continue; }
-        OK(replica_transfer(replica, (struct node_id){node}));
-    }
-    AWAIT(replica_is_ready(fleet_replica(fleet, node, shard)))
-}
-
-// Moves the shard of the key. `learner` may be 0.
-static void place(uint32_t index, const uint32_t voters[3], uint32_t learner) {
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_place_shard_encode(&w, &(struct catalog_place_shard){holder(2, index)->id,
-                                                                 holder(2, index)->config_epoch,
-                                                                 learner != 0 ? 4 : 3,
-                                                                 {{{voters[0]}, SHARD_VOTER},
-                                                                  {{voters[1]}, SHARD_VOTER},
-                                                                  {{voters[2]}, SHARD_VOTER},
-                                                                  {{learner}, SHARD_LEARNER}}});
-    OK(fleet_order(fleet, 2));
-    AWAIT(holder(2, index)->target_count == 0)
-}
-
-static void put_all(uint32_t through, uint64_t value) {
-    for (uint32_t i = 0; i < KEY_COUNT; i++) {
-        OK(fleet_put(fleet, through, key(i), value));
-    }
-}
-
-static int teardown(void **state) {
-    (void)state;
-    fleet_plan_deinit(&plan);
-    if (fleet != NULL) { fleet_destroy(fleet); }
-    fleet = NULL;
-    return 0;
-}
-
-static void set(uint32_t through, enum catalog_key setting, uint64_t value) {
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_set_encode(&w, &(struct catalog_set){1, {{setting, value}}});
-    OK(fleet_order(fleet, through));
-}
-
-static void begin(void) {
-    (void)teardown(NULL);
-    fleet = fleet_create(3);
-    set(1, CATALOG_KEY_LEADERS, 0);
-    set(1, CATALOG_KEY_BALANCE, 0);
-    set(1, CATALOG_KEY_CATALOG_VOTERS_MAX, 3);
-    OK(fleet_keyspace(fleet, "some", 2));
-    while (fleet->count < NODES) {
-        assert_int_not_equal(fleet_join(fleet, 1), 0);
-    }
-    fleet_run(fleet, SECOND);
-    lead(SHARD_CATALOG.v, 2);
-    place(0, (uint32_t[]){1, 4, 5}, 0);
-    place(3, (uint32_t[]){1, 4, 5}, 0);
-    put_all(1, 1);
-    lead(LEFT, 4);
-    lead(RIGHT, 4);
-    fleet_run(fleet, SECOND);
-}
-
-static void on_split(struct node_split_call *call, enum status status,
-                     const struct command_split *answer, struct slice text) {
-    (void)call, (void)status, (void)answer, (void)text;
-}
-
-static void split(uint32_t index) {
-    static struct node_split_call call;
-    call = (struct node_split_call){key(index), .deadline_ns = fleet->now_ns + CALL_NS,
-                                    .done = on_split};
-    node_core_split(fleet->nodes[2].core, &call);
-    AWAIT(slice_equal(bytes_slice(holder(2, index)->start), key(index)))
-    fleet_run(fleet, SECOND);
-}
-
-static void merge(uint32_t through, uint32_t index) {
-    const struct shard_id right = holder(through, index)->id;
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_plan_merge_encode(&w, right, holder(through, index)->epoch);
-    OK(fleet_order(fleet, through));
-    AWAIT(catalog_shard(fleet_catalog(fleet, through), right) == NULL)
-}
-
-static void stop(uint32_t node) {
-    fleet_stop(fleet, node);
-    fleet_run(fleet, 3 * SECOND);
-}
-
-// Stops the nodes, and starts all others that are down.
-static void lose(const struct catalog_gone *gone) {
-    bool lost[NODES + 1] = {false};
-    for (uint32_t i = 0; i < gone->count; i++) {
-        lost[gone->nodes[i].v] = true;
-        if (fleet->nodes[gone->nodes[i].v].core != NULL) { fleet_stop(fleet, gone->nodes[i].v); }
-    }
-    for (uint32_t id = 1; id <= NODES; id++) {
-        if (!lost[id] && fleet->nodes[id].core == NULL) { fleet_start(fleet, id); }
-    }
-    fleet_run(fleet, 5 * SECOND);
-    fleet->nodes[1].deaf_to_shard = 0;
-}
-
-static void order(uint32_t through, uint64_t shard, const struct catalog_gone *gone) {
-    if (fleet_plan(fleet, through, (struct shard_id){shard}, gone, &plan) != STATUS_OK) {
-        fail_msg("%s", plan.result.message);
-    }
-    OK(fleet_confirm(fleet, &plan));
-}
-
-static void recover(uint32_t through, uint64_t shard, const struct catalog_gone *gone) {
-    order(through, shard, gone);
-    fleet_run(fleet, SECOND / 2);
-    AWAIT(fleet_is_recovered(fleet, through))
-}
-
-// Every node reads the values, and the shards regain three voters and accept writes.
-static void expect_values(const uint64_t values[KEY_COUNT]) {
-    uint32_t last = 0;
-    fleet_run(fleet, SECOND);
-    for (uint32_t id = 1; id <= NODES; id++) {
-        for (uint32_t i = 0; i < KEY_COUNT && fleet->nodes[id].core != NULL; i++) {
-            assert_int_equal(fleet_get(fleet, id, key(i)), values[i]);
-            last = id;
-        }
-    }
-    for (uint32_t i = 0; i < KEY_COUNT; i++) {
-        AWAIT(holder(last, i)->replica_count >= 3 && holder(last, i)->target_count == 0)
-    }
-    put_all(last, 9);
-}
 
 // --- Shards ---
 
@@ -262,16 +92,6 @@ static void test_a_survivor_that_missed_a_merge_brings_its_ranges_back(void **st
         merge(2, 3);
         expect_values((uint64_t[]){9, 9, 9, 9});
     }
-}
-
-// The node restarts without what it has not flushed, and hears nobody at first.
-static void crash_in_isolation(uint32_t node) {
-    fleet_stop(fleet, node);
-    fleet->nodes[node].side = 1;
-    fleet_start(fleet, node);
-    fleet_run(fleet, 4 * SECOND);
-    fleet->nodes[node].side = 0;
-    fleet->nodes[node].flushes = true;
 }
 
 // Regression: a survivor restarted with an old catalog, and removed the shard that it had revived.
@@ -433,115 +253,11 @@ static void test_a_merged_shard_donates_its_keys(void **state) {
     AWAIT(fleet_replica(fleet, 1, RIGHT) == NULL)
 }
 
-// Regression: a returning node learned that its shard had moved, and removed the last copy.
-static void test_a_returning_node_keeps_the_last_copy(void **state) {
-    (void)state;
-    begin();
-    stop(1);
-    place(0, (uint32_t[]){4, 5, 6}, 0);
-    place(3, (uint32_t[]){2, 3, 7}, 0);
-    put_all(2, 2);
-    lose(GONE({4}, {5}, {6}));
-    assert_null(fleet_replica(fleet, 1, RIGHT));
-    crash_in_isolation(1);
-    fleet_run(fleet, 3 * SECOND);
-    recover(2, LEFT, GONE({4}, {5}, {6}));
-    expect_values((uint64_t[]){1, 1, 1, 2});
-}
-
-// Node 1 returns with both original shards. Only key 3 is lost, in a shard that it has never seen.
-static void lose_the_end_of_a_union(void) {
-    begin();
-    stop(1);
-    merge(2, 3);
-    split(3);
-    place(0, (uint32_t[]){2, 3, 7}, 0);
-    place(3, (uint32_t[]){4, 5, 6}, 0);
-    put_all(2, 2);
-    lose(GONE({4}, {5}, {6}));
-}
-
-// Regression: a returning node retired a merged shard that was the last copy of some keys.
-static void test_a_returning_node_keeps_a_merged_shard(void **state) {
-    (void)state;
-    lose_the_end_of_a_union();
-    recover(2, holder(2, 3)->id.v, GONE({4}, {5}, {6}));
-    expect_values((uint64_t[]){2, 2, 2, 1});
-}
-
-// The half that has a quorum moves away, and the other keeps node 1 as a member.
-static void lose_a_right_half(void) {
-    begin();
-    stop(1);
-    split(1);
-    place(0, (uint32_t[]){2, 3, 7}, 0);
-    place(3, (uint32_t[]){2, 3, 7}, 0);
-    put_all(2, 2);
-    lose(GONE({4}, {5}));
-}
-
-// Regression: the removal of the left half took the last copy of the right half with it.
-static void test_a_returning_node_keeps_a_lost_half(void **state) {
-    (void)state;
-    lose_a_right_half();
-    struct node_ready ready = {0};
-    node_ready_advance(&ready, fleet->nodes[1].core);
-    assert_int_equal(ready.step, NODE_READY);
-    const struct command_snapshot any = {.consistency = COMMAND_ANY};
-    assert_int_equal(fleet_get_at(fleet, 1, key(0), any), 2);
-    recover(2, holder(2, 1)->id.v, GONE({4}, {5}));
-    expect_values((uint64_t[]){2, 1, 1, 2});
-}
-
-static void test_a_kept_copy_is_removed_when_the_quorum_returns(void **state) {
-    (void)state;
-    lose_a_right_half();
-    lose(GONE({5}));
-    AWAIT(fleet_replica(fleet, 1, LEFT) == NULL)
-    expect_values((uint64_t[]){2, 2, 2, 2});
-    lose_the_end_of_a_union();
-    lose(GONE({5}));
-    AWAIT(fleet_replica(fleet, 1, RIGHT) == NULL)
-}
-
-// The shard of key 3 needs node 1 for its quorum. There, RIGHT waits for LEFT, which is lost.
-static void test_a_kept_copy_blocks_no_quorum(void **state) {
-    (void)state;
-    begin();
-    stop(1);
-    merge(2, 3);
-    split(3);
-    place(0, (uint32_t[]){5, 6, 7}, 0);
-    lose(GONE({5}, {6}, {7}));
-    OK(fleet_put(fleet, 2, key(3), 2));
-}
-
-static void on_commit(struct router_call *call, const struct router_result *result) {
-    (void)call, (void)result;
-}
-
 // Node 1 has prepared a transaction with a key in the part that it has to drop.
 static void test_an_old_copy_aborts_what_it_has_prepared(void **state) {
     (void)state;
-    static struct router_call call;
-    const uint64_t value = 2;
-    const struct command_mutation puts[] = {
-        {.kind = COMMAND_PUT, .key = key(2), .value = slice_make(&value, sizeof(value))},
-        {.kind = COMMAND_PUT, .key = key(3), .value = slice_make(&value, sizeof(value))}};
     begin();
-    struct codec_writer w = fleet_writer(fleet);
-    command_commit_encode(
-        &w, &(struct command_commit){.txn = {{[15] = 1}}, .mutation_count = 2, .mutations = puts});
-    call = (struct router_call){COMMAND_COMMIT,
-                                key(2),
-                                key(3),
-                                .payload = buf_slice(&fleet->payload),
-                                .deadline_ns = fleet->now_ns + CALL_NS,
-                                .done = on_commit};
-    gateway_start(node_core_gateway(fleet->nodes[2].core), &call);
-    fleet->nodes[2].touched = true;
-    AWAIT(lock_table_count(
-              apply_locks(node_core_apply(fleet->nodes[4].core), (struct shard_id){LEFT})) > 0)
+    prepare();
     stop(1);
     split(1);
     split(2);
@@ -740,7 +456,6 @@ static void test_the_region_of_the_catalog_is_named(void **state) {
 
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
-#define TEST(name) cmocka_unit_test_teardown(name, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_a_survivor_that_missed_splits_brings_its_range_back),
         TEST(test_a_copy_is_complete_until_its_last_applied_write),
@@ -754,11 +469,6 @@ int main(void) {
         TEST(test_an_old_copy_donates_the_keys_that_only_it_has),
         TEST(test_a_donor_outlasts_its_removal),
         TEST(test_a_merged_shard_donates_its_keys),
-        TEST(test_a_returning_node_keeps_the_last_copy),
-        TEST(test_a_returning_node_keeps_a_merged_shard),
-        TEST(test_a_returning_node_keeps_a_lost_half),
-        TEST(test_a_kept_copy_is_removed_when_the_quorum_returns),
-        TEST(test_a_kept_copy_blocks_no_quorum),
         TEST(test_an_old_copy_aborts_what_it_has_prepared),
         TEST(test_a_rebuild_keeps_every_survivor),
         TEST(test_a_new_log_outlasts_a_crash_at_any_step),

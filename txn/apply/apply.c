@@ -17,6 +17,7 @@
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
+#include "txn/apply/apply_range.h"
 #include "txn/apply/apply_warm.h"
 
 #include <string.h>

@@ -12,6 +12,7 @@
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
+#include "txn/apply/apply_range.h"
 
 #include <inttypes.h>
 

@@ -8,6 +8,7 @@
 #include "dataplane/base/mark.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_range.h"
 
 #include <string.h>
 

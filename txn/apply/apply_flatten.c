@@ -3,8 +3,10 @@
 // there. Instead the shard copies the results to its open space, as a snapshot would, and then
 // drops all its closed spaces at once. It waits until most have expired, unless merges pile up.
 #include "dataplane/base/mark.h"
+#include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_range.h"
 
 #include <string.h>
 
@@ -13,7 +15,10 @@ static const uint8_t kinds[KIND_COUNT] = {APPLY_LOCAL_OUTCOME, APPLY_LOCAL_TXN};
 
 // A staged snapshot holds only what differs from the open space, which must therefore not change.
 static bool is_due(const struct apply *self, const struct apply_shard *shard) {
-    if (shard->lineage == NULL || shard->staged || shard->held.ceded) { return false; }
+    if (shard->lineage == NULL || shard->staged || shard->held.ceded ||
+        shard_is_remnant(shard->id)) {
+        return false;
+    }
     return apply__lineage_merges(shard->lineage) > MERGES_MAX ||
            apply__is_old(self->kept_us, shard->held.merged,
                          apply__aging(self, shard, shard->timestamp));

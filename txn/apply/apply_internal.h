@@ -79,6 +79,7 @@ struct apply {
     struct shard_id applying;    // of the present entry
     struct hlc_ts effects_at;    // the timestamp at which it changes effects
     struct trace *trace;         // may be NULL
+    const struct env *env;       // NULL = no remnants are kept
     uint64_t kept_us;            // APPLY_OUTCOME_KEPT_US
     struct slice collect_after;  // view into collect_key: where apply_collect stopped
     uint8_t collect_key[APPLY_OUTCOME_KEY_SIZE];
@@ -218,21 +219,6 @@ void apply__set_hollow(struct apply *self, struct apply_shard *shard);
 void apply__become_hollow(struct apply *self, struct apply_shard *shard);
 // Removes the versions and effects of [start, end), in the batch.
 void apply__erase(struct apply *self, struct slice start, struct slice end);
-
-// --- Ranges and splits (apply_range.c) ---
-
-void apply__range_port(struct state_machine *port);
-// Loads the shards that have a record of their range.
-void apply__ranges_load(struct apply *self);
-void apply__range_load(struct apply *self, struct apply_shard *shard);
-// Adds the record of the range to the batch, or its removal.
-void apply__range_put(struct apply *self, struct apply_shard *shard);
-void apply__range_remove(struct apply *self, struct apply_shard *shard);
-// Sets the range of a snapshot, in the batch. Erases lost and gained keys, and absorbed shards.
-void apply__rerange(struct apply *self, struct apply_shard *shard, const struct shard_range *range);
-// Starts another epoch with a new open space, in the batch.
-void apply__range_set(struct apply *self, struct apply_shard *shard,
-                      const struct shard_range *range);
 
 // --- Shard merges (apply_absorb.c) ---
 

@@ -10,6 +10,8 @@
 //
 // No two shards of a store hold one key. A shard that cannot be given its keys yet holds none: it
 // is hollow, in epoch 0.
+#include "txn/apply/apply_range.h"
+
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -18,6 +20,7 @@
 #include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_remnant.h"
 #include "txn/apply/apply_reshape.h"
 
 #include <string.h>
@@ -182,7 +185,7 @@ bool apply_is_free(const struct apply *self, struct shard_id shard,
 bool apply_awaits_split(const struct apply *self, struct slice key) {
     for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         const struct shard_range held = range_of(it);
-        if (held.epoch == 0 || it->hollow) { continue; }
+        if (held.epoch == 0 || it->hollow || shard_is_remnant(it->id)) { continue; }
         // A shard with that first key is absorbed before the union splits there.
         if (shard_range_splits_at(&held, key) ||
             (slice_equal(held.start, key) && !MUTANT(OPEN_BEFORE_ABSORB))) {
@@ -195,9 +198,8 @@ bool apply_awaits_split(const struct apply *self, struct slice key) {
 uint64_t apply_epoch_before(const struct apply *self, struct slice key) {
     for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         const struct shard_range held = range_of(it);
-        if (held.epoch != 0 && (shard_range_splits_at(&held, key) || slice_equal(held.end, key))) {
-            return held.epoch;
-        }
+        if (held.epoch == 0 || shard_is_remnant(it->id)) { continue; }
+        if (shard_range_splits_at(&held, key) || slice_equal(held.end, key)) { return held.epoch; }
     }
     return 0;
 }
@@ -250,9 +252,14 @@ void apply_vacate(struct apply *self, struct shard_id id) {
 // The versions that stay in the range are material for the snapshot.
 void apply__rerange(struct apply *self, struct apply_shard *shard,
                     const struct shard_range *range) {
-    for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+    apply__trim_remnants(self, range);
+    for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         const struct shard_range other = range_of(it);
-        if (shard_range_has_absorbed(range, &other)) { vacate(self, apply__shard(self, it->id)); }
+        const bool is_absorbed = shard_range_has_absorbed(range, &other);
+        if ((is_absorbed || it == shard) && shard_range_splits_at(&other, range->end)) {
+            apply__leave_remnant(self, it, range->end);
+        }
+        if (is_absorbed) { vacate(self, it); }
     }
     const struct shard_range held = range_of(shard);
     if (held.epoch != 0 && range->end.size > 0 && shard_range_splits_at(&held, range->end)) {
@@ -275,7 +282,8 @@ static bool port_is_free(void *ctx, struct shard_id id, const struct shard_range
     if (apply__space_is_inherited(ctx, id, range->epoch)) { return false; }
     for (const struct apply_shard *it = NULL; (it = apply__next(ctx, it)) != NULL;) {
         const struct shard_range held = range_of(it);
-        if (is_in_the_way(it, id, range) && !shard_range_has_absorbed(range, &held)) {
+        if (is_in_the_way(it, id, range) && !shard_range_has_absorbed(range, &held) &&
+            !shard_is_remnant(it->id)) {
             return false;
         }
     }
@@ -286,9 +294,18 @@ static void port_rerange(void *ctx, struct shard_id id, const struct shard_range
     struct apply *self = ctx;
     apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);
-    apply__forget_state(self, shard);
     apply__rerange(self, shard, range);
+    apply__forget_state(self, shard);
     apply__become_hollow(self, shard);
+}
+
+static void port_set_aside(void *ctx, struct shard_id id) {
+    struct apply *self = ctx;
+    apply__write(self);
+    struct apply_shard *shard = apply__shard(self, id);
+    apply__leave_remnant(self, shard, bytes_slice(shard->range_start));
+    vacate(self, shard);
+    apply__write_batch(self);
 }
 
 static void port_proofs(void *ctx, struct shard_id id, struct buf *out) {
@@ -322,37 +339,42 @@ static enum status judge(const struct apply_shard *shard, const struct state_spl
     return STATUS_OK;
 }
 
+void apply__inherit(struct apply *self, const struct apply_shard *from, struct apply_shard *to,
+                    const struct shard_range *range) {
+    ASSERT(to != from);
+    ASSERT(!to->ranged);
+    ASSERT(to->closed_count == 0);
+    if (from->closed_count > 0 && !MUTANT(RECORDS_LEFT)) {
+        to->lineage = bytes_ref(from->lineage);
+        to->closed_count = from->closed_count;
+        to->closed = mem_alloc_array(from->closed_count, sizeof(from->closed[0]));
+        for (uint32_t i = 0; i < from->closed_count; i++) {
+            to->closed[i] = from->closed[i];
+            to->closed[i].needed = true;
+        }
+    }
+    to->timestamp = from->timestamp;
+    apply__range_set(self, to, range);
+    apply__held_split(self, from, to);
+    // They share files, from which versions below the frontier may already be gone.
+    ASSERT(hlc_equal(to->held.gc, from->held.gc));
+    ASSERT(to->held.pin_count == from->held.pin_count || MUTANT(PINS_NOT_SPLIT));
+    to->expiry_bound = from->expiry_bound;
+    to->has_shares = from->has_shares;
+    to->expiry_bound_known = from->expiry_bound_known;
+}
+
 static void make_right(struct apply *self, const struct apply_shard *left,
                        const struct state_split *order) {
     struct apply_shard *right = apply__shard(self, order->split->right);
-    ASSERT(right != left);
-    ASSERT(!right->ranged);
-    ASSERT(right->closed_count == 0);
     // Locks are not handed over, so the right half could not resolve a prepared transaction.
     ASSERT(lock_table_count(left->locks) == 0 || MUTANT(SPLIT_PREPARED));
-    if (left->closed_count > 0 && !MUTANT(RECORDS_LEFT)) {
-        right->lineage = bytes_ref(left->lineage);
-        right->closed_count = left->closed_count;
-        right->closed = mem_alloc_array(left->closed_count, sizeof(left->closed[0]));
-        for (uint32_t i = 0; i < left->closed_count; i++) {
-            right->closed[i] = left->closed[i];
-            right->closed[i].needed = true;
-        }
-    }
     right->applied = order->index;
-    right->timestamp = left->timestamp;
-    apply__range_set(
-        self, right,
+    apply__inherit(
+        self, left, right,
         &(struct shard_range){left->epoch + 1, order->split->key, bytes_slice(left->range_end)});
-    apply__held_split(self, left, right);
-    // The halves share files, from which versions below the frontier may already be gone.
-    ASSERT(hlc_equal(right->held.gc, left->held.gc));
-    ASSERT(right->held.pin_count == left->held.pin_count || MUTANT(PINS_NOT_SPLIT));
     apply__put_base(self, right->id, order->base);
     apply__mark_dirty(self, right);
-    right->expiry_bound = left->expiry_bound;
-    right->has_shares = left->has_shares;
-    right->expiry_bound_known = left->expiry_bound_known;
     if (self->observer.split != NULL) {
         self->observer.split(self->observer.ctx, left->id, order->split->key, right->id);
     }
@@ -368,10 +390,15 @@ static void donate(struct apply *self, struct apply_shard *left, const struct st
     apply__space_close(self, left);
     left->garbage.census = (struct command_census){0};
     make_right(self, left, order);
-    apply__range_set(
-        self, left,
-        &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start), order->split->key});
-    vacate(self, left);
+    if (shard_is_remnant(left->id)) {
+        const struct shard_range given = apply_range(self, order->split->right);
+        apply__trim_remnants(self, &given);
+    } else {
+        apply__range_set(self, left,
+                         &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start),
+                                               order->split->key});
+        vacate(self, left);
+    }
     apply__write(self);
 }
 
@@ -380,12 +407,13 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
     struct apply *self = ctx;
     apply__write(self);
     struct apply_shard *left = apply__shard(self, id);
-    ASSERT(!left->hollow && order->entry->index == left->applied + 1);
+    ASSERT(!left->hollow);
     if (order->donates) {
         donate(self, left, order);
         *out = (struct apply_result){.status = STATUS_OK};
         return;
     }
+    ASSERT(order->entry->index == left->applied + 1);
     *out = (struct apply_result){.status = judge(left, order)};
     left->applied = order->entry->index;
     apply__advance(self, left, order->entry->timestamp);
@@ -418,6 +446,7 @@ void apply__range_port(struct state_machine *port) {
     port->split = port_split;
     port->is_free = port_is_free;
     port->rerange = port_rerange;
+    port->set_aside = port_set_aside;
     port->proofs = port_proofs;
     port->set_proofs = port_set_proofs;
 }

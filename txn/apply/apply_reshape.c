@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_range.h"
 
 struct aborts {
     struct command_resolution *items;

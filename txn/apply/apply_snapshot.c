@@ -27,6 +27,7 @@
 #include "txn/apply/apply_export.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
+#include "txn/apply/apply_range.h"
 #include "txn/outbox/outbox.h"
 
 #include <assert.h>

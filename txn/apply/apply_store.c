@@ -24,6 +24,7 @@
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_range.h"
 
 #define uthash_malloc(size)  mem_alloc(size)
 #define uthash_free(p, size) mem_free(p)

@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: Apache-2.0
+// A node returns with outdated replicas, after the shards that now have their keys were lost.
+#include "controlplane/node/node_ready.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/obs/log.h"
+#include "storage/mvcc/mvcc.h"
+#include "tests/sim/survivors.h"
+#include "txn/apply/apply_remnant.h"
+
+// --- Whole replicas ---
+
+// Regression: a returning node learned that its shard had moved, and removed the last copy.
+static void test_a_returning_node_keeps_the_last_copy(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    place(0, (uint32_t[]){4, 5, 6}, 0);
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}, {6}));
+    assert_null(fleet_replica(fleet, 1, RIGHT));
+    crash_in_isolation(1);
+    fleet_run(fleet, 3 * SECOND);
+    recover(2, LEFT, GONE({4}, {5}, {6}));
+    expect_values((uint64_t[]){1, 1, 1, 2});
+}
+
+// Node 1 returns with both original shards. Only key 3 is lost, in a shard that it has never seen.
+static void lose_the_end_of_a_union(void) {
+    begin();
+    stop(1);
+    merge(2, 3);
+    split(3);
+    place(0, (uint32_t[]){2, 3, 7}, 0);
+    place(3, (uint32_t[]){4, 5, 6}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}, {6}));
+}
+
+// Regression: a returning node retired a merged shard that was the last copy of some keys.
+static void test_a_returning_node_keeps_a_merged_shard(void **state) {
+    (void)state;
+    lose_the_end_of_a_union();
+    recover(2, holder(2, 3)->id.v, GONE({4}, {5}, {6}));
+    expect_values((uint64_t[]){2, 2, 2, 1});
+}
+
+// The half that has a quorum moves away, and the other keeps node 1 as a member.
+static void lose_a_right_half(void) {
+    begin();
+    stop(1);
+    split(1);
+    place(0, (uint32_t[]){2, 3, 7}, 0);
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}));
+}
+
+// Regression: the removal of the left half took the last copy of the right half with it.
+static void test_a_returning_node_keeps_a_lost_half(void **state) {
+    (void)state;
+    lose_a_right_half();
+    struct node_ready ready = {0};
+    node_ready_advance(&ready, fleet->nodes[1].core);
+    assert_int_equal(ready.step, NODE_READY);
+    const struct command_snapshot any = {.consistency = COMMAND_ANY};
+    assert_int_equal(fleet_get_at(fleet, 1, key(0), any), 2);
+    recover(2, holder(2, 1)->id.v, GONE({4}, {5}));
+    expect_values((uint64_t[]){2, 1, 1, 2});
+}
+
+static void test_a_kept_copy_is_removed_when_the_quorum_returns(void **state) {
+    (void)state;
+    lose_a_right_half();
+    lose(GONE({5}));
+    AWAIT(fleet_replica(fleet, 1, LEFT) == NULL)
+    expect_values((uint64_t[]){2, 2, 2, 2});
+    lose_the_end_of_a_union();
+    lose(GONE({5}));
+    AWAIT(fleet_replica(fleet, 1, RIGHT) == NULL)
+}
+
+// The shard of key 3 needs node 1 for its quorum. There, RIGHT waits for LEFT, which is lost.
+static void test_a_kept_copy_blocks_no_quorum(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    merge(2, 3);
+    split(3);
+    place(0, (uint32_t[]){5, 6, 7}, 0);
+    lose(GONE({5}, {6}, {7}));
+    OK(fleet_put(fleet, 2, key(3), 2));
+    recover(2, LEFT, GONE({5}, {6}, {7}));
+    expect_values((uint64_t[]){1, 1, 1, 2});
+}
+
+// --- Remnants ---
+
+static uint32_t remnant_count(uint32_t node) {
+    struct apply_remnant it;
+    uint32_t count = 0;
+    for (uint32_t position = 0;
+         apply_remnant_next(node_core_apply(fleet->nodes[node].core), &position, &it);) {
+        count++;
+    }
+    return count;
+}
+
+static bool is_current(uint32_t node, uint32_t index) {
+    const struct replica *replica = fleet_replica(fleet, node, holder(2, index)->id.v);
+    return replica != NULL && replica_health(replica) == RAFT_WHOLE &&
+           replica_descriptor(replica)->epoch == holder(2, index)->epoch;
+}
+
+// Node 1 is down. It remains a member of the left half, and the right half moves to 4, 5 and 6.
+static void part_the_halves(void) {
+    split(1);
+    place(0, (uint32_t[]){1, 2, 3}, 0);
+    place(1, (uint32_t[]){4, 5, 6}, 0);
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    put_all(2, 2);
+}
+
+// Regression: the snapshot of the left half erased the last copy of the right half.
+static void test_a_snapshot_leaves_the_other_half(void **state) {
+    (void)state;
+    for (uint32_t ms = 0; ms < 2 * SECOND; ms += 10 * FLEET_STEP_MS + 3 * ms) {
+        begin();
+        stop(1);
+        part_the_halves();
+        lose(GONE({4}, {5}, {6}));
+        assert_true(is_current(1, 0));
+        crash_in_isolation(1);
+        fleet_run(fleet, 3 * SECOND);
+        fleet->nodes[1].flushes = false;
+        order(2, holder(2, 1)->id.v, GONE({4}, {5}, {6}));
+        fleet_run(fleet, ms);
+        assert_false(fleet_is_recovered(fleet, 2));  // the donation is not durable yet
+        crash_in_isolation(1);
+        AWAIT(fleet_is_recovered(fleet, 2))
+        expect_values((uint64_t[]){2, 1, 1, 2});
+        assert_int_equal(remnant_count(1), 0);
+    }
+}
+
+static void test_a_remnant_is_removed_when_the_quorum_returns(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    part_the_halves();
+    lose(GONE({4}, {5}, {6}));
+    assert_true(mark_count("apply.remnant") > 0);
+    assert_int_equal(remnant_count(1), 1);
+    lose(GONE({6}));
+    assert_int_equal(remnant_count(1), 0);
+    struct mvcc_version version;
+    assert_int_equal(
+        mvcc_read(apply_reader(node_core_apply(fleet->nodes[1].core)), key(1), HLC_MAX, &version),
+        STATUS_NOT_FOUND);
+}
+
+// Node 1 has applied the first write, but has stored neither its row nor its commit index.
+static void test_a_remnant_has_what_only_the_log_shows(void **state) {
+    (void)state;
+    begin();
+    fleet->nodes[1].flushes = false;
+    OK(fleet_put(fleet, 4, key(2), 3));
+    fleet_run(fleet, SECOND);
+    OK(fleet_put(fleet, 4, key(0), 3));
+    stop(1);
+    fleet->nodes[1].flushes = true;
+    part_the_halves();
+    lose(GONE({4}, {5}, {6}));
+    recover(2, holder(2, 1)->id.v, GONE({4}, {5}, {6}));
+    expect_values((uint64_t[]){2, 1, 3, 2});
+}
+
+// Regression: a replica made way for one shard, and took the last copy of two others with it. The
+// shard between those needs node 1 for its quorum.
+static void test_a_snapshot_divides_a_remnant(void **state) {
+    (void)state;
+    begin();
+    OK(fleet_put(fleet, 4, key(4), 1));
+    fleet_run(fleet, 2 * SECOND);
+    stop(1);
+    split(1);
+    split(2);
+    place(0, (uint32_t[]){4, 5, 6}, 0);
+    place(1, (uint32_t[]){1, 2, 4}, 0);
+    place(2, (uint32_t[]){4, 5, 6}, 0);
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}, {6}));
+    OK(fleet_put(fleet, 2, key(1), 3));
+    assert_int_equal(remnant_count(1), 2);
+    recover(2, holder(2, 2)->id.v, GONE({4}, {5}, {6}));
+    recover(2, LEFT, GONE({4}, {5}, {6}));
+    expect_values((uint64_t[]){1, 3, 1, 2});
+}
+
+// The snapshot is that of a union which has split again within the range that RIGHT had.
+static void test_a_merged_shard_leaves_a_remnant(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    merge(2, 3);
+    split(3);
+    place(0, (uint32_t[]){1, 2, 3}, 0);
+    place(3, (uint32_t[]){4, 5, 6}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {5}, {6}));
+    assert_true(is_current(1, 0));
+    recover(2, holder(2, 3)->id.v, GONE({4}, {5}, {6}));
+    expect_values((uint64_t[]){2, 2, 2, 1});
+}
+
+// Nodes 1 and 5 both miss the split, but node 5 has one more write.
+static void test_the_newer_remnant_is_recovered(void **state) {
+    (void)state;
+    begin();
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    place(0, (uint32_t[]){1, 2, 4}, 5);
+    stop(1);
+    OK(fleet_put(fleet, 2, key(2), 3));
+    fleet_run(fleet, 2 * SECOND);
+    stop(5);
+    split(1);
+    place(0, (uint32_t[]){1, 2, 3}, 5);
+    place(1, (uint32_t[]){4, 6, 7}, 0);
+    lead(LEFT, 3);  // its log begins after the split
+    put_all(2, 2);
+    lose(GONE({4}, {6}, {7}));
+    assert_int_equal(remnant_count(1) + remnant_count(5), 2);
+    recover(2, holder(2, 1)->id.v, GONE({4}, {6}, {7}));
+    expect_values((uint64_t[]){2, 1, 3, 2});
+}
+
+// The transaction commits after node 1 has stopped.
+static void test_a_remnant_aborts_what_was_prepared(void **state) {
+    (void)state;
+    begin();
+    prepare();
+    const struct shard_id left = {LEFT};
+    AWAIT(lock_table_count(apply_locks(node_core_apply(fleet->nodes[1].core), left)) > 0)
+    const struct hlc_ts prepared =
+        lock_table_min_prepared(apply_locks(node_core_apply(fleet->nodes[1].core), left));
+    fleet->nodes[1].deaf_to_shard = LEFT;
+    fleet_run(fleet, 3 * SECOND);
+    stop(1);
+    fleet->nodes[1].deaf_to_shard = 0;
+    part_the_halves();
+    lose(GONE({4}, {5}, {6}));
+    recover(2, holder(2, 1)->id.v, GONE({4}, {5}, {6}));
+    assert_true(hlc_before(fleet_plan_range(&plan, key(2))->copy->closed, prepared));
+    expect_values((uint64_t[]){2, 1, 1, 2});
+    for (uint32_t i = 0; i < holder(2, 2)->replica_count; i++) {
+        struct node_core *core = fleet->nodes[holder(2, 2)->replicas[i].node.v].core;
+        assert_int_equal(lock_table_count(apply_locks(node_core_apply(core), holder(2, 2)->id)), 0);
+    }
+}
+
+int main(void) {
+    log_set_level(LOG_LEVEL_ERROR);
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_returning_node_keeps_the_last_copy),
+        TEST(test_a_returning_node_keeps_a_merged_shard),
+        TEST(test_a_returning_node_keeps_a_lost_half),
+        TEST(test_a_kept_copy_is_removed_when_the_quorum_returns),
+        TEST(test_a_kept_copy_blocks_no_quorum),
+        TEST(test_a_snapshot_leaves_the_other_half),
+        TEST(test_a_remnant_is_removed_when_the_quorum_returns),
+        TEST(test_a_remnant_has_what_only_the_log_shows),
+        TEST(test_a_snapshot_divides_a_remnant),
+        TEST(test_a_merged_shard_leaves_a_remnant),
+        TEST(test_the_newer_remnant_is_recovered),
+        TEST(test_a_remnant_aborts_what_was_prepared),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
