@@ -298,8 +298,12 @@ static void strike(uint32_t away) {
         lose(running_node());
     }
     if (away != 0) {
+        // It opens its replicas before it hears what has become of their shards.
+        run.fleet->nodes[away].side = 1;
         fleet_start(run.fleet, away);
-        note_what_is_held(away);  // before it hears what has become of its shards
+        fleet_run(run.fleet, 2 * FLEET_STEP_MS);
+        note_what_is_held(away);
+        run.fleet->nodes[away].side = 0;
     }
     for (uint32_t node = 1; node <= run.nodes; node++) {
         if (core(node) != NULL && below(3) == 0) { crash(node); }
