@@ -35,6 +35,12 @@ const struct backup_home *backup_home_in(const struct backup_homes *homes, const
     return NULL;
 }
 
+struct session backup_home_session(const struct session *session, const struct backup_home *home) {
+    struct session copy = *session;
+    copy.keyspace = home->id;
+    return copy;
+}
+
 enum status backup_home_list(const struct session *session, const char *name,
                              struct backup_homes *out, struct err *err) {
     uint32_t id = 0;

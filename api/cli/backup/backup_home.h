@@ -31,6 +31,8 @@ const char *backup_home_target(const struct backup_manifest *backup, char out[BA
 struct backup_home backup_home_named(uint32_t id, const char *name);
 // Returns NULL if no home is in that region.
 const struct backup_home *backup_home_in(const struct backup_homes *homes, const char *region);
+// Returns a copy of the session with the home as its keyspace.
+struct session backup_home_session(const struct session *session, const struct backup_home *home);
 // Lists the homes of a keyspace. An ordinary keyspace counts as one, and a missing one as none.
 NODISCARD enum status backup_home_list(const struct session *session, const char *name,
                                        struct backup_homes *out, struct err *err);

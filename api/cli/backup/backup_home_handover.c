@@ -12,13 +12,6 @@
 
 #include <string.h>
 
-static struct session session_of(const struct backup_home_handover *self,
-                                 const struct backup_home *home) {
-    struct session session = *self->to->session;
-    session.keyspace = home->id;
-    return session;
-}
-
 // --- Fences
 
 struct fence {
@@ -63,7 +56,7 @@ static struct fence fence_of(const struct backup_home_handover *self, size_t pla
 }
 
 static enum status raise_fence(struct backup_home_handover *self, size_t place, struct err *err) {
-    const struct session home = session_of(self, &self->old->items[place]);
+    const struct session home = backup_home_session(self->to->session, &self->old->items[place]);
     struct fence fence = fence_of(self, place);
     const enum status st = call_fence(&home, FENCE(FENCE), &fence, err);
     if (st != STATUS_OK) { return st; }
@@ -80,7 +73,7 @@ static enum status raise_fence(struct backup_home_handover *self, size_t place, 
 
 void backup_home_handover_release(const struct backup_home_handover *self) {
     for (size_t i = 0; i < self->old->count; i++) {
-        const struct session home = session_of(self, &self->old->items[i]);
+        const struct session home = backup_home_session(self->to->session, &self->old->items[i]);
         struct fence fence = fence_of(self, i);
         struct err err;
         if (fence.run == 0 || call_fence(&home, FENCE(ABORT), &fence, &err) == STATUS_OK) {
@@ -109,7 +102,7 @@ enum status backup_home_handover_abort(const struct session *home, bool *lifted,
 // Copies a home's outcomes since the last call and, once it is fenced, its messages.
 static enum status copy(struct backup_home_handover *self, size_t place, struct err *err) {
     struct backup_old_home *old = &self->homes[place];
-    const struct session home = session_of(self, &self->old->items[place]);
+    const struct session home = backup_home_session(self->to->session, &self->old->items[place]);
     struct backup_manifest now = {.timestamp = old->frozen,
                                   .records.outcomes_after = old->copied_until};
     enum status st = backup_describe(&home, &now, err);
@@ -133,7 +126,7 @@ static enum status copy(struct backup_home_handover *self, size_t place, struct 
 static enum status inspect_home(const struct backup_home_handover *self, size_t place,
                                 uint32_t staging, struct fence *out, struct err *err) {
     const struct backup_home *home = &self->old->items[place];
-    const struct session session = session_of(self, home);
+    const struct session session = backup_home_session(self->to->session, home);
     *out = (struct fence){0};
     const enum status st =
         home->reachable ? call_fence(&session, FENCE(LOOK), out, err) : STATUS_UNAVAILABLE;
@@ -316,7 +309,7 @@ enum status backup_home_handover_finish(struct backup_home_handover *self, struc
         if (self->homes[i].is_serving) { st = copy(self, i, err); }
     }
     for (size_t i = 0; i < self->to->to->count && st == STATUS_OK; i++) {
-        const struct session home = session_of(self, &self->to->to->items[i]);
+        const struct session home = backup_home_session(self->to->session, &self->to->to->items[i]);
         self->plan.lineage = lineage_of(self, i);
         st = backup_resume_record(&home, self->plan, err);
     }

@@ -73,8 +73,7 @@ static enum status open_saved(struct cli *cli, const struct backup_restore *orde
 static enum status open_live(const struct session *session, uint64_t at,
                              struct backup_home_peer *peer, struct err *err) {
     if (!peer->home.reachable) { return err_set(err, STATUS_UNAVAILABLE, "it is not serving"); }
-    peer->session = *session;
-    peer->session.keyspace = peer->home.id;
+    peer->session = backup_home_session(session, &peer->home);
     peer->live.pin = peer->live.timestamp = peer->outbox.timestamp = at;
     enum status st = backup_describe(&peer->session, &peer->live, err);
     if (st == STATUS_OK) { st = backup_pin(&peer->session, &peer->live, err); }

@@ -26,8 +26,7 @@ enum status backup_home_import(const struct backup_home_records *self,
     struct backup_source *outcomes = backup_records_outcomes(records);
     enum status st = STATUS_OK;
     for (size_t i = 0; i < self->to->count && st == STATUS_OK; i++) {
-        struct session home = *self->session;
-        home.keyspace = self->to->items[i].id;
+        const struct session home = backup_home_session(self->session, &self->to->items[i]);
         if (local != NULL && local->id != home.keyspace) { continue; }
         const bool takes_messages = local != NULL || i == 0 || MUTANT(MESSAGES_IN_EVERY_HOME);
         records->rewind(records);

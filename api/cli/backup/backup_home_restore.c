@@ -44,12 +44,6 @@ struct restoring {
     struct err err;
 };
 
-static struct session session_of(const struct restoring *self, const struct backup_home *home) {
-    struct session session = self->session;
-    session.keyspace = home->id;
-    return session;
-}
-
 // --- The target
 
 static enum status check_old_homes(struct restoring *self) {
@@ -76,7 +70,7 @@ static enum status find_target(struct restoring *self) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
                        "keyspace %s exists: choose another name, or use --replace", order->into);
     }
-    const struct session first = session_of(self, &self->old.items[0]);
+    const struct session first = backup_home_session(&self->session, &self->old.items[0]);
     st = check_old_homes(self);
     return st == STATUS_OK ? backup_describe(&first, &self->replaced, &self->err) : st;
 }
@@ -167,7 +161,7 @@ static enum status amend(struct restoring *self, uint64_t after, uint64_t until,
                          Lightcone__V1__Amendment how, uint64_t *count) {
     enum status st = STATUS_OK;
     for (size_t i = 0; i < self->staging.count && st == STATUS_OK; i++) {
-        const struct session home = session_of(self, &self->staging.items[i]);
+        const struct session home = backup_home_session(&self->session, &self->staging.items[i]);
         struct backup_effects effects = {self->staging.items[i].name, after, until,
                                          .amendment = how};
         st = backup_effects_amend(&home, &effects, &self->err);
@@ -225,7 +219,7 @@ static enum status fill(struct restoring *self) {
     bool was_fenced = false;  // by a run that was interrupted while it stored its plan
     enum status st = STATUS_OK;
     for (size_t i = 0; i < self->staging.count && self->resumes && st == STATUS_OK; i++) {
-        const struct session home = session_of(self, &self->staging.items[i]);
+        const struct session home = backup_home_session(&self->session, &self->staging.items[i]);
         st = backup_home_handover_abort(&home, &was_fenced, &self->err);
     }
     self->load.resumes = self->resumes;

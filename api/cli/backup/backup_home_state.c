@@ -3,6 +3,7 @@
 
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/client/home_state.h"
@@ -20,15 +21,6 @@ bool backup_home_saves_state(const struct session *session) {
     return saves;
 }
 
-json_t *backup_home_progress_json(struct slice encoded) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_hex(&text, encoded);
-    json_t *value = json_string(text_string(&text));
-    buf_deinit(&text);
-    return value;
-}
-
 // Only the empty key is below a zero byte. A home that has received nothing lacks it.
 static enum status scan_progress(const struct session *session, struct backup_manifest *of,
                                  struct err *err) {
@@ -41,7 +33,7 @@ static enum status scan_progress(const struct session *session, struct backup_ma
     if (st == STATUS_OK) {
         const struct slice encoded = row != NULL ? lc_row_home_state(row) : SLICE_EMPTY;
         (void)json_object_set_new(of->definition, BACKUP_HOME_PROGRESS,
-                                  backup_home_progress_json(encoded));
+                                  backup_json_from_bytes(encoded));
     }
     lc_scan_close(scan);
     return st;
@@ -67,7 +59,7 @@ bool backup_home_progress(const struct backup_manifest *of, struct crdt_progress
     struct buf encoded;
     buf_init(&encoded, TEXT_BUF_MAX);
     const bool is_valid =
-        text_unhex(&encoded, text) == STATUS_OK &&
+        text_unbase64(&encoded, slice_from_string(text)) == STATUS_OK &&
         crdt_progress_load(out, buf_slice(&encoded), shard_home_number(of->keyspace_id),
                            (struct hlc_ts){of->timestamp}) == STATUS_OK;
     buf_deinit(&encoded);

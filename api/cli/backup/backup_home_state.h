@@ -11,15 +11,13 @@
 #include "txn/crdt/crdt.h"
 #include "txn/crdt/crdt_progress.h"
 
-#define BACKUP_HOME_PROGRESS "progress"  // in a definition, in hexadecimal
+#define BACKUP_HOME_PROGRESS "progress"  // in a definition, in base64
 
 // Returns whether the session's keyspace is a home, and its backups may hold its state.
 bool backup_home_saves_state(const struct session *session);
 // Adds the progress at its timestamp to the description of such a home.
 NODISCARD enum status backup_home_read_progress(const struct session *session,
                                                 struct backup_manifest *of, struct err *err);
-// Returns a new value for BACKUP_HOME_PROGRESS.
-json_t *backup_home_progress_json(struct slice encoded);
 // Returns false if the home cannot be merged. Otherwise the caller ends *out, which was zero.
 bool backup_home_progress(const struct backup_manifest *of, struct crdt_progress *out);
 

@@ -5,6 +5,7 @@
 #include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_topics.h"
+#include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log_reader.h"
 #include "api/cli/backup/format/backup_sort.h"
 #include "api/cli/base/text.h"
@@ -123,7 +124,7 @@ static enum status take(void *ctx, enum backup_entry kind, const struct backup_r
     if (kind == BACKUP_ENTRY_PROGRESS) {
         if (self->progress == NULL || MUTANT(LOG_DROPS_PROGRESS)) { return STATUS_OK; }
         json_decref(self->progress);
-        self->progress = backup_home_progress_json(row->value);
+        self->progress = backup_json_from_bytes(row->value);
         return STATUS_OK;
     }
     if (kind == BACKUP_ENTRY_RECORD) {

@@ -134,8 +134,7 @@ static enum status find_unfinished(struct session *source, struct backup_unfinis
     struct backup_homes homes;
     enum status st = backup_home_list(source, name, &homes, err);
     for (size_t i = 0; st == STATUS_OK && i < homes.count && out->staging == 0; i++) {
-        struct session home = *source;
-        home.keyspace = homes.items[i].id;
+        const struct session home = backup_home_session(source, &homes.items[i]);
         out->source = homes.items[i].name;
         if (homes.items[i].reachable) { st = backup_staging_find_live(&home, out, err); }
         if (out->staging != 0) { source->keyspace = home.keyspace; }
