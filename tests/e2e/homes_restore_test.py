@@ -191,6 +191,21 @@ class KeyspaceTest(RestoreCase):
         self.check_sells_once()
 
 
+class FlakyStatus(Breakpoint):
+    """Fails the ClusterStatus calls whose numbers are in `failing`."""
+
+    def __init__(self, node: Node) -> None:
+        super().__init__(node.rpc, lambda *_: False)
+        self.calls, self.failing = 0, range(0)
+
+    def service(self, details):
+        if details.method.endswith("/ClusterStatus"):
+            self.calls += 1
+            if self.calls in self.failing:
+                return grpc.unary_unary_rpc_method_handler(lambda _, context: context.abort(grpc.StatusCode.FAILED_PRECONDITION, "broken"))
+        return super().service(details)
+
+
 class MergeTest(RestoreCase):
     MERGED = {b"both": b"us", b"empty": b"", b"n": b"2", b"order": b"", b"seats": b"70", b"set": b"\1b\1c", b"sold-out": b"0"}
 
@@ -250,6 +265,19 @@ class MergeTest(RestoreCase):
             follower.kill()
         self.assertNotIn("lost", self.restore("--until", moment, "--replace"))
         self.check_rows(self.MERGED)
+
+    # Regression: a failed ClusterStatus counted as an old cluster, so the backup or segment lacked the state that a merge needs.
+    def test_a_follower_never_guesses_the_cluster_version(self) -> None:
+        self.cli("backup", "create", self.in_us, "--to", self.folder)
+        with FlakyStatus(self.nodes["eu"]) as proxy:
+            follower = self.spawn("--format", "json", "backup", "follow", self.in_eu, "--to", self.folder, "--interval", "1s", address=proxy.address)
+            saved(follower, 1)
+            proxy.failing = range(proxy.calls + 2, proxy.calls + 8, 2)  # the catalog history makes this call too
+            wait(lambda: proxy.calls >= proxy.failing.stop, 90)
+            saved(follower, moment := self.eu.put("k", "v"))
+            follower.kill()
+        report = self.json("backup", "restore", self.folder, "--until", moment, "--into", "merged")
+        self.assertTrue(report["other_homes"][0]["merged"])
 
     def test_a_home_that_cannot_be_merged_is_reported(self) -> None:
         self.prepare()

@@ -177,11 +177,11 @@ struct schedule {
 
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
                                  struct schedule *schedule, struct err *err) {
+    enum status st = backup_home_update_version(follow->session, err);
     struct segment self = {.follow = follow,
                            .resolved = follow->saved,
                            .saves_state = backup_home_saves_state(follow->session)};
     const uint64_t begin_ns = progress_now_ns();
-    enum status st = STATUS_OK;
     // The watch gets time to catch up, however long the last segment took to finish.
     if (schedule->due_ns < begin_ns + follow->interval_ns / 2) {
         schedule->due_ns = begin_ns + follow->interval_ns / 2;

@@ -14,7 +14,7 @@
 
 struct backup_follow {
     struct cli *cli;
-    const struct session *session;
+    struct session *session;
     struct backup_recorder *recorder;
     const struct backup_log *log;
     char keyspace[BACKUP_NAME_SIZE];  // its name at the end of the last segment

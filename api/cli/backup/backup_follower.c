@@ -6,6 +6,7 @@
 #include "api/cli/backup/backup_alert.h"
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_create.h"
+#include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/base/progress.h"
@@ -267,6 +268,7 @@ static enum status attempt(struct backup_follower *self) {
     // This also makes sure that it is still the same cluster.
     enum status st = backup_recorder_reach(follow->recorder, UINT64_MAX, &self->err);
     if (st == STATUS_OK) { st = open_shelf(self, &shelf, &self->err); }
+    if (st == STATUS_OK) { st = backup_home_update_version(&self->session, &self->err); }
     if (st == STATUS_OK) { st = prepare(self, &shelf); }
     backup_shelf_deinit(&shelf);
     if (st != STATUS_OK) { return st; }

@@ -9,16 +9,22 @@
 #include "api/client/home_state.h"
 #include "dataplane/base/mutant.h"
 
-// A follower may have connected before the cluster was upgraded, so this asks again.
 bool backup_home_saves_state(const struct session *session) {
+    return shard_is_home(session->keyspace) &&
+           session->cluster_version >= CLUSTER_VERSION_HOME_RESTORE;
+}
+
+enum status backup_home_update_version(struct session *session, struct err *err) {
     const Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    if (!shard_is_home(session->keyspace)) { return false; }
-    if (session->cluster_version >= CLUSTER_VERSION_HOME_RESTORE) { return true; }
+    if (!shard_is_home(session->keyspace) || backup_home_saves_state(session)) { return STATUS_OK; }
     Lightcone__V1__ClusterStatusResponse *status =
-        backup_call(session, "ClusterStatus", &request.base, &(struct err){0});
-    const bool saves = status != NULL && status->cluster_version >= CLUSTER_VERSION_HOME_RESTORE;
+        backup_call(session, "ClusterStatus", &request.base, err);
+    if (status == NULL) { return err->status; }
+    if (status->cluster_version >= CLUSTER_VERSION_HOME_RESTORE) {
+        session->cluster_version = status->cluster_version;
+    }
     backup_call_free(status);
-    return saves;
+    return STATUS_OK;
 }
 
 // Only the empty key is below a zero byte. A home that has received nothing lacks it.

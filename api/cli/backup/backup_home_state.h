@@ -15,6 +15,9 @@
 
 // Returns whether the session's keyspace is a home, and its backups may hold its state.
 bool backup_home_saves_state(const struct session *session);
+// Asks for the cluster version, unless the answer cannot change that result. A follower connects
+// without asking, and may outlive an upgrade.
+NODISCARD enum status backup_home_update_version(struct session *session, struct err *err);
 // Adds the progress at its timestamp to the description of such a home.
 NODISCARD enum status backup_home_read_progress(const struct session *session,
                                                 struct backup_manifest *of, struct err *err);
