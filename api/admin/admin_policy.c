@@ -93,6 +93,10 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
     const struct catalog_keyspace *holder = catalog_keyspace_or_home(
         node_core_catalog(admin__core(call)), slice_from_string(request->name));
     out->replaced = request->replace && holder != NULL ? holder->id : 0;
+    if (request->n_replaced_ids > 0 && out->replaced == 0) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "found no keyspace to replace; see `keyspace list`");
+    }
     out->deletion.since = hlc_from_wall(node_core_wall_us(admin__core(call)));
     const enum status st = admin__access_by(call, request->by, out->deletion.by, err);
     return st != STATUS_OK ? st

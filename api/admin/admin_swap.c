@@ -92,6 +92,8 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
         slice_has_prefix(slice_from_string(request->keyspace), SLICE_LITERAL("restoring-"));
     if (renames && (restored || (request->replace && !shard_is_home(command->keyspace)))) {
         node_swap_init(&self->steps, command);
+        self->steps.expected = request->replaced_ids;
+        self->steps.expected_count = request->n_replaced_ids;
         step(call);
         return;
     }

@@ -30,7 +30,7 @@ void node_swap_init(struct node_swap *self, const struct catalog_alter_keyspace 
     ASSERT((command->sets & CATALOG_ALTER_NAME) != 0);
     ASSERT(command->replaced != command->keyspace);
     ASSERT(command->replaced_version == 0);
-    *self = (struct node_swap){command->replaced != 0 ? NODE_SWAP_TOPICS : NODE_SWAP_FLOOR,
+    *self = (struct node_swap){.phase = command->replaced != 0 ? NODE_SWAP_TOPICS : NODE_SWAP_FLOOR,
                                .command = *command};
 }
 
@@ -91,14 +91,31 @@ static bool write_topic(struct node_swap *self, const struct catalog *catalog,
     return false;
 }
 
-// The seal takes the version of the catalog that showed no missing topic. So a topic that is
-// created later fails the rename.
+static bool has_expected_homes(const struct node_swap *self, const struct catalog *catalog) {
+    if (self->expected_count == 0 || MUTANT(SWAP_IGNORES_NEW_HOME)) { return true; }
+    const struct shard_homes homes = catalog_siblings(catalog, self->command.replaced);
+    uint32_t found = 0;
+    for (uint32_t i = 0; i < homes.count; i++) {
+        size_t at = 0;
+        while (at < self->expected_count && self->expected[at] != homes.keyspaces[i]) {
+            at++;
+        }
+        found += at < self->expected_count;
+    }
+    return found == homes.count && found == self->expected_count;
+}
+
+// The seal takes the version of the catalog that showed the expected homes and no missing topic. So
+// a home or topic that is added later fails the rename.
 static enum node_swap_request request_topic(struct node_swap *self, const struct catalog *catalog,
                                             struct codec_writer *w) {
     const struct catalog_keyspace *old = catalog_keyspace_shown(catalog, self->command.replaced);
     const struct catalog_keyspace *fresh = catalog_keyspace_shown(catalog, self->command.keyspace);
     if (old == NULL || fresh == NULL) {
         fail(self, STATUS_NOT_FOUND, "the keyspace was deleted");
+    } else if (!has_expected_homes(self, catalog)) {
+        fail(self, STATUS_FAILED_PRECONDITION,
+             "the keyspace was replaced or given other homes during the restore");
     } else if (!node_swap_is_ready(self, catalog)) {
         fail(self, STATUS_UNAVAILABLE, "a copied topic has not reached this node yet");
     } else if (write_topic(self, catalog, old, fresh, w)) {

@@ -34,6 +34,9 @@ struct node_swap_alert {
 };
 
 struct node_swap {
+    // The caller may set these after init: the homes that the old keyspace must still have.
+    const uint32_t *expected;  // borrowed
+    size_t expected_count;     // 0 = any
     // Read-only.
     enum node_swap_phase phase;
     struct catalog_alter_keyspace command;

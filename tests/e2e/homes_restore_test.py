@@ -410,9 +410,17 @@ class ReplaceTest(RestoreCase):
 
     # Regression: its messages and outcomes stayed in the replaced keyspace, without a warning.
     def test_a_home_added_during_the_load_keeps_its_messages(self) -> None:
+        self.add_home_at(lambda method, _: method == "ShardRetain")
+
+    # Regression: only the CLI checked the homes, before it fenced them.
+    def test_a_home_added_before_the_swap_keeps_its_messages(self) -> None:
+        self.add_home_at(lambda method, message: method == "KeyspaceFence"
+                         and pb.KeyspaceFenceRequest.FromString(message).action == pb.FENCE_ACTION_FENCE)
+
+    def add_home_at(self, stops) -> None:
         self.cli("backup", "create", self.name, "--to", self.folder)
         options = ("--replace", "--effects", "keep")
-        with Breakpoint(self.nodes["eu"].rpc, lambda method, _: method == "ShardRetain") as proxy:
+        with Breakpoint(self.nodes["eu"].rpc, stops) as proxy:
             run = self.spawn("--timeout", "90s", "backup", "restore", self.folder, "--into", self.name, *options, address=proxy.address)
             self.assertTrue(proxy.reached.wait(90))
             self.cli("keyspace", "alter", self.name, "--homes", "eu,us,ap")

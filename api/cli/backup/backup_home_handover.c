@@ -263,7 +263,7 @@ enum status backup_home_handover_check(const struct backup_home_handover *self, 
     return st;
 }
 
-// The load may have taken hours. A home that was added meanwhile would not be fenced or copied.
+// The load may have taken hours. The swap checks this too, but fails with the target fenced.
 static enum status check_same_homes(const struct backup_home_handover *self, struct err *err) {
     const char *target = self->source->order.into;
     struct backup_homes now;

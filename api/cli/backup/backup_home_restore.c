@@ -193,11 +193,17 @@ static enum status add_records(struct restoring *self) {
 
 static enum status give_name(struct restoring *self) {
     char by[OPERATION_BY_SIZE];
+    uint32_t copied[SHARD_HOME_NUMBERS];
+    for (size_t i = 0; i < self->old.count; i++) {
+        copied[i] = self->old.items[i].id;
+    }
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     operation_name_operator(by);
     request.keyspace = self->name;
     request.name = (char *)self->order->into;
     request.replace = self->old.count > 0;
+    request.replaced_ids = copied;
+    request.n_replaced_ids = self->old.count;
     request.by = by;
     request.retention_ms = self->order->of->retention_ms;
     request.keep_all = request.retention_ms == 0;

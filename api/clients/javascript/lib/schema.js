@@ -789,6 +789,7 @@ message KeyspaceAlterRequest {
   string homes = 10;
   bool force = 11;
   string heir = 12;
+  repeated uint32 replaced_ids = 13;
 }
 message KeyspaceAlterResponse {
   Keyspace keyspace = 1;

@@ -921,7 +921,7 @@ class Keyspace(_message.Message):
     def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ..., previously_named_at: _Optional[int] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
-    __slots__ = ["by", "force", "heir", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "retention_ms", "ttl_ms"]
+    __slots__ = ["by", "force", "heir", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "replaced_ids", "retention_ms", "ttl_ms"]
     BY_FIELD_NUMBER: _ClassVar[int]
     FORCE_FIELD_NUMBER: _ClassVar[int]
     HEIR_FIELD_NUMBER: _ClassVar[int]
@@ -931,6 +931,7 @@ class KeyspaceAlterRequest(_message.Message):
     NAME_FIELD_NUMBER: _ClassVar[int]
     NO_TTL_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
+    REPLACED_IDS_FIELD_NUMBER: _ClassVar[int]
     REPLACE_FIELD_NUMBER: _ClassVar[int]
     RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
@@ -944,9 +945,10 @@ class KeyspaceAlterRequest(_message.Message):
     no_ttl: bool
     policy: Policy
     replace: bool
+    replaced_ids: _containers.RepeatedScalarFieldContainer[int]
     retention_ms: int
     ttl_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ..., homes: _Optional[str] = ..., force: bool = ..., heir: _Optional[str] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ..., homes: _Optional[str] = ..., force: bool = ..., heir: _Optional[str] = ..., replaced_ids: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class KeyspaceAlterResponse(_message.Message):
     __slots__ = ["catalog_version", "homes", "keyspace", "warnings"]
