@@ -618,6 +618,7 @@ X(HANDOVER_UNFENCED, 61, "old homes take commits between the copy of their outbo
 X(RESTORE_HIDES_LOSS, 61, "a restore does not report the writes that only another home had")
 X(BACKUP_NEEDS_EVERY_KEYSPACE, 61, "one unavailable keyspace fails a cluster backup")
 X(SWAP_IGNORES_NEW_HOME, 61, "a restore replaces a home whose outbox it has not copied")
+X(RESUME_SWAPS_AGAIN, 61, "resuming a finished restore of homes undoes later writes")
 X(SWAP_TAKES_ONE_HOME, 61, "a swap seals and floors only the first home")
 X(RESTORED_ANYWHERE, 61, "a restore ignores the saved placement policy")
 X(PRUNE_TAKES_MEMBER, 61, "prune removes a part of a cluster backup that stays")

@@ -349,6 +349,27 @@ class ReplaceTest(RestoreCase):
             run.kill()
             run.wait()
 
+    def kill_after_swap(self, *source: object) -> None:
+        def after_swap(method: str, _: bytes) -> bool:
+            calls.append(method)
+            return "KeyspaceAlter" in calls[:-1]
+        calls = []
+        self.kill_restore(after_swap, *source)
+
+    # Regression: with nothing left to continue, --resume started a new restore.
+    def test_a_resume_after_the_swap_keeps_later_writes(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        resume = ("--into", self.name, "--replace", "--resume")
+        self.assertIn("omit --resume to start one", self.cli("backup", "restore", self.folder, *resume, code=1))
+        live = (self.name, "--from", "live", "--at")
+        past = (*live, self.eu.put("k", "v"))
+        self.kill_after_swap(*past)
+        self.connect("eu").put("k", "later")
+        for source in [self.folder], past, (*live, "now"):
+            self.assertRegex(self.cli("backup", "restore", *source, *resume, code=1), f"restore of {self.name} to .* has finished")
+        self.assertEqual(self.connect("eu").get("k"), b"later")
+        self.assertNotIn(f"restoring-{self.name}-", self.cli("keyspace", "list"))
+
     # Regression: a restored keyspace has a new ID, so the next restore brought back the saved messages.
     def test_repeated_restores_deliver_nothing_twice(self) -> None:
         first = self.json("backup", "create", self.name, "--to", self.folder)["timestamp"]
@@ -377,14 +398,9 @@ class ReplaceTest(RestoreCase):
     def test_a_cli_that_dies_around_the_swap_leaves_nothing_behind(self) -> None:
         def order() -> int:
             return self.connect("us", self.in_us).commit(lightcone.emit("mails", "k", "last"), txn_id=b"order-0000000044")
-
-        def after_swap(method: str, _: bytes) -> bool:
-            calls.append(method)
-            return "KeyspaceAlter" in calls[:-1]
-        calls = []
         self.cli("backup", "create", self.name, "--to", self.folder)
         ordered_at = order()
-        self.kill_restore(after_swap)
+        self.kill_after_swap()
         self.cli("keyspace", "restore", self.name, "--name", f"{self.name}-old")
         self.cli("backup", "restore", "--into", f"{self.name}-old", "--abort")
         self.connect("us", f"{self.name}-old").put("k", "writable")
@@ -403,6 +419,7 @@ class ReplaceTest(RestoreCase):
         self.kill_restore(lambda method, _: method == "KeyspaceAlter")
         for more in ["--swap"], ["--effects", "keep"]:
             self.assertIn("another restore has fenced", self.restore("--replace", *more, code=1))
+            self.assertIn("different time, source or options", self.restore("--replace", "--resume", *more, code=1))
         self.cli("backup", "restore", "--into", self.name, "--abort")
         self.assertNotIn(f"restoring-{self.name}-", self.cli("keyspace", "list"))
         self.restore("--replace", "--swap")

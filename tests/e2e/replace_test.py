@@ -483,7 +483,7 @@ class ResumeTest(ReplaceCase):
         for line in self.spoil(), "backup restore DIR --into KS --replace", "backup restore DIR --into KS --replace --swap":
             self.command(line + " --resume")
             self.txn("put a0 later")
-            self.command(line + " --resume")
+            self.assertIn("a new one starts", self.command(line + " --resume").stderr)
             self.assertEqual((self.values(), self.staging(), self.ask("pin list KS")["pins"]), ({b"good": 2}, [], []))
 
     def test_a_swap_is_resumed_and_aborted(self):

@@ -283,7 +283,8 @@ enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *sou
         (struct backup_home_handover){source, &self.old, &self.records, .plan = plan_of(&self)};
     enum status st = find_target(&self);
     if (st == STATUS_OK && order->resume) {
-        st = backup_resume_check(cli, session, order, &self.err);
+        const struct session target = backup_home_session(session, &self.old.items[0]);
+        st = backup_resume_check(cli, &target, order, &self.err);
     }
     if (st == STATUS_OK) { st = open_staging(&self, regions); }
     if (st == STATUS_OK) { st = fill(&self); }

@@ -4,7 +4,7 @@
 #include "api/cli/backup/backup_home.h"
 #include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_staging.h"
+#include "api/cli/backup/backup_resume.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
@@ -92,8 +92,16 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
                              struct backup_restore order, uint64_t at) {
     struct backup_manifest moment = {.timestamp = at, .pin = at};
     struct err err = {0};
+    struct err refusal = {0};
+    order.of = &moment;
     enum status st = backup_describe(source, &moment, &err);
     if (st == STATUS_OK) { st = pin_past(source, &moment, &err); }
+    // A finished swap has put a keyspace without history in the place of the source.
+    if (st == STATUS_SNAPSHOT_TOO_OLD && order.resume && !may_be_resumed(source, &order) &&
+        backup_resume_check_new(source, &order, &refusal) == STATUS_NOT_FOUND) {
+        err = refusal;
+        st = err.status;
+    }
     // The keyspace exists now. If it has rows, "now" may come from a clock that is behind.
     const char *time = args_text(&cli->args, "at");
     if (st == STATUS_OK && !order.allow_empty && time != NULL && strcmp(time, "now") == 0) {
@@ -101,7 +109,6 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
     }
     if (st == STATUS_OK && !order.allow_empty) { st = check_existed(source, &moment, &err); }
     if (st == STATUS_OK) { st = backup_home_read_progress(source, &moment, &err); }
-    order.of = &moment;
     order.rows = backup_live_open(source, &moment, SLICE_EMPTY);
     // Messages stay with the source, whose consumers go on delivering them.
     struct backup_manifest outbox = {.timestamp = moment.timestamp};

@@ -8,6 +8,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mutant.h"
 
 // --- The last replace of a keyspace
 
@@ -77,6 +78,33 @@ static bool has_begun(const json_t *unfinished, struct backup_restore order, uin
     return json_object_get(unfinished, name) != NULL;
 }
 
+// The source and the time cannot tell a finished restore from a new one: the newest backup, a
+// relative time and the name of a live source all mean something else after the swap.
+enum status backup_resume_check_new(const struct session *session,
+                                    const struct backup_restore *order, struct err *err) {
+    struct backup_homes homes = {0};
+    struct finished last = {0};
+    char text[TEXT_SIZE];
+    enum status st = order->replace && !order->all && !MUTANT(RESUME_SWAPS_AGAIN)
+                         ? backup_home_list(session, order->into, &homes, err)
+                         : STATUS_OK;
+    if (st != STATUS_OK || !shard_is_home(homes.items[0].id)) { return st; }
+    for (size_t i = 0; i < homes.count && last.restore == 0; i++) {
+        const struct session home = backup_home_session(session, &homes.items[i]);
+        // This only improves the message.
+        if (homes.items[i].reachable) { (void)!find_finished(&home, false, &last, err); }
+    }
+    if (last.restore == 0) {
+        return err_set(err, STATUS_NOT_FOUND,
+                       "found no such unfinished restore of %.63s: omit --resume to start one",
+                       order->into);
+    }
+    return err_set(err, STATUS_NOT_FOUND,
+                   "the restore of %.63s to %s has finished: omit --resume to restore again, "
+                   "which undoes later writes",
+                   order->into, text_format_timestamp(last.plan.timestamp, text));
+}
+
 enum status backup_resume_check(struct cli *cli, const struct session *target,
                                 const struct backup_restore *order, struct err *err) {
     json_t *unfinished = backup_staging_list(target, order->into, err);
@@ -84,15 +112,23 @@ enum status backup_resume_check(struct cli *cli, const struct session *target,
     const bool starts = !has_begun(unfinished, *order, order->of->timestamp);
     const char *other = starts ? json_object_iter_key(json_object_iter(unfinished)) : NULL;
     enum status st = STATUS_OK;
-    if (other != NULL && order->relative) {
+    if (other != NULL && (order->relative || (shard_is_home(target->keyspace) && !order->all))) {
         st = err_set(
             err, STATUS_ALREADY_EXISTS,
             "the unfinished restore has a different time, source or options: use the original "
             "ones, or delete keyspace %.63s to start again",
             other);
-    } else if (other != NULL) {
+    } else if (starts) {
+        st = backup_resume_check_new(target, order, err);
+    }
+    if (st == STATUS_OK && other != NULL) {
         cli_warn(cli, "warning: starting a new restore; keyspace %s remains from a different one",
                  other);
+    } else if (st == STATUS_OK && starts && target->keyspace != 0 && !order->all) {
+        cli_warn(cli,
+                 "warning: no restore of %s is unfinished, so a new one starts; it also undoes "
+                 "the writes since the last one",
+                 order->into);
     }
     json_decref(unfinished);
     return st;

@@ -12,7 +12,11 @@
 NODISCARD enum status backup_resume_record(const struct session *staging, struct backup_plan plan,
                                            struct err *err);
 
-// Checks an order with --resume. ALREADY_EXISTS: it has begun at another time.
+// Checks an order with --resume that has nothing to continue. NOT_FOUND: it would replace an
+// active-active keyspace. An ordinary one is restored again, as in release 0.3.
+NODISCARD enum status backup_resume_check_new(const struct session *session,
+                                              const struct backup_restore *order, struct err *err);
+// Checks any order with --resume. ALREADY_EXISTS: it has begun at another time.
 // The session's keyspace is the target, or 0.
 NODISCARD enum status backup_resume_check(struct cli *cli, const struct session *target,
                                           const struct backup_restore *order, struct err *err);
