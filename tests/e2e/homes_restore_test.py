@@ -295,6 +295,25 @@ class MergeTest(RestoreCase):
             for rows in manifest.parent.glob("*.rows"):
                 rows.write_text("damaged")
 
+    # Regression: the restore did not say that a retry would apply twice.
+    def test_lost_outcomes_are_reported(self) -> None:
+        self.prepare()
+        with self.partitioned():
+            self.diverge()
+            self.save_each()
+        manifest = next(it for it in self.folder.glob("*/MANIFEST") if json.loads(it.read_text())["keyspace"] == self.in_us)
+        for records in manifest.parent.glob("*.records"):
+            records.write_text("damaged")
+        self.assertNotIn("twice", self.restore("--replace"))  # the replaced home still has them
+        self.assertEqual(self.order(), self.ordered_at)
+        self.cli("keyspace", "delete", self.name)
+        output = self.cli("--format", "json", "backup", "restore", self.folder, "--into", self.name)
+        self.reconnect()
+        self.check_rows(self.MERGED)
+        self.assertGreater(self.order(), self.ordered_at)
+        self.assertIn(f"outcomes of {self.in_us} are lost, so a retry of one of its commits may apply twice", output)
+        self.assertTrue(json.JSONDecoder().raw_decode(output)[0]["other_homes"][0]["records_lost"])
+
 
 class RemovedHomeTest(RestoreCase):
     # Regression: the restore was silent about the backup of a removed home, and failed on a negative stock.

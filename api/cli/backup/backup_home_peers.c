@@ -252,6 +252,16 @@ static enum status import(struct backup_home_peers *self, const struct backup_ho
     return st;
 }
 
+// Reads the saved records once, so that an error of the import is never taken for damage.
+static enum status check_records(struct cli *cli, const struct backup_restore *order,
+                                 struct backup_home_peer *peer, struct err *err) {
+    if (order->shelf == NULL || args_flag(&cli->args, "rows-only")) { return STATUS_OK; }
+    const enum status st = backup_source_drain(cli, backup_records_open(order->shelf, peer->base),
+                                               &(struct digest){0}, err);
+    peer->lacks_records = st != STATUS_OK;
+    return tolerate(peer, st, err);
+}
+
 static enum status finish_peer(struct backup_home_peers *self, const struct backup_home_records *to,
                                struct backup_home_peer *peer, json_t *item, struct err *err) {
     const struct backup_restore *order = &self->order;
@@ -259,7 +269,8 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
         backup_home_join_position(&self->join, peer->home.id),
         backup_home_position(order->base != NULL ? order->base : order->of, peer->home.region));
     const uint64_t saved = peer->of != NULL ? peer->of->timestamp : 0;
-    const bool is_kept = to->superseded[backup_home_index(peer->home.id)] == UINT64_MAX;
+    const uint64_t superseded = to->superseded[backup_home_index(peer->home.id)];
+    const bool is_kept = superseded == UINT64_MAX;
     const bool is_readable = peer->err.status == STATUS_OK;
     struct difference difference = {0};
     ASSERT_IF(peer->is_merged, position >= saved);
@@ -270,8 +281,18 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     const bool is_doubtful =
         saved > position && (!is_readable || difference.rows.count > 0 ||
                              (difference.equal_counters.count > 0 && position != 0));
-    if (st == STATUS_OK) {
-        st = tolerate(peer, import(self, to, peer, is_doubtful ? position : UINT64_MAX, err), err);
+    peer->lacks_records = peer->of == NULL;
+    if (st == STATUS_OK && superseded < saved) { st = check_records(to->cli, order, peer, err); }
+    if (st == STATUS_OK && !peer->lacks_records) {
+        st = import(self, to, peer, is_doubtful ? position : UINT64_MAX, err);
+    }
+    // Its rows were merged, or had replicated, so they cannot be left out as well.
+    const bool loses_records = peer->lacks_records && !is_kept;
+    if (loses_records) {
+        cli_warn_always(to->cli,
+                        "warning: the transaction outcomes of %s are lost, so a retry of one of "
+                        "its commits may apply twice",
+                        peer->home.name);
     }
     if (is_readable && !peer->is_merged) {
         (void)json_object_set_new(item, "command", command_for(peer->base, saved));
@@ -281,7 +302,8 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     cli_json_timestamp(item, "timestamp", saved);
     cli_json_bool(item, "current", saved == order->of->timestamp);
     cli_json_bool(item, "outbox_kept", is_kept);
-    cli_json_bool(item, "retries_refused", is_doubtful && !is_kept);
+    cli_json_bool(item, "records_lost", loses_records);
+    cli_json_bool(item, "retries_refused", is_doubtful && !is_kept && !loses_records);
     cli_json_u64(item, "stocks_differing", difference.stocks);
     put_list(item, "rows_differing", "keys", &difference.rows);
     put_list(item, "counters_unverified", "counters", &difference.equal_counters);
@@ -368,12 +390,14 @@ void backup_home_print_losses(FILE *out, const char *loaded, const json_t *repor
         const char *error = backup_json_text(item, "error");
         const uint64_t position = backup_json_number(item, "replicated_until");
         const bool kept = json_is_true(json_object_get(item, "outbox_kept"));
+        const bool current = json_is_true(json_object_get(item, "current"));
+        const bool loses_all = json_is_true(json_object_get(item, "records_lost"));
         char time[TEXT_SIZE];
         if (json_is_true(json_object_get(item, "merged"))) {
             (void)fprintf(out, "merged with %s\n", home);
         }
         print_difference(out, loaded, item);
-        if (error[0] == '\0' && json_is_true(json_object_get(item, "current"))) { continue; }
+        if (error[0] == '\0' && current) { continue; }
         if (error[0] != '\0') {
             (void)fprintf(out, "home %s could not be read: %s\n", home, error);
         } else {
@@ -387,8 +411,8 @@ void backup_home_print_losses(FILE *out, const char *loaded, const json_t *repor
                           text_format_timestamp(position, time));
         }
         (void)fprintf(out, "\n");
-        if (kept) { continue; }
+        if (kept || (current && !loses_all)) { continue; }
         (void)fprintf(out, "lost: its %soutbox messages and transaction outcomes\n",
-                      error[0] == '\0' ? "later " : "");
+                      loses_all ? "" : "later ");
     }
 }

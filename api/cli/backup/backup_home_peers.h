@@ -20,6 +20,7 @@ struct backup_home_peer {
     struct backup_source *rows;
     struct backup_source *records;
     bool is_merged;
+    bool lacks_records;
     struct err err;  // why its rows or records cannot be read
     struct backup_replay saved;
     struct backup_manifest live;
