@@ -5,6 +5,7 @@
 #include "api/data/partial.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/command/command_records.h"
 
 #include <string.h>
 
@@ -100,6 +101,7 @@ enum status data__encode_txn_status(struct data *self, struct proto_writer *w,
     codec_reader_init(&r, answer->result->payload);
     const enum status st = command_outcome_decode(&r, &outcome);
     if (st != STATUS_OK) { return st; }
+    if (outcome.request_hash == COMMAND_HASH_DOUBTFUL) { return STATUS_FAILED_PRECONDITION; }
     proto_put_uint(w, 2, 1);
     data__put_outcome(w, &outcome);
     return w->status;
@@ -160,6 +162,13 @@ struct rpc_error data__result_error(const struct data_answer *answer) {
 }
 
 struct rpc_error data__encode_error(const struct data_answer *answer, enum status st) {
+    // Clients would retry UNKNOWN_OUTCOME until their deadline, and this answer is final.
+    if (answer->kind == COMMAND_TXN_STATUS && st == STATUS_FAILED_PRECONDITION) {
+        return (struct rpc_error){
+            .status = st,
+            .message = SLICE_LITERAL("the transaction committed, but a restore may have lost its "
+                                     "writes: read its keys to find out")};
+    }
     if (answer->kind != COMMAND_COMMIT) { return (struct rpc_error){.status = st}; }
     return (struct rpc_error){.status = STATUS_UNKNOWN_OUTCOME,
                               .message = SLICE_LITERAL("cannot encode the shard's response"),

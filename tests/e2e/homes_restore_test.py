@@ -94,6 +94,10 @@ class RestoreCase(ActiveCase):
         self.eu.add("n", -1)
         self.assertRaisesRegex(lightcone.FailedPrecondition, "stock", self.eu.add, "sold-out", 1)
 
+    def check_doubtful(self, txn_id: bytes) -> None:
+        for more in [], ["--settle"]:
+            self.assertIn("a restore may have lost its writes", self.cli("txn", "status", self.in_us, "seats", txn_id.hex(), *more, code=1))
+
     def spawn(self, *words: object, region: str = "eu", address: str = "") -> subprocess.Popen[str]:
         line = [LIGHTCONE, "--address", address or self.nodes[region].rpc, *map(str, words)]
         process = self.enterContext(subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True))
@@ -291,6 +295,8 @@ class MergeTest(RestoreCase):
             self.erase()
             self.assertRegex(self.restore(), expected)
             self.assertRaises(lightcone.InvalidArgument, self.order)
+            self.check_doubtful(b"order-0000000043")
+            self.assertIn("committed at", self.cli("txn", "status", self.in_us, "seats", SALE.hex()))
             self.assertEqual((sell(self.connect("us", self.in_us)), self.us.get("seats")), (self.sold_at, b"75"))
             for rows in manifest.parent.glob("*.rows"):
                 rows.write_text("damaged")
@@ -609,6 +615,9 @@ class OlderBackupTest(RestoreCase):
         cls.enterClassContext(cls.cluster).found(deadline=90)
 
     def test_stocks_are_named_by_the_operator(self) -> None:
+        def rewrite() -> int:
+            return self.connect("eu", self.in_eu).commit(lightcone.put("k", "v"), txn_id=b"order-0000000041")
+        rewritten_at = rewrite()
         self.cli("backup", "create", "--all", "--to", self.folder)
         for file in self.folder.glob("*/MANIFEST"):
             with definition_in(file) as definition:
@@ -625,7 +634,10 @@ class OlderBackupTest(RestoreCase):
         # Regression: equal sales in two homes were lost without a word.
         self.assertRegex(self.restore("--replace", "--stocks", "s"), "unverified: 3 counters .*: n seats sold-out")
         self.check_rows()
-        self.assertEqual(sell(self.connect("us", self.in_us)), self.sold_at)
+        # Regression: the retry of such a sale reported success.
+        self.assertRaises(lightcone.InvalidArgument, sell, self.connect("us", self.in_us))
+        self.check_doubtful(SALE)
+        self.assertEqual(rewrite(), rewritten_at)
         self.assertEqual([self.messages("eu"), self.messages("us")], [[b"eu"], [b"us"]])
         self.check_sells_once()
 

@@ -27,6 +27,9 @@ void command_record_encode(struct codec_writer *w, const struct command_record *
 // Returns false at the end of the input, and when the reader has failed.
 bool command_record_next(struct codec_reader *r, struct command_record *out);
 
+// The request hash of a restored commit whose writes may be missing. No retry matches it.
+#define COMMAND_HASH_DOUBTFUL UINT64_MAX
+
 // What a record says.
 struct command_fact {
     struct slice start;     // the key of an effect, or the range of the shard that had an outcome

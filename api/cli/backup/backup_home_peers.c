@@ -277,10 +277,8 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     enum status st = is_readable && saved > position && !MUTANT(RESTORE_HIDES_LOSS)
                          ? compare(order->rows, peer, position, &difference, err)
                          : STATUS_OK;
-    // Without a position, every counter is listed, which alone is no sign of a loss.
-    const bool is_doubtful =
-        saved > position && (!is_readable || difference.rows.count > 0 ||
-                             (difference.equal_counters.count > 0 && position != 0));
+    const bool is_doubtful = saved > position && (!is_readable || difference.rows.count > 0 ||
+                                                  difference.equal_counters.count > 0);
     peer->lacks_records = peer->of == NULL;
     if (st == STATUS_OK && superseded < saved) { st = check_records(to->cli, order, peer, err); }
     if (st == STATUS_OK && !peer->lacks_records) {
@@ -377,8 +375,8 @@ static void print_difference(FILE *out, const char *loaded, const json_t *item) 
     }
     if (json_is_true(json_object_get(item, "retries_refused"))) {
         (void)fprintf(out,
-                      "commits of %s that may be missing: their retries fail with "
-                      "INVALID_ARGUMENT, and their messages are delivered\n",
+                      "commits of %s that may be missing: their retries and `txn status` fail, "
+                      "and their messages are delivered\n",
                       home);
     }
 }

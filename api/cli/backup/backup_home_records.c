@@ -76,11 +76,11 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
         // The import skips removed records, and reports damaged ones.
         if (command_fact_decode(&record, &fact) != STATUS_OK) { return STATUS_OK; }
     } while (fact.created.v <= self->after);
-    // Success may be false, and without an outcome the commit may apply twice. With another hash,
-    // the transaction id counts as used by a different request.
+    // Success may be false, and without an outcome the commit may apply twice. So the transaction
+    // id stays in use, but by no request.
     if (fact.topic == 0 && fact.created.v > self->complete_until &&
         !MUTANT(LOST_COMMIT_CONFIRMED)) {
-        fact.request_hash++;
+        fact.request_hash = COMMAND_HASH_DOUBTFUL;
         out->value = command_fact_value(&fact, self->outcome);
     }
     if (fact.topic == 0 || (fact.topic & COMMAND_TOPIC_DEAD) != 0) { return STATUS_OK; }
