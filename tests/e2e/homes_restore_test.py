@@ -491,10 +491,13 @@ class ReplaceTest(RestoreCase):
             db.add("huge", 10 ** 17)
         self.converge()
         source = (self.name, "--from", "live", "--at", self.eu.put("k", "v"), "--homes", "eu")
-        self.assertIn("too large", self.cli("backup", "restore", *source, "--into", self.name, "--replace", code=1))
-        self.assertIn("backup by", self.cli("pin", "list", self.in_us))
-        self.cli("backup", "restore", "--into", self.name, "--abort")
-        self.assertNotIn("backup by", self.cli("pin", "list", self.in_us))
+        # Regression: an abort looked for the pins only in the target.
+        for target in self.name, f"{self.name}-copy":
+            self.assertIn("too large", self.cli("backup", "restore", *source, "--into", target, "--replace", code=1))
+            self.assertIn("backup by", self.cli("pin", "list", self.in_us))
+            self.cli("backup", "restore", "--into", target, "--abort")
+            for home in self.in_eu, self.in_us:
+                self.assertNotIn("backup by", self.cli("pin", "list", home))
 
     def test_a_fenced_target_resumes_from_its_own_past(self) -> None:
         self.converge()

@@ -496,6 +496,13 @@ class ResumeTest(ReplaceCase):
         self.command("backup restore --into KS --resume")
         self.assertEqual((self.values(), self.staging()), ({b"good": 2}, []))
 
+    # Regression: an abort looked for the pin only in the target.
+    def test_an_abort_releases_the_pin_of_another_source(self):
+        self.kill_at(self.spoil().replace("--into KS --replace", "--into KS-copy"), "fill")
+        self.assertNotEqual(self.ask("pin list KS")["pins"], [])
+        self.command("backup restore --into KS-copy --abort")
+        self.check_end(False)
+
     # Regression: `restore --resume` with a relative time left its first staging keyspace behind.
     def test_a_relative_time_keeps_its_backup(self):
         self.txn("put a0 good", "put z-last good")

@@ -307,19 +307,15 @@ enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *sou
     return exit;
 }
 
-// Returns the pin of --from live, or 0.
-static uint64_t find_pin(const struct backup_restore *order, struct session home,
-                         const struct backup_homes *homes, uint32_t staging) {
-    for (size_t i = 0; i < homes->count; i++) {
-        struct backup_unfinished undo = {homes->items[i].name, .order = *order};
-        home.keyspace = homes->items[i].id;
-        if (homes->items[i].reachable &&
-            backup_staging_find_live(&home, &undo, &(struct err){0}) == STATUS_OK &&
-            undo.staging == staging) {
-            return undo.timestamp;
-        }
+// --from live pins every home of its source. A pin that cannot be released expires.
+static void release_pins(const struct session *session, const struct backup_live_pin *pin) {
+    struct backup_homes homes;
+    struct err err;
+    if (pin->id == 0 || backup_home_list(session, pin->name, &homes, &err) != STATUS_OK) { return; }
+    for (size_t i = 0; i < homes.count; i++) {
+        const struct session home = backup_home_session(session, &homes.items[i]);
+        if (homes.items[i].reachable) { (void)!retain_release(&home, pin->id, &err); }
     }
-    return 0;
 }
 
 // The staging keyspace goes first, so that no other run can swap it in once the target is writable.
@@ -329,7 +325,7 @@ static enum status abort_restore(struct cli *cli, const struct backup_restore *o
     struct backup_homes homes;
     bool found = staging->id != 0;
     enum status st = backup_home_list(&home, order->into, &homes, err);
-    const uint64_t pin = find_pin(order, home, &homes, staging->id);
+    const struct backup_live_pin pin = backup_staging_find_pin(&home, order->into, staging);
     if (st == STATUS_OK && found) { st = backup_staging_delete(&home, staging, "", err); }
     if (st != STATUS_OK) { return st; }
     for (size_t i = 0; i < homes.count; i++) {
@@ -343,10 +339,9 @@ static enum status abort_restore(struct cli *cli, const struct backup_restore *o
             cli_warn_always(cli,
                             "warning: %s is unavailable; if it returns fenced, repeat this command",
                             homes.items[i].name);
-        } else if (pin != 0) {
-            (void)!retain_release(&home, pin, err);  // otherwise it expires
         }
     }
+    release_pins(&home, &pin);
     return found ? STATUS_OK
                  : err_set(err, STATUS_NOT_FOUND, "found no unfinished restore of %.63s",
                            order->into);

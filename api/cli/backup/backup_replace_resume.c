@@ -59,19 +59,12 @@ enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *
     return exit;
 }
 
-// Plans to discard a staging keyspace that is not sealed, and to release the pin of an undo.
-static enum status abandon(const struct backup_restore *order, const struct session *target,
-                           struct backup_staging *staging, struct err *err) {
-    struct backup_plan *plan = &staging->plan;
-    struct backup_unfinished undo = {order->into, .order = *order};
-    *plan = (struct backup_plan){.target = target->keyspace, .flags = BACKUP_PLAN_ABANDONED};
-    if (target->keyspace == 0) { return STATUS_OK; }
-    const enum status st = backup_staging_find_live(target, &undo, err);
-    if (undo.staging == staging->id) {
-        plan->pinned = target->keyspace;
-        plan->timestamp = undo.timestamp;
-    }
-    return st;
+// Plans to discard a staging keyspace that is not sealed, and to release the pin of --from live.
+static void abandon(const struct backup_restore *order, const struct session *target,
+                    struct backup_staging *staging) {
+    const struct backup_live_pin pin = backup_staging_find_pin(target, order->into, staging);
+    staging->plan = (struct backup_plan){pin.id, target->keyspace, pin.keyspace,
+                                         .flags = BACKUP_PLAN_ABANDONED};
 }
 
 static enum status check(const struct backup_restore *order, uint64_t timestamp,
@@ -101,9 +94,7 @@ static enum cli_exit take_over(struct cli *cli, const struct backup_restore *ord
     if (staging->id == 0 || shard_is_home(staging->id)) {
         return backup_home_abort(cli, order, target, staging);
     }
-    if (!staging->sealed && abandon(order, target, staging, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, "lightcone keyspace list");
-    }
+    if (!staging->sealed) { abandon(order, target, staging); }
     if (!order->abort && check(order, timestamp, &staging->plan, &err) != STATUS_OK) {
         return backup_replace_fail(cli, order, target, staging, &err);
     }

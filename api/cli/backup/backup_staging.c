@@ -7,6 +7,7 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/session/retain.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 
@@ -17,6 +18,7 @@
 #define PREFIX "restoring-%.40s-"
 enum { HASH_DIGITS = 8, NAME_KEPT = 40, CUTS_MAX = 4095, CUTS_SIZE_MAX = 900 << 10 };
 enum { SWAP = 1, INCLUDE_LOCKS = 2, KEEP_EFFECTS = 4, REPLICAS = 8, OPTIONS_END = 64 };
+enum { PIN_WAIT_MS = 3000 };
 
 static uint32_t hash_of(const char *into, const char *source, uint64_t timestamp) {
     return (uint32_t)hash64(slice_from_string(into), hash64(slice_from_string(source), timestamp));
@@ -157,16 +159,17 @@ enum status backup_staging_find(const struct session *target, const char *name,
 }
 
 // The pin of --from live has its timestamp as its id.
-static void match_pins(const Lightcone__V1__ShardRetainResponse *shard,
-                       const Lightcone__V1__Keyspace *staging, struct backup_unfinished *out) {
+static void match_pins(const Lightcone__V1__ShardRetainResponse *shard, uint32_t staging,
+                       const char *staging_name, struct backup_unfinished *out) {
     char name[BACKUP_NAME_SIZE];
-    const uint32_t number =
-        (uint32_t)strtoul(strrchr(backup_home_base(staging->name, name), '-') + 1, NULL, 16);
+    const char *dash = strrchr(backup_home_base(staging_name, name), '-');
+    ASSERT(dash != NULL);
+    const uint32_t number = (uint32_t)strtoul(dash + 1, NULL, 16);
     struct backup_restore *order = &out->order;
     for (size_t i = 0; i < shard->n_pins; i++) {
         const uint32_t options = number - hash_of(order->into, out->source, shard->pins[i]->id);
         if (options >= OPTIONS_END) { continue; }
-        out->staging = staging->id;
+        out->staging = staging;
         out->timestamp = shard->pins[i]->id;
         order->swap |= (options & SWAP) != 0;
         order->include_locks |= (options & INCLUDE_LOCKS) != 0;
@@ -185,11 +188,42 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(source, false, err);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
-        if (is_named_for(it->name, out->order.into)) { match_pins(shard, it, out); }
+        if (is_named_for(it->name, out->order.into)) { match_pins(shard, it->id, it->name, out); }
     }
     backup_call_free(list);
     backup_call_free(shard);
     return err->status;
+}
+
+static uint64_t find_pin_in(const struct session *session, const Lightcone__V1__Keyspace *source,
+                            const char *target, const struct backup_staging *staging) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    Lightcone__V1__ShardRetainResponse *shard = NULL;
+    struct backup_unfinished found = {source->name, .order.into = target};
+    request.keyspace_id = source->id;
+    if (retain_ask(session->client, &request, PIN_WAIT_MS, &shard, &(struct err){0}) == STATUS_OK) {
+        match_pins(shard, staging->id, staging->name, &found);
+        backup_call_free(shard);
+    }
+    return found.timestamp;
+}
+
+// The name has only a hash of the source, so every keyspace is tried, beginning with the target.
+struct backup_live_pin backup_staging_find_pin(const struct session *session, const char *target,
+                                               const struct backup_staging *staging) {
+    struct backup_live_pin pin = {0};
+    Lightcone__V1__KeyspaceListResponse *list =
+        staging->name[0] != '\0' ? backup_call_keyspaces(session, false, &(struct err){0}) : NULL;
+    const size_t count = list != NULL ? list->n_keyspaces : 0;
+    for (size_t i = 0; count > 0 && i < 2 * count && pin.id == 0; i++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[i % count];
+        const bool is_target = strcmp(backup_home_base(it->name, pin.name), target) == 0;
+        if (is_target != (i < count)) { continue; }
+        pin.id = find_pin_in(session, it, target, staging);
+        pin.keyspace = it->id;
+    }
+    backup_call_free(list);
+    return pin.id != 0 ? pin : (struct backup_live_pin){0};
 }
 
 static bool has_same_read_fields(const json_t *a, const json_t *b) {

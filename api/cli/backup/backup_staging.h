@@ -48,6 +48,16 @@ struct backup_unfinished {
 NODISCARD enum status backup_staging_find_live(const struct session *source,
                                                struct backup_unfinished *out, struct err *err);
 
+struct backup_live_pin {
+    uint64_t id;  // also its timestamp; 0 = none
+    uint32_t keyspace;
+    char name[BACKUP_NAME_SIZE];  // of that keyspace, without a region
+};
+// Finds the pin that --from live holds for an unsealed staging keyspace. Skips sources that do not
+// respond, because a pin expires.
+struct backup_live_pin backup_staging_find_pin(const struct session *session, const char *target,
+                                               const struct backup_staging *staging);
+
 // FAILED_PRECONDITION: the staging keyspace is not placed as the definition requires.
 NODISCARD enum status backup_staging_check_policy(const struct session *staging,
                                                   const json_t *definition, struct err *err);
