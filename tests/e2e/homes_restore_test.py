@@ -255,6 +255,14 @@ class MergeTest(RestoreCase):
         self.check_rows(self.MERGED)
         self.check_sells_once(70)
 
+    def test_all_concurrent_values_are_counted(self) -> None:
+        with self.partitioned():
+            for db, value in (self.eu, "eu"), (self.us, "us"):
+                db.commit(*(lightcone.put(f"both{number}", value) for number in range(120)))
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        report = self.json("backup", "restore", self.folder, "--into", f"{self.name}-copy")
+        self.assertEqual((int(report["concurrent_value_count"]), len(report["concurrent_values"])), (120, 100))
+
     # Regression: a point-in-time restore lost a sale without listing it.
     def test_logs_are_merged(self) -> None:
         follow = ("--format", "json", "backup", "follow", "--to", self.folder, "--interval", "1s")

@@ -157,6 +157,7 @@ enum status backup_home_peers_open(struct cli *cli, const struct session *sessio
     char name[BACKUP_NAME_SIZE];
     self->order = *order;
     self->order.rows = &self->join.source;
+    self->order.concurrent = &self->join.concurrent;
     backup_home_join_init(&self->join, order->of, order->rows);
     if (!shard_is_home(order->of->keyspace_id)) { return STATUS_OK; }
     backup_home_saved(order, &homes);
@@ -318,7 +319,7 @@ static void warn_of_concurrent(struct cli *cli, const struct backup_key_list *va
     }
     cli_warn_always(cli,
                     "warning: of concurrent values, only the newest is restored; %" PRIu64
-                    " left out:%s%s; --format json lists them",
+                    " left out:%s%s; --format json lists up to 100",
                     values->count, text_string(&keys), values->count > KEYS_PRINTED ? " ..." : "");
     buf_deinit(&keys);
 }
@@ -334,7 +335,6 @@ enum status backup_home_peers_finish(struct backup_home_peers *self,
         st = finish_peer(self, to, &self->items[i], item, err);
     }
     warn_of_concurrent(to->cli, &self->join.concurrent);
-    self->order.concurrent = self->join.concurrent.items;
     return st;
 }
 

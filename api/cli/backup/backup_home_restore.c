@@ -261,7 +261,7 @@ static void print_result(struct restoring *self) {
     }
     const uint64_t omitted =
         order->base != NULL ? backup_json_number(order->base->definition, "rows_with_others") : 0;
-    if (omitted > 0 && order->concurrent == NULL) {
+    if (omitted > 0 && order->concurrent->count == 0) {
         cli_warn(self->cli, "warning: rows whose concurrent values the backup lacks: %" PRIu64,
                  omitted);
     }

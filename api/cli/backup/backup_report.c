@@ -138,7 +138,9 @@ static json_t *to_json(const struct backup_restore *order, const struct backup_p
     backup_locks_json(&report->locks, object);
     if (report->other_homes != NULL) {
         (void)json_object_set(object, "other_homes", report->other_homes);
-        (void)json_array_extend(cli_json_array(object, "concurrent_values"), order->concurrent);
+        cli_json_u64(object, "concurrent_value_count", order->concurrent->count);
+        (void)json_array_extend(cli_json_array(object, "concurrent_values"),
+                                order->concurrent->items);
     }
     if (report->homes != NULL) {
         json_t *regions = cli_json_array(object, "homes");

@@ -10,6 +10,8 @@
 
 #define BACKUP_RESTORE_LOST_SHARD "if a shard is lost, restore a backup with --replace --swap"
 
+struct backup_key_list;
+
 struct backup_restore {
     const struct backup_manifest *of;  // names the source; has its cuts, retention and ttl
     struct backup_source *rows;
@@ -18,7 +20,7 @@ struct backup_restore {
     const struct backup_manifest *base;  // in the shelf: `of` before a log was replayed
     bool all_homes;       // the source is an active-active keyspace, and not just this home of it
     json_t *other_homes;  // for the report of an in-place restore, as in backup_report
-    json_t *concurrent;   // for the report: the values that the merge of homes has left out
+    const struct backup_key_list *concurrent;  // for the report: what the merge of homes left out
     bool ignore_policy;
     const char *into;
     uint32_t replicas;  // 0 = as for a new keyspace
