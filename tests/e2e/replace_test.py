@@ -331,6 +331,24 @@ class SurvivalTest(ReplaceCase):
         self.kill_at(self.spoil() + " --swap", "alter")
         self.assertIn("does not carry over the pending messages", self.frozen.stderr.read())
 
+    def test_the_messages_and_outcomes_that_a_swap_leaves_can_be_recovered(self):
+        def after_swap(method, _):
+            calls.append(method)
+            return "KeyspaceAlter" in calls[:-1]
+        self.command("outbox topics create KS mail")
+        line, txn_id = self.spoil() + " --swap", os.urandom(16)
+        self.commit(pb.Mutation(emit=pb.Effect(topic="mail", key=b"a", payload=b"ship")), txn_id=txn_id)
+        pending, calls = self.effects(), []
+        with Breakpoint(self.node.rpc, after_swap) as proxy:
+            run = self.start(line, proxy.address)
+            self.assertTrue(proxy.reached.wait(120))
+            run.kill()
+        self.assertEqual(self.effects(), {})
+        self.assertIn(f"lightcone keyspace restore {self.name} --name NAME", run.stderr.read())
+        self.command("keyspace restore KS --name KS-old")
+        self.name += "-old"
+        self.assertEqual((self.effects(), self.ask(f"txn status KS a {txn_id.hex()}")["outcome"]), (pending, "committed"))
+
     # Regression: delivered messages came back without a warning.
     def test_a_restore_warns_if_it_brings_back_delivered_messages(self):
         self.command("outbox topics create KS mail")
