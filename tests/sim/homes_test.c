@@ -449,10 +449,11 @@ static void test_a_scan_removes_what_the_source_has_deleted(void **state) {
     assert_true(mark_count("homes.partial_page") > partial_pages);
 }
 
+// Regression: the streams between B and C lost their history while they waited for the scans of A.
 static void test_a_scan_outlasts_the_retention(void **state) {
     (void)state;
     enum { KEYS = 3000, WRITES = 60 };
-    create(2, 1, tiny);
+    create(3, 1, tiny);
     set_retention(1000);
     const uint64_t pins = mark_count("homes.pin");
     add(A, 0, KEYS, 1);
@@ -462,7 +463,11 @@ static void test_a_scan_outlasts_the_retention(void **state) {
     }
     assert_true(is_catching_up(B));
     await_sum(B, KEYS + 2 * WRITES);
+    await_sum(C, KEYS + 2 * WRITES);
+    add(B, 0, 1, 1);
+    await_sum(C, KEYS + 2 * WRITES + 1);
     assert_int_equal(stats_of(B).scans, 1);
+    assert_int_equal(stats_of(C).scans, 1);
     assert_true(mark_count("homes.pin") > pins);
 }
 

@@ -138,14 +138,23 @@ static struct slice scan_start(const struct crdt_progress *progress,
     return link->scans && !MUTANT(HOME_SCAN_RESTARTS) ? start : SLICE_EMPTY;
 }
 
+// A stream may have to wait for the scan of another home, so its sender has to know of that scan.
+static bool reports_scan(const struct homes_receiver *self, const struct homes_link *link) {
+    if (link->received == 0 || MUTANT(HOME_WAITS_UNPINNED)) { return link->scans; }
+    for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
+        if (self->links[home].scans && self->links[home].session != 0) { return true; }
+    }
+    return false;
+}
+
 static void subscribe(struct homes_receiver *self, struct homes_link *link) {
     link->subscribe_ns = homes__now(self->homes) + HOMES_HEARTBEAT_NS;
     if (link->session == 0) { open_session(self, link); }
     if (link->session == 0) { return; }
     const struct homes_message message = {
         HOMES_SUBSCRIBE, link->source, self->keyspace, link->session,
-        .subscribe = {link->scans, link->received, link->joined, crdt_progress_min(&self->progress),
-                      scan_start(&self->progress, link)}};
+        .subscribe = {reports_scan(self, link), link->received, link->joined,
+                      crdt_progress_min(&self->progress), scan_start(&self->progress, link)}};
     homes__send(self->homes, link->node, &message);
 }
 

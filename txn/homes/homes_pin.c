@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A scan that takes long pins the sender's position on every shard. The pin then follows the stream
-// through its backlog, for at most twice the scan's duration. A pin blocks shard merges, so it is
-// released as soon as the retention period covers the position. That of a lost sender expires.
+// through its backlog, for about twice the scan's duration. The receiver's scans of other homes
+// count too, since the stream may wait for them. A pin blocks shard merges, so it is released as
+// soon as the retention period covers the position. That of a lost sender expires.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
@@ -54,7 +55,10 @@ static bool has_caught_up(const struct homes_sender *self) {
 void homes__pin_step(struct homes_sender *self) {
     struct homes_pin *pin = &self->pin;
     const uint64_t now_ns = homes__now(self->homes);
-    if (self->phase == HOMES_SCANNING) { pin->until_ns = now_ns + 2 * (now_ns - self->started_ns); }
+    if (self->phase == HOMES_SCANNING || (self->phase == HOMES_STREAMING && pin->receiver_scans)) {
+        if (pin->until_ns == 0) { pin->since_ns = now_ns; }
+        pin->until_ns = now_ns + 2 * (now_ns - pin->since_ns) + HOMES_TIMEOUT_NS;
+    }
     if (homes__call_take(&pin->call) && pin->call.status == STATUS_OK) { update_next_shard(self); }
     if (pin->call.state != HOMES_CALL_IDLE || MUTANT(HOME_SCAN_UNPINNED)) { return; }
     if (now_ns > pin->until_ns || self->phase == HOMES_FAILED || has_caught_up(self)) {

@@ -227,6 +227,7 @@ void homes__on_subscribe(struct homes *homes, struct node_id from,
     }
     if (self == NULL) { self = create(homes, from, message); }
     self->heard_ns = homes__now(homes);
+    self->pin.receiver_scans = request->scan;
     self->request.received = max_u64(self->request.received, request->received);
     crdt_vector_raise(&self->request.vector, &request->vector);
     release(self, request->joined);

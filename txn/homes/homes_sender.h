@@ -10,6 +10,8 @@
 
 // Keeps the history that a long scan needs.
 struct homes_pin {
+    bool receiver_scans;  // this home or another
+    uint64_t since_ns;    // when the scans began
     struct homes_call call;
     uint64_t due_ns;  // of the next round over the shards
     uint64_t until_ns;
