@@ -135,9 +135,10 @@ static enum cli_exit find_shards(struct recovering *self) {
 
 // --- Plans and orders
 
-// The shard of a deleted keyspace is not found if it has no copy, or was erased meanwhile.
+// Other refusals share this status, and the operator can resolve them.
 static bool is_dispensable(const struct item *item) {
-    return item->deleted != NULL && item->plan == NULL && item->refusal.status == STATUS_NOT_FOUND;
+    return item->deleted != NULL && item->plan == NULL &&
+           strstr(item->refusal.message, "no live node has a complete replica") != NULL;
 }
 
 // Plans for the shard, or confirms the plan that it has.
@@ -161,7 +162,6 @@ static void ask(struct recovering *self, struct item *item) {
     lightcone__v1__shard_unsafe_recover_response__free_unpacked(item->plan, NULL);
     item->plan = st == STATUS_OK ? (void *)message : NULL;
     if (st == STATUS_OK) { return; }
-    item->refusal.status = st;
     err_wrap(&item->refusal, "shard %" PRIu64, item->shard);
     if (self->refused == NULL && !is_dispensable(item)) { self->refused = item; }
 }

@@ -164,13 +164,8 @@ static enum status check_need(const struct node_plan *self, struct err *err) {
                       unused->node.v);
     }
     if (!lost) { return REFUSE("the shard needs no recovery: a quorum of its voters is alive"); }
-    // A deleted keyspace without a copy is as good as erased, so the caller may skip its shard.
-    const bool is_deleted =
-        catalog_shard_is_deleted(self->catalog, catalog_shard(self->catalog, self->shard));
-    return err_set(
-        err, is_deleted ? STATUS_NOT_FOUND : STATUS_FAILED_PRECONDITION,
-        "no live node has a complete replica of the shard; if one has a data.quarantine/ "
-        "directory, see docs/how-to/corruption.md, or else restore a backup");
+    return REFUSE("no live node has a complete replica of the shard; if one has a data.quarantine/ "
+                  "directory, see docs/how-to/corruption.md, or else restore a backup");
 }
 
 static enum status decide_shard(struct node_plan *self, struct err *err) {
