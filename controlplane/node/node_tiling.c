@@ -360,6 +360,21 @@ static bool will_exist(const struct work *self, const struct node_copy *copy) {
     return best == source;
 }
 
+// Remnants sort last in the inventory.
+static bool is_behind_remnant(const struct node_tiling *self, const struct node_range *range) {
+    if (range->fate != NODE_FATE_RECOVERED) { return false; }
+    const struct node_copy *copies = self->inventory->copies;
+    for (uint32_t i = self->inventory->count; i > 0 && shard_is_remnant(copies[i - 1].shard); i--) {
+        const struct node_copy *it = &copies[i - 1];
+        if (it->epoch == range->epoch && compare(it->start, range->end) < 0 &&
+            compare(range->start, it->end) < 0 &&
+            hlc_before(recency_of(self, range->copy), it->closed)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // Returns false if a copy has turned out to be unusable, which may affect others.
 static bool claim_all(struct work *self) {
     struct node_tiling *tiling = self->tiling;
@@ -371,7 +386,8 @@ static bool claim_all(struct work *self) {
     tiling->count = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_range *it = &self->candidates[i];
-        if (it->is_donated || range_holding(tiling, it->start) == NULL) {
+        if (it->is_donated ||
+            (range_holding(tiling, it->start) == NULL && !is_behind_remnant(tiling, it))) {
             claim(tiling, *it);
             continue;
         }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node returns with outdated replicas, after the shards that now have their keys were lost.
+#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_ready.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
@@ -23,6 +24,31 @@ static void test_a_returning_node_keeps_the_last_copy(void **state) {
     fleet_run(fleet, 3 * SECOND);
     recover(2, LEFT, GONE({4}, {5}, {6}));
     expect_values((uint64_t[]){1, 1, 1, 2});
+}
+
+// Regression: the node made way for a move that the lost shard could never carry out.
+static void test_a_pending_move_leaves_the_last_copy(void **state) {
+    (void)state;
+    for (uint32_t returns = 0; returns < 2; returns++) {
+        begin();
+        stop(1);
+        place(0, (uint32_t[]){4, 5, 6}, 0);
+        place(3, (uint32_t[]){2, 3, 7}, 0);
+        put_all(2, 2);
+        for (uint32_t node = 4; node <= 6; node++) {
+            fleet_stop(fleet, node);
+        }
+        start_move(0, (uint32_t[]){1, 2, 3}, 0);
+        lose(GONE({4}, {5}, {6}));
+        if (returns) {
+            lose(GONE({6}));
+            AWAIT(holder(2, 0)->target_count == 0)
+            expect_values((uint64_t[]){2, 2, 2, 2});
+        } else {
+            recover(2, LEFT, GONE({4}, {5}, {6}));
+            expect_values((uint64_t[]){1, 1, 1, 2});
+        }
+    }
 }
 
 // Node 1 returns with both original shards. Only key 3 is lost, in a shard that it has never seen.
@@ -235,6 +261,51 @@ static void test_the_newer_remnant_is_recovered(void **state) {
     expect_values((uint64_t[]){2, 1, 3, 2});
 }
 
+// Regression: node 5 still had its replica, which was preferred to the newer remnants of node 1.
+static void test_a_remnant_beats_an_older_replica(void **state) {
+    (void)state;
+    begin();
+    place(3, (uint32_t[]){2, 3, 7}, 0);
+    place(0, (uint32_t[]){1, 2, 4}, 5);
+    stop(5);
+    OK(fleet_put(fleet, 2, key(0), 3));
+    OK(fleet_put(fleet, 2, key(2), 3));
+    fleet_run(fleet, 2 * SECOND);
+    stop(1);
+    split(1);
+    split(2);
+    place(0, (uint32_t[]){4, 6, 7}, 0);
+    place(1, (uint32_t[]){1, 2, 4}, 0);
+    place(2, (uint32_t[]){4, 6, 7}, 0);
+    put_all(2, 2);
+    lose(GONE({4}, {6}, {7}));
+    assert_int_equal(remnant_count(1), 2);
+    assert_int_equal(remnant_count(5), 0);
+    recover(2, LEFT, GONE({4}, {6}, {7}));
+    recover(2, holder(2, 2)->id.v, GONE({4}, {6}, {7}));
+    expect_values((uint64_t[]){3, 2, 3, 2});
+}
+
+static void test_a_remnant_is_erased_with_its_keyspace(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    part_the_halves();
+    lose(GONE({4}, {5}, {6}));
+    assert_int_equal(remnant_count(1), 1);
+    const enum catalog_retire_step steps[] = {CATALOG_RETIRE_DELETE, CATALOG_RETIRE_ERASE};
+    for (uint32_t i = 0; i < 2; i++) {
+        const uint64_t version = catalog_keyspace_by_id(fleet_catalog(fleet, 2), 1)->version;
+        struct codec_writer w = fleet_writer(fleet);
+        catalog_retire_encode(&w, &(struct catalog_retire){steps[i], 1, .deletion = {version}});
+        assert_int_equal(remnant_count(1), 1);
+        OK(fleet_order(fleet, 2));
+        fleet_run(fleet, 3 * SECOND);
+    }
+    crash_in_isolation(1);
+    assert_int_equal(remnant_count(1), 0);
+}
+
 // The transaction commits after node 1 has stopped.
 static void test_a_remnant_aborts_what_was_prepared(void **state) {
     (void)state;
@@ -263,6 +334,7 @@ int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
         TEST(test_a_returning_node_keeps_the_last_copy),
+        TEST(test_a_pending_move_leaves_the_last_copy),
         TEST(test_a_returning_node_keeps_a_merged_shard),
         TEST(test_a_returning_node_keeps_a_lost_half),
         TEST(test_a_kept_copy_is_removed_when_the_quorum_returns),
@@ -273,6 +345,8 @@ int main(void) {
         TEST(test_a_snapshot_divides_a_remnant),
         TEST(test_a_merged_shard_leaves_a_remnant),
         TEST(test_the_newer_remnant_is_recovered),
+        TEST(test_a_remnant_beats_an_older_replica),
+        TEST(test_a_remnant_is_erased_with_its_keyspace),
         TEST(test_a_remnant_aborts_what_was_prepared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

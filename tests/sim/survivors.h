@@ -56,8 +56,8 @@ static inline void lead(uint64_t shard, uint32_t node) {
     AWAIT(replica_is_ready(fleet_replica(fleet, node, shard)))
 }
 
-// Moves the shard of the key. `learner` may be 0.
-static inline void place(uint32_t index, const uint32_t voters[3], uint32_t learner) {
+// Orders a move of the shard of the key. `learner` may be 0.
+static inline void start_move(uint32_t index, const uint32_t voters[3], uint32_t learner) {
     struct codec_writer w = fleet_writer(fleet);
     catalog_place_shard_encode(&w, &(struct catalog_place_shard){holder(2, index)->id,
                                                                  holder(2, index)->config_epoch,
@@ -67,6 +67,10 @@ static inline void place(uint32_t index, const uint32_t voters[3], uint32_t lear
                                                                   {{voters[2]}, SHARD_VOTER},
                                                                   {{learner}, SHARD_LEARNER}}});
     OK(fleet_order(fleet, 2));
+}
+
+static inline void place(uint32_t index, const uint32_t voters[3], uint32_t learner) {
+    start_move(index, voters, learner);
     AWAIT(holder(2, index)->target_count == 0)
 }
 
