@@ -142,6 +142,7 @@ SLOW = {
         "DeletedKeyspaceTest",
         "DonorTest",
         "FormerVersionTest",
+        "RemnantTest",
         "SecondDisasterTest",
         "TwoRegionsTest",
     ],

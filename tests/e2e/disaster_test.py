@@ -4,7 +4,8 @@ import json
 import unittest
 
 from cluster import Cluster, cli, wait
-from stubs import pb
+from log_lines import lines
+from stubs import pb, rpc
 
 
 class DisasterCase(unittest.TestCase):
@@ -227,6 +228,60 @@ class FormerVersionTest(DisasterCase):
         self.command(f"{recover} --confirm {plan['token']} --force --reason fire")
         self.assertEqual(self.rows("kv export t", node[1]), kept)
         self.command("kv put t z new", node[1])
+
+
+class RemnantTest(DisasterCase):
+    """Node 3 misses a split. The right half moves to nodes 4 and 5 and is lost, and the left half sends node 3 a snapshot."""
+
+    def commit(self, number, value):
+        mutations = [pb.Mutation(put=pb.Put(key=b"z", value=value)), pb.Mutation(emit=pb.Effect(topic="mail", key=b"z", payload=value))]
+        return self.via.data_service.Commit(pb.CommitRequest(keyspace="t", txn_id=bytes([number]) * 16, mutations=mutations), timeout=30)
+
+    def lose_the_right_half(self):
+        cluster = self.enterContext(Cluster(5)).found(replicas=5)
+        self.node = node = cluster.node_ids()
+        self.via = node[1]
+        self.command("cluster settings balance=off disks.low_percent=0 disks.full_percent=0")
+        cluster.create("t", 1)
+        self.command("outbox topics create t mail")
+        self.command("shard place 16 --voters 3,4,5 --wait")
+        self.command("kv put t a old")
+        self.kept = self.commit(1, b"old")
+        self.await_equal_logs()
+        self.command("cluster settings repair=off")
+        node[3].stop()
+        self.command("shard split 16 m")
+        self.command("shard place 17 --voters 4 --wait")
+        self.command("shard place 16 --voters 1,2,3 --wait")  # the new logs begin after the split
+        self.command("kv put t a new")
+        self.lost = self.commit(2, b"lost")
+        node[4].kill()
+        node[5].kill()
+        node[3].start()
+        wait(lambda: lines(node[3], "replica.snapshot.installed", shard=16), 60, "the snapshot")
+        node[3].kill()
+        node[3].start()
+        wait(lambda: self.rows("kv export t --rescue --timeout 1000", node[3]) == {"a": "new", "z": "old"}, 60, "the rescued rows")
+
+    def recover(self, line, options=""):
+        (keyspace,) = self.ask(f"{line} --confirm {self.plan(line)['token']} --reason fire {options}")["keyspaces"]
+        self.assertEqual([(it["state"], it["node"]) for it in keyspace["ranges"] if it["start"] == "m"], [("recovered", 3)])
+        self.assertIn(int(keyspace["complete_until"]), range(self.kept.timestamp, self.lost.timestamp))
+        wait(lambda: self.rows("kv export t") == {"a": "new", "z": "old"}, 60, "both rows")
+        self.assertEqual(self.rows(f"kv export t --at {keyspace['complete_until']}"), {"a": "old", "z": "old"})
+        self.assertEqual(self.commit(1, b"old").timestamp, self.kept.timestamp)
+        self.assertGreater(self.commit(2, b"lost").timestamp, self.lost.timestamp)
+        waiting = rpc.OutboxStub(self.via.channel).Show(pb.OutboxShowRequest(keyspace="t", topic="mail"), timeout=30).effects
+        self.assertEqual([it.effect.payload for it in waiting], [b"old", b"lost"])
+
+    def test_the_shard_is_recovered(self):
+        self.lose_the_right_half()
+        self.recover("shard unsafe-recover --gone 4,5")
+
+    def test_the_cluster_is_recovered(self):
+        self.lose_the_right_half()
+        self.node[2].kill()
+        self.recover("cluster unsafe-recover --gone 2,4,5", "--force")
 
 
 if __name__ == "__main__":
