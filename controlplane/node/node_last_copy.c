@@ -63,7 +63,9 @@ bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shar
     node_health_hearing(core, &hearing);
     // In its own epoch it blocks no other shard, and a message to its successor replaces it.
     const struct shard_descriptor *at = catalog_shard(core->catalog, shard);
-    if (at != NULL && at->epoch == held.epoch) { return !node_hearing_has_majority(&hearing, at); }
+    if (at != NULL && at->epoch == held.epoch && !MUTANT(LAST_COPY_MOVES_BACK)) {
+        return !node_hearing_has_majority(&hearing, at);
+    }
     const struct slice end = end_of_merged_neighbors(core, held.end);
     bool is_lost = false;
     for (const struct shard_descriptor *it = catalog_shard_holding(core->catalog, held.start);

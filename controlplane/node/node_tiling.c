@@ -362,7 +362,7 @@ static bool will_exist(const struct work *self, const struct node_copy *copy) {
 
 // Remnants sort last in the inventory.
 static bool is_behind_remnant(const struct node_tiling *self, const struct node_range *range) {
-    if (range->fate != NODE_FATE_RECOVERED) { return false; }
+    if (range->fate != NODE_FATE_RECOVERED || MUTANT(REPLICA_BEATS_REMNANT)) { return false; }
     const struct node_copy *copies = self->inventory->copies;
     for (uint32_t i = self->inventory->count; i > 0 && shard_is_remnant(copies[i - 1].shard); i--) {
         const struct node_copy *it = &copies[i - 1];

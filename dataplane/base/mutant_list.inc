@@ -175,6 +175,8 @@ X(REMNANT_LOSES_TAIL, 52, "a snapshot takes the keys beyond its range from a rem
 X(REMNANT_LACKS_LOG, 52, "a remnant lacks the commits that only the log shows")
 X(REMNANT_KEEPS_PREPARED, 52, "a remnant has prepared transactions without their locks")
 X(REMNANT_CLAIMS_PREPARED, 52, "a remnant claims to be complete beyond a prepared transaction")
+X(LAST_COPY_MOVES_BACK, 52, "the last copy makes way for a pending move of its own shard")
+X(REPLICA_BEATS_REMNANT, 52, "a replica is recovered although a remnant of its epoch is newer")
 X(OLDER_REMNANT, 52, "the older of two remnants is recovered")
 X(RECOVER_REUSES_ID, 52, "a merged shard is recovered under an id that nodes have retired")
 X(SURVIVOR_OLD_TARGETS, 52, "a survivor follows a placement from before its recovery")
