@@ -498,6 +498,33 @@ static void test_a_finished_scan_does_not_block_merges(void **state) {
     assert_int_equal(count_pins(A), 0);
 }
 
+static void set_deaf_to_shard(uint32_t home, uint64_t shard) {
+    for (uint32_t node = node_of(home); node < node_of(home + 1); node++) {
+        fleet->nodes[node].deaf_to_shard = shard;
+        fleet_stop(fleet, node);
+        fleet_start(fleet, node);
+    }
+}
+
+// Regression: a home that had lost a shard pinned the history of all others until its recovery.
+static void test_a_stalled_scan_loses_its_pins(void **state) {
+    (void)state;
+    enum { KEYS = 100 };
+    create(3, 3, tiny);
+    set_retention(1000);
+    const struct shard_map *map = catalog_shard_map(fleet_catalog(fleet, 1));
+    const struct shard_descriptor *first = shard_map_next_of(map, homes.keyspaces[B], NULL);
+    set_deaf_to_shard(B, shard_map_next_of(map, homes.keyspaces[B], first)->id.v);
+    add(A, 0, KEYS, 1);
+    fleet_run(fleet, EXPIRE_MS);
+    assert_int_not_equal(count_pins(A), 0);
+    fleet_run(fleet, 5 * PATIENCE_MS);
+    assert_int_equal(count_pins(A) + count_pins(C), 0);
+    set_deaf_to_shard(B, 0);
+    fleet_run(fleet, EXPIRE_MS);
+    await_sum(B, KEYS);
+}
+
 // Both homes delete keys on both sides of the point that the scan has reached.
 static void test_an_interrupted_scan_starts_again(void **state) {
     (void)state;
@@ -776,6 +803,7 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_scan_removes_what_the_source_has_deleted, destroy),
         cmocka_unit_test_teardown(test_a_scan_outlasts_the_retention, destroy),
         cmocka_unit_test_teardown(test_a_finished_scan_does_not_block_merges, destroy),
+        cmocka_unit_test_teardown(test_a_stalled_scan_loses_its_pins, destroy),
         cmocka_unit_test_teardown(test_an_interrupted_scan_starts_again, destroy),
         cmocka_unit_test_teardown(test_a_scan_finishes_despite_repeated_interruptions, destroy),
         cmocka_unit_test_teardown(test_a_limit_waits_for_undecided_merges, destroy),

@@ -8,6 +8,7 @@
 #include "txn/homes/homes_receiver.h"
 
 enum { BACKOFF_STEPS_MAX = 4 };
+#define STALL_NS (6 * HOMES_TIMEOUT_NS)  // three attempts to join a page
 
 static void drop_page(struct homes_receiver *self, struct homes_link *link) {
     struct homes_queued *first = link->pages;
@@ -138,11 +139,18 @@ static struct slice scan_start(const struct crdt_progress *progress,
     return link->scans && !MUTANT(HOME_SCAN_RESTARTS) ? start : SLICE_EMPTY;
 }
 
+// A scan stalls if either home has lost a shard. It must not keep the other homes pinned then.
+static bool is_scan_advancing(const struct homes_receiver *self, const struct homes_link *link) {
+    if (!link->scans || link->session == 0) { return false; }
+    return link->pages == NULL ? link->timeouts == 0
+                               : homes__now(self->homes) < link->active_ns + STALL_NS;
+}
+
 // A stream may have to wait for the scan of another home, so its sender has to know of that scan.
 static bool reports_scan(const struct homes_receiver *self, const struct homes_link *link) {
     if (link->received == 0 || MUTANT(HOME_WAITS_UNPINNED)) { return link->scans; }
     for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
-        if (self->links[home].scans && self->links[home].session != 0) { return true; }
+        if (is_scan_advancing(self, &self->links[home])) { return true; }
     }
     return false;
 }

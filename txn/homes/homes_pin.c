@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A scan that takes long pins the sender's position on every shard. The pin then follows the stream
 // through its backlog, for about twice the scan's duration. The receiver's scans of other homes
-// count too, since the stream may wait for them. A pin blocks shard merges, so it is released as
-// soon as the retention period covers the position. That of a lost sender expires.
+// count too, since the stream may wait for them. A stalled scan counts as finished. A pin blocks
+// shard merges, so it is released as soon as the retention period covers the position. That of a
+// lost sender expires.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
@@ -55,7 +56,7 @@ static bool has_caught_up(const struct homes_sender *self) {
 void homes__pin_step(struct homes_sender *self) {
     struct homes_pin *pin = &self->pin;
     const uint64_t now_ns = homes__now(self->homes);
-    if (self->phase == HOMES_SCANNING || (self->phase == HOMES_STREAMING && pin->receiver_scans)) {
+    if (pin->receiver_scans && (self->phase == HOMES_SCANNING || self->phase == HOMES_STREAMING)) {
         if (pin->until_ns == 0) { pin->since_ns = now_ns; }
         pin->until_ns = now_ns + 2 * (now_ns - pin->since_ns) + HOMES_TIMEOUT_NS;
     }

@@ -39,6 +39,7 @@ static void adopt_join(struct homes_receiver *self) {
             homes__link_pop(self, join->link);
         }
         homes__set_bytes(&join->link->cursor, bytes_slice(join->cursor));
+        join->link->active_ns = homes__now(self->homes);
     }
     end_join(self);
 }

@@ -19,7 +19,7 @@ enum homes_message_kind {
 };
 
 struct homes_subscribe {
-    bool scan;          // after the first page: whether the receiver is scanning any home
+    bool scan;          // after the first page: whether a scan of any home is advancing
     uint64_t received;  // pages
     uint64_t joined;
     struct crdt_vector vector;  // that all of the receiver's spans have reached
