@@ -707,7 +707,10 @@ lightcone_cc_test(
 
 lightcone_cc_test(
     name = "homes_test",
-    srcs = ["homes_test.c"],
+    srcs = [
+        "homes_fixture.h",
+        "homes_test.c",
+    ],
     visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":fleet",
