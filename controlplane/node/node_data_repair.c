@@ -3,12 +3,14 @@
 // is not replayed, because its splits and merges involve other logs that may be gone.
 #include "controlplane/node/node_data_repair.h"
 
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
-#include "txn/apply/apply_remnant.h"
+#include "dataplane/replica/replica_recover.h"
 
 // A heartbeat names one fault, so a wrong clock may hide corruption.
 static bool is_healthy_peer(const struct node_core *core, struct node_id node) {
@@ -27,6 +29,21 @@ static bool has_other_quorum(const struct node_core *core, const struct shard_de
     return (margin > 0 && !shard_descriptor_is_joint(shard)) || MUTANT(REPAIR_WITHOUT_QUORUM);
 }
 
+// An outdated replica lists members that may have given up its keys long ago.
+static bool may_be_last_copy(const struct node_core *core, const struct replica *replica) {
+    if (shard_id_equal(replica_shard(replica), SHARD_CATALOG) || !replica_has_copy(replica) ||
+        MUTANT(REPAIR_DROPS_LAST_COPY)) {
+        return false;
+    }
+    const struct shard_range held = shard_range_of(replica_descriptor(replica));
+    for (const struct shard_descriptor *it = catalog_shard_holding(core->catalog, held.start);
+         it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
+         it = catalog_right_neighbor(core->catalog, it)) {
+        if (!has_other_quorum(core, it)) { return true; }
+    }
+    return false;
+}
+
 const char *node_data_repair_obstacle(struct node_core *core) {
     if (!env_has_version(core->config.env, CLUSTER_VERSION_DATA_REPAIR)) {
         return "the cluster version is below 12";
@@ -36,14 +53,15 @@ const char *node_data_repair_obstacle(struct node_core *core) {
         return "the cluster was recovered from this node";
     }
     if (!node_core_was_confirmed(core)) { return "the catalog may be out of date"; }
+    bool has_last_copy = node_last_copy_remnant_count(core) > 0;
     for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
-        if (!has_other_quorum(core, replica_descriptor(replica_table_at(core->table, i)))) {
+        const struct replica *replica = replica_table_at(core->table, i);
+        if (!has_other_quorum(core, replica_descriptor(replica))) {
             return "a shard has no healthy quorum without this node";
         }
+        has_last_copy = has_last_copy || may_be_last_copy(core, replica);
     }
-    return apply_remnant_next(core->apply, &(uint32_t){0}, &(struct apply_remnant){0})
-               ? "this node may have the last copy of a shard"
-               : NULL;
+    return has_last_copy ? "this node may have the last copy of a shard" : NULL;
 }
 
 struct new_store {

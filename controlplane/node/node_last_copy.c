@@ -111,6 +111,15 @@ bool node_last_copy_save(struct node_core *core, struct shard_id shard) {
     return true;
 }
 
+uint32_t node_last_copy_remnant_count(const struct node_core *core) {
+    struct apply_remnant it;
+    uint32_t count = 0;
+    for (uint32_t position = 0; apply_remnant_next(core->apply, &position, &it);) {
+        count++;
+    }
+    return count;
+}
+
 static bool may_be_needed(struct node_core *core, struct shard_range held) {
     if (held.epoch == 0 || MUTANT(REMNANT_DROPPED)) { return false; }
     const struct successors successors = successors_of(core, held);

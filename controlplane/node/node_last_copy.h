@@ -13,5 +13,6 @@ bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shar
 // Turns a replica that has to go into a remnant, if it has keys of a later shard that lacks a
 // quorum. Returns false if that has to wait for a flush.
 bool node_last_copy_save(struct node_core *core, struct shard_id shard);
+uint32_t node_last_copy_remnant_count(const struct node_core *core);
 // Removes the remnants whose keys all have a quorum elsewhere.
 void node_last_copy_drop_remnants(struct node_core *core);

@@ -7,6 +7,7 @@
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_home_change.h"
+#include "controlplane/node/node_last_copy.h"
 #include "controlplane/operations/operations_load.h"
 #include "controlplane/operations/operations_merge.h"
 #include "dataplane/base/assert.h"
@@ -132,6 +133,7 @@ static struct operations_health own_health(const struct node_operations *self, u
                                        .free_percent = full ? 0 : self->free_percent,
                                        .sickness = sickness_of(self, now_ns),
                                        .replicas = replica_table_count(core->table)};
+    if (!MUTANT(REMNANT_DECOMMISSIONED)) { health.replicas += node_last_copy_remnant_count(core); }
     if (full && health.sickness != OPERATIONS_SICK_CLOCK) {
         const bool is_low = replica_table_is_ballast_low(core->table) &&
                             env_has_version(core->config.env, CLUSTER_VERSION_LOW_BALLAST);

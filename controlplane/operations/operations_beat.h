@@ -24,7 +24,7 @@ struct operations_health {
     enum operations_sickness sickness;
     uint32_t leads;     // shards of keyspaces
     uint32_t movable;   // groups that it leads and that have another voter, the catalogue's too
-    uint32_t replicas;  // that are open there
+    uint32_t replicas;  // that are open there, and its remnants
 };
 
 // A node below its disk reserve reports that it is sick and has no space, which nodes of every

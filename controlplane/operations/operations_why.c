@@ -298,8 +298,10 @@ static bool judge_node(struct operations_survey *survey, const struct operations
                        " and %" PRIu32 "; repair the link or add a node",
                        ends[0].v, ends[1].v);
     } else if (node->state == CATALOG_NODE_LEAVING && place->holds == 0 && health->replicas > 0) {
-        (void)snprintf(why, LINE_SIZE, "%" PRIu32 " %s to be notified of removal", health->replicas,
-                       health->replicas == 1 ? "replica has yet" : "replicas have yet");
+        (void)snprintf(why, LINE_SIZE,
+                       "it still has %" PRIu32 " outdated replica%s; if this persists, recover the "
+                       "shards that have lost their quorum",
+                       health->replicas, plural(health->replicas));
     } else if (node->state == CATALOG_NODE_DEAD || node->state == CATALOG_NODE_LEAVING ||
                node->fenced || (place->full && place->alive && !drained)) {
         if (node->state == CATALOG_NODE_LIVE) { out->cause = "disk"; }

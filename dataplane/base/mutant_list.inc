@@ -177,6 +177,8 @@ X(REMNANT_KEEPS_PREPARED, 52, "a remnant has prepared transactions without their
 X(REMNANT_CLAIMS_PREPARED, 52, "a remnant claims to be complete beyond a prepared transaction")
 X(LAST_COPY_MOVES_BACK, 52, "the last copy makes way for a pending move of its own shard")
 X(REPLICA_BEATS_REMNANT, 52, "a replica is recovered although a remnant of its epoch is newer")
+X(REPAIR_DROPS_LAST_COPY, 52, "a data store is rebuilt although an outdated replica in it is a last copy")
+X(REMNANT_DECOMMISSIONED, 52, "a node is decommissioned while it has a remnant")
 X(OLDER_REMNANT, 52, "the older of two remnants is recovered")
 X(RECOVER_REUSES_ID, 52, "a merged shard is recovered under an id that nodes have retired")
 X(SURVIVOR_OLD_TARGETS, 52, "a survivor follows a placement from before its recovery")

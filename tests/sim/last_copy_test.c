@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node returns with outdated replicas, after the shards that now have their keys were lost.
+#include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_data_repair.h"
+#include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_ready.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "storage/mvcc/mvcc.h"
 #include "tests/sim/survivors.h"
-#include "txn/apply/apply_remnant.h"
 
 // --- Whole replicas ---
 
@@ -120,16 +122,33 @@ static void test_a_kept_copy_blocks_no_quorum(void **state) {
     expect_values((uint64_t[]){1, 1, 1, 2});
 }
 
+// Regression: the former members of a kept replica counted as its quorum, so a node with a corrupt
+// data store discarded the last copy. After a split, only the right half is lost.
+static void test_a_last_copy_blocks_a_store_rebuild(void **state) {
+    (void)state;
+    for (uint32_t lost_key = 0; lost_key < 2; lost_key++) {
+        begin();
+        place(0, (uint32_t[]){1, 2, 3}, 0);
+        place(3, (uint32_t[]){2, 3, 7}, 0);
+        stop(1);
+        if (lost_key > 0) {
+            split(lost_key);
+            place(0, (uint32_t[]){2, 3, 7}, 0);
+        }
+        place(lost_key, (uint32_t[]){4, 5, 6}, 0);
+        lose(GONE({4}, {5}, {6}));
+        assert_non_null(fleet_replica(fleet, 1, LEFT));
+        assert_non_null(node_data_repair_obstacle(fleet->nodes[1].core));
+        recover(2, holder(2, lost_key)->id.v, GONE({4}, {5}, {6}));
+        expect_values((uint64_t[]){1, 1, 1, 1});
+        AWAIT(node_data_repair_obstacle(fleet->nodes[1].core) == NULL)
+    }
+}
+
 // --- Remnants ---
 
 static uint32_t remnant_count(uint32_t node) {
-    struct apply_remnant it;
-    uint32_t count = 0;
-    for (uint32_t position = 0;
-         apply_remnant_next(node_core_apply(fleet->nodes[node].core), &position, &it);) {
-        count++;
-    }
-    return count;
+    return node_last_copy_remnant_count(fleet->nodes[node].core);
 }
 
 static bool is_current(uint32_t node, uint32_t index) {
@@ -177,6 +196,7 @@ static void test_a_remnant_is_removed_when_the_quorum_returns(void **state) {
     lose(GONE({4}, {5}, {6}));
     assert_true(mark_count("apply.remnant") > 0);
     assert_int_equal(remnant_count(1), 1);
+    assert_non_null(node_data_repair_obstacle(fleet->nodes[1].core));
     lose(GONE({6}));
     assert_int_equal(remnant_count(1), 0);
     struct mvcc_version version;
@@ -306,6 +326,33 @@ static void test_a_remnant_is_erased_with_its_keyspace(void **state) {
     assert_int_equal(remnant_count(1), 0);
 }
 
+static bool has_left(uint32_t node) {
+    return catalog_node(fleet_catalog(fleet, 2), (struct node_id){node})->state ==
+           CATALOG_NODE_DECOMMISSIONED;
+}
+
+// Regression: a node with only a remnant was decommissioned, so no recovery asked for its rows.
+static void test_a_remnant_delays_a_decommission(void **state) {
+    (void)state;
+    begin();
+    stop(1);
+    part_the_halves();
+    lose(GONE({4}, {5}, {6}));
+    assert_int_not_equal(fleet_join(fleet, 2), 0);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_state_encode(
+        &w, &(struct catalog_set_state){
+                .count = 1, .items = {{{1}, CATALOG_NODE_LIVE, CATALOG_NODE_LEAVING, 0}}});
+    OK(fleet_order(fleet, 2));
+    AWAIT(replica_table_count(node_core_table(fleet->nodes[1].core)) == 0)
+    fleet_run(fleet, 5 * SECOND);
+    assert_false(has_left(1));
+    recover(2, holder(2, 1)->id.v, GONE({4}, {5}, {6}));
+    AWAIT(has_left(1))
+    fleet_stop(fleet, 1);
+    expect_values((uint64_t[]){2, 1, 1, 2});
+}
+
 // The transaction commits after node 1 has stopped.
 static void test_a_remnant_aborts_what_was_prepared(void **state) {
     (void)state;
@@ -339,6 +386,7 @@ int main(void) {
         TEST(test_a_returning_node_keeps_a_lost_half),
         TEST(test_a_kept_copy_is_removed_when_the_quorum_returns),
         TEST(test_a_kept_copy_blocks_no_quorum),
+        TEST(test_a_last_copy_blocks_a_store_rebuild),
         TEST(test_a_snapshot_leaves_the_other_half),
         TEST(test_a_remnant_is_removed_when_the_quorum_returns),
         TEST(test_a_remnant_has_what_only_the_log_shows),
@@ -347,6 +395,7 @@ int main(void) {
         TEST(test_the_newer_remnant_is_recovered),
         TEST(test_a_remnant_beats_an_older_replica),
         TEST(test_a_remnant_is_erased_with_its_keyspace),
+        TEST(test_a_remnant_delays_a_decommission),
         TEST(test_a_remnant_aborts_what_was_prepared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

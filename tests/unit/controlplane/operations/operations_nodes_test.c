@@ -133,7 +133,7 @@ static void test_operations_decommission_gives_up_nothing_whole(void **state) {
     world->nodes[3].health.replicas = 1;  // which the catalogue does not show
     world_run(world, 60);
     assert_int_equal(world->moves, 12);
-    assert_true(world_says(world, OPERATIONS_NODE, 3, "1 replica has yet to be notified"));
+    assert_true(world_says(world, OPERATIONS_NODE, 3, "it still has 1 outdated replica;"));
     assert_int_equal(world_state_of(world, 3), CATALOG_NODE_LEAVING);
     world->nodes[3].health.replicas = 0;
     world_run(world, 3);
