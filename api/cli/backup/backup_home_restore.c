@@ -325,7 +325,6 @@ static enum status abort_restore(struct cli *cli, const struct backup_restore *o
     struct backup_homes homes;
     bool found = staging->id != 0;
     enum status st = backup_home_list(&home, order->into, &homes, err);
-    const struct backup_live_pin pin = backup_staging_find_pin(&home, order->into, staging);
     if (st == STATUS_OK && found) { st = backup_staging_delete(&home, staging, "", err); }
     if (st != STATUS_OK) { return st; }
     for (size_t i = 0; i < homes.count; i++) {
@@ -341,6 +340,7 @@ static enum status abort_restore(struct cli *cli, const struct backup_restore *o
                             homes.items[i].name);
         }
     }
+    const struct backup_live_pin pin = backup_staging_find_pin(&home, order->into, staging);
     release_pins(&home, &pin);
     return found ? STATUS_OK
                  : err_set(err, STATUS_NOT_FOUND, "found no unfinished restore of %.63s",

@@ -100,8 +100,8 @@ enum status backup_resume_check_new(const struct session *session,
                        order->into);
     }
     return err_set(err, STATUS_NOT_FOUND,
-                   "the restore of %.63s to %s has finished: omit --resume to restore again, "
-                   "which undoes later writes",
+                   "the last restore of %.63s to %s has finished: omit --resume to restore "
+                   "again, which undoes later writes",
                    order->into, text_format_timestamp(last.plan.timestamp, text));
 }
 
@@ -116,8 +116,8 @@ enum status backup_resume_check(struct cli *cli, const struct session *target,
         st = err_set(
             err, STATUS_ALREADY_EXISTS,
             "the unfinished restore has a different time, source or options: use the original "
-            "ones, or delete keyspace %.63s to start again",
-            other);
+            "ones, or %s %.63s to start again",
+            shard_is_home(target->keyspace) ? "use --abort to discard" : "delete keyspace", other);
     } else if (starts) {
         st = backup_resume_check_new(target, order, err);
     }
