@@ -142,6 +142,7 @@ static struct slice scan_start(const struct crdt_progress *progress,
 // A scan stalls if either home has lost a shard. It must not keep the other homes pinned then.
 static bool is_scan_advancing(const struct homes_receiver *self, const struct homes_link *link) {
     if (!link->scans || link->session == 0) { return false; }
+    if (MUTANT(HOME_STALL_PINS)) { return true; }
     return link->pages == NULL ? link->timeouts == 0
                                : homes__now(self->homes) < link->active_ns + STALL_NS;
 }
