@@ -616,7 +616,11 @@ class ExpiryTest(CatalogCase):
     # Regression: the log went on with a lag of a second, and nothing could be restored.
     def test_an_expired_base_backup_is_replaced(self):
         self.create("a")
+        Follower(self, "--all").saves("a").stop()
+        for path in self.saved.glob("a-*/*.rows"):
+            path.unlink()
         follower = Follower(self, "--all", "--check-interval", "1s").saves("a")
+        self.assertEqual(len(list(self.saved.glob("a-*/*.rows"))), 1)
         for pattern in "a-*/*.rows", "[ac]*/*", "log-*/pin-*":
             known = set(self.backups())
             for path in self.saved.glob(pattern):

@@ -103,14 +103,16 @@ class StoreCase(CommandCase):
 
     def test_no_backup_builds_on_one_that_is_being_pruned(self):
         self.replace(self.saved / self.create()["id"] / "REMOVING", b"")
-        self.assertEqual(self.create("--since last", says="is being removed")["parent"], None)
+        self.assertEqual(self.create("--since last 2>warnings")["parent"], None)
+        self.assertIn("is being removed", (self.folder / "warnings").read_text())
 
     # Regression: in a shared directory, `--since` and restore picked another cluster's backup.
     def test_clusters_keep_to_their_own_backups(self):
         other = self.enterContext(Cluster(1)).found().create(self.keyspace, 1, 1)
         put(other.nodes[0], self.keyspace, b"staging", b"1")
         ours, there = self.create(), f"--address {other.addresses}"
-        self.assertEqual(self.ask(f'create $KS --to "$TO" --since last --resume {there}', says="no previous backup")["backup"]["parent"], None)
+        self.assertEqual(self.ask(f'create $KS --to "$TO" --since last --resume {there} 2>warnings')["backup"]["parent"], None)
+        self.assertIn("no previous backup", (self.folder / "warnings").read_text())
         self.check_restore()
         self.ask('verify "$TO" --live')
         self.refused(f'restore "$TO" --into copy --at {ours["timestamp"]} {there}', "several clusters")

@@ -3,6 +3,7 @@
 import concurrent.futures
 import itertools
 import json
+import re
 import tempfile
 import unittest
 from typing import Any
@@ -359,7 +360,8 @@ class MembershipTest(HomesCase):
             self.run_cli(f"outbox topics create NAME {topic}")
         self.emit(2)
         self.run_cli("keyspace alter NAME --homes region1 --force")
-        self.refused("outbox topics delete NAME mail", "removed home NAME@region2.*keyspace restore")
+        done = self.run_cli("outbox topics delete NAME mail", check=False)
+        self.assertEqual((done.returncode, re.findall(r"removed home (\S+).*keyspace restore", done.stderr)), (1, [f"{self.name}@region2"]))
         self.run_cli("outbox topics delete NAME unused --force")
         self.run_cli("keyspace restore NAME@region2")
         self.refused("outbox topics delete NAME mail", "1 pending message")

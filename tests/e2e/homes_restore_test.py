@@ -244,8 +244,9 @@ class MergeTest(RestoreCase):
         self.cli("backup", "verify", self.folder)
         self.cli("backup", "restore", self.folder, "--keyspace", self.in_us, "--into", "us-alone")
         self.assertEqual(list(dict(self.connect("us", "us-alone").scan())), b"both empty k order seats set sold-out".split())
-        self.assertIn("1 left out: both", self.cli("backup", "restore", self.name, "--from", "live", "--at", moment, "--into", "past"))
+        printed = self.cli("backup", "restore", self.name, "--from", "live", "--at", moment, "--into", "past")
         self.assertEqual(dict(self.connect("us", "past").scan()), self.MERGED)
+        self.assertIn("1 left out: both", printed)
         self.assertNotIn("backup by", self.cli("pin", "list", self.in_us))
         self.erase()
         report = self.json("backup", "restore", self.folder, "--into", self.name)
@@ -424,8 +425,9 @@ class ReplaceTest(RestoreCase):
         self.cli("backup", "create", self.name, "--to", self.folder)
         self.deliver("us")
         self.cli("keyspace", "alter", self.name, "--homes", "eu")
-        self.assertIn("they are dead letters in region eu", self.restore("--replace"))
+        printed = self.restore("--replace")
         self.assertEqual([self.messages("eu"), self.messages("eu", dead=True)], [[b"eu"], [b"us"]])
+        self.assertIn("they are dead letters in region eu", printed)
 
     # Regression: the last outcomes and messages were copied after the swap, if the CLI lived that long.
     def test_a_cli_that_dies_around_the_swap_leaves_nothing_behind(self) -> None:
