@@ -729,7 +729,8 @@ class RegionTest(CatalogCase):
         for old, new in ("old", "a"), ("a", "b"), ("shop", "c"), ("c", "d"):
             self.rename(old, new)
         self.watch_from_isolated_node()
-        self.assertIn("no record of renames", self.restore("shop", "latest")[1])
+        warnings = self.restore("shop", "latest")[1]
+        self.assertEqual(warnings.count("no record of renames"), 1, warnings)
         self.isolate(None)
         Follower(self, "--all").saves("b", migrated).saves("d", migrated).stop()
         self.assertIn("cannot tell which keyspace", self.refusal("shop", migrated))

@@ -96,8 +96,9 @@ class StoreCase(CommandCase):
         manifest = (self.saved / child / "MANIFEST").read_bytes()
         self.replace(self.saved / child / "MANIFEST", b"{")
         self.check_restore()
-        removed = self.sh('lightcone backup prune "$TO" --keep 1', says="keeping 1 older backup that an unreadable one may depend on")
+        removed = self.sh('lightcone backup prune "$TO" --keep 1 2>warnings')
         self.assertEqual(removed.decode(), f"removed {newer}\nbackups kept: 2\n")
+        self.assertIn("keeping 1 older backup that an unreadable one may depend on", (self.folder / "warnings").read_text())
         self.replace(self.saved / child / "MANIFEST", manifest)
         self.assertEqual([item["id"] for item in self.ask('verify "$TO"')["sound"]][:2], [parent, child])
 

@@ -302,9 +302,10 @@ class MergeTest(RestoreCase):
             definition["home"]["detached"] = True
         for expected in "in up to 5 rows: both from-eu n order set\nunverified: 1 counter .*: seats\n", "could not be read":
             self.erase()
-            self.assertRegex(self.restore(), expected)
-            self.assertRaises(lightcone.InvalidArgument, self.order)
+            printed = self.restore()
+            self.assertEqual(len(re.findall(expected, printed)), 1, printed)
             self.check_doubtful(b"order-0000000043")
+            self.assertRaises(lightcone.InvalidArgument, self.order)
             self.assertIn("committed at", self.cli("txn", "status", self.in_us, "seats", SALE.hex()))
             self.assertEqual((sell(self.connect("us", self.in_us)), self.us.get("seats")), (self.sold_at, b"75"))
             for rows in manifest.parent.glob("*.rows"):
