@@ -33,6 +33,8 @@ static bool is_ready(struct sim_world *world) {
     if (!world->homes.is_settled || !sim_home_load_is_idle(world)) { return false; }
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         const struct sim_node *node = &world->nodes[i];
+        // A disk stall may outlast the faults, and keep the node from storing the catalog.
+        if (node->flushing && node->flush_hangs) { return false; }
         if (!node->up || !sim_node_coordinates(node) ||
             catalog_version(node_core_catalog(node->core)) != world->checks.catalog_version) {
             return false;

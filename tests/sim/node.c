@@ -171,6 +171,7 @@ static void on_flush(struct sim_world *world, struct sim_event *event) {
         self->flushing = sim_store_writer_drain(self);
         if (!self->flushing) { node_core_flush_done(self->core, false); }
         self->flush_sequence = sim_engine_sequence(self->data_engine);
+        self->flush_hangs = self->stall_ns > 0;
         next = sync_time(self) * 4 + stall_time(self) + world->plan.flush_slow_ns;
     }
     if (world->plan.real_schedule && !self->flushing) { return; }

@@ -65,6 +65,7 @@ struct sim_node {
     uint64_t durable_lag;    // of a disk that lies
     uint64_t flush_sequence;
     bool flushing;
+    bool flush_hangs;  // the latest flush met a disk stall
     struct node_schedule schedule;
     uint64_t slow_disk_until_ns;
     struct sim_full_disk full_disk;
