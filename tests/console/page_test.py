@@ -191,7 +191,8 @@ class OtherClustersTest(PageCase):
         browser.click("[data-turn='1']")
         browser.shows("#pager", "11–20 of")
         self.assertLess(browser.value("document.querySelectorAll('*').length"), 1000)
-        browser.click("#map")  # its middle
+        browser.value("document.getElementById('map').scrollIntoView({block: 'center'})")
+        browser.click("#map")  # the middle of its visible part
         browser.shows("#pager", r"^[45] \d\d1–")
         browser.shows(".detail", "1 leader")
         browser.photograph("large")
