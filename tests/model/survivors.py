@@ -180,6 +180,7 @@ def main() -> int:
         else:
             print(f"{mutant} SURVIVED")
             survived += 1
+    print(f"{2 + len(RANGE_MUTANTS + CATALOG_MUTANTS) - survived} passed, {survived} failed")
     return int(survived > 0)
 
 
