@@ -394,7 +394,8 @@ void node_inventory_deinit(struct node_inventory *self) {
 
 void node_inventory_encode(struct codec_writer *w, const struct node_inventory *self) {
     codec_put_varint(w, self->count);
-    for (const struct node_copy *it = self->copies; it != self->copies + self->count; it++) {
+    for (uint32_t position = 0; position < self->count; position++) {
+        const struct node_copy *it = &self->copies[position];
         const uint64_t numbers[] = {it->shard.v,   it->source.v,      it->kind,
                                     it->cedes,     it->leads,         it->epoch,
                                     it->absorbs.v, it->applied_epoch, it->incarnation,

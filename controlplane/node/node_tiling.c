@@ -76,6 +76,7 @@ static void sort(struct node_inventory *inventory) {
 
 static struct group group_of(const struct node_tiling *self, struct shard_id shard) {
     const struct node_copy *copies = self->inventory->copies;
+    if (copies == NULL) { return (struct group){0}; }
     uint32_t low = 0;
     uint32_t high = 0;
     ARRAY_LOWER_BOUND(low, self->inventory->count, copies[low].shard.v < shard.v);
@@ -635,7 +636,8 @@ static bool is_unchanged(const struct node_tiling *self, const struct node_range
 
 void node_tiling_describe(const struct node_tiling *self, const struct shard_recovery *order,
                           struct shard_map *out) {
-    for (const struct node_range *it = self->ranges; it != self->ranges + self->count; it++) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct node_range *it = &self->ranges[i];
         if (is_unchanged(self, it)) { continue; }
         struct shard_descriptor shard = describe(self, it);  // keys are borrowed
         struct bytes *record = NULL;
