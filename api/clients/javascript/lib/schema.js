@@ -13,6 +13,15 @@ service Data {
   rpc Batch(stream BatchRequest) returns (stream BatchResponse);
   rpc Transact(stream TransactRequest) returns (stream TransactResponse);
   rpc Watch(WatchRequest) returns (stream WatchResponse);
+  rpc Hello(HelloRequest) returns (HelloResponse);
+  rpc Acquire(AcquireRequest) returns (AcquireResponse);
+  rpc Observe(ObserveRequest) returns (stream ObserveResponse);
+}
+message HelloRequest {}
+message HelloResponse {
+  bytes cluster_id = 1;
+  uint32 node = 2;
+  bool serving = 3;
 }
 enum CertificateMethod {
   CERTIFICATE_METHOD_UNSPECIFIED = 0;
@@ -36,6 +45,7 @@ message ResponseHeader {
   fixed64 hlc = 1;
   Certificate certificate = 2;
   uint32 served_by = 3;
+  string warning = 4;
 }
 enum Consistency {
   CONSISTENCY_STRONG = 0;
@@ -99,6 +109,9 @@ message WatchRequest {
   bool atomic_restores = 10;
   bool allow_deleted = 11;
   bool home_state = 12;
+  bool cursors = 13;
+  bytes cursor = 14;
+  bool initial = 15;
 }
 message Change {
   bytes key = 1;
@@ -117,6 +130,40 @@ message WatchResponse {
   repeated Change changes = 1;
   fixed64 resolved = 2;
   bool expirations = 3;
+  bytes cursor = 4;
+  bool reset = 5;
+}
+message LockHolder {
+  string owner = 1;
+  bytes text = 2;
+  fixed64 expires_at = 3;
+}
+message AcquireRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  bytes key = 3;
+  bytes owner = 4;
+  bytes text = 5;
+  uint64 ttl_ms = 6;
+  uint32 wait_ms = 7;
+  bytes txn_id = 8;
+  fixed64 hlc = 9;
+}
+message AcquireResponse {
+  ResponseHeader header = 1;
+  fixed64 token = 2;
+  bytes value = 3;
+  LockHolder holder = 4;
+}
+message ObserveRequest {
+  string keyspace = 1;
+  uint32 keyspace_id = 2;
+  bytes key = 3;
+  fixed64 hlc = 4;
+}
+message ObserveResponse {
+  ResponseHeader header = 1;
+  LockHolder holder = 2;
 }
 message ScanRequest {
   string keyspace = 1;
@@ -138,13 +185,14 @@ message ScanRequest {
   uint32 shard_timeout_ms = 17;
   bytes partial_token = 18;
   bool home_state = 19;
+  bytes cursor = 20;
 }
 message CountRequest {
   string keyspace = 1;
   uint32 keyspace_id = 2;
   bytes start = 3;
   bytes end = 4;
-  reserved 5 to 8, 14, 16 to 19;
+  reserved 5 to 8, 14, 16 to 20;
   Consistency consistency = 9;
   fixed64 at_least = 10;
   fixed64 hlc = 11;
@@ -173,6 +221,7 @@ message ScanResponse {
   bytes resume = 4;
   MissingRange missing = 5;
   bytes partial_token = 6;
+  bytes cursor = 7;
 }
 message Condition {
   bytes key = 1;
@@ -293,6 +342,8 @@ message CommitRequest {
   fixed64 snapshot = 8;
   uint32 restore = 9;
   fixed64 run = 10;
+  bool settle = 11;
+  bool in_order = 12;
 }
 enum CommitResult {
   COMMIT_RESULT_UNSPECIFIED = 0;
@@ -359,6 +410,7 @@ message TransactBegin {
   fixed64 begin = 4;
   fixed64 snapshot = 5;
   fixed64 hlc = 6;
+  bytes retry = 7;
 }
 message TransactGet {
   repeated bytes keys = 1;
@@ -375,6 +427,11 @@ message TransactWrite {
 }
 message TransactCommit {
   repeated Condition conditions = 1;
+  repeated ScanUse used = 2;
+}
+message ScanUse {
+  uint32 scan = 1;
+  uint32 rows = 2;
 }
 message TransactRollback {}
 message TransactRequest {
@@ -390,6 +447,7 @@ message TransactRequest {
 message TransactBegun {
   bytes txn_id = 1;
   fixed64 begin = 2;
+  bytes retry = 3;
 }
 message TransactRows {
   ResponseHeader header = 1;
@@ -409,6 +467,16 @@ message TransactResponse {
     bool rolled_back = 6;
   }
 }
+enum Action {
+  ACTION_UNSPECIFIED = 0;
+  ACTION_GIVE_UP = 1;
+  ACTION_SAME_NODE = 2;
+  ACTION_NEXT_NODE = 3;
+  ACTION_RUN_AGAIN = 4;
+  ACTION_RESOLVE = 5;
+  ACTION_NEW_ID = 6;
+  ACTION_CHOOSE_HOME = 7;
+}
 message ErrorDetail {
   string status = 1;
   string field = 2;
@@ -422,6 +490,9 @@ message ErrorDetail {
   bytes key = 10;
   bytes holder = 11;
   repeated HomeRef homes = 12;
+  Action action = 13;
+  bytes retry = 14;
+  string reason = 15;
 }
 message HomeRef {
   string keyspace = 1;
@@ -480,6 +551,7 @@ message SubscribeRequest {
   oneof set_received {
     uint64 received = 8;
   }
+  uint32 heartbeat_ms = 9;
 }
 message SubscribeResponse {
   repeated WaitingEffect effects = 1;
@@ -1167,6 +1239,7 @@ message KeyspaceCreateRequest {
   Policy policy = 6;
   bool everywhere = 7;
   string homes = 8;
+  bool text_keys = 9;
 }
 message KeyspaceCreateResponse {
   Keyspace keyspace = 1;

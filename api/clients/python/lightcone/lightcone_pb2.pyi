@@ -8,6 +8,14 @@ from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
 
+ACTION_CHOOSE_HOME: Action
+ACTION_GIVE_UP: Action
+ACTION_NEW_ID: Action
+ACTION_NEXT_NODE: Action
+ACTION_RESOLVE: Action
+ACTION_RUN_AGAIN: Action
+ACTION_SAME_NODE: Action
+ACTION_UNSPECIFIED: Action
 AMENDMENT_BACK: Amendment
 AMENDMENT_BURY: Amendment
 AMENDMENT_DROP: Amendment
@@ -142,6 +150,40 @@ VERSION_KIND_PUT: VersionKind
 VERSION_KIND_REGISTER: VersionKind
 VERSION_KIND_SET: VersionKind
 VERSION_KIND_UNSPECIFIED: VersionKind
+
+class AcquireRequest(_message.Message):
+    __slots__ = ["hlc", "key", "keyspace", "keyspace_id", "owner", "text", "ttl_ms", "txn_id", "wait_ms"]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    hlc: int
+    key: bytes
+    keyspace: str
+    keyspace_id: int
+    owner: bytes
+    text: bytes
+    ttl_ms: int
+    txn_id: bytes
+    wait_ms: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., owner: _Optional[bytes] = ..., text: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., wait_ms: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., hlc: _Optional[int] = ...) -> None: ...
+
+class AcquireResponse(_message.Message):
+    __slots__ = ["header", "holder", "token", "value"]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    header: ResponseHeader
+    holder: LockHolder
+    token: int
+    value: bytes
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., token: _Optional[int] = ..., value: _Optional[bytes] = ..., holder: _Optional[_Union[LockHolder, _Mapping]] = ...) -> None: ...
 
 class Answer(_message.Message):
     __slots__ = ["done", "effect", "later_ms", "reason", "refused", "tries", "unstarted", "working"]
@@ -410,28 +452,32 @@ class ClusterUpgradeResponse(_message.Message):
     def __init__(self, cluster_version: _Optional[int] = ...) -> None: ...
 
 class CommitRequest(_message.Message):
-    __slots__ = ["conditions", "hlc", "keyspace", "keyspace_id", "mutations", "reads", "restore", "run", "snapshot", "txn_id"]
+    __slots__ = ["conditions", "hlc", "in_order", "keyspace", "keyspace_id", "mutations", "reads", "restore", "run", "settle", "snapshot", "txn_id"]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
+    IN_ORDER_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     MUTATIONS_FIELD_NUMBER: _ClassVar[int]
     READS_FIELD_NUMBER: _ClassVar[int]
     RESTORE_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
+    SETTLE_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
     conditions: _containers.RepeatedCompositeFieldContainer[Condition]
     hlc: int
+    in_order: bool
     keyspace: str
     keyspace_id: int
     mutations: _containers.RepeatedCompositeFieldContainer[Mutation]
     reads: _containers.RepeatedCompositeFieldContainer[ReadSpan]
     restore: int
     run: int
+    settle: bool
     snapshot: int
     txn_id: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ..., settle: bool = ..., in_order: bool = ...) -> None: ...
 
 class CommitResponse(_message.Message):
     __slots__ = ["counters", "failed_condition", "failed_key", "header", "result", "stock_elsewhere", "timestamp", "txn_id"]
@@ -589,7 +635,8 @@ class EffectRef(_message.Message):
     def __init__(self, topic: _Optional[str] = ..., key: _Optional[bytes] = ..., position: _Optional[str] = ...) -> None: ...
 
 class ErrorDetail(_message.Message):
-    __slots__ = ["field", "holder", "homes", "key", "leader_address", "leader_node", "limit", "message", "retry_after_ms", "retryable", "status", "txn_id"]
+    __slots__ = ["action", "field", "holder", "homes", "key", "leader_address", "leader_node", "limit", "message", "reason", "retry", "retry_after_ms", "retryable", "status", "txn_id"]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
     FIELD_FIELD_NUMBER: _ClassVar[int]
     HOLDER_FIELD_NUMBER: _ClassVar[int]
     HOMES_FIELD_NUMBER: _ClassVar[int]
@@ -598,10 +645,13 @@ class ErrorDetail(_message.Message):
     LEADER_NODE_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
     RETRYABLE_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    RETRY_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    action: Action
     field: str
     holder: bytes
     homes: _containers.RepeatedCompositeFieldContainer[HomeRef]
@@ -610,11 +660,13 @@ class ErrorDetail(_message.Message):
     leader_node: int
     limit: int
     message: str
+    reason: str
+    retry: bytes
     retry_after_ms: int
     retryable: bool
     status: str
     txn_id: bytes
-    def __init__(self, status: _Optional[str] = ..., field: _Optional[str] = ..., limit: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., leader_node: _Optional[int] = ..., leader_address: _Optional[str] = ..., retry_after_ms: _Optional[int] = ..., message: _Optional[str] = ..., retryable: bool = ..., key: _Optional[bytes] = ..., holder: _Optional[bytes] = ..., homes: _Optional[_Iterable[_Union[HomeRef, _Mapping]]] = ...) -> None: ...
+    def __init__(self, status: _Optional[str] = ..., field: _Optional[str] = ..., limit: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., leader_node: _Optional[int] = ..., leader_address: _Optional[str] = ..., retry_after_ms: _Optional[int] = ..., message: _Optional[str] = ..., retryable: bool = ..., key: _Optional[bytes] = ..., holder: _Optional[bytes] = ..., homes: _Optional[_Iterable[_Union[HomeRef, _Mapping]]] = ..., action: _Optional[_Union[Action, str]] = ..., retry: _Optional[bytes] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class FenceInterval(_message.Message):
     __slots__ = ["after", "before"]
@@ -763,6 +815,20 @@ class HeatSample(_message.Message):
     shard: int
     writes: bool
     def __init__(self, shard: _Optional[int] = ..., keyspace_id: _Optional[int] = ..., writes: bool = ..., per_second: _Optional[float] = ..., key: _Optional[bytes] = ..., key_is_cut: bool = ..., key_count: _Optional[int] = ...) -> None: ...
+
+class HelloRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class HelloResponse(_message.Message):
+    __slots__ = ["cluster_id", "node", "serving"]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    SERVING_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: bytes
+    node: int
+    serving: bool
+    def __init__(self, cluster_id: _Optional[bytes] = ..., node: _Optional[int] = ..., serving: bool = ...) -> None: ...
 
 class Home(_message.Message):
     __slots__ = ["detached", "initializing", "keyspace", "number", "region", "removed"]
@@ -963,7 +1029,7 @@ class KeyspaceAlterResponse(_message.Message):
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., homes: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceCreateRequest(_message.Message):
-    __slots__ = ["everywhere", "homes", "name", "policy", "replicas", "shard_count", "splits", "ttl_ms"]
+    __slots__ = ["everywhere", "homes", "name", "policy", "replicas", "shard_count", "splits", "text_keys", "ttl_ms"]
     EVERYWHERE_FIELD_NUMBER: _ClassVar[int]
     HOMES_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -971,6 +1037,7 @@ class KeyspaceCreateRequest(_message.Message):
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
     SPLITS_FIELD_NUMBER: _ClassVar[int]
+    TEXT_KEYS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     everywhere: bool
     homes: str
@@ -979,8 +1046,9 @@ class KeyspaceCreateRequest(_message.Message):
     replicas: int
     shard_count: int
     splits: _containers.RepeatedScalarFieldContainer[bytes]
+    text_keys: bool
     ttl_ms: int
-    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ..., text_keys: bool = ...) -> None: ...
 
 class KeyspaceCreateResponse(_message.Message):
     __slots__ = ["homes", "keyspace", "warnings"]
@@ -1093,6 +1161,16 @@ class KeyspaceRetireResponse(_message.Message):
     keyspace: Keyspace
     warnings: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class LockHolder(_message.Message):
+    __slots__ = ["expires_at", "owner", "text"]
+    EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    expires_at: int
+    owner: str
+    text: bytes
+    def __init__(self, owner: _Optional[str] = ..., text: _Optional[bytes] = ..., expires_at: _Optional[int] = ...) -> None: ...
 
 class LockedSpan(_message.Message):
     __slots__ = ["end", "mode", "start"]
@@ -1445,6 +1523,26 @@ class NodeTrustClockRequest(_message.Message):
 class NodeTrustClockResponse(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
+
+class ObserveRequest(_message.Message):
+    __slots__ = ["hlc", "key", "keyspace", "keyspace_id"]
+    HLC_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    hlc: int
+    key: bytes
+    keyspace: str
+    keyspace_id: int
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., hlc: _Optional[int] = ...) -> None: ...
+
+class ObserveResponse(_message.Message):
+    __slots__ = ["header", "holder"]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    header: ResponseHeader
+    holder: LockHolder
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., holder: _Optional[_Union[LockHolder, _Mapping]] = ...) -> None: ...
 
 class OpListRequest(_message.Message):
     __slots__ = ["id", "name", "subject"]
@@ -1817,20 +1915,23 @@ class ReplicaStatus(_message.Message):
     def __init__(self, node: _Optional[int] = ..., reachable: bool = ..., role: _Optional[_Union[RaftRole, str]] = ..., term: _Optional[int] = ..., leader: _Optional[int] = ..., last: _Optional[int] = ..., durable: _Optional[int] = ..., applied: _Optional[int] = ..., commit: _Optional[int] = ..., trim: _Optional[int] = ..., closed: _Optional[int] = ..., ceiling: _Optional[int] = ..., lease_remaining_us: _Optional[int] = ..., pending: _Optional[int] = ..., incarnation: _Optional[int] = ..., config_epoch: _Optional[int] = ..., health: _Optional[_Union[ReplicaHealth, str]] = ..., snapshot_in: bool = ..., snapshot_in_bytes: _Optional[int] = ..., snapshot_in_total: _Optional[int] = ..., snapshots_out: _Optional[int] = ..., snapshot_out_bytes: _Optional[int] = ..., snapshot_out_total: _Optional[int] = ..., digest_index: _Optional[int] = ..., digest: _Optional[int] = ..., present: bool = ..., closed_hold: _Optional[_Union[ClosedHold, str]] = ...) -> None: ...
 
 class ResponseHeader(_message.Message):
-    __slots__ = ["certificate", "hlc", "served_by"]
+    __slots__ = ["certificate", "hlc", "served_by", "warning"]
     CERTIFICATE_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
     SERVED_BY_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     certificate: Certificate
     hlc: int
     served_by: int
-    def __init__(self, hlc: _Optional[int] = ..., certificate: _Optional[_Union[Certificate, _Mapping]] = ..., served_by: _Optional[int] = ...) -> None: ...
+    warning: str
+    def __init__(self, hlc: _Optional[int] = ..., certificate: _Optional[_Union[Certificate, _Mapping]] = ..., served_by: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "end", "hlc", "home_state", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "reverse", "shard_timeout_ms", "start"]
+    __slots__ = ["at", "at_least", "consistency", "cursor", "end", "hlc", "home_state", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "reverse", "shard_timeout_ms", "start"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
     HOME_STATE_FIELD_NUMBER: _ClassVar[int]
@@ -1850,6 +1951,7 @@ class ScanRequest(_message.Message):
     at: int
     at_least: int
     consistency: Consistency
+    cursor: bytes
     end: bytes
     hlc: int
     home_state: bool
@@ -1866,23 +1968,25 @@ class ScanRequest(_message.Message):
     reverse: bool
     shard_timeout_ms: int
     start: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ..., home_state: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ..., home_state: bool = ..., cursor: _Optional[bytes] = ...) -> None: ...
 
 class ScanResponse(_message.Message):
-    __slots__ = ["header", "missing", "more", "partial_token", "resume", "rows"]
+    __slots__ = ["cursor", "header", "missing", "more", "partial_token", "resume", "rows"]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
     HEADER_FIELD_NUMBER: _ClassVar[int]
     MISSING_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     PARTIAL_TOKEN_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     ROWS_FIELD_NUMBER: _ClassVar[int]
+    cursor: bytes
     header: ResponseHeader
     missing: MissingRange
     more: bool
     partial_token: bytes
     resume: bytes
     rows: _containers.RepeatedCompositeFieldContainer[ScanRow]
-    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ..., missing: _Optional[_Union[MissingRange, _Mapping]] = ..., partial_token: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., rows: _Optional[_Iterable[_Union[ScanRow, _Mapping]]] = ..., more: bool = ..., resume: _Optional[bytes] = ..., missing: _Optional[_Union[MissingRange, _Mapping]] = ..., partial_token: _Optional[bytes] = ..., cursor: _Optional[bytes] = ...) -> None: ...
 
 class ScanRow(_message.Message):
     __slots__ = ["expires_at", "home_state", "key", "others", "stock", "type", "value", "version"]
@@ -1903,6 +2007,14 @@ class ScanRow(_message.Message):
     value: bytes
     version: int
     def __init__(self, key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expires_at: _Optional[int] = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ..., home_state: _Optional[bytes] = ...) -> None: ...
+
+class ScanUse(_message.Message):
+    __slots__ = ["rows", "scan"]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    SCAN_FIELD_NUMBER: _ClassVar[int]
+    rows: int
+    scan: int
+    def __init__(self, scan: _Optional[int] = ..., rows: _Optional[int] = ...) -> None: ...
 
 class Setting(_message.Message):
     __slots__ = ["default_value", "help", "name", "value"]
@@ -2321,9 +2433,10 @@ class SpokenVersion(_message.Message):
     def __init__(self, node: _Optional[int] = ..., cluster_version: _Optional[int] = ...) -> None: ...
 
 class SubscribeRequest(_message.Message):
-    __slots__ = ["answers", "confirm", "keyspace", "keyspace_id", "received", "room", "room_bytes", "topic"]
+    __slots__ = ["answers", "confirm", "heartbeat_ms", "keyspace", "keyspace_id", "received", "room", "room_bytes", "topic"]
     ANSWERS_FIELD_NUMBER: _ClassVar[int]
     CONFIRM_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     RECEIVED_FIELD_NUMBER: _ClassVar[int]
@@ -2332,13 +2445,14 @@ class SubscribeRequest(_message.Message):
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     answers: _containers.RepeatedCompositeFieldContainer[Answer]
     confirm: bool
+    heartbeat_ms: int
     keyspace: str
     keyspace_id: int
     received: int
     room: int
     room_bytes: int
     topic: str
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ..., room: _Optional[int] = ..., room_bytes: _Optional[int] = ..., answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ..., confirm: bool = ..., received: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ..., room: _Optional[int] = ..., room_bytes: _Optional[int] = ..., answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ..., confirm: bool = ..., received: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
     __slots__ = ["confirmed", "confirms", "effects", "visibility_ms"]
@@ -2567,34 +2681,40 @@ class TraceEvent(_message.Message):
     def __init__(self, at: _Optional[int] = ..., kind: _Optional[_Union[TraceKind, str]] = ..., what: _Optional[_Union[TraceWhat, str]] = ..., state: _Optional[_Union[TxnState, str]] = ..., reason: _Optional[str] = ..., status: _Optional[str] = ..., shard: _Optional[int] = ..., timestamp: _Optional[int] = ..., holder: _Optional[bytes] = ..., attempt_tag: _Optional[int] = ...) -> None: ...
 
 class TransactBegin(_message.Message):
-    __slots__ = ["begin", "hlc", "keyspace", "keyspace_id", "snapshot", "txn_id"]
+    __slots__ = ["begin", "hlc", "keyspace", "keyspace_id", "retry", "snapshot", "txn_id"]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    RETRY_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
     begin: int
     hlc: int
     keyspace: str
     keyspace_id: int
+    retry: bytes
     snapshot: int
     txn_id: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., begin: _Optional[int] = ..., snapshot: _Optional[int] = ..., hlc: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., begin: _Optional[int] = ..., snapshot: _Optional[int] = ..., hlc: _Optional[int] = ..., retry: _Optional[bytes] = ...) -> None: ...
 
 class TransactBegun(_message.Message):
-    __slots__ = ["begin", "txn_id"]
+    __slots__ = ["begin", "retry", "txn_id"]
     BEGIN_FIELD_NUMBER: _ClassVar[int]
+    RETRY_FIELD_NUMBER: _ClassVar[int]
     TXN_ID_FIELD_NUMBER: _ClassVar[int]
     begin: int
+    retry: bytes
     txn_id: bytes
-    def __init__(self, txn_id: _Optional[bytes] = ..., begin: _Optional[int] = ...) -> None: ...
+    def __init__(self, txn_id: _Optional[bytes] = ..., begin: _Optional[int] = ..., retry: _Optional[bytes] = ...) -> None: ...
 
 class TransactCommit(_message.Message):
-    __slots__ = ["conditions"]
+    __slots__ = ["conditions", "used"]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
+    USED_FIELD_NUMBER: _ClassVar[int]
     conditions: _containers.RepeatedCompositeFieldContainer[Condition]
-    def __init__(self, conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ...) -> None: ...
+    used: _containers.RepeatedCompositeFieldContainer[ScanUse]
+    def __init__(self, conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., used: _Optional[_Iterable[_Union[ScanUse, _Mapping]]] = ...) -> None: ...
 
 class TransactGet(_message.Message):
     __slots__ = ["for_update", "keys"]
@@ -2937,13 +3057,16 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "allow_deleted", "atomic_restores", "end", "expirations", "home_state", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
+    __slots__ = ["after", "allow_deleted", "atomic_restores", "cursor", "cursors", "end", "expirations", "home_state", "initial", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     ALLOW_DELETED_FIELD_NUMBER: _ClassVar[int]
     ATOMIC_RESTORES_FIELD_NUMBER: _ClassVar[int]
+    CURSORS_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     EXPIRATIONS_FIELD_NUMBER: _ClassVar[int]
     HOME_STATE_FIELD_NUMBER: _ClassVar[int]
+    INITIAL_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
@@ -2953,26 +3076,33 @@ class WatchRequest(_message.Message):
     after: int
     allow_deleted: bool
     atomic_restores: bool
+    cursor: bytes
+    cursors: bool
     end: bytes
     expirations: bool
     home_state: bool
+    initial: bool
     keyspace: str
     keyspace_id: int
     old_values: bool
     resolved_interval_ms: int
     start: bytes
     types: bool
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ..., cursors: bool = ..., cursor: _Optional[bytes] = ..., initial: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
-    __slots__ = ["changes", "expirations", "resolved"]
+    __slots__ = ["changes", "cursor", "expirations", "reset", "resolved"]
     CHANGES_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
     EXPIRATIONS_FIELD_NUMBER: _ClassVar[int]
+    RESET_FIELD_NUMBER: _ClassVar[int]
     RESOLVED_FIELD_NUMBER: _ClassVar[int]
     changes: _containers.RepeatedCompositeFieldContainer[Change]
+    cursor: bytes
     expirations: bool
+    reset: bool
     resolved: int
-    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., resolved: _Optional[int] = ..., expirations: bool = ...) -> None: ...
+    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., resolved: _Optional[int] = ..., expirations: bool = ..., cursor: _Optional[bytes] = ..., reset: bool = ...) -> None: ...
 
 class WhoAmIRequest(_message.Message):
     __slots__ = []
@@ -3006,6 +3136,9 @@ class MergeType(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class CommitResult(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Amendment(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
