@@ -44,6 +44,7 @@ static bool lists_pins(const void *request) {
 static const struct access_method METHODS[] = {
     {"/grpc.health.v1.Health/Check", .level = ACCESS_PUBLIC},
     {"/grpc.health.v1.Health/Watch", .level = ACCESS_PUBLIC},
+    {DATA "Hello", .level = ACCESS_PUBLIC},
 
     {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", .level = ACCESS_USER},
     {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", .level = ACCESS_USER},

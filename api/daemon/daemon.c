@@ -14,6 +14,7 @@
 #include "api/diagnostics/diagnostics.h"
 #include "api/homes/home_lookup.h"
 #include "api/proto/services.descriptor.h"
+#include "api/rpc/cluster.h"
 #include "api/stream/stream.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_topic.h"
@@ -154,9 +155,17 @@ static void tell_usable(struct daemon *self) {
     (void)pthread_mutex_unlock(&self->mu);
 }
 
+// Also runs before the server starts: a node that is replaying its log is not in the wrong cluster.
+static void publish_cluster(struct daemon *self) {
+    struct join_cluster stored;
+    if (!node_stored_cluster(self->node, &stored)) { return; }
+    rpc_cluster_set(self->server, stored.cluster.v, stored.self.v);
+}
+
 static void on_ready(void *ctx) {
     struct daemon *self = ctx;
     struct node_core *core = node_core_get(self->node);
+    publish_cluster(self);
     data_set_node(self->data, node_core_gateway(core), node_core_hlc(core),
                   node_self(self->node)->id);
     diagnostics_set_node(self->diagnostics, node_self(self->node)->id.v);
@@ -193,7 +202,7 @@ static void publish_health(struct daemon *self) {
                  LOG_U64("writes", health == NODE_SERVES_ALL));
         rpc_health_set(self->server, DAEMON_READS, health >= NODE_SERVES_READS);
         rpc_health_set(self->server, "", health == NODE_SERVES_ALL);
-        rpc_health_set(self->server, "lightcone.v1.Data", health == NODE_SERVES_ALL);
+        rpc_health_set(self->server, RPC_DATA_SERVICE, health == NODE_SERVES_ALL);
         rpc_health_set(self->server, "lightcone.v1.Outbox", health == NODE_SERVES_ALL);
     }
     self->health = health;
@@ -289,6 +298,8 @@ static enum status start_server(struct daemon *self, const struct daemon_options
                                                     monitor_write_metrics, self->monitor};
     self->diagnostics = diagnostics_create(&diagnostics, self->server);
     streams_register(&self->streams, self->node, self->server);
+    rpc_hello_register(self->server);
+    publish_cluster(self);
     rpc_health_set(self->server, DAEMON_READS, false);
     return STATUS_OK;
 }

@@ -355,9 +355,13 @@ static void describe_self(struct node *self) {
     self->self.state = CATALOG_NODE_LIVE;
 }
 
+bool node_stored_cluster(const struct node *self, struct join_cluster *out) {
+    return identity_cluster(self->identity, out);
+}
+
 static bool is_founded(const struct node *self) {
     struct join_cluster cluster;
-    return identity_cluster(self->identity, &cluster);
+    return node_stored_cluster(self, &cluster);
 }
 
 static uint64_t memtable_size(const struct node *self, enum rocksdb_engine_use use) {

@@ -64,6 +64,8 @@ struct node;
 // Locks the data directory, opens the stores, binds the peer port. err names what is wrong.
 NODISCARD enum status node_create(const struct node_options *options, struct node **out_node,
                                   struct err *err);
+// Before node_start, or on the loop. Returns false if the node has not joined a cluster.
+bool node_stored_cluster(const struct node *self, struct join_cluster *out);
 // What clients dial, told to the catalogue. Before node_start.
 void node_set_rpc_address(struct node *self, const char *address);
 // Starts the core when there is an identity, and runs the shard loop on its thread.

@@ -32,6 +32,15 @@ lightcone_cc_library(
     deps = ["//dataplane/base"],
 )
 
+# What a client does after an error.
+lightcone_cc_library(
+    name = "errors",
+    srcs = ["errors.c"],
+    hdrs = ["errors.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)
+
 filegroup(
     name = "schemas",
     srcs = glob(["*.proto"]),

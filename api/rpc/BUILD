@@ -19,6 +19,7 @@ lightcone_cc_library(
         "accept.c",
         "admission.c",
         "call.c",
+        "cluster.c",
         "core.c",
         "descriptors.c",
         "error.c",
@@ -38,6 +39,7 @@ lightcone_cc_library(
     ],
     hdrs = [
         "admission.h",
+        "cluster.h",
         "gate.h",
         "metadata.h",
         "peer.h",
@@ -46,6 +48,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         ":core_init",
+        "//api/proto:errors",
         "//api/proto:wire",
         "//dataplane/base",
         "//dataplane/base:fair_pool",

@@ -188,6 +188,7 @@ static void rpc_note_error(struct rpc_call *call, const struct rpc_error *error)
         // A client knows the node's word by its detail: it goes without a long key rather than not.
         struct rpc_error shorter = *error;
         shorter.key = SLICE_EMPTY;
+        shorter.retry = SLICE_EMPTY;
         buf_reset(&detail);
         proto_writer_init(&w, &detail);
         rpc_error_encode(&w, &shorter);

@@ -61,6 +61,11 @@ int rpc_code(enum status st) {
     return (int)rpc_status_code(st);
 }
 
+static enum proto_action rpc_error_action(const struct rpc_error *error) {
+    if (error->action != PROTO_ACTION_UNSPECIFIED) { return error->action; }
+    return proto_action_of(error->status, error->txn_id.size > 0, error->homes.size > 0);
+}
+
 void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error) {
     ASSERT(error->status != STATUS_OK);
     struct slice text = error->message;
@@ -79,6 +84,9 @@ void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error) {
     proto_put_bytes(w, 10, error->key);
     proto_put_bytes(w, 11, error->holder);
     if (w->status == STATUS_OK) { w->status = buf_append(w->buf, error->homes); }
+    proto_put_uint(w, 13, rpc_error_action(error));
+    proto_put_bytes(w, 14, error->retry);
+    if (error->reason != NULL) { proto_put_bytes(w, 15, slice_from_string(error->reason)); }
 }
 
 void rpc_status_encode(struct proto_writer *w, enum status st, struct slice text,

@@ -172,6 +172,13 @@ void rpc_health_set(struct rpc_server *server, const char *name, bool serving) {
     (void)pthread_mutex_unlock(&self->mu);
 }
 
+bool rpc_health_is_serving(struct rpc_server *server, const char *name) {
+    (void)pthread_mutex_lock(&server->health.mu);
+    const enum rpc_serving serving = rpc_serving_of(&server->health, name);
+    (void)pthread_mutex_unlock(&server->health.mu);
+    return serving == RPC_SERVING_YES;
+}
+
 void rpc__health_stop(struct rpc_server *server) {
     for (uint32_t i = 0; i < server->health.service_count; i++) {
         rpc_health_set(server, server->health.services[i].name, false);

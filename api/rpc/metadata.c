@@ -18,3 +18,11 @@ struct slice rpc_call_metadata(const struct rpc_call *call, struct slice name) {
     }
     return found != NULL ? view(&found->value) : SLICE_EMPTY;
 }
+
+size_t rpc_call_metadata_count(const struct rpc_call *call, struct slice name) {
+    size_t count = 0;
+    for (size_t i = 0; i < call->metadata.count; i++) {
+        count += slice_equal(view(&call->metadata.metadata[i].key), name);
+    }
+    return count;
+}

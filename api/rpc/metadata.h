@@ -10,3 +10,5 @@
 
 // Returns the value of a lower-case name. It is empty when there is none, or more than one.
 struct slice rpc_call_metadata(const struct rpc_call *call, struct slice name);
+// Returns how many values were sent for a lower-case name.
+size_t rpc_call_metadata_count(const struct rpc_call *call, struct slice name);

@@ -12,6 +12,7 @@
 // See:        api/rpc/README.md; tests/unit/api/rpc
 #pragma once
 
+#include "api/proto/errors.h"
 #include "api/proto/wire.h"
 #include "dataplane/base/err.h"
 #include "dataplane/base/status.h"
@@ -46,8 +47,11 @@ struct rpc_error {
     uint32_t leader_node;
     const char *leader_address;
     uint32_t retry_after_ms;
-    struct slice message;  // empty = the text of the status
-    struct slice homes;    // the encoded field ErrorDetail.homes
+    struct slice message;      // empty = the text of the status
+    struct slice homes;        // the encoded field ErrorDetail.homes
+    enum proto_action action;  // UNSPECIFIED = proto_action_of decides
+    const char *reason;        // a PROTO_REASON; NULL = none
+    struct slice retry;        // Transact: the token for the next attempt
 };
 
 // The gRPC status code of a status.
@@ -153,6 +157,8 @@ void rpc_destroy(struct rpc_server *self);
 // methods and "" are known, and all but gRPC's own are NOT_SERVING at first. Another name is added
 // by setting it before rpc_start.
 void rpc_health_set(struct rpc_server *self, const char *service, bool serving);
+bool rpc_health_is_serving(struct rpc_server *self, const char *service);
+#define RPC_DATA_SERVICE "lightcone.v1.Data"
 
 struct rpc_stats {
     uint64_t calls;      // accepted

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "api/rpc/admission.h"
+#include "api/rpc/cluster.h"
 #include "api/rpc/gate.h"
 
 #include <grpc/grpc.h>
@@ -186,6 +187,13 @@ struct rpc_health {
     struct rpc_watch *watches;
 };
 
+struct rpc_cluster {
+    atomic_bool is_set;  // its release publishes the other fields, which then never change
+    uint8_t id[RPC_CLUSTER_ID_SIZE];
+    char hex[2 * RPC_CLUSTER_ID_SIZE + 1];
+    uint32_t node;
+};
+
 struct rpc_server {
     struct rpc_config config;     // address is not kept
     _Atomic uint64_t tls_number;  // of the set that the core has
@@ -201,6 +209,7 @@ struct rpc_server {
     bool stopped;
     struct bytes *descriptors;
     struct rpc_health health;
+    struct rpc_cluster cluster;
     struct rpc_admission *admission;
     uint64_t upload_excess;  // of all calls; guarded by the mutex of uploads.c
     // Relaxed counters, but for stopping: released by rpc_stop, acquired by accepts.
@@ -251,6 +260,9 @@ void rpc__admission_destroy(struct rpc_admission *self);
 void rpc__identify(struct rpc_call *call);
 void rpc__count_refusal(struct rpc_call *call, enum rpc_pool pool);
 void rpc__release_pools(struct rpc_call *call);
+
+// cluster.c: checks the metadata `lightcone-cluster`. The error's message may point into `err`.
+bool rpc__cluster_refuses(const struct rpc_call *call, struct err *err, struct rpc_error *out);
 
 // uploads.c: a call is a reader from its admission until its status has been sent.
 void rpc__reader_add(struct rpc_call *call);

@@ -107,9 +107,13 @@ void rpc__on_request(struct rpc_call *call) {
 
 static void rpc_admit(struct rpc_call *call) {
     const struct rpc_slot *slot = call->slot;
+    struct err err;
+    struct rpc_error error;
     rpc__identify(call);
     rpc__reader_add(call);
-    if (!rpc_pool_take(call, slot->pool, 1)) {
+    if (rpc__cluster_refuses(call, &err, &error)) {
+        rpc_refuse(call, &error);
+    } else if (!rpc_pool_take(call, slot->pool, 1)) {
         rpc__refuse_overload(call, slot->pool);
     } else if (slot->method.kind == RPC_BIDI_STREAM || slot->handle == NULL) {
         rpc_open(call, SLICE_EMPTY);

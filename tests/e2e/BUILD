@@ -245,6 +245,7 @@ exports_files(
         "backup_test.py",
         "fence_test.py",
         "found_test.py",
+        "hello_test.py",
         "homes_data_test.py",
         "homes_admin_test.py",
         "homes_restore_test.py",

@@ -10,3 +10,12 @@ lightcone_cc_test(
         "//dataplane/base",
     ],
 )
+
+lightcone_cc_test(
+    name = "errors_test",
+    srcs = ["errors_test.c"],
+    deps = [
+        "//api/proto:errors",
+        "//api/proto:lightcone",
+    ],
+)

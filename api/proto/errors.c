@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// The retry policy of all clients. The switch has no default, so a new status needs a decision.
+#include "api/proto/errors.h"
+
+#include "dataplane/base/mutant.h"
+
+enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_homes) {
+    switch (st) {
+    case STATUS_UNKNOWN_OUTCOME:
+        return PROTO_ACTION_RESOLVE;
+    case STATUS_CANCELLED:
+        // Only a shard that has aborted the transaction names it.
+        return has_txn_id || MUTANT(CANCELLED_GETS_NEW_ID) ? PROTO_ACTION_NEW_ID
+                                                           : PROTO_ACTION_RESOLVE;
+    case STATUS_UNAVAILABLE:
+    case STATUS_DEADLINE_EXCEEDED:
+    case STATUS_NOT_LEADER:
+    case STATUS_STALE_SHARD_MAP:
+    case STATUS_CLOCK_AHEAD:
+    case STATUS_NO_SPACE:
+        return PROTO_ACTION_NEXT_NODE;
+    case STATUS_OVERLOADED:
+        return PROTO_ACTION_SAME_NODE;
+    case STATUS_ABORTED_RETRY:
+        return PROTO_ACTION_RUN_AGAIN;
+    case STATUS_INVALID_ARGUMENT:
+        return has_homes ? PROTO_ACTION_CHOOSE_HOME : PROTO_ACTION_GIVE_UP;
+    case STATUS_OK:
+    case STATUS_NOT_FOUND:
+    case STATUS_ALREADY_EXISTS:
+    case STATUS_CONDITION_FAILED:
+    case STATUS_RESOURCE_EXHAUSTED:
+    case STATUS_SNAPSHOT_TOO_OLD:
+    case STATUS_NOT_SUPPORTED:
+    case STATUS_FAILED_PRECONDITION:
+    case STATUS_CORRUPT:
+    case STATUS_IO:
+    case STATUS_WRONG_CLUSTER:
+    case STATUS_UNAUTHENTICATED:
+    case STATUS_PERMISSION_DENIED:
+    case STATUS_NOT_CACHED:
+    case STATUS_COUNT:
+        break;
+    }
+    return PROTO_ACTION_GIVE_UP;
+}

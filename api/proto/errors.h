@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// errors.h - the action and the reasons of an ErrorDetail, for nodes and clients.
+// Invariants: the actions have the numbers of lightcone.v1.Action. A released reason never changes.
+// Ownership:  values and string literals.
+// Thread:     any.
+// See:        docs/reference/errors.md; tests/unit/api/proto/errors_test.c
+#pragma once
+
+#include "dataplane/base/status.h"
+
+enum proto_action {
+    PROTO_ACTION_UNSPECIFIED,
+    PROTO_ACTION_GIVE_UP,
+    PROTO_ACTION_SAME_NODE,
+    PROTO_ACTION_NEXT_NODE,
+    PROTO_ACTION_RUN_AGAIN,
+    PROTO_ACTION_RESOLVE,
+    PROTO_ACTION_NEW_ID,
+    PROTO_ACTION_CHOOSE_HOME,
+    PROTO_ACTION_COUNT
+};
+
+// Returns what a client should do after an ErrorDetail with this status, which may also carry
+// `txn_id` or `homes`. An error without a detail is always PROTO_ACTION_RESOLVE.
+enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_homes);
+
+// The values of ErrorDetail.reason. The manual explains each one.
+#define PROTO_REASON_WRONG_CLUSTER       "WRONG_CLUSTER"
+#define PROTO_REASON_NO_SUCH_KEYSPACE    "NO_SUCH_KEYSPACE"
+#define PROTO_REASON_READ_AGE_EXCEEDED   "READ_AGE_EXCEEDED"
+#define PROTO_REASON_NO_COMPLETE_REPLICA "NO_COMPLETE_REPLICA"
+#define PROTO_REASON_UNKNOWN_MUTATION    "UNKNOWN_MUTATION"
