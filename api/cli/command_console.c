@@ -50,7 +50,7 @@ static const struct console_source sources[] = {
 // Does not change while the console runs.
 struct asking {
     struct buf addresses;  // with commas, and a NUL behind
-    const char *certs;     // NULL = not on the line
+    const char *certs;     // NULL = none were chosen
     uint32_t timeout_ms;
 };
 
@@ -208,7 +208,7 @@ static enum cli_exit run(struct cli *cli) {
     struct session_addresses addresses;
     enum cli_exit exit = session_addresses(cli, &addresses);
     if (exit != CLI_OK) { return exit; }
-    struct asking asking = {.certs = args_text(&cli->args, "certs"),
+    struct asking asking = {.certs = addresses.certs,
                             .timeout_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms
                                                                           : REQUEST_TIMEOUT_MS};
     buf_init(&asking.addresses, TEXT_BUF_MAX);

@@ -12,6 +12,7 @@
 #include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
+#include "api/cli/session/target.h"
 #include "api/cli/statement.h"
 
 #include <inttypes.h>
@@ -245,7 +246,7 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
         (void)complain(self, STATUS_INVALID_ARGUMENT, message);
         return CLI_USAGE;
     }
-    char address[SESSION_ADDRESSES_SIZE + 16];
+    char address[SESSION_ADDRESSES_SIZE + 3 * PATH_MAX];
     char certs[PATH_MAX + 16];
     char timeout[TEXT_SIZE];
     char *words[STATEMENT_WORDS_MAX + 5];
@@ -482,9 +483,10 @@ static enum cli_exit run(struct cli *cli) {
     struct shell self = {.cli = cli};
     buf_init(&self.other_types, TEXT_BUF_MAX);
     cli->verbose = args_flag(&cli->args, "verbose");
-    enum cli_exit exit = CLI_OK;
-    const char *keyspace = args_operand(&cli->args, 0);
-    if (keyspace != NULL) { exit = use(&self, keyspace); }
+    struct target target;
+    enum cli_exit exit = target_choose(cli, &target);
+    const char *keyspace = cli->args.operand_count > 0 ? cli->args.operands[0] : target.keyspace;
+    if (exit == CLI_OK && keyspace != NULL) { exit = use(&self, keyspace); }
     if (exit == CLI_OK) {
         exit = cli->in_terminal && cli->out_terminal ? run_terminal(&self) : run_stream(&self);
     }

@@ -9,10 +9,10 @@ static const struct args_option global_options[COMMANDS_GLOBAL_COUNT] = {
     [COMMANDS_GLOBAL_ADDRESS] =
         {.name = "address",
          .kind = ARGS_TEXT,
-         .placeholder = "HOST:PORT[,...]",
-         .help =
-             "nodes to connect to; the first to respond is used (default: $LIGHTCONE_ADDRESS, then "
-             "a running development cluster, then 127.0.0.1:7401)"},
+         .placeholder = "HOST:PORT[,...]|URL",
+         .help = "nodes to connect to, or a lightcone:// URL, whose keyspace you can then write as "
+                 "a dot (default: $LIGHTCONE_ADDRESS, then a running development cluster, then a "
+                 "node at 127.0.0.1:7401, then $LIGHTCONE_URL)"},
     [COMMANDS_GLOBAL_CERTS] =
         {.name = "certs",
          .kind = ARGS_TEXT,

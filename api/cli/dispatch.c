@@ -8,6 +8,7 @@
 #include "api/cli/base/suggest.h"
 #include "api/cli/commands.h"
 #include "api/cli/help.h"
+#include "api/cli/session/target.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>
@@ -144,6 +145,7 @@ static enum cli_exit run_command(struct cli *cli, struct split_line *line, struc
     if (st != STATUS_OK) { return cli_usage(cli, "%s", err->message); }
     enum cli_exit exit = check_operands(cli);
     if (!cli->command->runs_until_stopped) { cli_hold_reports(cli); }
+    if (exit == CLI_OK) { exit = target_resolve_keyspace(cli); }
     return exit == CLI_OK ? cli->command->run(cli) : exit;
 }
 

@@ -9,6 +9,14 @@ lightcone_cc_library(
     deps = ["//dataplane/base"],
 )
 
+lightcone_cc_library(
+    name = "url",
+    srcs = ["url.c"],
+    hdrs = ["url.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)
+
 # liblightcone. Always linked whole, since nothing in the shared library calls its entry points.
 lightcone_cc_library(
     name = "client",

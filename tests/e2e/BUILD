@@ -61,6 +61,7 @@ DATA = {
         "//:README.md",
         "//:docs/tutorial/getting-started.md",
     ],
+    "url_test": ["//tests/libraries:fixtures"],
     "users_test": ["//:docs/how-to/audit-log.md"],
 }
 

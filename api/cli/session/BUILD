@@ -15,6 +15,7 @@ lightcone_cc_library(
         "retain.c",
         "session.c",
         "shard_order.c",
+        "target.c",
     ],
     hdrs = [
         "admin_json.h",
@@ -28,6 +29,7 @@ lightcone_cc_library(
         "retain.h",
         "session.h",
         "shard_order.h",
+        "target.h",
     ],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
@@ -35,6 +37,7 @@ lightcone_cc_library(
         "//api/cli/dev",
         "//api/cli/formats",
         "//api/client",
+        "//api/client:url",
         "//api/proto:lightcone",
         "//dataplane/base",
         "//dataplane/hlc",

@@ -4,8 +4,8 @@
 
 #include "api/cli/base/suggest.h"
 #include "api/cli/base/text.h"
-#include "api/cli/dev/dev_cluster.h"
 #include "api/cli/session/home.h"
+#include "api/cli/session/target.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>
@@ -13,7 +13,6 @@
 #include <string.h>
 
 enum { SESSION_NOTE_SIZE = 384, SESSION_KEY_SHOWN = 160 };
-static const char SESSION_ADDRESS_DEFAULT[] = "127.0.0.1:7401";
 
 // --- Addresses
 
@@ -47,42 +46,18 @@ enum status session_split(const char *text, struct session_addresses *out, struc
     return STATUS_OK;
 }
 
-static bool is_set(const char *variable) {
-    const char *text = getenv(variable);
-    return text != NULL && text[0] != '\0';
-}
-
-// With a token the user is the token's, not root.
-static void take_dev_certs(const char *dir, struct session_addresses *out) {
-    struct dev_cluster cluster;
-    if (dev_cluster_load(&cluster, dir, NULL) != STATUS_OK || !cluster.secure) { return; }
-    dev_cluster_certs(&cluster, is_set("LIGHTCONE_TOKEN") ? "" : DEV_ROOT, out->dev_certs);
-    out->certs = out->dev_certs;
-}
-
 enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out) {
-    char found[SESSION_ADDRESSES_SIZE];
-    const char *origin = "--address";
-    const char *text = cli->address;
-    if (text == NULL) {
-        origin = "LIGHTCONE_ADDRESS";
-        text = getenv("LIGHTCONE_ADDRESS");
-        if (text != NULL && text[0] == '\0') { text = NULL; }
-    }
-    char dir[DEV_PATH_SIZE];
-    const bool dev = text == NULL && dev_cluster_directory(NULL, dir, NULL) == STATUS_OK &&
-                     dev_cluster_running_addresses(dir, found, sizeof(found));
-    if (text == NULL) { text = dev ? found : SESSION_ADDRESS_DEFAULT; }
+    struct target target;
     struct err err = {0};
-    if (session_split(text, out, &err) != STATUS_OK) {
-        return cli_usage(cli, "%s: %s", origin, err.message);
+    const enum cli_exit exit = target_choose(cli, &target);
+    if (exit != CLI_OK) { return exit; }
+    if (session_split(target.addresses, out, &err) != STATUS_OK) {
+        return cli_usage(cli, "%s: %s", target.origin, err.message);
     }
-    // An empty value is most likely a variable that a script forgot to set.
-    if (cli->certs != NULL && cli->certs[0] == '\0') {
-        return cli_usage(cli, "--certs: expected a directory");
+    if (target.certs != NULL) {
+        (void)snprintf(out->certs_text, sizeof(out->certs_text), "%s", target.certs);
+        out->certs = out->certs_text;
     }
-    out->certs = cli->certs;
-    if (dev && cli->certs == NULL && !is_set("LIGHTCONE_CERTS")) { take_dev_certs(dir, out); }
     return CLI_OK;
 }
 

@@ -21,12 +21,11 @@ struct session_addresses {
     char text[SESSION_ADDRESSES_SIZE];  // private
     const char *items[LC_ADDRESSES_MAX];
     uint32_t count;
-    const char *certs;         // as lc_connect_tls takes them
-    char dev_certs[PATH_MAX];  // private
+    const char *certs;          // as lc_connect_tls takes them
+    char certs_text[PATH_MAX];  // private
 };
 
-// --address, else $LIGHTCONE_ADDRESS, else a running development cluster, else 127.0.0.1:7401.
-// Certificates: --certs, else $LIGHTCONE_CERTS, else those of that development cluster.
+// The addresses and certificates that target_choose picks.
 NODISCARD enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out);
 // Splits "host:port,host:port". INVALID_ARGUMENT says what is wrong.
 NODISCARD enum status session_split(const char *text, struct session_addresses *out,

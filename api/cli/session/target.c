@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/session/target.h"
+
+#include "api/cli/dev/dev_cluster.h"
+#include "dataplane/base/mem.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char DEFAULT_ADDRESS[] = "127.0.0.1:7401";
+static const char URL_VARIABLE[] = "LIGHTCONE_URL";
+
+// An empty variable counts as unset.
+static const char *variable(const char *name) {
+    const char *text = getenv(name);
+    return text != NULL && text[0] != '\0' ? text : NULL;
+}
+
+static bool is_url(const char *text) {
+    return strstr(text, "://") != NULL;
+}
+
+static const char *given_address(const struct cli *cli) {
+    return cli->address != NULL ? cli->address : variable("LIGHTCONE_ADDRESS");
+}
+
+// Asks the kernel, because a trial connection would show up in the node's log and metrics. The
+// tables start with the listening sockets.
+static bool default_address_listens(void) {
+    static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
+    // 127.0.0.1, 0.0.0.0, :: and ::ffff:127.0.0.1, each with port 7401.
+    static const char *const sockets[] = {": 0100007F:1CE9 ", ": 00000000:1CE9 ",
+                                          ": 00000000000000000000000000000000:1CE9 ",
+                                          ": 0000000000000000FFFF00000100007F:1CE9 "};
+    bool found = false;
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+        char line[256];
+        FILE *table = fopen(tables[i], "re");
+        if (table == NULL) { continue; }
+        const bool has_heading = fgets(line, sizeof(line), table) != NULL;
+        while (has_heading && fgets(line, sizeof(line), table) && strstr(line, " 0A ") != NULL) {
+            for (size_t k = 0; k < sizeof(sockets) / sizeof(sockets[0]); k++) {
+                found = found || strstr(line, sockets[k]) != NULL;
+            }
+        }
+        (void)fclose(table);
+    }
+    return found;
+}
+
+// Whether the URL lists one of the local addresses.
+static bool overlaps(const struct lc_url *url, const char *local) {
+    char copy[LC_URL_ADDRESSES_SIZE];
+    char list[LC_URL_ADDRESSES_SIZE + 2];
+    memcpy(copy, url->addresses, sizeof(copy));
+    (void)snprintf(list, sizeof(list), ",%s,", local);
+    for (char *rest = copy; rest != NULL;) {
+        char wanted[LC_URL_ADDRESSES_SIZE + 2];
+        const char *address = strsep(&rest, ",");
+        const bool by_name = strncmp(address, "localhost:", strlen("localhost:")) == 0;
+        (void)snprintf(wanted, sizeof(wanted), ",%s%s,", by_name ? "127.0.0.1" : "",
+                       by_name ? strchr(address, ':') : address);
+        if (strstr(list, wanted) != NULL) { return true; }
+    }
+    return false;
+}
+
+static enum cli_exit take_url(struct cli *cli, const char *text, struct target *self) {
+    struct err err = {0};
+    if (lc__url_parse(text, &self->url, &err) != STATUS_OK) {
+        return cli_usage(cli, "%s: %s", self->origin, err.message);
+    }
+    self->addresses = self->url.addresses;
+    self->keyspace = self->url.keyspace;
+    if (self->url.certs[0] != '\0') { self->certs = self->url.certs; }
+    return CLI_OK;
+}
+
+static bool take_dev_cluster(struct target *self) {
+    char dir[DEV_PATH_SIZE];
+    struct dev_cluster cluster;
+    if (dev_cluster_directory(NULL, dir, NULL) != STATUS_OK ||
+        !dev_cluster_running_addresses(dir, self->dev_addresses, sizeof(self->dev_addresses))) {
+        return false;
+    }
+    self->addresses = self->dev_addresses;
+    if (variable("LIGHTCONE_CERTS") == NULL && dev_cluster_load(&cluster, dir, NULL) == STATUS_OK &&
+        cluster.secure) {
+        // With a token, the user is the token's and not root.
+        dev_cluster_certs(&cluster, variable("LIGHTCONE_TOKEN") != NULL ? "" : DEV_ROOT,
+                          self->dev_certs);
+        self->certs = self->dev_certs;
+    }
+    return true;
+}
+
+static enum cli_exit choose_implicitly(struct cli *cli, struct target *self) {
+    static atomic_bool warned;
+    const bool is_dev = take_dev_cluster(self);
+    const char *url = variable(URL_VARIABLE);
+    if (url == NULL) { return CLI_OK; }
+    if (!is_dev && !default_address_listens()) {
+        self->origin = URL_VARIABLE;
+        return take_url(cli, url, self);
+    }
+    if (lc__url_parse(url, &self->url, NULL) == STATUS_OK &&
+        overlaps(&self->url, self->addresses)) {
+        // The same cluster. Keep the nodes and the user that work without the URL.
+        self->keyspace = self->url.keyspace;
+        if (!is_dev && variable("LIGHTCONE_CERTS") == NULL && self->url.certs[0] != '\0') {
+            self->certs = self->url.certs;
+        }
+    } else if (!atomic_exchange(&warned, true)) {
+        cli_warn(cli,
+                 "warning: using %s, not LIGHTCONE_URL; to use the URL, pass . as the keyspace or "
+                 "--address \"$LIGHTCONE_URL\"",
+                 is_dev ? "the running development cluster" : "the node at 127.0.0.1:7401");
+    }
+    return CLI_OK;
+}
+
+enum cli_exit target_choose(struct cli *cli, struct target *out) {
+    const char *given = given_address(cli);
+    *out = (struct target){.origin = cli->address != NULL ? "--address" : "LIGHTCONE_ADDRESS",
+                           .addresses = given != NULL ? given : DEFAULT_ADDRESS};
+    enum cli_exit exit = CLI_OK;
+    if (given == NULL) {
+        exit = choose_implicitly(cli, out);
+    } else if (is_url(given)) {
+        exit = take_url(cli, given, out);
+    }
+    if (exit != CLI_OK || cli->certs == NULL) { return exit; }
+    out->certs = cli->certs;
+    // An empty value is most likely a variable that a script forgot to set.
+    return cli->certs[0] != '\0' ? CLI_OK : cli_usage(cli, "--certs: expected a directory");
+}
+
+enum cli_exit target_resolve_keyspace(struct cli *cli) {
+    const char *form = cli->command->operands;
+    if (cli->args.operand_count == 0 ||
+        strncmp(form + (form[0] == '['), "KEYSPACE", strlen("KEYSPACE")) != 0) {
+        return CLI_OK;
+    }
+    char **operand = &cli->args.operands[0];
+    const bool is_dot = strcmp(*operand, ".") == 0;
+    const char *given = given_address(cli);
+    const char *url = given != NULL ? given : variable(URL_VARIABLE);
+    if (url == NULL || (given != NULL && !is_url(given))) {
+        if (!is_dot) { return CLI_OK; }
+        return cli_usage(cli,
+                         "the keyspace \".\" stands for the one in a " LC_URL_SCHEME " URL, but %s",
+                         given == NULL          ? "LIGHTCONE_URL is not set"
+                         : cli->address != NULL ? "--address is not a URL"
+                                                : "LIGHTCONE_ADDRESS is set and is not a URL");
+    }
+    struct target target = {.origin = URL_VARIABLE};
+    if (is_dot && given == NULL) {
+        if (take_url(cli, url, &target) != CLI_OK) { return CLI_USAGE; }
+        cli->address = url;
+    }
+    const enum cli_exit exit = target_choose(cli, &target);
+    if (exit != CLI_OK || target.keyspace == NULL) { return exit; }
+    if (is_dot) {
+        mem_free(*operand);
+        *operand = mem_strdup(target.keyspace);
+    } else if (strcmp(*operand, target.keyspace) != 0) {
+        cli_warn(cli, "warning: using keyspace %.127s, although the URL names %s", *operand,
+                 target.keyspace);
+    }
+    return CLI_OK;
+}

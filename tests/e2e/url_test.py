@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""lightcone:// URLs in the CLI: their syntax, their keyspace, and their rank among the other ways to name a cluster."""
+import json
+import os
+import re
+import shlex
+import subprocess
+import unittest
+
+from cluster import LIGHTCONED, ROOT
+from command_case import CommandCase
+from secure import SecureCluster
+
+
+class UrlTest(CommandCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.environment["URL"] = f"lightcone://{self.node.rpc}/{self.keyspace}"
+
+    def test_the_invalid_urls_of_the_clients_are_refused(self) -> None:
+        for url, _, message in json.loads((ROOT / "tests/libraries/urls.json").read_text()):
+            url = re.sub(r"127\.0\.0\.1(:7401|(?=[/,]))", self.node.rpc, url)
+            # These two errors concern the directory, which the library opens and reports in its own words.
+            if "ca.crt" in message or "expected a directory" in message:
+                self.sh(f"lightcone kv get . k --address {shlex.quote(url)}", code=1, says="no such@folder: |expected a directory")
+                continue
+            script = f"unset LIGHTCONE_ADDRESS; LIGHTCONE_URL={shlex.quote(url)} lightcone kv get . k"
+            self.sh(script, code=2, says=rf"(?s)\A(?!.*secret).*{re.escape(message)}")
+
+    def test_a_dot_is_the_keyspace_of_the_url(self) -> None:
+        self.sh("lightcone kv put . a 1 --address $URL; LIGHTCONE_ADDRESS=$URL lightcone kv put $KS b 2")
+        self.sh("unset LIGHTCONE_ADDRESS; LIGHTCONE_URL=$URL lightcone kv put . c 3")
+        self.sh("lightcone shell --address $URL", b"put d 4\nkv put . e 5\n")
+        self.assertEqual(self.rows(), {b"a": b"1", b"b": b"2", b"c": b"3", b"d": b"4", b"e": b"5"})
+        self.sh("LIGHTCONE_URL=$URL lightcone kv get . a", code=2, says="LIGHTCONE_ADDRESS is set and is not a URL")
+
+    def test_another_keyspace_wins_with_a_warning(self) -> None:
+        self.sh("lightcone kv put $KS a 1 --address $URL-other", says=f"using keyspace {self.keyspace}, although the URL names {self.keyspace}-other")
+        self.assertEqual(self.rows(), {b"a": b"1"})
+
+    def test_certificates_come_from_the_option_then_the_url_then_the_variable(self) -> None:
+        cluster = self.enterContext(SecureCluster(1)).found()
+        (self.folder / "a&b").symlink_to(cluster.root)
+        url = f"lightcone://{cluster.nodes[0].rpc}/shop"
+        self.assertIn(b"root", self.sh(f"LIGHTCONE_CERTS=missing lightcone whoami --address '{url}?tls=a%26b'"))
+        self.assertIn(b"root", self.sh(f"lightcone whoami --address '{url}?tls=missing' --certs 'a&b'"))
+        self.assertIn(b"root", self.sh(f"LIGHTCONE_CERTS='a&b' lightcone whoami --address '{url}'"))
+
+    def test_the_variable_does_not_redirect_a_command_that_reaches_a_local_cluster(self) -> None:
+        """Needs its own network namespace, because it uses the default port."""
+        if subprocess.run(["unshare", "-rn", "ip", "link", "set", "lo", "up"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("cannot create a network namespace")
+        self.environment.update(LIGHTCONED=os.fspath(LIGHTCONED), TMPDIR=str(self.folder), LIGHTCONE_DEV_DIR=str(self.folder / "dev"))
+        script = b"""
+            ip link set lo up; unset LIGHTCONE_ADDRESS
+            trap 'lightcone dev down >/dev/null 2>&1; kill $(jobs -p); wait' EXIT
+            fill() {
+                until lightcone keyspace create shop --shards 1 --address 127.0.0.1:$1; do sleep 0.1; done
+                lightcone kv put shop name "$2 " --address 127.0.0.1:$1
+            } >/dev/null 2>&1
+            start() { $LIGHTCONED dev --rpc 127.0.0.1:$1 --peer 127.0.0.1:$(($1 + 1)) --http 127.0.0.1:$(($1 + 2)) >/dev/null 2>&1 & fill $1 $2; }
+            start 8401 url; export LIGHTCONE_URL=lightcone://127.0.0.1:8401/shop
+            lightcone kv get shop name
+            start 7401 default
+            lightcone kv get shop name; lightcone kv get . name
+            LIGHTCONE_URL=lightcone://localhost/shop lightcone kv get shop name
+            lightcone dev up --nodes 1 --port 9401 >/dev/null 2>&1; fill 9401 dev
+            lightcone kv get shop name; lightcone kv get . name
+            LIGHTCONE_ADDRESS=127.0.0.1:7401 lightcone kv get shop name
+        """
+        says = r"\Awarning: using the node at 127.0.0.1:7401, not LIGHTCONE_URL.*\nwarning: using the running development cluster, not.*\n\Z"
+        self.assertEqual(self.sh("unshare -rn bash -e", script, says=says), b"url default url default dev url default ")
+
+
+if __name__ == "__main__":
+    unittest.main()
