@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which node a library or a command talks to, and how long it waits."""
+import pathlib
+import subprocess
+import tempfile
+import time
+
+from case import COMMANDS, LIBRARIES, SHORT, Keyspace, add, for_clients, shared_cluster, start_cluster
+from cluster import free_ports, serves, wait
+from relay import Message
+from stubs import pb
+
+
+class Identity:
+    def stranger(self):
+        """Returns a keyspace of the same name in another cluster."""
+        return Keyspace(shared_cluster(1, self.program, "another cluster"), self.stored.name)
+
+    def test_an_advertised_address_of_another_cluster_is_not_used(self):
+        self.cluster = shared_cluster(1, self.program, "another cluster")
+        peer, = free_ports(1)
+        behind_tunnel = start_cluster(self.enterContext, 1, self.program, advertise=[(f"127.0.0.1:{peer}", self.cluster.nodes[0].rpc)])
+        self.stored = Keyspace(behind_tunnel)
+        stranger, db = self.stranger(), self.connect(behind_tunnel.addresses)
+        db("burst", prefix=b"k", count=200, value=b"v")
+        self.assertEqual((db.increment(b"a"), len(db.scan()), len(self.stored.rows())), (1, 201, 201))
+        for keyspace in stranger.node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=120).keyspaces:
+            stranger.name = keyspace.name  # Requests may name a keyspace by its number.
+            self.assertNotIn(b"k0", stranger.rows())
+
+    def test_a_stream_does_not_follow_its_address_to_another_cluster(self):
+        stranger, tunnel = self.stranger(), self.tunnel()
+        db = self.connect(tunnel, self.stored.node.rpc)
+        db("watch", name="watch", prefix=b"")
+        tunnel.lead_to(stranger.node.rpc)
+        stranger.write({b"a": b"theirs"})
+        self.stored.write({b"a": b"mine"})
+        self.assertEqual(db.next("watch")["value"], b"mine")
+
+    def test_calls_do_not_follow_their_address_to_another_cluster(self):
+        if self.client in COMMANDS:
+            self.skipTest("each command makes its own first connection")
+        stranger, tunnel = self.stranger(), self.tunnel(self.relay().address)
+        db = self.connect(tunnel, stranger.node.rpc, timeout_ms=SHORT)
+        self.assertEqual(db.increment(b"a"), 1)
+        tunnel.lead_to(stranger.node.rpc)
+        self.assertIn("cluster", self.fails("UNAVAILABLE", db.get, b"a").message)
+        for call in (db.scan, lambda: db.commit(add(b"a")), lambda: db.transact(lambda ask: ask("write", mutations=[add(b"a")]))):
+            self.fails("UNAVAILABLE", call)
+        tunnel.lead_to(self.stored.node.rpc)
+        self.assertEqual((db.increment(b"a"), stranger.rows()), (2, {}))
+
+
+class Connections(Identity):
+    def isolate(self):
+        """Moves the case to three nodes. Returns a function that cuts the first one off from its peers."""
+        def block(nodes):
+            first.admin.DevBlock(pb.DevBlockRequest(nodes=nodes), timeout=120)
+            wait(lambda: serves(first, "lightcone.v1.Data") != bool(nodes), 120, "the node's own verdict")
+        self.cluster = shared_cluster(3)
+        self.stored, first = Keyspace(self.cluster), self.cluster.nodes[0]
+        self.addCleanup(self.cluster.wait_until_whole, 120)
+        self.addCleanup(block, [])
+        return lambda: block([number for number, node in self.cluster.node_ids().items() if node is not first])
+
+    def check_calls(self, db):
+        value = db.increment(b"a")
+        self.assertEqual([db.get(b"a"), db.scan(b"a"), db("count", prefix=b"a")["count"]], [b"%d" % value, [(b"a", b"%d" % value)], 1])
+
+    def test_an_isolated_node_is_left(self):
+        cut = self.isolate()
+        before = self.connect(timeout_ms=20000)
+        self.check_calls(before)
+        before("watch", name="watch", prefix=b"x")
+        cut()
+        self.check_calls(before)
+        self.check_calls(self.connect(timeout_ms=20000))
+        self.stored.write({b"x": b"after"})
+        self.assertEqual((before.next("watch")["value"], self.stored.get(b"a")), (b"after", b"3"))
+
+    def test_a_name_stands_for_all_its_addresses(self):
+        if subprocess.run(["unshare", "-rm", "true"], check=False).returncode != 0:
+            self.skipTest("no mount namespaces")
+        cut, (port,) = self.isolate(), free_ports(1)
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        hosts = [f"127.0.0.{number}" for number in (4, 5, 6)]
+        (folder / "hosts").write_text("".join(f"{host} db.test\n" for host in hosts))
+        (folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
+        for host, node in zip(hosts, self.cluster.nodes):
+            self.tunnel(node.rpc, address=f"{host}:{port}")
+        mounts = "".join(f"mount --bind {folder}/{name} /etc/{name} && " for name in ("hosts", "resolv.conf"))
+        cut()
+        self.check_calls(self.connect(f"db.test:{port}", timeout_ms=20000, wrapper=["unshare", "-rm", "sh", "-c", mounts + 'exec "$@"', "sh"]))
+
+    def test_the_first_node_is_used_again_once_it_is_back(self):
+        if self.client in COMMANDS:
+            self.skipTest("each command starts with the first node")
+
+        def is_served_by(relay):
+            before = len(relay.messages)
+            db.increment(b"a")
+            return any(message.commits() for message in relay.messages[before:])
+        near, far = self.relay(), self.relay()
+        db = self.connect(tunnel := self.tunnel(near.address), far)
+        self.assertTrue(is_served_by(near))
+        tunnel.lead_to(None)
+        self.assertTrue(is_served_by(far))
+        tunnel.lead_to(near.address)
+        wait(lambda: time.sleep(0.2) or is_served_by(near), 120, "the return")
+
+    def test_a_frozen_node_is_left(self):
+        def freeze(message):
+            (relay.freeze if message.commits() else Message.forward)(message)
+        db = self.connect(relay := self.relay(freeze), self.stored.node.rpc)
+        self.check_calls(db)
+        self.assertFalse(relay.thawed.is_set())
+        db.finish()
+        relay.deliver_late()
+        self.assertEqual(self.stored.get(b"a"), b"1")
+
+    def test_a_burst_queues_on_a_narrow_link(self):
+        count, size = 800, 10000
+        db = self.connect(tunnel := self.tunnel(self.relay().address, bytes_per_second=count * size / 8))
+        db("burst", prefix=b"k", count=count, value=b"v" * size)
+        self.assertEqual(len(self.stored.rows()), count)
+        self.assertLess(tunnel.sent, 1.25 * count * size)
+
+
+for_clients(globals(), Connections, LIBRARIES + COMMANDS)

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+// The driver of the JavaScript client; see driver.md.
+import { createInterface } from 'node:readline';
+import * as lightcone from 'lightcone-db';
+
+const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const RAISED = new Error('raised by the driver');
+const objects = new Map();
+let db;
+
+const binary = (text) => (text === undefined ? undefined : Buffer.from(text, 'hex'));
+const hex = (bytes) => bytes?.toString('hex') ?? null;
+const big = (text) => (text === undefined ? undefined : BigInt(text));
+const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+const say = (answer) => process.stdout.write(`${JSON.stringify(answer, (_, value) => (typeof value === 'bigint' ? `${value}` : value))}\n`);
+const showGet = (row) => ({ row: row ? { value: hex(row.value), version: row.version, expires_at: row.expiresAt } : null });
+const showRow = ([key, value]) => ({ key: hex(key), value: hex(value) });
+
+async function readOrder() {
+  const { value } = await lines.next();
+  return value && JSON.parse(value);
+}
+
+// Makes the mutation with `lightcone`, or writes it to a transaction.
+function mutate(target, item) {
+  const key = binary(item.key);
+  switch (item.kind) {
+    case 'put': return target.put(key, binary(item.value), { ttlMs: item.ttl_ms });
+    case 'add': return target.add(key, big(item.amount), { min: big(item.min), max: big(item.max) });
+    case 'emit': return target.emit(item.topic, key, binary(item.payload), { notBefore: item.not_before_ms && new Date(item.not_before_ms) });
+    default: return target[camel(item.kind)](key);
+  }
+}
+
+function condition({ kind, key, value, version }) {
+  return lightcone[camel(kind)](...[binary(key), binary(value), big(version)].filter((argument) => argument !== undefined));
+}
+
+async function take(items, count = Infinity) {
+  const taken = [];
+  for await (const item of await items) if (taken.push(item) === count) break;
+  return taken;
+}
+
+function open(name, source, show) {
+  const items = source[Symbol.asyncIterator]();
+  objects.set(name, { items, show, close: () => (source.close ? source.close() : items.return()) });
+}
+
+async function attempt(txn) {
+  say({ attempt: true });
+  for (let step = await readOrder(); step.op !== 'return'; step = await readOrder()) {
+    if (step.op === 'get') {
+      say(showGet(await txn.getRow(binary(step.key), { forUpdate: step.for_update })));
+    } else if (step.op === 'scan') {
+      say({ rows: (await take(txn.scan(binary(step.prefix)), step.take)).map(showRow) });
+    } else if (step.op === 'write') {
+      for (const item of step.mutations) await mutate(txn, item);
+      say({});
+    } else {
+      throw RAISED;
+    }
+  }
+}
+
+const calls = {
+  async connect(order) {
+    db = await lightcone.connect(order.url, { timeoutMs: order.timeout_ms, token: order.token });
+  },
+  async disconnect() {
+    const closing = db?.close();
+    db = undefined;
+    await closing;
+  },
+  createKeyspace: async ({ shards }) => ({ created: await db.createKeyspace({ shards }) }),
+  get: async ({ key, at }) => showGet(await db.getRow(binary(key), { at: big(at) })),
+  count: async ({ prefix }) => ({ count: await db.count(binary(prefix)) }),
+  async commit({ mutations, when = [], txn_id: id }) {
+    return { timestamp: await db.commit(mutations.map((item) => mutate(lightcone, item)), { when: when.map(condition), txnId: binary(id) }) };
+  },
+  increment: async ({ key, amount }) => ({ value: await db.increment(binary(key), big(amount)) }),
+  settle: async ({ txn_id: id, key }) => ({ timestamp: await db.settle(binary(id), binary(key)) ?? null }),
+  async burst({ prefix, count, value }) {
+    await Promise.all(Array.from({ length: count }, (_, number) => db.put(Buffer.concat([binary(prefix), Buffer.from(`${number}`)]), binary(value))));
+  },
+  clear: async ({ prefix }) => ({ deleted: await db.clearPrefix(binary(prefix)) }),
+  pack: ({ items }) => ({ key: hex(lightcone.pack(items.map((item) => item.string ?? binary(item.bytes) ?? big(item.integer)))) }),
+  async backlog({ topic }) {
+    const { pending, dead } = await db.backlog(topic);
+    return { pending, dead };
+  },
+  async deadLetters({ topic }) {
+    return { messages: (await take(db.deadLetters(topic))).map(({ key, payload, reason }) => ({ key: hex(key), payload: hex(payload), reason })) };
+  },
+  cancelMessages: async ({ topic, key }) => ({ canceled: await db.cancelMessages(topic, binary(key)) }),
+  transact: () => db.transact(attempt).then(() => ({ done: true }), (error) => (error === RAISED ? { raised: true } : Promise.reject(error))),
+  scan: ({ name, prefix, start, end, limit, reverse }) => {
+    open(name, db.scan(binary(prefix), { start: binary(start), end: binary(end), limit, reverse }), showRow);
+  },
+  async watch({ name, prefix, key, after }) {
+    const watch = key === undefined ? db.watch(binary(prefix), { after: big(after) }) : db.watchKey(binary(key), { after: big(after) });
+    await watch.start();
+    open(name, watch, (change) => ({ key: hex(change.key), value: hex(change.value), timestamp: change.timestamp }));
+  },
+  observe: ({ name, key }) => open(name, db.observe(binary(key)), (leader) => ({ holder: leader?.text ?? null })),
+  consume: ({ name, topic, room }) => {
+    open(name, db.consume(topic, { room }), ({ key, payload, tries }) => ({ key: hex(key), payload: hex(payload), tries }));
+  },
+  async lock({ name, key, text, ttl_ms: ttlMs, wait_ms: waitMs }) {
+    const lock = await db.campaign(binary(key), text, { ttlMs, waitMs });
+    objects.set(name, { lock, close: () => lock.release() });
+    return { token: lock.token };
+  },
+  async next({ on }) {
+    const stream = objects.get(on);
+    const { done, value } = await stream.items.next();
+    stream.latest = value;
+    return { item: done ? null : stream.show(value) };
+  },
+  answer: ({ on, how, reason }) => (how === 'done' ? objects.get(on).latest.done() : objects.get(on).latest.refuse(reason)),
+  held: ({ on }) => ({ held: objects.get(on).lock.held }),
+  async close({ on }) {
+    await objects.get(on).close();
+  },
+};
+
+for (let order = await readOrder(); order; order = await readOrder()) {
+  try {
+    say(await calls[camel(order.op)](order) ?? {});
+  } catch (error) {
+    if (!(error instanceof lightcone.LightconeError)) throw error;
+    const status = error instanceof lightcone.LockBusy ? 'LOCK_BUSY' : error.status;
+    say({ error: status, message: error.message, key: hex(error.key), txn_id: hex(error.txnId) });
+  }
+}
+await calls.disconnect();

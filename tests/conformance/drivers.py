@@ -1,0 +1,199 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Installs each client outside the checkout, and talks to its driver. Cases use bytes and integers; the conversion is here."""
+import atexit
+import functools
+import json
+import os
+import pathlib
+import queue
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import unittest
+
+from cluster import ROOT
+
+HERE = pathlib.Path(__file__).resolve().parent
+CLIENTS = ROOT / "api/clients"
+OUTSIDE = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+PATIENCE = 180  # seconds until an order counts as hung
+
+BINARY = {"key", "value", "payload", "txn_id"}
+INTEGERS = {"timestamp", "version", "expires_at", "token", "at", "after", "amount", "min", "max", "integer"}
+
+
+def run(*words, cwd):
+    done = subprocess.run(list(map(str, words)), cwd=cwd, env=OUTSIDE, capture_output=True, text=True, timeout=600, check=False)
+    assert done.returncode == 0, f"{words}: exit code {done.returncode}\n{done.stdout}{done.stderr}"
+    return done.stdout.strip()
+
+
+def install_python(folder):
+    shutil.copytree(CLIENTS / "python", folder / "source")
+    run(sys.executable, "-m", "venv", "--system-site-packages", "--without-pip", "env", cwd=folder)
+    run("env/bin/python", "-m", "pip", "--isolated", "--disable-pip-version-check", "--no-cache-dir", "install", "--no-index", "./source", cwd=folder)
+    return [folder / "env/bin/python", shutil.copy(HERE / "driver.py", folder)]
+
+
+def install_javascript(folder):
+    options = ["--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline", "--omit=dev"]
+    for name in ("package.json", "package-lock.json"):
+        shutil.copy(ROOT / "tests/libraries" / name, folder)
+    run("npm", "install", *options, run("npm", "pack", "--silent", CLIENTS / "javascript", cwd=folder), cwd=folder)
+    return [os.environ.get("LIGHTCONE_NODE", "node"), shutil.copy(HERE / "driver.mjs", folder)]
+
+
+def install_go(folder):
+    run(HERE / "build_go", folder / "driver", cwd=folder)
+    return [folder / "driver"]
+
+
+def install_c(folder):
+    return [os.environ.get("LIGHTCONE_DRIVER_C", ROOT / "bazel-bin/tests/conformance/driver_c")]
+
+
+_installing = threading.Lock()
+
+
+@functools.cache
+def _installed(install):
+    folder = tempfile.mkdtemp()
+    atexit.register(shutil.rmtree, folder)
+    return install(pathlib.Path(folder))
+
+
+def program_of(client):
+    install, *arguments = {"C": [install_c], "Python": [install_python, "blocking"], "Asyncio": [install_python, "asyncio"],
+                           "JavaScript": [install_javascript], "Go": [install_go]}[client]
+    with _installing:
+        return [*_installed(install), *arguments]
+
+
+def encode(value, name=""):
+    if isinstance(value, dict):
+        return {key: encode(item, key) for key, item in value.items()}
+    if isinstance(value, list):
+        return [encode(item) for item in value]
+    return value.hex() if isinstance(value, bytes) else str(value) if name in INTEGERS else value
+
+
+def decode(value, name=""):
+    if isinstance(value, dict):
+        return {key: decode(item, key) for key, item in value.items()}
+    if isinstance(value, list):
+        return [decode(item) for item in value]
+    return None if value is None else bytes.fromhex(value) if name in BINARY else int(value) if name in INTEGERS else value
+
+
+class Failure(AssertionError):
+    """An error that the client has reported."""
+
+    def __init__(self, status, message, key=b"", txn_id=b""):
+        super().__init__(f"{status}: {message}")
+        self.status, self.message, self.key, self.txn_id = status, message, key or b"", txn_id or b""
+
+
+class Calls:
+    """Shorthands for common orders."""
+
+    def get(self, key, **more):
+        row = self("get", key=key, **more)["row"]
+        return row and row["value"]
+
+    def commit(self, *mutations, **more):
+        return self("commit", mutations=list(mutations), **more)["timestamp"]
+
+    def increment(self, key, amount=1):
+        return self("increment", key=key, amount=amount)["value"]
+
+    def next(self, name):
+        return self("next", on=name)["item"]
+
+    def rest(self, name):
+        """Returns the remaining rows of a scan, and closes it."""
+        rows = [(row["key"], row["value"]) for row in iter(lambda: self.next(name), None)]
+        self("close", on=name)
+        return rows
+
+    def scan(self, prefix=b"", **more):
+        self("scan", name="scan", prefix=prefix, **more)
+        return self.rest("scan")
+
+    def transact(self, body):
+        """Runs `body(ask)` for each attempt. Returns its last result, and the number of attempts."""
+        class Again(Exception):
+            pass
+
+        def ask(op, **fields):
+            if "attempt" in (answer := self(op, **fields)):
+                raise Again
+            return answer
+        assert self("transact") == {"attempt": True}
+        attempts = 0
+        while True:
+            attempts += 1
+            try:
+                result = body(ask)
+                assert ask("return") == {"done": True}
+                return result, attempts
+            except Again:
+                pass
+
+
+class Driver(Calls):
+    def __init__(self, client, wrapper=()):
+        self.client, self.log = client, tempfile.TemporaryFile("w+")
+        self.process = subprocess.Popen(list(map(str, [*wrapper, *program_of(client)])), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        stderr=self.log, text=True, env=OUTSIDE, cwd="/")
+        self._lines, self._op = queue.SimpleQueue(), ""
+        threading.Thread(target=self._read, daemon=True).start()
+
+    def _read(self):
+        with self.process.stdout:
+            for line in self.process.stdout:
+                self._lines.put(line)
+        self._lines.put("")
+
+    def errors(self):
+        return os.pread(self.log.fileno(), 1 << 20, 0).decode(errors="replace")
+
+    def send(self, op, **fields):
+        self._op = op
+        print(json.dumps(encode({"op": op, **fields})), file=self.process.stdin, flush=True)
+
+    def has_answered(self):
+        return not self._lines.empty()
+
+    def receive(self):
+        try:
+            line = self._lines.get(timeout=PATIENCE)
+        except queue.Empty:
+            line = ""
+        assert line, f"{self.client} gave no answer to {self._op}; exit code {self.process.poll()}\n{self.errors()[-3000:]}"
+        answer = json.loads(line)
+        if "unsupported" in answer:
+            raise unittest.SkipTest(f"{self.client} has no call for {self._op}")
+        if "error" not in answer and self._op == "increment":
+            return {"value": int(answer["value"])}
+        answer = decode(answer)
+        if "error" in answer:
+            raise Failure(answer.pop("error"), **answer)
+        return answer
+
+    def __call__(self, op, **fields):
+        self.send(op, **fields)
+        return self.receive()
+
+    def finish(self):
+        """Ends the input, and checks that the driver exits."""
+        self.process.stdin.close()
+        assert self.process.wait(PATIENCE) == 0, f"{self.client} exited with {self.process.returncode}\n{self.errors()[-3000:]}"
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+        reports = self.errors()
+        self.log.close()
+        assert "DATA RACE" not in reports, reports

@@ -1,0 +1,302 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each message of each call is in turn lost, delayed, refused, or met by a frozen node. Writes apply once, and streams neither skip nor repeat."""
+import collections
+import concurrent.futures
+import contextlib
+import os
+import queue
+import threading
+import time
+
+from case import LONG, MIB, SHORT, add, emit, for_clients, put
+from cluster import free_ports, wait
+from relay import Message, Relay
+from stubs import pb
+
+IGNORED = ("Check", "MapGet")  # The client need not wait for these.
+
+
+def refusal(status, action, **more):
+    return lambda message: message.refuse(status, action, **more)
+
+
+def delay(message):
+    time.sleep(3.5)  # longer than a first attempt may take
+    message.forward()
+
+
+def harms_of(message):
+    harms = {"lost": Message.lose, "late": delay, "frozen": lambda it: it.call.relay.freeze(it)}
+    if message.method == "Hello":
+        return harms
+    if message.is_request:
+        harms.update(unavailable=refusal("UNAVAILABLE", "NEXT_NODE"), overloaded=refusal("OVERLOADED", "SAME_NODE", retry_after_ms=5),
+                     unheard_of=refusal("A_FUTURE_STATUS", "NEXT_NODE"))
+        if message.commits():
+            harms.update(conflict=refusal("ABORTED_RETRY", "RUN_AGAIN"), full=refusal("NO_SPACE", "NEXT_NODE"))
+    elif message.method in ("Scan", "Watch", "Subscribe", "Observe"):
+        harms.update(drained=refusal("UNAVAILABLE", "NEXT_NODE"), stalled=refusal("DEADLINE_EXCEEDED", "NEXT_NODE"))
+    elif message.method in ("Commit", "Batch", "Acquire") or message.method == "Transact" and message.body.HasField("committed"):
+        harms.update(unknown=refusal("UNKNOWN_OUTCOME", "RESOLVE"))
+    return harms
+
+
+def is_heartbeat(message):
+    if message.method == "Subscribe":
+        return not (message.body.topic or message.body.answers if message.is_request else message.body.effects)
+    return message.method == "Watch" and not message.is_request and not message.body.changes
+
+
+class Plan:
+    """A rule that numbers the messages, and harms one."""
+
+    def __init__(self, place=None, harm=None):
+        self.seen, self.has_harmed = {}, False
+        self._place, self._harm, self._counts, self._mutex = place, harm, collections.Counter(), threading.Lock()
+
+    def __call__(self, message):
+        if message.method in IGNORED or is_heartbeat(message):
+            return message.forward()
+        with self._mutex:
+            kind = message.method, "request" if message.is_request else "response"
+            self._counts[kind] += 1
+            self.seen[place := (*kind, self._counts[kind])] = message
+            self.has_harmed |= place == self._place
+        return self._harm(message) if place == self._place else message.forward()
+
+
+class Sweeps:
+    """A scenario gets a driver and a suffix for its keys. It returns a check of the stored result, which runs after any late commit."""
+
+    def play(self, scenario, db, plan, second_rule=Message.forward):
+        with contextlib.closing(Relay(self.stored.node.rpc, plan)) as first, contextlib.closing(Relay(self.stored.node.rpc, second_rule)) as second:
+            db("connect", url=self.url(first, second), timeout_ms=120000)
+            check = scenario(db, os.urandom(4).hex().encode())
+            first.deliver_late()
+            db("disconnect")
+            check()
+
+    def sweep(self, scenario, drivers=6, methods=None):
+        def play(place, name, harm):
+            db, plan = idle.get(), Plan(place, harm)
+            try:
+                self.play(scenario, db, plan)
+            except AssertionError as error:
+                db = self.start()
+                failures.append(f"{place} {name}: {error}")
+            finally:
+                idle.put(db)
+            return plan.has_harmed
+        idle, failures, healthy = queue.SimpleQueue(), [], Plan()
+        for _ in range(drivers):
+            idle.put(db := self.start())
+        self.play(scenario, db, healthy)
+        plays = [(place, *harm) for place, message in healthy.seen.items() for harm in harms_of(message).items()
+                 if (place[0] in methods if methods else place[0] != "Hello")]
+        with concurrent.futures.ThreadPoolExecutor(drivers) as pool:
+            harmed = sum(pool.map(play, *zip(*plays)))
+        self.assertEqual(failures, [])
+        self.assertGreater(harmed, len(plays) / 2)  # Streams do not always divide their data alike.
+
+    def increment(self, db, suffix):
+        self.assertEqual(db.increment(b"a" + suffix), 1)
+        return lambda: self.assertEqual(self.stored.get(b"a" + suffix), b"1")
+
+    def test_a_greeting(self):
+        self.sweep(self.increment, methods=["Hello"])
+
+    def test_an_increment(self):
+        self.sweep(self.increment)
+
+    def test_a_commit_across_shards_and_a_read(self):
+        def scenario(db, suffix):
+            keys = [b"x" + suffix, b"a" + suffix]
+            timestamp = db.commit(*map(add, keys))
+            self.assertEqual(db("get", key=keys[0])["row"]["version"], timestamp)
+            return lambda: self.assertEqual([self.stored.get(key) for key in keys], [b"1", b"1"])
+        self.sweep(scenario)
+
+    def test_a_transaction(self):
+        def scenario(db, suffix):
+            def body(ask):
+                self.assertIsNone(ask("get", key=b"x" + suffix)["row"])
+                ask("write", mutations=[emit(b"i" + suffix), put(b"x" + suffix), add(b"a" + suffix)])
+            db.transact(body)
+            return lambda: self.assertEqual((self.stored.get(b"a" + suffix), self.stored.messages().count((b"i" + suffix, b""))), (b"1", 1))
+        self.sweep(scenario)
+
+    def test_a_scan(self):
+        def scenario(db, suffix):
+            self.assertEqual([db.scan(limit=5), db.scan(reverse=True, limit=3)], [rows[:5], rows[:2:-1]])
+            return lambda: None
+        rows = [(bytes([letter]), b"v") for letter in b"abijxy"]
+        self.stored.write(dict(rows))
+        self.sweep(scenario)
+
+    def test_a_watch(self):
+        def scenario(db, suffix):
+            db("watch", name="watch", prefix=suffix)
+            for value in (b"1", b"2", b"3"):
+                timestamp = self.stored.write({suffix: value})
+                self.assertEqual(db.next("watch"), {"key": suffix, "value": value, "timestamp": timestamp})
+            db("close", on="watch")
+            return lambda: None
+        self.sweep(scenario)
+
+    def test_a_lock(self):
+        def scenario(db, suffix):
+            token = db("lock", name="lock", key=suffix, text="mine", ttl_ms=LONG, wait_ms=0)["token"]
+            self.assertEqual([bool(db.get(suffix, at=at)) for at in (token - 1, token)], [False, True])
+            db("close", on="lock")
+            return lambda: self.assertIsNone(self.stored.get(suffix))
+        self.sweep(scenario, methods=["Acquire", "Commit"])
+
+    def test_a_consumer(self):
+        def scenario(db, suffix):
+            topic = f"t{suffix.decode()}"
+            self.stored.node.admin.TopicCreate(pb.TopicCreateRequest(keyspace=self.stored.name, name=topic), timeout=120)
+            self.stored.node.admin.TopicAlter(pb.TopicAlterRequest(keyspace=self.stored.name, name=topic, visibility_ms=4000), timeout=120)
+            self.stored.emit(b"k", b"k", topic=topic)
+            db("consume", name="jobs", topic=topic, room=1)
+            for payload in (b"0", b"1"):
+                self.assertEqual(db.next("jobs")["payload"], payload)
+                db("answer", on="jobs", how="done")
+            db("close", on="jobs")
+            return lambda: self.assertEqual(self.stored.messages(topic), [])
+        self.sweep(scenario)
+
+    def test_the_sweep_notices_a_retry_under_a_new_id(self):
+        def change_id(message):
+            for commit in message.commits():
+                commit.txn_id = os.urandom(16)
+            message.forward()
+        self.play(self.increment, db := self.start(), healthy := Plan())
+        *_, request = (place for place, message in healthy.seen.items() if message.commits())
+        with self.assertRaisesRegex(AssertionError, "b'2' != b'1'"):
+            self.play(self.increment, db, Plan(request, Message.lose), change_id)
+
+
+def on_commits(harm):
+    return lambda message: (harm if message.commits() else Message.forward)(message)
+
+
+def is_outcome(message):
+    if message.is_request:
+        return False
+    if message.method == "Batch":
+        return any(reply.HasField("commit") for reply in message.body.replies)
+    return message.method == "Commit" or message.method == "Transact" and message.body.HasField("committed")
+
+
+class Outcomes:
+    """Faults that last."""
+
+    def test_a_commit_that_is_reported_as_failed_cannot_apply_late(self):
+        def lose(message):
+            settles = any(getattr(commit, "settle", False) for commit in message.commits()) and not self.program
+            (message.forward if settles else message.lose)()
+        db = self.connect(relay := self.relay(on_commits(lose)), timeout_ms=SHORT)
+        failure = self.fails("UNAVAILABLE DEADLINE_EXCEEDED UNKNOWN_OUTCOME", db.commit, add(b"x"), add(b"a"))
+        if failure.status == "UNKNOWN_OUTCOME":
+            self.assertIsNone(self.connect()("settle", txn_id=failure.txn_id, key=failure.key or b"x")["timestamp"])
+        relay.deliver_late()
+        self.assertEqual(self.stored.rows(), {})
+
+    def test_an_unknown_outcome_can_be_settled_later(self):
+        def cut_off(message):
+            if is_outcome(message):
+                relay.rule = Message.lose
+            (message.lose if is_outcome(message) else message.forward)()
+        for count, call in enumerate((lambda: db.commit(add(b"x")), lambda: db.transact(lambda ask: ask("write", mutations=[add(b"x")]))), 1):
+            db = self.connect(relay := self.relay(cut_off), timeout_ms=SHORT)
+            failure = self.fails("UNKNOWN_OUTCOME", call)
+            timestamp = (other := self.connect())("settle", txn_id=failure.txn_id, key=failure.key or b"x")["timestamp"]
+            self.assertEqual(other("get", key=b"x")["row"], {"value": b"%d" % count, "version": timestamp, "expires_at": 0})
+
+
+class Faults(Sweeps, Outcomes):
+    def test_the_callers_own_id_is_not_spent(self):
+        db, txn_id = self.connect(self.relay(on_commits(Message.lose)), timeout_ms=SHORT), os.urandom(16)
+        self.assertEqual(self.fails("UNKNOWN_OUTCOME", db.commit, add(b"x"), txn_id=txn_id).txn_id, txn_id)
+        self.connect().commit(add(b"x"), txn_id=txn_id)
+        self.assertEqual(self.stored.rows(), {b"x": b"1"})
+
+    def test_a_commit_that_reached_no_node_leaves_no_doubt(self):
+        addresses = [f"127.0.0.1:{port}" for port in free_ports(2)]
+        db = self.connect(*addresses, timeout_ms=SHORT)
+        for call in (lambda: db.commit(add(b"x")), lambda: db.transact(lambda ask: ask("write", mutations=[add(b"x")]))):
+            self.assertRegex(self.fails("UNAVAILABLE", call).message, "|".join(addresses))
+
+    def test_a_final_refusal_is_not_retried(self):
+        db = self.connect(relay := self.relay(on_commits(refusal("PERMISSION_DENIED", "GIVE_UP"))), self.stored.node.rpc)
+        self.fails("PERMISSION_DENIED", db.commit, add(b"x"))
+        self.fails("PERMISSION_DENIED", db.transact, lambda ask: ask("write", mutations=[add(b"x")]))
+        self.assertEqual((sum(len(message.commits()) for message in relay.messages), self.stored.rows()), (2, {}))
+
+    def test_an_overloaded_node_is_asked_again_after_its_time(self):
+        def push_back(message):
+            times.append(time.monotonic())
+            (refusal("OVERLOADED", "SAME_NODE", retry_after_ms=400) if len(times) == 1 else Message.forward)(message)
+        times = []
+        self.connect(self.relay(on_commits(push_back)), self.stored.node.rpc).commit(add(b"x"))
+        self.assertGreater(times[1] - times[0], 0.39)
+
+    def test_a_retry_keeps_its_id_and_the_next_transaction_follows_the_commit(self):
+        def body(ask):
+            if ask("get", key=b"a")["row"] is None:
+                self.stored.write({b"a": b"theirs"})
+            ask("write", mutations=[put(b"x")])
+        db = self.connect(relay := self.relay())
+        self.assertEqual([db.transact(body)[1] for _ in range(2)], [2, 1])
+        first, retry, following = (request.begin for request in relay.requests("Transact") if request.HasField("begin"))
+        responses = [message.body for message in relay.messages if message.method == "Transact" and not message.is_request]
+        token, = (response.error.retry for response in responses if response.HasField("error"))
+        self.assertEqual((retry.txn_id, retry.retry, following.retry, following.begin), (first.txn_id, token, b"", 0))
+        self.assertGreaterEqual(following.hlc, min(response.committed.timestamp for response in responses if response.HasField("committed")))
+
+    def test_a_scan_resumes_at_its_snapshot(self):
+        def change_and_lose(message):
+            self.stored.write({b"x": b"newer", b"j": None})
+            message.lose()
+        rows = [(bytes([letter]), b"v") for letter in b"abijxy"]
+        self.stored.write(dict(rows))
+        self.assertEqual(self.connect(self.relay(plan := Plan(("Scan", "response", 2), change_and_lose))).scan(), rows)
+        self.assertTrue(plan.has_harmed)
+
+    def test_a_watch_that_breaks_inside_a_commit_shows_it_once(self):
+        db, keys = self.connect(self.relay(plan := Plan(("Watch", "response", 2), Message.lose))), [b"a%d" % number for number in range(8)]
+        db("watch", name="watch", prefix=b"a")
+        self.stored.write({key: bytes(MIB) for key in keys})
+        self.stored.write({b"az": b""})
+        self.assertEqual(sorted(db.next("watch")["key"] for _ in range(9)), [*keys, b"az"])
+        self.assertIn(len(plan.seen["Watch", "response", 1].body.changes), range(1, 8))
+
+    def test_a_lock_is_renewed_until_another_owner_has_the_key(self):
+        db = self.connect()
+        db("lock", name="lock", key=b"lock", text="", ttl_ms=4000, wait_ms=LONG)
+        first = db("get", key=b"lock")["row"]
+        wait(lambda: db("get", key=b"lock")["row"]["version"] > first["expires_at"], 120, "renewals beyond the first TTL")
+        self.assertEqual(db("held", on="lock"), {"held": True})
+        self.stored.write({b"lock": b"f" * 32})
+        wait(lambda: not db("held", on="lock")["held"], 120, "the loss")
+        db("close", on="lock")
+        self.assertEqual(self.stored.get(b"lock"), b"f" * 32)
+
+    def test_a_lock_is_lost_while_renewals_get_no_answer(self):
+        db = self.connect(relay := self.relay())
+        db("lock", name="lock", key=b"lock", text="", ttl_ms=2000, wait_ms=LONG)
+        relay.rule = lambda message: is_outcome(message) or message.forward()
+        wait(lambda: self.stored.get(b"lock") is None, 120, "the expiry")
+        self.assertEqual(db("held", on="lock"), {"held": False})
+
+    def test_a_lock_that_expires_before_its_answer_is_not_held(self):
+        def outlast(message):
+            if not is_taken and (is_outcome(message) or message.method == "Acquire" and not message.is_request):
+                is_taken.append(rival("lock", name="lock", key=b"lock", text="rival", ttl_ms=LONG, wait_ms=LONG))
+            message.forward()
+        rival, is_taken = self.connect(), []
+        self.fails("LOCK_BUSY", self.connect(self.relay(outlast)), "lock", name="lock", key=b"lock", text="", ttl_ms=100, wait_ms=0)
+        self.assertTrue(self.stored.get(b"lock").endswith(b" rival"))
+
+
+for_clients(globals(), Faults)

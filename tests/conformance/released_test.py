@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Today's clients with the nodes of releases 0.2 and 0.3."""
+import subprocess
+
+import calls_test
+import connection_test
+import faults_test
+from case import SHORT, for_clients, put
+from cluster import ROOT
+
+
+class Cases(calls_test.Released, connection_test.Identity, faults_test.Outcomes):
+    pass
+
+
+class Refusal:
+    def test_an_old_node_is_refused(self):
+        self.assertIn("upgrade", self.fails("NOT_SUPPORTED UNAVAILABLE", self.connect(timeout_ms=SHORT).commit, put(b"a")).message)
+        self.assertEqual(self.stored.rows(), {})
+
+
+for suffix, release in (("Release2", "1cc20c6"), ("Release3", "db2454d")):
+    program = subprocess.check_output([ROOT / "tests/upgrade/former", release], text=True).strip() + "/lightconed"
+    for_clients(globals(), Cases, ("C", "Python", "JavaScript"), suffix, program=program)
+    for_clients(globals(), Refusal, ("Go",), suffix, program=program)
