@@ -72,6 +72,7 @@ lightcone_cc_library(
         "//dataplane/obs",
         "//dataplane/replica",
         "//dataplane/shard",
+        "//dataplane/shard:shard_text",
         "//dataplane/tls:name",
         "//dataplane/transport",
         "//deploy/bazel/sys:openssl",

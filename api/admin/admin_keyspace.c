@@ -10,6 +10,7 @@
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/node/node_operations.h"
+#include "dataplane/shard/shard_text.h"
 
 #include <string.h>
 
@@ -184,6 +185,18 @@ static enum status take_policy(const Lightcone__V1__Policy *given,
     return st;
 }
 
+// An invalid shard count is left for catalog_creation_check.
+static void split_for_text(struct admin_call *call, struct catalog_create_keyspace *command) {
+    if (command->shard_count > CATALOG_KEYSPACE_SHARDS_MAX) { return; }
+    command->split_count = command->shard_count - 1;
+    struct slice *splits = admin__alloc(call, command->split_count * sizeof(*splits));
+    uint8_t *bytes = admin__alloc(call, (size_t)command->split_count * SHARD_TEXT_SPLIT_SIZE);
+    for (uint32_t i = 0; i < command->split_count; i++, bytes += SHARD_TEXT_SPLIT_SIZE) {
+        splits[i] = shard_text_split(i, command->shard_count, bytes);
+    }
+    command->splits = splits;
+}
+
 static void create(struct admin_call *call) {
     const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
     struct catalog_create_keyspace command = {.replicas = request->replicas,
@@ -211,6 +224,7 @@ static void create(struct admin_call *call) {
     }
     command.split_count = (uint32_t)request->n_splits;
     command.splits = splits;
+    if (request->text_keys && request->n_splits == 0) { split_for_text(call, &command); }
     struct err err;
     enum status st = take_policy(request->policy, &command, &err);
     if (st == STATUS_OK && request->everywhere) {

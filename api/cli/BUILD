@@ -220,6 +220,7 @@ lightcone_cc_library(
         "//dataplane/hlc",
         "//dataplane/obs",
         "//dataplane/shard",
+        "//dataplane/shard:shard_text",
         "//dataplane/tls",
         "//deploy/bazel/sys:edit",
         "//deploy/bazel/sys:jansson",

@@ -13,6 +13,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
+#include "dataplane/shard/shard_text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -122,12 +123,9 @@ static enum cli_exit find_cuts(struct cli *cli, struct cuts *out) {
     }
     if (sample != NULL) { return cuts_from_file(cli, sample, out); }
     const uint32_t shards = (uint32_t)args_number(&cli->args, "shards");
-    if (shards > 1 && !binary) {
-        struct sample text;
-        sample_init(&text);
-        sample_add_text(&text, shards);
-        take_cuts(&text, shards, out);
-        sample_deinit(&text);
+    // Released nodes ignore `text_keys`, and the report lists the keys.
+    for (uint32_t i = 0; !binary && i + 1 < shards; i++) {
+        cuts_add(out, shard_text_split(i, shards, (uint8_t[SHARD_TEXT_SPLIT_SIZE]){0}));
     }
     return cuts_from_line(cli, out);
 }

@@ -27,3 +27,11 @@ lightcone_cc_library(
         "//deploy/bazel/sys:uthash",
     ],
 )
+
+lightcone_cc_library(
+    name = "shard_text",
+    srcs = ["shard_text.c"],
+    hdrs = ["shard_text.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)

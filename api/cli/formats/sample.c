@@ -42,49 +42,6 @@ void sample_add(struct sample *self, struct slice key) {
     }
 }
 
-// Keys in a thousand that begin with each character:
-// docs/internals/decisions/0021-default-split-keys.md.
-static const char characters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-static const uint8_t shares[sizeof(characters) - 1] = {
-    10, 60, 39, 31, 27, 23, 21, 21, 19, 19, 15, 15, 13, 7,  4, 3,  8,  7,  4,  4,  14,
-    10, 16, 10, 4,  10, 1,  7,  20, 10, 2,  6,  4,  1,  1,  3, 33, 27, 36, 40, 23, 27,
-    26, 15, 10, 13, 8,  40, 27, 16, 9,  47, 2,  39, 36, 27, 6, 6,  8,  3,  2,  2};
-
-// Appends the character of [first, end) at the quantile *place, which becomes the quantile within
-// that character. Returns the character's share.
-static double pick(size_t first, size_t end, double *place, char *out) {
-    double total = 0;
-    for (size_t i = first; i < end; i++) {
-        total += shares[i];
-    }
-    double left = *place * total;
-    size_t at = first;
-    for (; at + 1 < end && left >= shares[at]; at++) {
-        left -= shares[at];
-    }
-    *out = characters[at];
-    *place = left / shares[at];
-    return shares[at] / total;
-}
-
-// Digits follow a digit, small letters follow a letter. A key ends once it stands for less than
-// half a shard, so no two are equal.
-void sample_add_text(struct sample *self, size_t shard_count) {
-    enum { DIGITS = 10, SMALL = 36, KEY_SIZE_MAX = 16 };
-    for (size_t i = 0; i < shard_count; i++) {
-        char key[KEY_SIZE_MAX];
-        size_t size = 0;
-        double place = (double)i / (double)shard_count;
-        double shards = (double)shard_count * pick(0, sizeof(shares), &place, &key[size++]);
-        const bool digits = key[0] <= '9';
-        while (shards > 0.5 && size < KEY_SIZE_MAX) {
-            shards *=
-                pick(digits ? 0 : SMALL, digits ? DIGITS : sizeof(shares), &place, &key[size++]);
-        }
-        sample_add(self, slice_make(key, size));
-    }
-}
-
 static int by_key(const void *a, const void *b) {
     const struct bytes *const *left = a;
     const struct bytes *const *right = b;

@@ -24,8 +24,6 @@ struct sample {
 void sample_init(struct sample *self);
 void sample_deinit(struct sample *self);
 void sample_add(struct sample *self, struct slice key);
-// Adds made-up keys of letters and digits that spread as real ones do, enough for so many shards.
-void sample_add_text(struct sample *self, size_t shard_count);
 // Up to shard_count - 1 ascending cuts, all different and above the smallest key; fewer when there
 // are too few different keys. Sorts the sample. out_cuts holds shard_count - 1. Returns how many.
 size_t sample_cuts(struct sample *self, size_t shard_count, struct slice *out_cuts);

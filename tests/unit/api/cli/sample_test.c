@@ -77,24 +77,11 @@ static void test_sample_add_keeps_a_fair_choice(void **state) {
     sample_deinit(&sample);
 }
 
-static void test_sample_of_text_gives_every_number_of_shards(void **state) {
-    (void)state;
-    static struct slice cuts[4096];
-    for (size_t shards = 4096; shards > 0; shards -= 1 + shards / 16) {
-        struct sample sample;
-        sample_init(&sample);
-        sample_add_text(&sample, shards);
-        assert_int_equal(sample_cuts(&sample, shards, cuts), shards - 1);
-        sample_deinit(&sample);
-    }
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_sample_cuts_are_quantiles),
         cmocka_unit_test(test_sample_cuts_leaves_out_empty_shards),
         cmocka_unit_test(test_sample_add_keeps_a_fair_choice),
-        cmocka_unit_test(test_sample_of_text_gives_every_number_of_shards),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

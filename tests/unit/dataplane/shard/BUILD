@@ -14,3 +14,9 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     "shard_map_test",
     "shard_test",
 ]]
+
+lightcone_cc_test(
+    name = "shard_text_test",
+    srcs = ["shard_text_test.c"],
+    deps = ["//dataplane/shard:shard_text"],
+)
