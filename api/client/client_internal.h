@@ -77,6 +77,7 @@ struct lc_request {
     bool any_replica;     // a read that need not go to the leader
     bool by_unary;        // also in batch mode
     bool abort_is_final;  // a commit that depends on reads: ABORTED_RETRY ends it
+    bool is_empty;        // a commit of nothing, which succeeds without being sent
     enum status last_status;
     struct lc_unary *unary;  // LC_UNARY: the attempt's call
     bool handed;             // the attempt was given to the transport
@@ -334,11 +335,17 @@ struct lc_node *lc__map_route_near(struct lc_client *self, struct slice key, uin
 struct lc_node *lc__map_route_any(struct lc_client *self, struct slice key, uint32_t turn,
                                   uint64_t now_ns);
 
+// --- prefix.c ---
+// Returns the end of a range that holds only this key, which is not too long.
+struct slice lc__key_end(struct slice key, uint8_t memory[SHARD_USER_KEY_SIZE_MAX]);
+
 // --- wait.c ---
 // Copies a result and all that it points to.
 void lc__reply_fill(struct lc_reply *out, const struct lc_result *result);
 // Fills the reply with INVALID_ARGUMENT, and returns that.
 enum status lc__reply_invalid(struct lc_reply *out, const char *text);
+// Moves the status and message of a reply to err, and frees the reply.
+enum status lc__reply_to_err(struct lc_reply *reply, struct err *err);
 // What became of a transaction; with `settle`, it has an outcome after that.
 struct lc_question {
     uint32_t keyspace;

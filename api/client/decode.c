@@ -3,6 +3,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
+#include "api/client/warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -65,6 +66,7 @@ enum status lc__decode_header(struct slice message, struct lc_certificate *out, 
         if (field.number == 1) { *out_hlc = proto_get_fixed64(&r, &field); }
         if (field.number == 2) { st = lc_decode_certificate(proto_get_bytes(&r, &field), out); }
         if (field.number == 3) { *out_served_by = proto_get_uint32(&r, &field); }
+        if (field.number == 4) { lc__warn(proto_get_bytes(&r, &field)); }
     }
     return st == STATUS_OK ? r.status : st;
 }

@@ -2,6 +2,7 @@
 // Requests to the wire. The limits are the server's business: it names field and bound better than
 // a client of another version could. Only what would make no sense to send is refused here.
 #include "api/client/client_internal.h"
+#include "api/client/warning.h"
 #include "dataplane/base/assert.h"
 
 #include <string.h>
@@ -72,6 +73,8 @@ bool lc__is_strong(enum lc_consistency consistency) {
 
 void lc__put_snapshot(struct proto_writer *w, struct proto_snapshot_fields numbers,
                       const struct lc_snapshot *snapshot, uint64_t hlc) {
+    lc__check_timestamp("at", snapshot->at);
+    lc__check_timestamp("at_least", snapshot->at_least);
     proto_put_uint(w, numbers.consistency, (uint64_t)snapshot->consistency);
     proto_put_fixed64(w, numbers.at_least, snapshot->at_least);
     proto_put_fixed64(w, numbers.hlc, hlc);
@@ -115,6 +118,7 @@ void lc__put_condition(struct proto_writer *w, uint32_t field,
     case LC_VERSION_EQUALS:
     case LC_TIMESTAMP_AT_MOST:
     case LC_COMMIT_BEFORE:
+        lc__check_timestamp("a condition's timestamp", condition->timestamp);
         proto_put_fixed64_always(w, (uint32_t)condition->kind, condition->timestamp);
         break;
     }
@@ -204,6 +208,7 @@ void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mu
                             ? LC_MERGE_OVERHEAD
                             : LC_WRITE_OVERHEAD + (ends ? LC_VARINT_MAX + 1 : 0);
     const size_t size = mutation->key.size + mutation->value.size + more;
+    lc__check_mutation_times(mutation);
     size_t outer = proto_open(w, field, size + LC_OPEN_OVERHEAD);
     size_t inner = proto_open(w, lc_mutation_field(mutation->kind), size);
     proto_put_bytes(w, lc__is_of_effect(mutation) ? 2 : 1, mutation->key);
@@ -271,20 +276,21 @@ static void lc_put_commit(struct proto_writer *w, const struct lc_commit *commit
     for (uint32_t i = 0; i < commit->read_count; i++) {
         lc_put_span(w, &commit->reads[i]);
     }
+    lc__check_timestamp("snapshot", commit->snapshot);
     proto_put_fixed64(w, 8, commit->snapshot);
 }
 
 enum status lc__encode_commit(struct lc_request *request, const struct lc_commit *commit) {
     struct proto_writer w;
-    if (commit->condition_count == 0 && commit->mutation_count == 0 && commit->read_count == 0) {
-        return STATUS_INVALID_ARGUMENT;
-    }
+    request->is_empty =
+        commit->condition_count == 0 && commit->mutation_count == 0 && commit->read_count == 0;
     request->abort_is_final = commit->read_count > 0;
     if (commit->txn == NULL) {
         lc_txn_id_make(request->txn);
     } else {
         memcpy(request->txn, commit->txn, LC_TXN_ID_SIZE);
     }
+    if (request->is_empty) { return STATUS_OK; }
     proto_writer_init(&w, &request->body);
     proto_put_uint(&w, 2, commit->keyspace);
     proto_put_bytes(&w, 3, slice_make(request->txn, LC_TXN_ID_SIZE));

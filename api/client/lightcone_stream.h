@@ -98,6 +98,9 @@ enum {
 // Like lc_watch_open, with any of these flags.
 struct lc_watch *lc_watch_open_with(struct lc_client *client,
                                     const struct lc_watch_options *options, uint32_t flags);
+// Like lc_watch_open_with, for the key `options->start` alone. Ignores `end`.
+struct lc_watch *lc_watch_open_key(struct lc_client *client, const struct lc_watch_options *options,
+                                   uint32_t flags);
 // Tells whether the latest batch of changes came from a stream that delivers expirations.
 bool lc_watch_has_expirations(const struct lc_watch *self);
 // Waits up to wait_ms for more to be resolved. The changes live until the next call. Errors as

@@ -56,6 +56,9 @@ struct lc_txn_scan {
 // the next call.
 NODISCARD enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan,
                                   struct lc_reply *out);
+// Declares that only the first `rows` rows of the latest lc_txn_scan were used, so that changes
+// beyond them cause no conflict. Nodes up to release 0.3 ignore it.
+void lc_txn_scan_used(struct lc_txn *self, uint32_t rows);
 
 // Keeps the writes until the commit; a later write of a key replaces the one before. OK, or the
 // error that ended the transaction before.

@@ -51,7 +51,7 @@ static enum status give_back(struct lc_lock *self, uint32_t timeout_ms, struct e
                                      .mutation_count = 1};
     struct lc_reply reply;
     (void)!lc_commit_wait(self->client, &commit, timeout_ms, &reply);
-    const enum status st = lc__lock_result(&reply, err);
+    const enum status st = lc__reply_to_err(&reply, err);
     const char *loss = lc__lock_loss(st);
     return loss != NULL ? err_set(err, STATUS_CONDITION_FAILED, "%s", loss) : st;
 }
@@ -129,7 +129,7 @@ static enum status put_owner(struct taking *self) {
         const bool settled = reply.result.status == STATUS_CANCELLED && reply.result.known;
         lc__lock_shun(asked, &reply.result);
         lock->token = reply.result.timestamp;
-        const enum status st = lc__lock_result(&reply, &self->err);
+        const enum status st = lc__reply_to_err(&reply, &self->err);
         unknown = unknown || st == STATUS_UNKNOWN_OUTCOME;
         if (!unknown || settled || st == STATUS_OK || st == STATUS_CONDITION_FAILED) { return st; }
         if (!outlasts(self, st)) { break; }

@@ -49,8 +49,6 @@ uint64_t lc__lock_after(uint64_t wait_ms);
 uint32_t lc__lock_ms_until(uint64_t until_ns, uint32_t ms_max);
 // Returns why the lock is lost if a renewal or release ends with this status, or NULL.
 const char *lc__lock_loss(enum status st);
-// Moves the status and message of a reply to err, and frees the reply.
-enum status lc__lock_result(struct lc_reply *reply, struct err *err);
 // Returns the node that a request for the key goes to now. The map may change during the request.
 struct lc_node *lc__lock_route(struct lc_client *client, uint32_t keyspace, struct slice key);
 // Makes requests avoid the node for a while if the result is a timeout.

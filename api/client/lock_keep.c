@@ -103,18 +103,6 @@ int lc_lock_lost_fd(const struct lc_lock *self) {
 
 // --- Keeping ---
 
-enum status lc__lock_result(struct lc_reply *reply, struct err *err) {
-    const struct lc_result *result = &reply->result;
-    const enum status st = result->outcome == LC_UNKNOWN ? STATUS_UNKNOWN_OUTCOME : result->status;
-    if (st != STATUS_OK) {
-        (void)err_set(err, st, "%.*s%s%.*s", (int)result->field.size, result->field.data,
-                      result->field.size > 0 ? ": " : "", (int)result->message.size,
-                      result->message.data);
-    }
-    lc_reply_free(reply);
-    return st;
-}
-
 struct lc_node *lc__lock_route(struct lc_client *client, uint32_t keyspace, struct slice key) {
     uint8_t full[SHARD_KEY_SIZE_MAX];
     const size_t size = key.size < SHARD_USER_KEY_SIZE_MAX ? key.size : SHARD_USER_KEY_SIZE_MAX;
@@ -152,7 +140,7 @@ enum status lc__lock_keep(struct lc_lock *self, uint32_t timeout_ms, struct err 
         self->sent_ns = sent_ns;
     }
     lc__lock_shun(asked, &reply.result);
-    return lc__lock_result(&reply, err);
+    return lc__reply_to_err(&reply, err);
 }
 
 // Moves the deadline, or ends the lock, by the result of a keep.

@@ -52,7 +52,7 @@ enum status lc__observer_read(struct lc_observer *self, uint32_t timeout_ms, str
     struct lc_node *asked = lc__lock_route(self->client, self->keyspace, self->key);
     if (lc_read_wait(self->client, &read, timeout_ms, &reply) != STATUS_OK) {
         lc__lock_shun(asked, &reply.result);
-        return lc__lock_result(&reply, err);
+        return lc__reply_to_err(&reply, err);
     }
     const enum status st =
         reply.result.row_count == 1

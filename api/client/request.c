@@ -69,6 +69,7 @@ struct lc_request *lc__request_new(struct lc_client *self, enum lc_kind kind,
     request->any_replica = false;
     request->by_unary = false;
     request->abort_is_final = false;
+    request->is_empty = false;
     request->last_status = STATUS_OK;
     request->done = call->done;
     request->ctx = call->ctx;
@@ -164,8 +165,13 @@ static void lc_attempt(struct lc_request *request, uint64_t now_ns) {
 void lc__request_start(struct lc_request *request) {
     struct lc_client *self = request->client;
     (void)pthread_mutex_lock(&self->mu);
+    if (request->is_empty) {  // its timer ends it, since callbacks run on the client's thread
+        request->state = LC_WAITING;
+        request->deadline_ns = lc__now_ns();
+        heap_put(&self->timers, &request->timer, request->deadline_ns);
+    }
     lc__wake_for(self, request->deadline_ns);
-    lc_attempt(request, lc__now_ns());
+    if (!request->is_empty) { lc_attempt(request, lc__now_ns()); }
     (void)pthread_mutex_unlock(&self->mu);
     // What callbacks send leaves as one message after the last of them.
     if (!(lc__is_own_thread(self) && self->in_event)) { lc__streams_flush(self); }
@@ -253,7 +259,9 @@ void lc__request_end_status(struct lc_request *request, enum status st, const ch
 }
 
 static void lc_expired(struct lc_request *request) {
-    if (request->maybe_applied) {
+    if (request->is_empty) {
+        lc__request_end(request, &(struct lc_result){LC_COMMITTED, .timestamp = request->session});
+    } else if (request->maybe_applied) {
         lc__request_end_status(request, STATUS_UNKNOWN_OUTCOME,
                                "deadline exceeded; the commit may have been applied");
     } else {

@@ -3,6 +3,7 @@
 #include "api/client/failover.h"
 #include "api/client/homes.h"
 #include "api/client/txn_internal.h"
+#include "api/client/warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -11,6 +12,7 @@
 #include <string.h>
 
 enum { LC_TXN_WRITES_MAX = LC_MESSAGE_SIZE_MAX, LC_TXN_WRITES_SOFT_MAX = 1 << 20 };
+enum { LC_TXN_USE_SIZE_MAX = 64 };
 // With each contended key so many at most: all together stay well below what the server holds.
 enum { LC_TXN_HOLD_KEYS_MAX = 8 };
 
@@ -22,6 +24,7 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
     self->keyspace = options->keyspace;
     self->begin = options->begin;
     self->snapshot = options->snapshot;
+    lc__check_timestamp("snapshot", options->snapshot);
     self->deadline_ns = lc__now_ns() + timeout_ms * UINT64_C(1000000);
     if (options->txn == NULL) {
         lc_txn_id_make(self->id);
@@ -29,6 +32,8 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
         memcpy(self->id, options->txn, LC_TXN_ID_SIZE);
     }
     buf_init(&self->writes, LC_TXN_WRITES_MAX);
+    buf_init(&self->used, LC_TXN_WRITES_SOFT_MAX);
+    self->taken = UINT32_MAX;
     buf_init(&self->home, LC_TXN_WRITES_MAX);
     buf_init(&self->message, 2 * LC_MESSAGE_SIZE_MAX);
     self->cq = grpc_completion_queue_create_for_pluck(NULL);
@@ -49,6 +54,7 @@ void lc_txn_close(struct lc_txn *self) {
     grpc_completion_queue_shutdown(self->cq);
     grpc_completion_queue_destroy(self->cq);
     buf_deinit(&self->writes);
+    buf_deinit(&self->used);
     buf_deinit(&self->home);
     buf_deinit(&self->message);
     mem_free(self->rows.items);
@@ -174,11 +180,31 @@ enum status lc_txn_get(struct lc_txn *self, struct slice key, struct lc_reply *o
     return st == STATUS_OK && !found ? STATUS_NOT_FOUND : st;
 }
 
+void lc_txn_scan_used(struct lc_txn *self, uint32_t rows) {
+    if (self->scans > 0 && rows <= self->scanned) { self->taken = rows; }
+}
+
+// A declaration that does not fit is dropped, which can only add conflicts.
+static void lc_txn_keep_use(struct lc_txn *self) {
+    if (self->taken != UINT32_MAX && buf_reserve(&self->used, LC_TXN_USE_SIZE_MAX) == STATUS_OK) {
+        struct proto_writer w;
+        proto_writer_init(&w, &self->used);
+        const size_t mark = proto_open(&w, 2, 0);
+        proto_put_uint(&w, 1, self->scans - 1);
+        proto_put_uint(&w, 2, self->taken);
+        proto_close(&w, mark);
+        ASSERT(w.status == STATUS_OK);
+    }
+    self->taken = UINT32_MAX;
+}
+
 enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan, struct lc_reply *out) {
     struct proto_writer w;
     if (!lc__txn_open(self, scan->reverse ? scan->end : scan->start) || !lc__txn_flush(self)) {
         return lc_txn_over(self, out);
     }
+    lc_txn_keep_use(self);
+    self->scans++;
     size_t mark = lc__txn_message(self, LC_TXN_SCAN, &w);
     proto_put_bytes(&w, 1, scan->start);
     proto_put_bytes(&w, 2, scan->end);
@@ -186,6 +212,7 @@ enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan, str
     proto_put_uint(&w, 4, scan->reverse ? 1 : 0);
     const enum status st =
         lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
+    self->scanned = out->result.row_count;
     for (uint32_t i = 0; self->reads != NULL && i < out->result.row_count; i++) {
         lc__lock_set_add(self->reads, out->result.rows[i].key);
     }
@@ -291,6 +318,8 @@ static bool lc_txn_try_commit(struct lc_txn *self, const struct lc_condition *co
     for (uint32_t i = 0; i < count; i++) {
         lc__put_condition(&w, 1, &conditions[i]);
     }
+    lc_txn_keep_use(self);
+    if (w.status == STATUS_OK) { w.status = buf_append(w.buf, buf_slice(&self->used)); }
     // A transaction without a home changes nothing, whatever becomes of it.
     self->may_have_committed = self->has_home && w.status == STATUS_OK;
     if (!lc__txn_send(self, &w, mark) || !lc__txn_receive(self, LC_TXN_COMMITTED, &body)) {
@@ -310,6 +339,10 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
                           uint32_t count, struct lc_reply *out) {
     struct lc_result result;
     struct lc_reply memory = {.memory = NULL};
+    if (self->in_body) {
+        lc__txn_fail_status(self, STATUS_FAILED_PRECONDITION,
+                            "the body of lc_txn_run must not commit: return STATUS_OK instead");
+    }
     if (self->over) { return lc_txn_over(self, out); }
     if (!self->has_home && count > 0 &&
         lc__txn_set_home(self, conditions[0].key, false) != STATUS_OK) {

@@ -67,6 +67,11 @@ struct lc_txn {
     uint64_t snapshot_ns;                  // when the first read returned; 0 = none has
     uint64_t deadline_ns;
     struct buf writes;  // mutations that were not sent yet, as they lie in a TransactWrite
+    struct buf used;    // ScanUse messages, as they lie in a TransactCommit
+    uint32_t scans;     // sent so far
+    uint32_t scanned;   // rows of the latest scan
+    uint32_t taken;     // how many of those were used; UINT32_MAX = not declared
+    bool in_body;       // lc_txn_run has called the body, which must not commit
     // The first key written, or tested: its shard keeps the outcome.
     struct buf home;
     bool has_home;

@@ -136,7 +136,9 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     if (!self->holds && !locks_all) { txn->contended = &self->contended; }
     enum status st = locks_all ? lc__lock_set_acquire(&self->locks, txn) : STATUS_OK;
     if (self->conflicts + LC_LOCKING_AFTER >= LC_STARVING_AFTER) { txn->reads = &self->locks; }
+    txn->in_body = true;
     if (st == STATUS_OK) { st = body(txn, ctx); }
+    txn->in_body = false;
     const bool is_slow =
         txn->snapshot_ns != 0 && lc__now_ns() - txn->snapshot_ns > LC_SLOW_MS * LC_MS;
     if (st == STATUS_OK) {

@@ -52,6 +52,18 @@ enum status lc__reply_invalid(struct lc_reply *out, const char *text) {
     return STATUS_INVALID_ARGUMENT;
 }
 
+enum status lc__reply_to_err(struct lc_reply *reply, struct err *err) {
+    const struct lc_result *result = &reply->result;
+    const enum status st = result->outcome == LC_UNKNOWN ? STATUS_UNKNOWN_OUTCOME : result->status;
+    if (st != STATUS_OK) {
+        (void)err_set(err, st, "%.*s%s%.*s", (int)result->field.size, result->field.data,
+                      result->field.size > 0 ? ": " : "", (int)result->message.size,
+                      result->message.data);
+    }
+    lc_reply_free(reply);
+    return st;
+}
+
 void lc_reply_free(struct lc_reply *self) {
     mem_free(self->memory);
     *self = (struct lc_reply){.memory = NULL};

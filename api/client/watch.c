@@ -4,6 +4,7 @@
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "api/client/lightcone_stream.h"
+#include "api/client/warning.h"
 #include "dataplane/base/mem.h"
 
 struct lc_watch {
@@ -47,6 +48,7 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     proto_put_uint(&w, 11, (flags & LC_WATCH_ALLOW_DELETED) != 0);
     proto_put_uint(&w, 12, (flags & LC_WATCH_HOME_STATE) != 0);
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
+    lc__check_timestamp("after", options->after);
     self->is_home = shard_is_home(options->keyspace);
     if (options->after > 1 && lc__home_is_implicit(client, options->keyspace)) {
         self->broken = STATUS_INVALID_ARGUMENT;
@@ -56,6 +58,15 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
 
 struct lc_watch *lc_watch_open(struct lc_client *client, const struct lc_watch_options *options) {
     return lc_watch_open_with(client, options, 0);
+}
+
+struct lc_watch *lc_watch_open_key(struct lc_client *client, const struct lc_watch_options *options,
+                                   uint32_t flags) {
+    uint8_t end[SHARD_USER_KEY_SIZE_MAX];
+    struct lc_watch_options one = *options;
+    // The node rejects a key that is too long.
+    one.end = one.start.size <= sizeof(end) ? lc__key_end(one.start, end) : one.start;
+    return lc_watch_open_with(client, &one, flags);
 }
 
 bool lc_watch_has_expirations(const struct lc_watch *self) {

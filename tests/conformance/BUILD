@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_binary")
+
+lightcone_cc_binary(
+    name = "driver_c",
+    srcs = ["driver.c"],
+    deps = [
+        "//api/client/public",
+        "//deploy/bazel/sys:jansson",
+        "//deploy/bazel/sys:pthread",
+    ],
+)
