@@ -5,9 +5,11 @@
 // global meaning is still to be had in front.
 #include "api/cli/dispatch.h"
 
+#include "api/cli/base/arena.h"
 #include "api/cli/base/suggest.h"
 #include "api/cli/commands.h"
 #include "api/cli/help.h"
+#include "api/cli/session/session.h"
 #include "api/cli/session/target.h"
 #include "dataplane/base/assert.h"
 
@@ -125,6 +127,16 @@ static enum cli_exit check_operands(struct cli *cli) {
     return CLI_OK;
 }
 
+static enum cli_exit run_in_session(struct cli *cli) {
+    const size_t mark = arena_mark();  // the shell nests commands
+    struct session session = {0};
+    cli->session = &session;
+    const enum cli_exit exit = cli->command->run(cli);
+    session_end(cli);
+    arena_release(mark, NULL);
+    return exit;
+}
+
 static enum cli_exit run_command(struct cli *cli, struct split_line *line, struct err *err) {
     args_add_table(&cli->args, cli->command->options);
     cli->args.takes_data = cli->command->takes_data;
@@ -146,7 +158,7 @@ static enum cli_exit run_command(struct cli *cli, struct split_line *line, struc
     enum cli_exit exit = check_operands(cli);
     if (!cli->command->runs_until_stopped) { cli_hold_reports(cli); }
     if (exit == CLI_OK) { exit = target_resolve_keyspace(cli); }
-    return exit == CLI_OK ? cli->command->run(cli) : exit;
+    return exit == CLI_OK ? run_in_session(cli) : exit;
 }
 
 enum cli_exit cli_no_such_command(struct cli *cli, const char *noun, const char *verb) {

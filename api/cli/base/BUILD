@@ -4,6 +4,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "base",
     srcs = [
+        "arena.c",
         "args.c",
         "cli.c",
         "interrupt.c",
@@ -16,8 +17,10 @@ lightcone_cc_library(
         "table.c",
         "temp_file.c",
         "text.c",
+        "wait.c",
     ],
     hdrs = [
+        "arena.h",
         "args.h",
         "cli.h",
         "interrupt.h",
@@ -30,6 +33,7 @@ lightcone_cc_library(
         "table.h",
         "temp_file.h",
         "text.h",
+        "wait.h",
     ],
     visibility = ["//api/cli:__subpackages__"],
     deps = [

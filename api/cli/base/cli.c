@@ -281,6 +281,10 @@ void cli_json_bool(json_t *object, const char *name, bool v) {
     (void)json_object_set_new(object, name, json_boolean(v));
 }
 
+void cli_json_set(json_t *object, const char *name, json_t *value) {
+    (void)json_object_set_new(object, name, value);
+}
+
 json_t *cli_json_array(json_t *object, const char *name) {
     json_t *array = json_array();
     (void)json_object_set_new(object, name, array);

@@ -27,6 +27,7 @@ enum cli_exit {
 enum cli_format { CLI_TABLE, CLI_JSON };
 
 struct cli;
+struct session;
 
 // A command: `noun verb`, or `noun` alone when verb is NULL. Constants, one a file.
 struct cli_command {
@@ -71,6 +72,8 @@ struct cli {
     int write_error;         // errno of the first write to out that failed; 0 = none did
     const char *future_option;  // an option whose time is not in the past; NULL = none
     bool holds_reports;         // the JSON error and warnings wait for cli_release_reports
+    struct session *session;    // see session_connect; closed when the command ends
+    enum cli_exit failure;      // the exit code after ASK has returned NULL
 };
 
 // --- For commands
@@ -132,6 +135,8 @@ void cli_json_u64(json_t *object, const char *name, uint64_t v);
 // NULL is null.
 void cli_json_string(json_t *object, const char *name, const char *text);
 void cli_json_bool(json_t *object, const char *name, bool v);
+// Takes ownership of the value.
+void cli_json_set(json_t *object, const char *name, json_t *value);
 // Adds an empty array, which the object owns, and returns it.
 json_t *cli_json_array(json_t *object, const char *name);
 // "name" when the bytes are text, else "name_base64".

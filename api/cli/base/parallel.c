@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/base/parallel.h"
 
+#include "api/cli/base/arena.h"
+
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -13,24 +15,37 @@ struct job {
     atomic_size_t next;
 };
 
-static void *run(void *job) {
-    struct job *self = job;
+struct worker {
+    struct job *job;
+    pthread_t thread;
+    struct arena arena;
+};
+
+static void run(struct job *self) {
     for (size_t i = self->next++; i < self->count; i = self->next++) {
         self->work(self->ctx, i);
     }
+}
+
+static void *run_worker(void *worker) {
+    struct worker *self = worker;
+    run(self->job);
+    self->arena = arena_steal();
     return NULL;
 }
 
 void parallel_for(size_t count, void (*work)(void *ctx, size_t index), void *ctx) {
     struct job job = {.work = work, .ctx = ctx, .count = count};
-    pthread_t threads[EXTRA_THREADS_MAX];
+    struct worker workers[EXTRA_THREADS_MAX];
     size_t started = 0;
-    while (started + 1 < count && started < EXTRA_THREADS_MAX &&
-           pthread_create(&threads[started], NULL, run, &job) == 0) {
-        started++;
+    for (; started + 1 < count && started < EXTRA_THREADS_MAX; started++) {
+        struct worker *it = &workers[started];
+        it->job = &job;
+        if (pthread_create(&it->thread, NULL, run_worker, it) != 0) { break; }
     }
-    (void)run(&job);
+    run(&job);
     for (size_t i = 0; i < started; i++) {
-        (void)pthread_join(threads[i], NULL);
+        (void)pthread_join(workers[i].thread, NULL);
+        arena_adopt(workers[i].arena);
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // parallel.h - runs blocking calls concurrently, so that their timeouts do not add up.
 // Invariants: each index is processed exactly once, even if no thread can be started.
-// Ownership:  `ctx` is borrowed.
+// Ownership:  `ctx` is borrowed. What the workers add to their arenas moves to the caller's.
 // Thread:     `work` runs on up to 64 threads, including the caller's.
 // See:        api/cli/base/README.md
 #pragma once

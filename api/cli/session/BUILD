@@ -5,9 +5,11 @@ lightcone_cc_library(
     name = "session",
     srcs = [
         "admin_json.c",
+        "call.c",
         "fan_out.c",
         "fitness.c",
         "home.c",
+        "json_fields.c",
         "lifetime.c",
         "operation.c",
         "range.c",
@@ -19,9 +21,11 @@ lightcone_cc_library(
     ],
     hdrs = [
         "admin_json.h",
+        "call.h",
         "fan_out.h",
         "fitness.h",
         "home.h",
+        "json_fields.h",
         "lifetime.h",
         "operation.h",
         "range.h",

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// protobuf-c has no JSON of its own; and a form written by hand can leave out what means nothing to
-// a reader (the keyspace prefix of a key).
+// The JSON forms that several commands share.
 #include "api/cli/session/admin_json.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/session/json_fields.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 const char *admin_json_node_state(Lightcone__V1__NodeState state) {
     static const char *const names[] = {"unknown", "joining",        "live",    "suspect",
@@ -28,81 +28,31 @@ const char *admin_json_raft_role(Lightcone__V1__RaftRole role) {
 }
 
 json_t *admin_json_node(const Lightcone__V1__Node *node) {
-    json_t *object = json_object();
-    cli_json_u64(object, "id", node->id);
-    cli_json_string(object, "state", admin_json_node_state(node->state));
+    json_t *object = json_of(node, "id state");
     const bool ordered = node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED ||
                          node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LEAVING;
     cli_json_bool(object, "alive",
                   node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE ||
                       (ordered && node->silent_ms == 0));
-    cli_json_u64(object, "silent_ms", node->silent_ms);
-    if (node->disk_state[0] != '\0') {
-        cli_json_string(object, "disk_state", node->disk_state);
-        cli_json_u64(object, "disk_free_percent", node->disk_free_percent);
-    }
-    if (node->clock_state[0] != '\0') { cli_json_string(object, "clock_state", node->clock_state); }
-    cli_json_string(object, "rpc_address", node->rpc_address);
-    cli_json_string(object, "peer_address", node->peer_address);
-    cli_json_string(object, "region", node->region);
-    cli_json_string(object, "zone", node->zone);
+    (void)json_fields(object, node,
+                      "silent_ms disk_state(disk_state disk_free_percent) clock_state? rpc_address "
+                      "peer_address region zone");
     (void)json_object_set_new(object, "latitude", json_real(node->latitude_microdegrees / 1e6));
     (void)json_object_set_new(object, "longitude", json_real(node->longitude_microdegrees / 1e6));
-    cli_json_u64(object, "version", node->version);
-    return object;
+    return json_fields(object, node, "version");
 }
 
 json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
-    json_t *object = json_object();
-    cli_json_u64(object, "id", keyspace->id);
-    cli_json_string(object, "name", keyspace->name);
-    cli_json_u64(object, "replicas", keyspace->replicas);
-    cli_json_u64(object, "version", keyspace->version);
-    cli_json_u64(object, "retention_ms", keyspace->retention_ms);
-    cli_json_u64(object, "ttl_ms", keyspace->ttl_ms);
-    const Lightcone__V1__Home *home = keyspace->home;
-    if (home != NULL) {
-        json_t *about =
-            json_pack("{s:s,s:s,s:i,s:b}", "keyspace", home->keyspace, "region", home->region,
-                      "number", (int)home->number, "detached", home->detached);
-        cli_json_bool(about, "initializing", home->initializing);
-        cli_json_bool(about, "removed", home->removed);
-        (void)json_object_set_new(object, "home", about);
-    }
-    if (keyspace->deletion != NULL) {
-        json_t *deletion = json_object();
-        cli_json_timestamp(deletion, "since", keyspace->deletion->since);
-        cli_json_string(deletion, "by", keyspace->deletion->by);
-        cli_json_u64(deletion, "left_ms", keyspace->deletion->left_ms);
-        (void)json_object_set_new(object, "deletion", deletion);
-    }
-    const Lightcone__V1__Policy *policy = keyspace->policy;
-    if (policy == NULL) { return object; }
-    (void)json_object_set_new(object, "policy",
-                              json_pack("{s:i,s:s,s:s,s:s}", "voters", (int)policy->voters,
-                                        "survive", policy->survive, "regions", policy->regions,
-                                        "leaders", policy->leaders));
-    json_t *fields = json_object_get(object, "policy");
-    if (policy->read_regions[0] != '\0') {
-        cli_json_string(fields, "read_regions", policy->read_regions);
-    }
-    if (policy->max_read_age_ms != 0) {
-        cli_json_u64(fields, "max_read_age_ms", policy->max_read_age_ms);
-    }
-    return object;
+    return json_of(keyspace,
+                   "id name replicas version retention_ms ttl_ms "
+                   "home?{keyspace region number detached initializing removed} "
+                   "deletion?{since:time by left_ms} "
+                   "policy?{voters survive regions leaders read_regions? max_read_age_ms?}");
 }
 
 json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery) {
-    json_t *object = json_object();
-    cli_json_u64(object, "survivor", recovery->survivor);
-    cli_json_u64(object, "last_term", recovery->last_term);
-    cli_json_u64(object, "last_index", recovery->last_index);
-    cli_json_u64(object, "config_epoch", recovery->config_epoch);
-    if (recovery->since == 0) { return object; }
-    cli_json_timestamp(object, "since", recovery->since);
-    cli_json_string(object, "by", recovery->by);
-    cli_json_string(object, "reason", recovery->reason);
-    return object;
+    return json_of(recovery,
+                   "survivor last_term last_index config_epoch since(since:time by reason)");
 }
 
 void admin_json_cluster_id(json_t *object, ProtobufCBinaryData id) {
@@ -242,11 +192,16 @@ json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace
 }
 
 json_t *admin_json_topic(const Lightcone__V1__Topic *topic) {
-    json_t *object = json_pack("{s:s,s:s}", "keyspace", topic->keyspace, "name", topic->name);
-    cli_json_bool(object, "paused", topic->paused);
-    cli_json_u64(object, "refusals_max", topic->refusals_max);
-    cli_json_u64(object, "visibility_ms", topic->visibility_ms);
-    cli_json_u64(object, "bytes_max", topic->bytes_max);
-    cli_json_u64(object, "deliveries_max", topic->deliveries_max);
-    return object;
+    return json_of(topic,
+                   "keyspace name paused refusals_max visibility_ms bytes_max deliveries_max");
+}
+
+json_t *admin_json_message(const ProtobufCMessage *message) {
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    const void *any = message;
+    if (type == &lightcone__v1__node__descriptor) { return admin_json_node(any); }
+    if (type == &lightcone__v1__keyspace__descriptor) { return admin_json_keyspace(any); }
+    if (type == &lightcone__v1__topic__descriptor) { return admin_json_topic(any); }
+    ASSERT(type == &lightcone__v1__shard_recovery__descriptor);
+    return admin_json_recovery(any);
 }

@@ -15,6 +15,8 @@ const char *admin_json_replica_role(Lightcone__V1__ReplicaRole role);
 const char *admin_json_health(Lightcone__V1__ReplicaHealth health);
 json_t *admin_json_replica(const Lightcone__V1__ShardReplica *replica);
 const char *admin_json_raft_role(Lightcone__V1__RaftRole role);
+// Returns the standard form of a Node, Keyspace, Topic or ShardRecovery.
+json_t *admin_json_message(const ProtobufCMessage *message);
 json_t *admin_json_node(const Lightcone__V1__Node *node);
 json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace);
 json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery);

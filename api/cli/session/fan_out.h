@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // fan_out.h - works on several ranges of a keyspace at once, so that round trips do not add up.
 // Invariants: the ranges cover the keyspace without overlap, and each begins where a shard does.
-// Ownership:  a worker borrows its range.
+// Ownership:  a worker borrows its range. The workers' responses are released at the end.
 // Thread:     each worker has its own. It holds `lock` while it changes what the workers share.
 // See:        api/cli/session/README.md; tests/e2e/backup_follow_test.py
 #pragma once

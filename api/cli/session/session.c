@@ -4,9 +4,11 @@
 
 #include "api/cli/base/suggest.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/target.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -58,6 +60,7 @@ enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out) 
         (void)snprintf(out->certs_text, sizeof(out->certs_text), "%s", target.certs);
         out->certs = out->certs_text;
     }
+    out->timeout_ms = cli->timeout_ms;
     return CLI_OK;
 }
 
@@ -105,18 +108,15 @@ enum cli_exit session_show(struct cli *cli, const struct lc_admin_call *call,
 // lc_connect waits for nodes that may be on their way, up to the timeout. This call reports at once
 // that no node listens, or that the node has no cluster.
 static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {
-    Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    struct lc_admin_call call = {"ClusterStatus", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    Lightcone__V1__ClusterStatusResponse *status = (void *)message;
-    ASSERT(status != NULL);
-    bool initialized = status->initialized != 0;
+    const size_t mark = arena_mark();
+    const Lightcone__V1__ClusterStatusResponse *status =
+        ASK(cli, ClusterStatus, NULL, NULL, .direct = true);
+    if (status == NULL) { return cli->failure; }
+    const bool initialized = status->initialized != 0;
     *out_version = status->cluster_version;
     cli->quorum_lost = status->catalog_leader == 0 && status->n_away > 0 &&
                        status->n_away >= status->node_live_count;
-    lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
+    arena_release(mark, NULL);
     if (initialized) { return CLI_OK; }
     return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, "the node has not joined a cluster yet",
                          "lightcone cluster init, once the nodes are up");
@@ -139,14 +139,10 @@ static enum cli_exit keyspace_failed(struct cli *cli, const struct session *sess
     if (err->status != STATUS_NOT_FOUND || strchr(name, '@') != NULL) {
         return cli_fail_err(cli, err, NULL);
     }
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    Lightcone__V1__KeyspaceListResponse *list = NULL;
+    const Lightcone__V1__KeyspaceListResponse *list = CALL(session, KeyspaceList, NULL, NULL);
     struct suggest suggest = {.typed = name};
-    if (lc_admin_keyspace_list(session->client, 0, &request, &list, err) == STATUS_OK) {
-        for (size_t i = 0; i < list->n_keyspaces; i++) {
-            suggest_offer(&suggest, "", list->keyspaces[i]->name);
-        }
-        lightcone__v1__keyspace_list_response__free_unpacked(list, NULL);
+    for (size_t i = 0; list != NULL && i < list->n_keyspaces; i++) {
+        suggest_offer(&suggest, "", list->keyspaces[i]->name);
     }
     (void)err_set(err, STATUS_NOT_FOUND, "no keyspace '%s'%s", name, suggest.text);
     return cli_fail_err(cli, err, "lightcone keyspace list; lightcone keyspace create NAME");
@@ -154,29 +150,29 @@ static enum cli_exit keyspace_failed(struct cli *cli, const struct session *sess
 
 enum cli_exit session_open(struct cli *cli, const struct session_options *options,
                            struct session *out) {
-    struct session_addresses addresses;
-    enum cli_exit exit = session_addresses(cli, &addresses);
+    enum cli_exit exit = session_locate(cli);
     if (exit != CLI_OK) { return exit; }
+    struct session_addresses *addresses = cli->session->addresses;
     struct lc_config config = {
-        .addresses = addresses.items,
-        .address_count = addresses.count,
+        .addresses = addresses->items,
+        .address_count = addresses->count,
         .mode = options->mode,
         .via_gateway = options->route == SESSION_GATEWAY ||
                        (options->route == SESSION_AS_GIVEN && cli->address != NULL),
         .timeout_ms = cli->timeout_ms,
         .outstanding_max = options->outstanding_max,
     };
-    struct session session = {0};
+    struct session session = {.addresses = addresses};
     struct err err = {0};
     exit = options->patient ? CLI_OK : probe(cli, &session.cluster_version);
     if (exit != CLI_OK) { return exit; }
-    for (enum status st; (st = lc_connect_tls(&config, addresses.certs, NULL, &session.client,
+    for (enum status st; (st = lc_connect_tls(&config, addresses->certs, NULL, &session.client,
                                               &err)) != STATUS_OK;) {
         if (!options->patient || (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED)) {
-            return connect_failed(cli, &addresses, &err);
+            return connect_failed(cli, addresses, &err);
         }
-        cli_warn(cli, "no response from %s%s, retrying: %s", addresses.items[0],
-                 addresses.count > 1 ? " and others" : "", err.message);
+        cli_warn(cli, "no response from %s%s, retrying: %s", addresses->items[0],
+                 addresses->count > 1 ? " and others" : "", err.message);
     }
     if (options->keyspace != NULL &&
         (home_resolve(&session, options->keyspace, &err) != STATUS_OK ||
@@ -192,6 +188,30 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
 void session_close(struct session *self) {
     lc_close(self->client);
     self->client = NULL;
+}
+
+enum cli_exit session_locate(struct cli *cli) {
+    if (cli->session->addresses != NULL) { return CLI_OK; }
+    struct session_addresses *addresses = mem_alloc(sizeof(*addresses));
+    const enum cli_exit exit = session_addresses(cli, addresses);
+    if (exit == CLI_OK) {
+        cli->session->addresses = addresses;
+    } else {
+        mem_free(addresses);
+    }
+    return exit;
+}
+
+enum cli_exit session_connect(struct cli *cli, const struct session_options *options) {
+    static const struct session_options defaults;
+    if (cli->session->client != NULL) { return CLI_OK; }
+    return session_open(cli, options != NULL ? options : &defaults, cli->session);
+}
+
+void session_end(struct cli *cli) {
+    if (cli->session->client != NULL) { session_close(cli->session); }
+    mem_free(cli->session->addresses);
+    cli->session = NULL;
 }
 
 void session_note_retry(const struct session *self, const struct err *cause) {

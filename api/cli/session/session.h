@@ -2,8 +2,7 @@
 // session.h - from the command line to liblightcone and back: addresses, connections, results and
 //             errors told to people and programs.
 // Invariants: whatever returns an exit code other than CLI_OK has reported why.
-// Ownership:  a session owns its client; messages of the Admin service are the caller's until freed
-//             with their __free_unpacked.
+// Ownership:  the dispatcher owns cli->session. Whoever opens another session closes it.
 // Thread:     one; callbacks of requests run on the client's thread.
 // See:        api/client/lightcone.h; api/cli/session/README.md
 #pragma once
@@ -23,6 +22,7 @@ struct session_addresses {
     uint32_t count;
     const char *certs;          // as lc_connect_tls takes them
     char certs_text[PATH_MAX];  // private
+    uint32_t timeout_ms;        // the default of a direct call
 };
 
 // The addresses and certificates that target_choose picks.
@@ -60,8 +60,17 @@ struct session {
     uint32_t cluster_version;       // 0 = not known
     struct session_notice *notice;  // borrowed; NULL = retries are silent
     const char *home;               // the full name, if the keyspace is a home; the client owns it
+    struct session_addresses *addresses;  // for direct calls; cli->session owns them
 };
 
+// Finds the addresses of cli->session, once. Direct calls need no more than that.
+NODISCARD enum cli_exit session_locate(struct cli *cli);
+// Connects cli->session, unless it is connected. NULL means the default options.
+NODISCARD enum cli_exit session_connect(struct cli *cli, const struct session_options *options);
+// Closes cli->session. Only the dispatcher calls it.
+void session_end(struct cli *cli);
+
+// Opens an additional session, for a command that needs several.
 NODISCARD enum cli_exit session_open(struct cli *cli, const struct session_options *options,
                                      struct session *out);
 void session_close(struct session *self);

@@ -22,6 +22,7 @@ lightcone_cc_test(
         "//dataplane/base",
     ],
 ) for name in [
+    "arena_test",
     "args_test",
     "digest_test",
     "journal_test",
@@ -51,6 +52,7 @@ lightcone_cc_test(
     "cli_test",
     "commands_test",
     "findings_test",
+    "json_fields_test",
     "pipeline_test",
     "range_test",
     "s3_test",

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/session/call.h"
+
+#include "api/cli/base/parallel.h"
+#include "dataplane/base/assert.h"
+
+#include <string.h>
+
+enum { METHOD_SIZE = 64 };
+static const char OUTBOX[] = "Outbox";
+
+static void destroy_message(void *message) {
+    protobuf_c_message_free_unpacked(message, NULL);
+}
+
+// Writes the method's name as lc_admin takes it.
+static const ProtobufCMethodDescriptor *find_method(const char *name, char out[METHOD_SIZE]) {
+    const bool is_outbox = strncmp(name, OUTBOX, strlen(OUTBOX)) == 0;
+    const ProtobufCMethodDescriptor *method = protobuf_c_service_descriptor_get_method_by_name(
+        is_outbox ? &lightcone__v1__outbox__descriptor : &lightcone__v1__admin__descriptor,
+        is_outbox ? name + strlen(OUTBOX) : name);
+    ASSERT(method != NULL);
+    (void)snprintf(out, METHOD_SIZE, "%s%s", is_outbox ? "Outbox/" : "", method->name);
+    return method;
+}
+
+static enum status send_direct(const struct session_addresses *addresses, const char *address,
+                               struct lc_admin_call *call, ProtobufCMessage **out_response,
+                               struct err *err) {
+    ASSERT(addresses != NULL);
+    call->certs = addresses->certs;
+    if (call->timeout_ms == 0) { call->timeout_ms = addresses->timeout_ms; }
+    return address != NULL
+               ? lc_admin_direct(address, call, out_response, err)
+               : lc_admin_first(addresses->items, addresses->count, call, out_response, err);
+}
+
+static bool is_direct(const struct call *call) {
+    return call->direct || call->address != NULL;
+}
+
+void *call_try(const struct session *session, const struct call *call) {
+    char name[METHOD_SIZE];
+    const ProtobufCMethodDescriptor *method = find_method(call->method, name);
+    ProtobufCMessage *empty =
+        call->request == NULL ? protobuf_c_message_unpack(method->input, NULL, 0, NULL) : NULL;
+    struct lc_admin_call sent = {.method = name,
+                                 .request = empty != NULL ? empty : call->request,
+                                 .node = call->node,
+                                 .timeout_ms = call->timeout_ms,
+                                 .only_reads = call->may_repeat};
+    ASSERT(sent.request->descriptor == method->input);
+    ProtobufCMessage *response = NULL;
+    struct err err = {0};
+    err.status = is_direct(call)
+                     ? send_direct(session->addresses, call->address, &sent, &response, &err)
+                     : lc_admin(session->client, &sent, &response, &err);
+    destroy_message(empty);
+    if (call->err != NULL) { *call->err = err.status == STATUS_OK ? (struct err){0} : err; }
+    return err.status == STATUS_OK ? arena_own(response, destroy_message) : NULL;
+}
+
+void *call_ask(struct cli *cli, const struct call *call) {
+    cli->failure = is_direct(call) ? session_locate(cli) : session_connect(cli, NULL);
+    if (cli->failure != CLI_OK) { return NULL; }
+    struct err err = {0};
+    struct call own = *call;
+    if (own.err == NULL) { own.err = &err; }
+    void *response = call_try(cli->session, &own);
+    if (response == NULL) {
+        cli->failure = is_direct(call) && call->hint == NULL
+                           ? session_try_failed(cli, own.err)
+                           : cli_fail_err(cli, own.err, call->hint);
+    }
+    return response;
+}
+
+// --- Many nodes
+
+struct each {
+    const struct session *session;
+    const struct call *call;
+    struct call_reply *replies;
+};
+
+static void call_one(void *each, size_t index) {
+    const struct each *self = each;
+    struct call_reply *reply = &self->replies[index];
+    struct call call = *self->call;
+    if (reply->node != 0) { call.node = reply->node; }
+    if (reply->address != NULL) { call.address = reply->address; }
+    if (reply->request != NULL) { call.request = reply->request; }
+    call.err = &reply->err;
+    reply->response = call_try(self->session, &call);
+}
+
+void call_each(const struct session *session, const struct call *call, struct call_reply *replies,
+               size_t count) {
+    parallel_for(count, call_one, &(struct each){session, call, replies});
+}
+
+struct call_reply *call_replies(const Lightcone__V1__NodeListResponse *list) {
+    struct call_reply *replies = arena_alloc(list->n_nodes, sizeof(*replies));
+    for (size_t i = 0; i < list->n_nodes; i++) {
+        replies[i].node = list->nodes[i]->id;
+    }
+    return replies;
+}

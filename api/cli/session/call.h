@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// call.h - the CLI's one way to call the Admin and Outbox services, on one node or on many.
+// Invariants: a call returns NULL exactly if it fails.
+// Ownership:  requests are borrowed. Responses belong to the thread's arena.
+// Thread:     ASK and SHOW on the command's thread; the rest on any.
+// See:        api/cli/README.md "Calling a node"
+#pragma once
+
+#include "api/cli/base/arena.h"
+#include "api/cli/session/session.h"
+
+struct call {
+    const char *method;               // "NodeShow"; for the Outbox service, "OutboxShow"
+    const ProtobufCMessage *request;  // NULL = an empty request
+    struct err *err;                  // optional; its status is set on success too
+    const char *hint;                 // for ASK: what to do after a failure
+    // The target is any node that the session's client knows, unless one of these is set.
+    uint32_t node;
+    bool direct;          // the first of the given addresses that answers; needs no catalog
+    const char *address;  // this address; needs no catalog
+    uint32_t timeout_ms;  // 0 = --timeout
+    bool may_repeat;      // resend it after a failure, even if the method table forbids that
+};
+
+// Describes a call, and checks the request's type. Further arguments set fields of struct call.
+#define CALL_OF(Method, message, ...)                                                             \
+    (&(struct call){.method = #Method,                                                            \
+                    .request = (const void *)(const Lightcone__V1__##Method##Request *){message}, \
+                    __VA_ARGS__})
+
+// Returns the response, or NULL and the error: CALL(session, NodeShow, &request, &err, .node = 3).
+// The session must be connected, or located for `direct` and `address`.
+#define CALL(session, Method, request, ...)                 \
+    ((Lightcone__V1__##Method##Response *)call_try(session, \
+                                                   CALL_OF(Method, request, .err = __VA_ARGS__)))
+void *call_try(const struct session *session, const struct call *call);
+
+// Like CALL on the command's session, but connects it if necessary, and reports a failure with the
+// hint: ASK(cli, NodeShow, &request, "lightcone node list", .node = 3). After NULL, return
+// cli->failure.
+#define ASK(cli, Method, request, ...)                  \
+    ((Lightcone__V1__##Method##Response *)call_ask(cli, \
+                                                   CALL_OF(Method, request, .hint = __VA_ARGS__)))
+void *call_ask(struct cli *cli, const struct call *call);
+
+// Prints a response of ASK with print(cli, response), or as to_json(response). Returns the exit
+// code.
+#define SHOW(cli, response, print, to_json)                                         \
+    ((response) == NULL          ? (cli)->failure                                   \
+     : (cli)->format == CLI_JSON ? (cli_print_json(cli, to_json(response)), CLI_OK) \
+                                 : (print(cli, response), CLI_OK))
+
+// --- Many nodes
+
+struct call_reply {
+    // Set by the caller. They replace the call's own fields, unless they are 0.
+    uint32_t node;
+    const char *address;
+    const ProtobufCMessage *request;
+    // The result.
+    void *response;
+    struct err err;
+};
+
+// Makes the call once for each reply, concurrently, so that timeouts do not add up.
+void call_each(const struct session *session, const struct call *call, struct call_reply *replies,
+               size_t count);
+// Returns a reply for each listed node, ready for call_each. They belong to the arena.
+struct call_reply *call_replies(const Lightcone__V1__NodeListResponse *list);
