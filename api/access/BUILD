@@ -8,7 +8,6 @@ lightcone_cc_library(
         "access_caller.c",
         "access_held.c",
         "access_internal.h",
-        "access_method.c",
         "access_table.c",
         "access_view.c",
         "audit.c",
@@ -18,7 +17,6 @@ lightcone_cc_library(
         "access.h",
         "access_caller.h",
         "access_held.h",
-        "access_method.h",
         "access_table.h",
         "access_view.h",
         "audit.h",
@@ -26,6 +24,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//api/proto:lightcone",
+        "//api/proto:methods",
         "//api/rpc",
         "//controlplane/catalog",
         "//dataplane/base",

@@ -44,7 +44,7 @@ void access__sign(const struct access_pass *pass, struct access_signature *out) 
 // --- The gate ---
 
 static const void *rule_of(const char *path) {
-    return access_method_find(path);
+    return proto_method_find(path);
 }
 
 static bool is_flood(struct access *self) {
@@ -61,17 +61,16 @@ static bool is_flood(struct access *self) {
 
 // Returns the level that this request needs, and notes the target of one that changes something.
 // A request that does not unpack needs the method's level, and its handler refuses it.
-static enum access_level weigh(struct access_pass *pass, struct slice request) {
-    const struct access_method *method = pass->method;
-    if (method->change == NULL) { return method->level; }
-    const ProtobufCMessage *message = protobuf_c_message_unpack(
-        method->change, rpc_call_allocator(pass->call), request.size, request.data);
-    if (message != NULL && method->only_looks != NULL && method->only_looks(message)) {
-        return ACCESS_OPERATOR;
-    }
+static enum proto_access weigh(struct access_pass *pass, struct slice request) {
+    const struct proto_method *method = pass->method;
+    if (!proto_method_is_audited(method)) { return method->access; }
+    const ProtobufCMessage *message =
+        protobuf_c_message_unpack(proto_method_types(method)->input, rpc_call_allocator(pass->call),
+                                  request.size, request.data);
+    if (message != NULL && proto_request_only_reads(message)) { return PROTO_ACCESS_OPERATOR; }
     pass->target = mem_alloc(AUDIT_TARGET_SIZE);
     if (message != NULL) { audit_target(message, pass->target); }
-    return method->level;
+    return method->access;
 }
 
 // Returns NULL when the call passes. A stranger's request is unpacked only when that is so.
@@ -111,11 +110,11 @@ static struct rpc_caller identify(void *ctx, struct rpc_call *call, const void *
     struct rpc_caller caller = {0};
     pass->call = call;
     pass->method = rule;
-    if (pass->method->level == ACCESS_PUBLIC) { return caller; }
+    if (pass->method->access == PROTO_ACCESS_PUBLIC) { return caller; }
     const bool has_tls = access__identify(pass, ctx);
     const bool is_root = access_caller_is_root(&pass->caller);
     if (has_tls) { caller.user = pass->caller.name; }
-    if (pass->method->level == ACCESS_DATA) {
+    if (pass->method->access == PROTO_ACCESS_DATA) {
         caller.reserve = is_root ? FAIR_OWNER_ROOT : 0;
     } else if (!has_tls || is_root || pass->caller.proof == ACCESS_NODE_CERTIFICATE) {
         caller.reserve = FAIR_OWNER_SYSTEM;
@@ -128,7 +127,7 @@ static bool admit(void *ctx, struct rpc_call *call, const void *rule, struct sli
     struct access_pass *pass = rpc_call_pass(call);
     const struct access_fault *fault = NULL;
     (void)rule;
-    if (pass->method->level == ACCESS_PUBLIC) { return true; }
+    if (pass->method->access == PROTO_ACCESS_PUBLIC) { return true; }
     const bool has_tls = pass->caller.proof != ACCESS_PLAIN;
     if (!has_tls && access__has_token(call)) {
         pass->access = self;

@@ -10,9 +10,9 @@
 #include "api/access/access.h"
 #include "api/access/access_caller.h"
 #include "api/access/access_held.h"
-#include "api/access/access_method.h"
 #include "api/access/access_view.h"
 #include "api/access/audit.h"
+#include "api/proto/methods.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -45,7 +45,7 @@ struct access {
 struct access_pass {
     struct access *access;  // NULL = a free pass: nothing is checked
     struct rpc_call *call;
-    const struct access_method *method;
+    const struct proto_method *method;
     struct access_caller caller;
     const struct access_fault *fault;  // of its identity at the start
     struct access_held *held;          // of a stream
@@ -69,7 +69,7 @@ extern const struct access_fault ACCESS__TOO_EARLY;
 
 // access_view.c: returns NULL when the caller has the level.
 const struct access_fault *access__level_fault(const struct access_view *view,
-                                               enum access_level level);
+                                               enum proto_access level);
 // Returns NULL when a stream may go on.
 const struct access_fault *access__stream_fault(struct rpc_call *call);
 // Audits and counts a refusal. Returns false when it passes, by auth=log. span may be NULL.

@@ -61,11 +61,11 @@ static const char *keyspace_name(const struct access_view *self, uint32_t keyspa
 // --- Refusing ---
 
 const struct access_fault *access__level_fault(const struct access_view *view,
-                                               enum access_level level) {
+                                               enum proto_access level) {
     if (view->fault != NULL) { return view->fault; }
-    if (level == ACCESS_DATA && !access_rights_has_data(view->rights)) { return &NO_DATA; }
-    if (level == ACCESS_OPERATOR && !access_view_is_operator(view)) { return &NO_OPERATOR; }
-    if (level == ACCESS_ADMIN && !access_rights_is_admin(view->rights)) { return &NO_ADMIN; }
+    if (level == PROTO_ACCESS_DATA && !access_rights_has_data(view->rights)) { return &NO_DATA; }
+    if (level == PROTO_ACCESS_OPERATOR && !access_view_is_operator(view)) { return &NO_OPERATOR; }
+    if (level == PROTO_ACCESS_ADMIN && !access_rights_is_admin(view->rights)) { return &NO_ADMIN; }
     return NULL;
 }
 
@@ -115,7 +115,7 @@ enum status access_need_keyspace(const struct access_view *self, uint32_t keyspa
         return STATUS_OK;
     }
     // The check of the keys follows, and its note tells which role is missing.
-    if (only_logs(self) && self->pass->method->level == ACCESS_DATA) { return STATUS_OK; }
+    if (only_logs(self) && self->pass->method->access == PROTO_ACCESS_DATA) { return STATUS_OK; }
     // Clients keep ids, and ask for the name again when they hear that one is gone.
     if (self->fault == NULL && keyspace != 0 && keyspace_name(self, keyspace) == NULL) {
         return err_set(err, STATUS_NOT_FOUND, "no such keyspace");
@@ -150,7 +150,7 @@ const struct access_fault *access__stream_fault(struct rpc_call *call) {
     struct access_view view;
     access_view_open(&view, call);
     if (access_view_is_free(&view)) { return NULL; }
-    const struct access_fault *fault = access__level_fault(&view, view.pass->method->level);
+    const struct access_fault *fault = access__level_fault(&view, view.pass->method->access);
     const uint32_t lost = view.fault == NULL && view.pass->held != NULL
                               ? access_held_lost(view.pass->held, view.rights)
                               : 0;

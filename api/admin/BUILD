@@ -60,6 +60,8 @@ lightcone_cc_library(
         "//api/node",
         "//controlplane/node:node_core",
         "//api/proto:lightcone",
+        "//api/proto:errors",
+        "//api/proto:methods",
         "//api/proto:wire",
         "//api/rpc",
         "//api/stream",

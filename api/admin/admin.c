@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// admin.c - the table of methods, and the way of a call: decode on a poller, run on the loop, reply
+// admin.c - the way of a call: decode on a poller, run on the loop, reply
 // from there.
 
 #include "api/admin/admin.h"
@@ -11,6 +11,7 @@
 #include "controlplane/node/node_corruption.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 
 #include <string.h>
@@ -20,125 +21,16 @@ enum { ADMIN_RETRY_MS = 50, ADMIN_ANSWER_PART = 10 };
 #define ADMIN_READ_NS    UINT64_C(10000000000)
 #define ADMIN_WAIT_NS    UINT64_C(5000000000)
 
-static const struct admin_method ADMIN_METHODS[] = {
-    {"/lightcone.v1.Admin/ClusterInit", &lightcone__v1__cluster_init_request__descriptor,
-     admin__cluster_init, ADMIN_NEEDS_NOTHING},
-    {"/lightcone.v1.Admin/ClusterStatus", &lightcone__v1__cluster_status_request__descriptor,
-     admin__cluster_status, ADMIN_NEEDS_NOTHING},
-    {"/lightcone.v1.Admin/ClusterUpgrade", &lightcone__v1__cluster_upgrade_request__descriptor,
-     admin__cluster_upgrade, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/ClusterUnsafeRecover",
-     &lightcone__v1__cluster_unsafe_recover_request__descriptor, admin__cluster_unsafe_recover,
-     ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/ClusterSettings", &lightcone__v1__cluster_settings_request__descriptor,
-     admin__cluster_settings, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/NodeList", &lightcone__v1__node_list_request__descriptor,
-     admin__node_list, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/NodeShow", &lightcone__v1__node_show_request__descriptor,
-     admin__node_show, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/NodeSkew", &lightcone__v1__node_skew_request__descriptor,
-     admin__node_skew, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/NodeTrustClock", &lightcone__v1__node_trust_clock_request__descriptor,
-     admin__node_trust_clock, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/NodeChange", &lightcone__v1__node_change_request__descriptor,
-     admin__node_change, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/OpList", &lightcone__v1__op_list_request__descriptor, admin__op_list,
-     ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyspaceAlter", &lightcone__v1__keyspace_alter_request__descriptor,
-     admin__keyspace_alter, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyspaceCreate", &lightcone__v1__keyspace_create_request__descriptor,
-     admin__keyspace_create, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyspaceDelete", &lightcone__v1__keyspace_retire_request__descriptor,
-     admin__keyspace_delete, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyspaceRestore", &lightcone__v1__keyspace_retire_request__descriptor,
-     admin__keyspace_restore, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyspaceErase", &lightcone__v1__keyspace_retire_request__descriptor,
-     admin__keyspace_erase, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyspaceFence", &lightcone__v1__keyspace_fence_request__descriptor,
-     admin__keyspace_fence, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyspaceList", &lightcone__v1__keyspace_list_request__descriptor,
-     admin__keyspace_list, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyspaceHomes", &lightcone__v1__keyspace_homes_request__descriptor,
-     admin__keyspace_homes, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TopicCreate", &lightcone__v1__topic_create_request__descriptor,
-     admin__topic_create, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TopicList", &lightcone__v1__topic_list_request__descriptor,
-     admin__topic_list, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TopicAlter", &lightcone__v1__topic_alter_request__descriptor,
-     admin__topic_alter, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TopicDelete", &lightcone__v1__topic_delete_request__descriptor,
-     admin__topic_delete, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Outbox/Tally", &lightcone__v1__outbox_tally_request__descriptor,
-     admin__outbox_tally, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Outbox/Amend", &lightcone__v1__outbox_amend_request__descriptor,
-     admin__outbox_amend, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Outbox/Show", &lightcone__v1__outbox_show_request__descriptor,
-     admin__outbox_show, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/ShardList", &lightcone__v1__shard_list_request__descriptor,
-     admin__shard_list, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/ShardShow", &lightcone__v1__shard_show_request__descriptor,
-     admin__shard_show, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/ShardHeat", &lightcone__v1__shard_heat_request__descriptor,
-     admin__shard_heat, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/ShardTroubles", &lightcone__v1__shard_troubles_request__descriptor,
-     admin__shard_troubles, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/ShardPlace", &lightcone__v1__shard_place_request__descriptor,
-     admin__shard_place, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/ShardCancel", &lightcone__v1__shard_cancel_request__descriptor,
-     admin__shard_cancel, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/ShardUnsafeRecover",
-     &lightcone__v1__shard_unsafe_recover_request__descriptor, admin__shard_unsafe_recover,
-     ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/ShardRetain", &lightcone__v1__shard_retain_request__descriptor,
-     admin__shard_retain, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/ShardSplit", &lightcone__v1__shard_split_request__descriptor,
-     admin__shard_split, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/ShardMerge", &lightcone__v1__shard_merge_request__descriptor,
-     admin__shard_merge, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/ShardTransferLeader",
-     &lightcone__v1__shard_transfer_leader_request__descriptor, admin__shard_transfer_leader,
-     ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TxnList", &lightcone__v1__txn_list_request__descriptor, admin__txn_list,
-     ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/TxnWhy", &lightcone__v1__txn_why_request__descriptor, admin__txn_why,
-     ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TxnTrace", &lightcone__v1__txn_trace_request__descriptor,
-     admin__txn_trace, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/NodeRescue", &lightcone__v1__node_rescue_request__descriptor,
-     admin__node_rescue, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/KeyHistory", &lightcone__v1__key_history_request__descriptor,
-     admin__key_history, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/RecordExport", &lightcone__v1__record_export_request__descriptor,
-     admin__record_export, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/RecordImport", &lightcone__v1__record_import_request__descriptor,
-     admin__record_import, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/MapGet", &lightcone__v1__map_get_request__descriptor, admin__map_get,
-     ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/GrantAdd", &lightcone__v1__grant_add_request__descriptor,
-     admin__grant_add, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/GrantRemove", &lightcone__v1__grant_remove_request__descriptor,
-     admin__grant_remove, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/GrantList", &lightcone__v1__grant_list_request__descriptor,
-     admin__grant_list, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TokenCreate", &lightcone__v1__token_create_request__descriptor,
-     admin__token_create, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TokenRevoke", &lightcone__v1__token_revoke_request__descriptor,
-     admin__token_revoke, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/TokenList", &lightcone__v1__token_list_request__descriptor,
-     admin__token_list, ADMIN_NEEDS_CATALOG},
-    {"/lightcone.v1.Admin/WhoAmI", &lightcone__v1__who_am_irequest__descriptor, admin__who_am_i,
-     ADMIN_NEEDS_NOTHING},
-    {"/lightcone.v1.Admin/DevBlock", &lightcone__v1__dev_block_request__descriptor,
-     admin__dev_block, ADMIN_NEEDS_CORE},
-    {"/lightcone.v1.Admin/DevClock", &lightcone__v1__dev_clock_request__descriptor,
-     admin__dev_clock, ADMIN_NEEDS_NOTHING},
-};
-enum { ADMIN_METHOD_COUNT = sizeof(ADMIN_METHODS) / sizeof(ADMIN_METHODS[0]) };
+#define ADMIN_ROW(path, name, needs) {path, admin__##name, needs},
+#define ADMIN_ROW_OF(...)            ADMIN_IF_SERVED(ADMIN_ROW, __VA_ARGS__)
+static const struct admin_method ADMIN_HANDLERS[] = {PROTO_METHODS(ADMIN_ROW_OF)};
+enum { ADMIN_METHOD_COUNT = sizeof(ADMIN_HANDLERS) / sizeof(ADMIN_HANDLERS[0]) };
 
 // What rpc hands back with a call: the service and the method.
 struct admin_binding {
     struct admin *admin;
     const struct admin_method *method;
+    const struct proto_method *traits;
 };
 
 struct admin_owner {
@@ -146,11 +38,21 @@ struct admin_owner {
     struct admin_binding bindings[ADMIN_METHOD_COUNT];
 };
 
+// A change has no ID, and even UNAVAILABLE may follow one that was applied.
+void admin__fail_with(struct admin_call *call, struct rpc_error error) {
+    const enum proto_action usual = proto_action_of(error.status, false, false);
+    if ((usual == PROTO_ACTION_NEXT_NODE || usual == PROTO_ACTION_RESOLVE) &&
+        !proto_method_may_resend(call->traits, call->request) && !MUTANT(CHANGE_SENT_ELSEWHERE)) {
+        error.action = PROTO_ACTION_GIVE_UP;
+    }
+    admin__log_failure(call, error.status);
+    rpc_fail(call->call, &error);
+}
+
 void admin__fail(struct admin_call *call, enum status st, const char *field, const char *message) {
     struct rpc_error error = {.status = st, .field = field, .message = slice_from_string(message)};
     if (st == STATUS_OVERLOADED) { error.retry_after_ms = ADMIN_RETRY_MS; }
-    admin__log_failure(call, st);
-    rpc_fail(call->call, &error);
+    admin__fail_with(call, error);
 }
 
 bool admin__failed(struct admin_call *call, enum status st, const struct err *err) {
@@ -235,8 +137,7 @@ struct admin_call *admin__told(struct router_call *router, const struct router_r
     struct admin_call *call =
         (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router));
     if (result->status == STATUS_OK) { return call; }
-    admin__log_failure(call, result->status);
-    rpc_fail(call->call, &(struct rpc_error){.status = result->status, .message = result->detail});
+    admin__fail_with(call, (struct rpc_error){.status = result->status, .message = result->detail});
     return NULL;
 }
 
@@ -330,17 +231,19 @@ static void on_start(void *ctx, struct rpc_call *rpc, struct slice request) {
     struct admin_call *call = rpc_call_state(rpc);
     call->admin = binding->admin;
     call->method = binding->method;
+    call->traits = binding->traits;
     call->call = rpc;
+    const ProtobufCMessageDescriptor *type = proto_method_types(call->traits)->input;
     buf_init(&call->payload, 1 << 20);
     buf_init(&call->answer, 4 << 20);
-    call->request = protobuf_c_message_unpack(call->method->request, rpc_call_allocator(rpc),
-                                              request.size, request.data);
+    call->request =
+        protobuf_c_message_unpack(type, rpc_call_allocator(rpc), request.size, request.data);
     if (call->request == NULL) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "request",
                     "the request is not a valid protobuf message of the expected type");
         return;
     }
-    const char *field = admin__field_with_nul(call->method->request, request);
+    const char *field = admin__field_with_nul(type, request);
     if (field != NULL) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, field, "must not contain a NUL byte");
         return;
@@ -366,7 +269,8 @@ struct admin *admin_create(struct node *node, bool dev) {
     owner->admin.node = node;
     owner->admin.dev = dev;
     for (size_t i = 0; i < ADMIN_METHOD_COUNT; i++) {
-        owner->bindings[i] = (struct admin_binding){&owner->admin, &ADMIN_METHODS[i]};
+        owner->bindings[i] = (struct admin_binding){&owner->admin, &ADMIN_HANDLERS[i],
+                                                    proto_method_find(ADMIN_HANDLERS[i].path)};
     }
     return &owner->admin;
 }
@@ -380,7 +284,7 @@ void admin_register(struct admin *self, struct rpc_server *server) {
     struct admin_owner *owner = (struct admin_owner *)self;
     for (size_t i = 0; i < ADMIN_METHOD_COUNT; i++) {
         struct rpc_method method = {
-            .path = ADMIN_METHODS[i].path,
+            .path = ADMIN_HANDLERS[i].path,
             .kind = RPC_UNARY,
             .state_size = sizeof(struct admin_call),
             .handler = &ADMIN_HANDLER,

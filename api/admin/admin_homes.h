@@ -32,7 +32,6 @@ char **admin__home_warnings(struct admin_call *call, uint32_t keyspace, size_t *
 uint32_t admin__unfit_nodes(struct admin_call *call, struct node_id out[CATALOG_NODES_MAX]);
 
 // admin_homes_status.c
-void admin__keyspace_homes(struct admin_call *call);
 // Calls `next` once each home has responded or counts as unreachable. `selector` is a home's id,
 // the serial number of several, or 0 for all.
 void admin__ask_homes(struct admin_call *call, uint32_t selector,

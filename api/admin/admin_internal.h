@@ -8,6 +8,7 @@
 
 #include "api/admin/admin.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "api/proto/methods.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -17,6 +18,7 @@ struct admin_call {
     struct admin *admin;
     struct rpc_call *call;
     const struct admin_method *method;
+    const struct proto_method *traits;
     ProtobufCMessage *request;
     // Calls that wait for something.
     struct router_call router;
@@ -49,7 +51,6 @@ enum admin_needs {
 
 struct admin_method {
     const char *path;
-    const ProtobufCMessageDescriptor *request;
     void (*run)(struct admin_call *call);  // loop
     enum admin_needs needs;
 };
@@ -62,9 +63,24 @@ struct admin {
     uint32_t blocked_count;
 };
 
+// Expands to F(path, c_name, needs) for a row of PROTO_METHODS that this package serves.
+#define ADMIN_IF_SERVED(F, Service, Method, name, Messages, ACCESS, EFFECT, HANDLER) \
+    ADMIN_IF_##HANDLER(F, "/lightcone.v1." #Service "/" #Method, name)
+#define ADMIN_IF_UNARY(F, path, name)
+#define ADMIN_IF_STREAM(F, path, name)
+#define ADMIN_IF_LOOP(F, path, name)    F(path, name, ADMIN_NEEDS_NOTHING)
+#define ADMIN_IF_CORE(F, path, name)    F(path, name, ADMIN_NEEDS_CORE)
+#define ADMIN_IF_CATALOG(F, path, name) F(path, name, ADMIN_NEEDS_CATALOG)
+
+// The handlers.
+#define ADMIN_DECLARE(path, name, needs) void admin__##name(struct admin_call *call);
+#define ADMIN_DECLARE_OF(...)            ADMIN_IF_SERVED(ADMIN_DECLARE, __VA_ARGS__)
+PROTO_METHODS(ADMIN_DECLARE_OF)
+
 // Answers with a packed message.
 void admin__reply(struct admin_call *call, const ProtobufCMessage *response);
 void admin__fail(struct admin_call *call, enum status st, const char *field, const char *message);
+void admin__fail_with(struct admin_call *call, struct rpc_error error);
 // Fails the call unless st is OK, and returns whether it did.
 bool admin__failed(struct admin_call *call, enum status st, const struct err *err);
 // Fails the call because the catalogue lacks what `field` names; see node_core_not_found.
@@ -119,44 +135,22 @@ Lightcone__V1__ShardReplica *admin__replica(struct admin_call *call,
 // With the leader hint of the routing map.
 Lightcone__V1__Shard *admin__shard(struct admin_call *call, const struct shard_descriptor *shard);
 
-// admin_cluster.c
-void admin__cluster_init(struct admin_call *call);
-void admin__cluster_status(struct admin_call *call);
-void admin__node_list(struct admin_call *call);
-void admin__node_show(struct admin_call *call);
-void admin__dev_block(struct admin_call *call);
 // admin_operations.c
-void admin__op_list(struct admin_call *call);
 // Returns the keyspace's voters on unfit nodes and, `with_policy`, what its policy needs and the
 // cluster lacks.
 char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_keyspace *keyspace,
                                 bool with_policy, size_t *out_count);
-void admin__node_change(struct admin_call *call);
 void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *response);
 // admin_policy.c
-void admin__keyspace_alter(struct admin_call *call);
 // Copies the fields that are set into the command. INVALID_ARGUMENT.
 NODISCARD enum status admin__take_policy(const Lightcone__V1__Policy *given,
                                          struct catalog_alter_keyspace *out, struct err *err);
 Lightcone__V1__Policy *admin__policy(struct admin_call *call,
                                      const struct catalog_keyspace *keyspace);
-// admin_settings.c
-void admin__cluster_settings(struct admin_call *call);
-// admin_access.c, admin_grant.c, admin_token.c
-void admin__who_am_i(struct admin_call *call);
-void admin__grant_add(struct admin_call *call);
-void admin__grant_remove(struct admin_call *call);
-void admin__grant_list(struct admin_call *call);
-void admin__token_create(struct admin_call *call);
-void admin__token_revoke(struct admin_call *call);
-void admin__token_list(struct admin_call *call);
 // admin_upgrade.c
-void admin__cluster_upgrade(struct admin_call *call);
 // The newest cluster version that a node's program speaks; 0 = this node has not heard yet.
 uint32_t admin__spoken_version(struct admin_call *call, struct node_id node);
 // admin_keyspace.c
-void admin__keyspace_create(struct admin_call *call);
-void admin__keyspace_list(struct admin_call *call);
 // Finds a keyspace by name, or without one by id. NULL: the call has failed.
 const struct catalog_keyspace *admin__keyspace_of(struct admin_call *call, const char *name,
                                                   uint32_t id);
@@ -174,19 +168,12 @@ void admin__log_failure(const struct admin_call *call, enum status st);
 // Proposes a command whose result is a version of the catalogue, and sets call->version. Waits as
 // admin__wait does until all nodes hold that version, then calls reply.
 void admin__change(struct admin_call *call, void (*reply)(struct admin_call *call));
-// admin_fence.c
-void admin__keyspace_fence(struct admin_call *call);
 // admin_delete.c
-void admin__keyspace_delete(struct admin_call *call);
-void admin__keyspace_restore(struct admin_call *call);
-void admin__keyspace_erase(struct admin_call *call);
 // Returns the keyspace of that name which was deleted last, or NULL.
 const struct catalog_keyspace *admin__deleted_last(const struct catalog *catalog, const char *name);
 // Returns NULL for a keyspace that is not deleted.
 Lightcone__V1__Deletion *admin__deletion(struct admin_call *call,
                                          const struct catalog_keyspace *keyspace);
-// admin_rebuild.c
-void admin__cluster_unsafe_recover(struct admin_call *call);
 // admin_recover.c
 // Copies a request's lost nodes. False: the call has failed.
 bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t count,
@@ -195,32 +182,14 @@ bool admin__take_gone(struct admin_call *call, const uint32_t *nodes, size_t cou
 NODISCARD enum status admin__sign_recovery(struct admin_call *call, const char *by,
                                            const char *reason, struct shard_recovery *recovery,
                                            struct err *err);
-void admin__shard_unsafe_recover(struct admin_call *call);
 // admin_rescue.c
-void admin__node_rescue(struct admin_call *call);
 // Returns NULL for a shard that was never recovered.
 Lightcone__V1__ShardRecovery *admin__recovery(struct admin_call *call,
                                               const struct shard_descriptor *shard);
 // admin_topic.c
-void admin__topic_create(struct admin_call *call);
-void admin__topic_list(struct admin_call *call);
-void admin__topic_alter(struct admin_call *call);
-void admin__topic_delete(struct admin_call *call);
 // Returns the id of a topic. 0: the call has failed.
 uint32_t admin__topic_of(struct admin_call *call, const struct catalog_keyspace *keyspace,
                          const char *name);
-// admin_amend.c
-void admin__outbox_amend(struct admin_call *call);
-// admin_tally.c
-void admin__outbox_tally(struct admin_call *call);
-// admin_outbox.c
-void admin__outbox_show(struct admin_call *call);
-// admin_records.c
-void admin__record_export(struct admin_call *call);
-void admin__record_import(struct admin_call *call);
-// admin_heat.c
-void admin__shard_heat(struct admin_call *call);
-void admin__shard_troubles(struct admin_call *call);
 // admin_shard.c
 // Finds the keyspace that a request names by name or id; 0 = all. False: the call has failed.
 bool admin__keyspace_asked(struct admin_call *call, const char *name, uint32_t id,
@@ -229,23 +198,10 @@ bool admin__keyspace_asked(struct admin_call *call, const char *name, uint32_t i
 uint32_t admin__shard_keyspace(const struct shard_descriptor *shard);
 // Tells whether the shard is the catalogue's, or one of a keyspace that is not deleted.
 bool admin__shard_is_shown(const struct catalog *catalog, const struct shard_descriptor *shard);
-void admin__shard_list(struct admin_call *call);
-void admin__shard_show(struct admin_call *call);
-void admin__shard_transfer_leader(struct admin_call *call);
-// admin_map.c
-void admin__map_get(struct admin_call *call);
-// admin_retain.c
-void admin__shard_retain(struct admin_call *call);
 // admin_merge.c
-void admin__shard_merge(struct admin_call *call);
 // Fails the call. For a shard that was merged, the message says where its keys are.
 void admin__shard_not_found(struct admin_call *call, uint64_t id);
-// admin_split.c
-void admin__shard_split(struct admin_call *call);
 // admin_skew.c
-void admin__node_skew(struct admin_call *call);
-void admin__node_trust_clock(struct admin_call *call);
-void admin__dev_clock(struct admin_call *call);
 Lightcone__V1__SkewState admin__skew_state(const struct node_core *core);
 // admin_strings.c
 // Returns the name of a string field that contains a NUL byte, or NULL.
@@ -253,7 +209,6 @@ const char *admin__field_with_nul(const ProtobufCMessageDescriptor *type, struct
 // admin_traffic.c
 Lightcone__V1__NodeTraffic *admin__traffic(struct admin_call *call);
 // admin_txn.c
-void admin__txn_list(struct admin_call *call);
 ProtobufCBinaryData admin__txn_id(struct admin_call *call, struct txn_id txn);
 Lightcone__V1__TxnWaiter *admin__txn_waiter(struct admin_call *call,
                                             const struct waitroom_waiter *waiter);
@@ -276,12 +231,3 @@ bool admin__txn_is_asked_here(struct admin_call *call, uint32_t node);
 // The id of a request; false when it is none: the call has failed.
 bool admin__txn_id_of(struct admin_call *call, ProtobufCBinaryData id, struct txn_id *out);
 Lightcone__V1__TxnState admin__txn_state(enum command_txn_state state);
-// admin_why.c
-void admin__txn_why(struct admin_call *call);
-// admin_trace.c
-void admin__txn_trace(struct admin_call *call);
-// admin_history.c
-void admin__key_history(struct admin_call *call);
-// admin_place.c
-void admin__shard_place(struct admin_call *call);
-void admin__shard_cancel(struct admin_call *call);

@@ -79,8 +79,7 @@ struct admin_call *admin__proposed(struct router_call *router, const struct rout
             error.message = slice_from_string(err.message);
         }
         if (result->status == STATUS_INVALID_ARGUMENT) { error.field = "keyspace"; }
-        admin__log_failure(call, result->status);
-        rpc_fail(call->call, &error);
+        admin__fail_with(call, error);
         return NULL;
     }
     call->result_id = decoded.id;

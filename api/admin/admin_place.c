@@ -191,7 +191,7 @@ static void refuse(struct admin_call *call, enum status st, struct slice text) {
         error.field = field;
         error.message = slice_make(text.data + size + 2, text.size - size - 2);
     }
-    rpc_fail(call->call, &error);
+    admin__fail_with(call, error);
 }
 
 // False when the call has been answered with the catalogue's refusal.

@@ -30,7 +30,7 @@ static void on_done(struct node_split_call *split, enum status st,
                     const struct command_split *answer, struct slice text) {
     struct splitting *self = (struct splitting *)split;
     if (st != STATUS_OK) {
-        rpc_fail(self->call->call, &(struct rpc_error){.status = st, .message = text});
+        admin__fail_with(self->call, (struct rpc_error){.status = st, .message = text});
         return;
     }
     const struct slice key = shard_user_key(answer->key);

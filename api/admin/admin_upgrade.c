@@ -78,7 +78,7 @@ static void upgraded(struct node_upgrade_call *upgrade, enum status status, stru
         fail_by_node(call, upgrade);
     } else {
         struct rpc_error error = {.status = status, .message = text};
-        rpc_fail(call->call, &error);
+        admin__fail_with(call, error);
     }
 }
 

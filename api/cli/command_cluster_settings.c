@@ -76,8 +76,7 @@ static enum cli_exit run_settings(struct cli *cli) {
     Lightcone__V1__ClusterSettingsRequest request = LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
     request.set = set;
     request.n_set = cli->args.operand_count;
-    const struct lc_admin_call call = {"ClusterSettings", &request.base,
-                                       .only_reads = request.n_set == 0};
+    const struct lc_admin_call call = {"ClusterSettings", .request = &request.base};
     return session_show(cli, &call, cli->format == CLI_JSON ? print_json : print_table);
 }
 

@@ -136,10 +136,7 @@ static enum cli_exit run(struct cli *cli) {
     request.by = by;
     enum cli_exit exit = parse(cli, &request);
     if (exit != CLI_OK) { return exit; }
-    const struct lc_admin_call call = {
-        "ClusterUnsafeRecover", &request.base,
-        .only_reads = true,  // a token is valid at one node, and takes effect once
-    };
+    const struct lc_admin_call call = {"ClusterUnsafeRecover", .request = &request.base};
     const uint64_t end_ns =
         progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000);
     // Only the first response to a confirmation has the plan, which says what is lost.

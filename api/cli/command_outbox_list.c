@@ -79,7 +79,7 @@ static void add_row(struct table *table, const Lightcone__V1__Topic *topic,
 static Lightcone__V1__OutboxTallyResponse *count(struct cli *cli, struct lc_client *client,
                                                  char *keyspace, struct err *err) {
     Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
-    const struct lc_admin_call call = {"Outbox/Tally", &request.base, .only_reads = true};
+    const struct lc_admin_call call = {"Outbox/Tally", .request = &request.base};
     ProtobufCMessage *response = NULL;
     request.keyspace = keyspace;
     if (lc_admin(client, &call, &response, err) != STATUS_OK) {

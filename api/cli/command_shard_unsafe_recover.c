@@ -155,8 +155,7 @@ static void ask(struct recovering *self, struct item *item) {
         request.by = by;
         request.reason = (char *)args_text(&self->cli->args, "reason");
     }
-    const struct lc_admin_call call = {"ShardUnsafeRecover", &request.base,
-                                       .only_reads = item->plan == NULL};
+    const struct lc_admin_call call = {"ShardUnsafeRecover", .request = &request.base};
     ProtobufCMessage *message = NULL;
     const enum status st = lc_admin(self->client, &call, &message, &item->refusal);
     lightcone__v1__shard_unsafe_recover_response__free_unpacked(item->plan, NULL);

@@ -56,6 +56,8 @@ static void add_metrics(struct bundle *bundle, const char *name, const void *res
 // --- Requests
 
 static const Lightcone__V1__NodeListRequest NO_FIELDS = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
+static const Lightcone__V1__ClusterSettingsRequest SETTINGS =
+    LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
 static const Lightcone__V1__ClusterStatusRequest CLUSTER_HEALTH = {
     PROTOBUF_C_MESSAGE_INIT(&lightcone__v1__cluster_status_request__descriptor),
     .health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER};
@@ -74,7 +76,7 @@ struct query {
 
 static const struct query CLUSTER_QUERIES[] = {
     {"status.json", "ClusterStatus", &CLUSTER_HEALTH.base, add_message},
-    {"settings.json", "ClusterSettings", &NO_FIELDS.base, add_settings},
+    {"settings.json", "ClusterSettings", &SETTINGS.base, add_settings},
     {"keyspaces.json", "KeyspaceList", &NO_FIELDS.base, add_message},
     {"deleted-keyspaces.json", "KeyspaceList", &DELETED.base, add_message},
     {"topics.json", "TopicList", &NO_FIELDS.base, add_message},

@@ -17,7 +17,6 @@ static void ask_node(struct cli *cli, struct session *session,
     const struct lc_admin_call call = {
         .method = question->method,
         .request = question->request,
-        .response = question->response,
         .node = out->node,
         .timeout_ms = cli->timeout_ms < GATHER_TIMEOUT_MS ? cli->timeout_ms : GATHER_TIMEOUT_MS};
     out->status = lc_admin(session->client, &call, &out->response, &err);

@@ -26,8 +26,7 @@ struct gather {
 struct gather_question {
     const char *method;
     const ProtobufCMessage *request;
-    const ProtobufCMessageDescriptor *response;  // optional
-    uint32_t node;                               // this one alone; 0 = all
+    uint32_t node;  // this one alone; 0 = all
 };
 
 // CLI_FAILED, reported, when the nodes are not known, when none answers, or when a node that was

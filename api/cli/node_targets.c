@@ -20,11 +20,8 @@ enum status node_target_call(const struct node_target *self, const char *method,
                              const ProtobufCMessage *request, ProtobufCMessage **out_response,
                              struct err *err) {
     const struct node_targets *owner = self->owner;
-    const struct lc_admin_call call = {method,
-                                       request,
-                                       .node = self->id,
+    const struct lc_admin_call call = {method, request, .node = self->id,
                                        .timeout_ms = owner->timeout_ms,
-                                       .only_reads = true,
                                        .certs = owner->addresses->certs};
     return self->address != NULL ? lc_admin_direct(self->address, &call, out_response, err)
                                  : lc_admin(owner->client, &call, out_response, err);

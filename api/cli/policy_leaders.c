@@ -82,7 +82,7 @@ static void wait_for_shard(void *ctx, const Lightcone__V1__Shard *shard) {
 static bool transfers_are_off(struct lc_client *client) {
     const Lightcone__V1__ClusterSettingsRequest request =
         LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
-    const struct lc_admin_call call = {"ClusterSettings", &request.base, .only_reads = true};
+    const struct lc_admin_call call = {"ClusterSettings", .request = &request.base};
     ProtobufCMessage *message = NULL;
     struct err err;
     if (lc_admin(client, &call, &message, &err) != STATUS_OK) { return false; }

@@ -84,8 +84,7 @@ enum cli_exit rescue_walk(struct cli *cli, const struct session *session, const 
     request.keyspace_id = session->keyspace;
     request.start = (ProtobufCBinaryData){range->start.size, range->start.data};
     request.end = (ProtobufCBinaryData){range->end.size, range->end.data};
-    const struct lc_admin_call call = {"NodeRescue", &request.base, .timeout_ms = cli->timeout_ms,
-                                       .only_reads = true};
+    const struct lc_admin_call call = {"NodeRescue", &request.base, .timeout_ms = cli->timeout_ms};
     enum cli_exit exit = session_addresses(cli, &addresses);
     for (bool more = true; more && exit == CLI_OK;) {
         ProtobufCMessage *message = NULL;

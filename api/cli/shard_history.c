@@ -100,7 +100,7 @@ enum cli_exit shard_history_run(struct cli *cli, const Lightcone__V1__ShardHeatR
     struct session session;
     enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
-    const struct lc_admin_call call = {"ShardHeat", .request = &request->base, .only_reads = true};
+    const struct lc_admin_call call = {"ShardHeat", .request = &request->base};
     ProtobufCMessage *message = NULL;
     struct err err = {0};
     const enum status st = lc_admin(session.client, &call, &message, &err);

@@ -88,6 +88,7 @@ lightcone_cc_library(
     deps = [
         ":liveness",
         "//api/proto:lightcone",
+        "//api/proto:methods",
         "//api/proto:wire",
         "//api/rpc:core_init",
         "//dataplane/base",

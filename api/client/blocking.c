@@ -5,6 +5,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/homes.h"
+#include "api/proto/methods.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -134,24 +135,22 @@ uint32_t lc__first_ready(struct lc_link *const *links, uint32_t count, uint64_t 
     return count;
 }
 
-static bool lc_ends_with(const char *text, const char *end) {
-    size_t size = strlen(text);
-    size_t end_size = strlen(end);
-    return size >= end_size && strcmp(text + size - end_size, end) == 0;
+static const struct proto_method *lc_method_of(const struct lc_admin_call *call) {
+    char path[LC_PATH_SIZE];
+    const char *service = strchr(call->method, '/') == NULL ? "Admin/" : "";
+    (void)snprintf(path, sizeof(path), "/lightcone.v1.%s%s", service, call->method);
+    const struct proto_method *method = proto_method_find(path);
+    ASSERT(method != NULL);
+    return method;
 }
 
-static bool lc_only_reads(const struct lc_admin_call *call) {
-    const char *method = call->method;
-    return call->only_reads || lc_ends_with(method, "List") || lc_ends_with(method, "Show") ||
-           lc_ends_with(method, "Status") || lc_ends_with(method, "Get") ||
-           lc_ends_with(method, "History") || lc_ends_with(method, "Why") ||
-           lc_ends_with(method, "Trace") || strcmp(method, "WhoAmI") == 0 ||
-           strcmp(method, "NodeSkew") == 0 || strcmp(method, "KeyspaceHomes") == 0;
+static bool lc_is_repeatable(const struct lc_admin_call *call) {
+    return call->may_repeat || proto_method_may_resend(lc_method_of(call), call->request);
 }
 
 // Changes carry no id, and even a node's own UNAVAILABLE may follow one that was applied.
 static bool lc_may_resend(const struct lc_admin_call *call, enum status st) {
-    return st == STATUS_UNAVAILABLE && (lc_only_reads(call) || MUTANT(ADMIN_RESENT));
+    return st == STATUS_UNAVAILABLE && (lc_is_repeatable(call) || MUTANT(ADMIN_RESENT));
 }
 
 enum lc_health { LC_SILENT, LC_NOT_SERVING, LC_SERVING };
@@ -199,31 +198,19 @@ static uint32_t lc_first_serving(struct lc_link *const *links, uint32_t count, u
     return best;
 }
 
-static const ProtobufCMessageDescriptor *lc_response_type(const struct lc_admin_call *call) {
-    if (call->response != NULL) { return call->response; }
-    const char *slash = strchr(call->method, '/');
-    const ProtobufCMethodDescriptor *method = protobuf_c_service_descriptor_get_method_by_name(
-        slash != NULL ? &lightcone__v1__outbox__descriptor : &lightcone__v1__admin__descriptor,
-        slash != NULL ? slash + 1 : call->method);
-    ASSERT(method != NULL);
-    return method->output;
-}
-
 // The call's path is filled in here.
 static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err) {
-    char path[LC_PATH_SIZE];
-    const char *service = strchr(call->method, '/') == NULL ? "Admin/" : "";
-    (void)snprintf(path, sizeof(path), "/lightcone.v1.%s%s", service, call->method);
-    blocking->path = path;
+    const struct proto_method *method = lc_method_of(call);
+    blocking->path = method->path;
     blocking->out_home = call->out_home;
-    blocking->is_change = !lc_only_reads(call);
+    blocking->is_change = !lc_is_repeatable(call);
     grpc_byte_buffer *response = NULL;
     enum status st = lc__blocking_call(blocking, &response, err);
     if (st != STATUS_OK) { return st; }
     grpc_slice flat = lc__flat(response);
-    *out_response = protobuf_c_message_unpack(lc_response_type(call), NULL, GRPC_SLICE_LENGTH(flat),
-                                              GRPC_SLICE_START_PTR(flat));
+    *out_response = protobuf_c_message_unpack(proto_method_types(method)->output, NULL,
+                                              GRPC_SLICE_LENGTH(flat), GRPC_SLICE_START_PTR(flat));
     grpc_slice_unref(flat);
     grpc_byte_buffer_destroy(response);
     if (*out_response == NULL) {
@@ -282,10 +269,10 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
     if (call->node != 0) { st = err_set(err, st, "node %u is not responding", call->node); }
     if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "unknown node %u", call->node); }
-    const bool only_reads = lc_only_reads(call);
+    const bool repeatable = lc_is_repeatable(call);
     struct lc_link *links[LC_NODES_MAX];
     uint32_t failed = 0;
-    for (uint32_t i = 0; i < count && (only_reads || lc__now_ns() < until_ns); i++) {
+    for (uint32_t i = 0; i < count && (repeatable || lc__now_ns() < until_ns); i++) {
         const uint64_t connect_ns = lc__now_ns() + timeout_ms * LC_MS / LC_CONNECT_SHARE;
         const bool has_next = i + 1 < count;
         // Waits for the connection: a change that is not sent need not be feared.
@@ -295,11 +282,11 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
             continue;
         }
         // The connection may be older than a freeze.
-        if (has_next && !only_reads && lc_check(nodes[i]->link, nodes[i], until_ns) == LC_SILENT) {
+        if (has_next && !repeatable && lc_check(nodes[i]->link, nodes[i], until_ns) == LC_SILENT) {
             continue;
         }
         struct lc_blocking blocking = {.link = nodes[i]->link,
-                                       .node = only_reads && has_next ? nodes[i] : NULL,
+                                       .node = repeatable && has_next ? nodes[i] : NULL,
                                        .request = request,
                                        .deadline_ns = until_ns};
         st = lc_admin_at(&blocking, call, out_response, err);
@@ -349,8 +336,8 @@ enum status lc_admin_first(const char *const *addresses, uint32_t count,
     st = err_set(err, STATUS_UNAVAILABLE, "%s%s cannot be reached", addresses[0],
                  count > 1 ? " and the other addresses" : "");
     for (uint32_t i = 0; i < count; i++) {
-        i += lc_only_reads(call) ? lc__first_ready(links + i, count - i, blocking.deadline_ns)
-                                 : lc_first_serving(links + i, count - i, blocking.deadline_ns);
+        i += lc_is_repeatable(call) ? lc__first_ready(links + i, count - i, blocking.deadline_ns)
+                                    : lc_first_serving(links + i, count - i, blocking.deadline_ns);
         if (i == count) { break; }
         blocking.link = links[i];
         st = lc_admin_at(&blocking, call, out_response, err);

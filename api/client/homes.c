@@ -86,11 +86,8 @@ static enum status ask_nearest(struct lc_client *self, const char *name, uint32_
     Lightcone__V1__ReadRequest request = LIGHTCONE__V1__READ_REQUEST__INIT;
     request.keyspace = (char *)name;
     *out_id = 0;
-    const struct lc_admin_call call = {.method = "Data/Read",
-                                       .request = &request.base,
-                                       .response = &lightcone__v1__read_response__descriptor,
-                                       .only_reads = true,
-                                       .out_home = out_id};
+    const struct lc_admin_call call = {
+        .method = "Data/Read", .request = &request.base, .out_home = out_id};
     ProtobufCMessage *response = NULL;
     const enum status st = lc_admin(self, &call, &response, err);
     protobuf_c_message_free_unpacked(response, NULL);

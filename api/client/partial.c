@@ -116,10 +116,7 @@ enum status lc_read_partial(struct lc_client *self, const struct lc_partial_read
                                read->read.at_least)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, LC_TOKEN_NEEDS_HOME);
     }
-    const struct lc_admin_call call = {.method = "Data/Read",
-                                       .response = &lightcone__v1__read_response__descriptor,
-                                       .timeout_ms = read->timeout_ms,
-                                       .only_reads = true};
+    const struct lc_admin_call call = {.method = "Data/Read", .timeout_ms = read->timeout_ms};
     ProtobufCMessage *message = NULL;
     struct buf request;
     buf_init(&request, REQUEST_SIZE_MAX);

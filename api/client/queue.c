@@ -33,7 +33,7 @@ enum status lc_topic_backlog(struct lc_client *self, struct lc_topic topic, stru
     struct lc_keyspace_entry keyspace;
     Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
     request.keyspace = keyspace.name;
-    const struct lc_admin_call call = {"Outbox/Tally", &request.base, .only_reads = true};
+    const struct lc_admin_call call = {"Outbox/Tally", .request = &request.base};
     ProtobufCMessage *response = NULL;
     enum status st = find_keyspace(self, topic.keyspace, &keyspace, err);
     if (st == STATUS_OK) { st = lc_admin(self, &call, &response, err); }
@@ -108,7 +108,7 @@ enum status lc_topic_dead_letters(struct lc_client *self, struct lc_topic topic,
 // Removing a message twice does no harm, so the call may be sent again.
 static enum status amend(struct lc_client *self, const Lightcone__V1__OutboxAmendRequest *request,
                          uint64_t *amended, struct err *err) {
-    const struct lc_admin_call call = {"Outbox/Amend", &request->base, .only_reads = true};
+    const struct lc_admin_call call = {"Outbox/Amend", &request->base, .may_repeat = true};
     const uint64_t until_ns = lc__now_ns() + self->timeout_ms * UINT64_C(1000000);
     while (lc__now_ns() < until_ns) {
         ProtobufCMessage *message = NULL;

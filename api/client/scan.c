@@ -449,10 +449,7 @@ enum status lc_count(struct lc_client *self, const struct lc_scan_options *optio
     proto_put_uint(&w, PROTO_IGNORE_FENCE, self->run != 0);
     (void)pthread_mutex_unlock(&self->mu);
     ASSERT(w.status == STATUS_OK);
-    const struct lc_admin_call call = {.method = "Data/Count",
-                                       .response = &lightcone__v1__count_response__descriptor,
-                                       .timeout_ms = options->timeout_ms,
-                                       .only_reads = true};
+    const struct lc_admin_call call = {.method = "Data/Count", .timeout_ms = options->timeout_ms};
     ProtobufCMessage *response = NULL;
     st = lc__call_packed(self, &call, buf_slice(&request), &response, err);
     buf_deinit(&request);

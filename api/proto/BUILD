@@ -32,6 +32,21 @@ lightcone_cc_library(
     deps = ["//dataplane/base"],
 )
 
+lightcone_cc_library(
+    name = "methods",
+    srcs = ["methods.c"],
+    hdrs = [
+        "method_list.h",
+        "methods.h",
+    ],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":lightcone",
+        "//dataplane/base",
+        "//deploy/bazel/sys:protobuf_c",
+    ],
+)
+
 # What a client does after an error.
 lightcone_cc_library(
     name = "errors",

@@ -814,6 +814,7 @@ X(LAST_VOTER_IS_SELF, 64, "an outgoing leader takes the only new voter for itsel
 X(WRONG_CLUSTER_SERVED, 64, "a node serves a call that names another cluster")
 X(UNJOINED_NODE_SERVES, 64, "a node without a cluster serves a call that names one")
 X(REPEATED_CLUSTER_IGNORED, 64, "a call that names its cluster twice is not checked")
+X(CHANGE_SENT_ELSEWHERE, 64, "a node tells the client to resend an admin change that may have been applied")
 X(CANCELLED_GETS_NEW_ID, 64, "a canceled commit that may have been applied is retried with a new ID")
 X(ORPHAN_STAYS, 64, "a replica stays after its addition was rolled back")
 X(STRAY_LEARNER_STAYS, 64, "a learner that is added after its move has ended stays forever")

@@ -101,6 +101,7 @@ SLOW = {
         "PrivacyTest",
     ],
     "found_test": ["PauseTest"],
+    "hello_test": ["StartTest.test_an_admin_change_in_doubt_must_not_be_resent"],
     "node_log_test": ["FaultTest"],
     "backup_catalog_test": [
         "AlertTest.test_the_lag_outlasts_the_pin",

@@ -107,6 +107,14 @@ class StartTest(unittest.TestCase):
         two.start()
         self.assertEqual(hello(self.enterContext(channel(two.rpc))), pb.HelloResponse(cluster_id=own, node=2))
 
+    def test_an_admin_change_in_doubt_must_not_be_resent(self):
+        cluster = self.enterContext(Cluster(2)).found(replicas=1)
+        cluster.nodes[0].kill()
+        with self.assertRaises(grpc.RpcError) as caught:
+            cluster.nodes[1].admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="t", replicas=1), timeout=60)
+        self.assertEqual(detail(caught.exception).action, pb.ACTION_GIVE_UP)
+        self.assertIn(detail(caught.exception).status, ("UNAVAILABLE", "DEADLINE_EXCEEDED", "UNKNOWN_OUTCOME"))
+
     def test_a_development_node(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         process = self.enterContext(subprocess.Popen([LIGHTCONED, "dev", "--data", f"{folder}/data", "--rpc", "127.0.0.1:0"],

@@ -16,7 +16,7 @@ static bool is_transient(enum status st) {
 void *backup_call(const struct session *session, const char *method,
                   const ProtobufCMessage *request, struct err *err) {
     const uint64_t until_ns = progress_now_ns() + PATIENCE_NS;
-    const struct lc_admin_call call = {method, request, .only_reads = true};
+    const struct lc_admin_call call = {method, request, .may_repeat = true};
     for (;;) {
         ProtobufCMessage *response = NULL;
         const enum status st = lc_admin(session->client, &call, &response, err);

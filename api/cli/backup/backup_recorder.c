@@ -25,7 +25,7 @@ void backup_recorder_deinit(struct backup_recorder *self) {
 // Unlike backup_call, it does not wait: the callers retry.
 static void *ask(const struct backup_recorder *self, const char *method,
                  const ProtobufCMessage *request, struct err *err) {
-    const struct lc_admin_call call = {method, request, .only_reads = true};
+    const struct lc_admin_call call = {method, .request = request};
     ProtobufCMessage *response = NULL;
     err->status = lc_admin(self->session->client, &call, &response, err);
     return response;

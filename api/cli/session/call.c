@@ -48,7 +48,7 @@ void *call_try(const struct session *session, const struct call *call) {
                                  .request = empty != NULL ? empty : call->request,
                                  .node = call->node,
                                  .timeout_ms = call->timeout_ms,
-                                 .only_reads = call->may_repeat};
+                                 .may_repeat = call->may_repeat};
     ASSERT(sent.request->descriptor == method->input);
     ProtobufCMessage *response = NULL;
     struct err err = {0};

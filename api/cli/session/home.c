@@ -98,7 +98,7 @@ void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const ch
     if (keyspace == NULL || strchr(keyspace, '@') == NULL) { return; }
     Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
     request.keyspace = (char *)keyspace;
-    const struct lc_admin_call call = {"KeyspaceHomes", &request.base, .only_reads = true};
+    const struct lc_admin_call call = {"KeyspaceHomes", .request = &request.base};
     ProtobufCMessage *message = NULL;
     if (lc_admin(client, &call, &message, &(struct err){0}) != STATUS_OK) { return; }
     const Lightcone__V1__KeyspaceHomesResponse *response = (void *)message;

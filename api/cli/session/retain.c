@@ -13,8 +13,7 @@ enum { ATTEMPTS = 3, FENCE_ATTEMPTS = 8 };
 enum status retain_ask(struct lc_client *client, const Lightcone__V1__ShardRetainRequest *request,
                        uint32_t timeout_ms, Lightcone__V1__ShardRetainResponse **out,
                        struct err *err) {
-    const struct lc_admin_call call = {"ShardRetain", &request->base, .timeout_ms = timeout_ms,
-                                       .only_reads = true};
+    const struct lc_admin_call call = {"ShardRetain", &request->base, .timeout_ms = timeout_ms};
     ProtobufCMessage *response = NULL;
     const enum status st = lc_admin(client, &call, &response, err);
     if (st == STATUS_OK) { *out = (Lightcone__V1__ShardRetainResponse *)(void *)response; }
@@ -74,7 +73,7 @@ enum status retain_release(const struct session *session, uint64_t id, struct er
 enum status retain_fence(const struct session *session,
                          const Lightcone__V1__KeyspaceFenceRequest *request,
                          Lightcone__V1__KeyspaceFenceResponse **out, struct err *err) {
-    const struct lc_admin_call call = {"KeyspaceFence", &request->base, .only_reads = true};
+    const struct lc_admin_call call = {"KeyspaceFence", .request = &request->base};
     ProtobufCMessage *response = NULL;
     enum status st = lc_admin(session->client, &call, &response, err);
     for (int attempt = 1; attempt < FENCE_ATTEMPTS; attempt++) {

@@ -610,10 +610,7 @@ static void test_client_admin_calls(void **state) {
     assert_int_equal(lc_admin_node_list(world->client, 0, &list, &nodes, &err),
                      STATUS_NOT_SUPPORTED);
     assert_non_null(strstr(err.message, "NodeList"));
-    struct lc_admin_call call = {.method = "MapGet",
-                                 .request = &ask.base,
-                                 .response = &lightcone__v1__map_get_response__descriptor,
-                                 .timeout_ms = 5000};
+    struct lc_admin_call call = {.method = "MapGet", .request = &ask.base, .timeout_ms = 5000};
     ProtobufCMessage *response = NULL;
     assert_int_equal(lc_admin_direct(fake_node_address(world->node), &call, &response, &err),
                      STATUS_OK);

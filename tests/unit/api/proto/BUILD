@@ -19,3 +19,12 @@ lightcone_cc_test(
         "//api/proto:lightcone",
     ],
 )
+
+lightcone_cc_test(
+    name = "methods_test",
+    srcs = ["methods_test.c"],
+    deps = [
+        "//api/proto:lightcone",
+        "//api/proto:methods",
+    ],
+)
