@@ -33,6 +33,8 @@ void sim_homes_deinit(struct sim_world *world);
 void sim_homes_start(struct sim_world *world);
 // Isolates all regions once more, and checks the end state. The cluster must be healed.
 void sim_homes_audit(struct sim_world *world);
+// Counts the keys that the running nodes have received from other homes.
+uint64_t sim_homes_joined_keys(const struct sim_world *world);
 
 // Draws a node of the region that takes calls; NULL if there is none.
 struct sim_node *sim_homes_gateway(struct sim_world *world, uint32_t region, struct prng *prng);

@@ -108,7 +108,7 @@ static void await_replication(struct sim_world *world) {
     }
 }
 
-static uint64_t joined_keys(const struct sim_world *world) {
+uint64_t sim_homes_joined_keys(const struct sim_world *world) {
     uint64_t keys = 0;
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         if (world->nodes[i].up) { keys += homes_stats(node_core_homes(world->nodes[i].core)).keys; }
@@ -264,12 +264,14 @@ static void check_end(struct audit *self) {
     // The first round delivers the deletes, and the second the removals of their dead shares.
     await_replication(world);
     await_replication(world);
-    const uint64_t keys = joined_keys(world);
+    const uint64_t keys = sim_homes_joined_keys(world);
     for (uint32_t group = 0; group < SIM_HOME_GROUPS; group++) {
         if (world->home_load.groups[group].history.count > 0) { compare_group(self, group); }
     }
     await_replication(world);
-    if (joined_keys(world) > keys) { sim_fail(world, "homes: joins go on without writes"); }
+    if (sim_homes_joined_keys(world) > keys) {
+        sim_fail(world, "homes: joins go on without writes");
+    }
     self->may_oversell = world->homes.operator.has_named_heir;
     if (!may_sell_all(world)) { return; }
     while (world->homes.current.count > 1 && !world->failed &&

@@ -581,7 +581,12 @@ static bool await_rest(struct sim_world *self) {
     const struct catalog *catalog = sim_newest_catalog(self);
     const uint64_t shards = catalog != NULL ? catalog_shard_count(catalog) : 0;
     const uint64_t moves_ns = shards * (10 * self->plan.far_ns_max + self->plan.flush_slow_ns);
-    return sim_world_within(self, 20 + moves_ns / SECOND, is_at_rest, "all replicas equal");
+    const uint64_t seconds = 20 + moves_ns / SECOND, joined = sim_homes_joined_keys(self);
+    SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "all replicas equal", 0, 0, 0);
+    if (sim_world_until(self, seconds * SECOND, is_at_rest)) { return true; }
+    // A home that lags is still writing, so it gets as long again.
+    const bool has_lagged = sim_homes_joined_keys(self) > joined;
+    return sim_world_within(self, has_lagged ? seconds : 0, is_at_rest, "all replicas equal");
 }
 
 // A move to a disk that is always slow rightly waits, unless the disk goes idle.
