@@ -175,6 +175,12 @@ bool access_view_shows(const struct access_view *self, uint32_t keyspace) {
     return access_view_oversees(self) || access_rights_reach(self->rights, keyspace);
 }
 
+bool access_view_covers(const struct access_view *self, const struct access_span *span,
+                        enum access_use use) {
+    return access_view_is_free(self) || only_logs(self) ||
+           access_rights_cover(self->rights, span, use);
+}
+
 bool access_view_clip(const struct access_view *self, struct access_span *range) {
     return access_view_oversees(self) || access_rights_clip(self->rights, range);
 }

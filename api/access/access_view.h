@@ -45,6 +45,9 @@ bool access_view_is_operator(const struct access_view *self);
 // Tells whether the caller sees the whole cluster: an operator does, and with auth=log any caller.
 bool access_view_oversees(const struct access_view *self);
 bool access_view_shows(const struct access_view *self, uint32_t keyspace);
+// Tells whether the caller has this grant. Unlike access_need, it records and logs nothing.
+bool access_view_covers(const struct access_view *self, const struct access_span *span,
+                        enum access_use use);
 // As access_rights_clip.
 bool access_view_clip(const struct access_view *self, struct access_span *range);
 

@@ -19,6 +19,7 @@
 // in pieces below that. One piece gathers while another is on its way; the rest stays in
 // stream->out until the transport has taken both, and then `writable` posts `resume`.
 #include "api/data/data_internal.h"
+#include "api/data/settle.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -89,6 +90,9 @@ struct data_item {
     struct slice positions;  // see data_prepared
     uint32_t timeout_ms;
     bool running;
+    bool settles;
+    bool skips_default_ttl;
+    struct data_settle settle;
     struct data_refusal *refusal;  // NULL = to be started
 };
 
@@ -257,8 +261,17 @@ static void data_item_done(struct router_call *call, const struct router_result 
     struct data_item *item =
         (struct data_item *)(void *)((uint8_t *)call - offsetof(struct data_item, call));
     struct data_stream *stream = item->batch->stream;
-    struct data_answer answer = {call->kind,    item->txn,       result,
-                                 call->payload, item->positions, .key = call->key};
+    if (item->settle.is_active) {
+        data__settle_step(&item->settle, stream->data, call, result);
+        return;
+    }
+    struct data_answer answer = {call->kind,
+                                 item->txn,
+                                 result,
+                                 call->payload,
+                                 item->positions,
+                                 .key = call->key,
+                                 .skips_default_ttl = item->skips_default_ttl};
     if (data__is_slow(stream->data, &item->timer)) {
         struct data_slow slow = data__slow_of(call, result->status);
         slow.stream = "Batch";
@@ -294,6 +307,7 @@ static void data_item_start(struct data_item *item) {
         data_item_refused(item, &error);
         return;
     }
+    if (item->settles) { data__settle_begin(&item->settle, &item->call, item->txn); }
     data__count(data, item->call.kind);
     item->running = true;
     gateway_start(data->config.gateway, &item->call);
@@ -522,6 +536,8 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
 static void data_item_prepare(struct data_item *item, const struct data_prepared *prepared) {
     item->txn = prepared->txn;
     item->hlc = prepared->hlc;
+    item->settles = prepared->settle;
+    item->skips_default_ttl = prepared->skips_default_ttl;
     item->positions =
         (struct slice){(const uint8_t *)prepared->positions.at, prepared->positions.size};
     item->call = (struct router_call){

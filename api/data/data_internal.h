@@ -14,6 +14,7 @@
 #include "api/rpc/admission.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_trace.h"
+#include "txn/interactive/interactive.h"
 
 #include <stdatomic.h>
 
@@ -29,6 +30,9 @@ enum {
 #define DATA_COUNTER_TEXT \
     COMMAND_TYPE_TEXT     \
     "; to replace a plain value with a counter, use set_counter (Assign) or delete the key"
+
+#define DATA_DOUBTFUL_TEXT \
+    "the transaction committed, but a restore may have lost its writes: read its keys to find out"
 
 // Why a request is refused before it reaches the loop.
 struct data_refusal {
@@ -69,6 +73,7 @@ struct data_scratch {
     struct buf merges;         // operations of the commit at hand
     struct buf joined;         // sums of its additions to one counter
     uint32_t operation_count;  // of data__decode_operations
+    bool skips_default_ttl;    // set by data__settle_ends
     struct directory *directory;
     struct access_view access;   // of the call, opened after the directory was taken
     struct command_trace trace;  // of the call; none unless the handler sets it
@@ -86,11 +91,12 @@ struct data_prepared {
     struct data_span payload;
     struct data_span key;
     struct data_span key_high;
-    // Each mutation's position in the request (u32); empty unless additions were joined.
+    // Each mutation's position in the request (u32); empty unless mutations were combined.
     struct data_span positions;
     struct txn_id txn;
     struct hlc_ts hlc;
-    bool settle;          // TXN_STATUS
+    bool settle;  // TXN_STATUS, or a COMMIT that is then not to be sent
+    bool skips_default_ttl;
     uint32_t partial_ms;  // as in router_call
 };
 
@@ -111,6 +117,11 @@ struct data_scan_request {
     struct hlc_ts hlc;
     uint32_t partial_ms;         // as in router_call
     struct slice partial_token;  // view into the request
+    struct slice cursor;         // the same
+    bool one_snapshot;
+    // Set by data__cursor_open.
+    bool is_resumed;
+    uint64_t hash;  // of the request as sent
 };
 
 // decode.c, decode_scan.c: INVALID_ARGUMENT, NOT_FOUND (keyspace), UNAVAILABLE (no directory yet),
@@ -139,7 +150,8 @@ NODISCARD enum status data__decode_effects(struct data_scratch *scratch, uint32_
 // data__settle_ends has told it from a plain put.
 NODISCARD enum status data__decode_end(struct slice message, const char *name, uint32_t position,
                                        struct command_expiry *out, struct data_refusal *refusal);
-// Gives the plain puts among `count` mutations the default of their keyspace.
+// Gives the plain puts among `count` mutations the default of their keyspace, and notes whether a
+// merge goes without it.
 void data__settle_ends(struct data_scratch *scratch, uint32_t keyspace, uint32_t count);
 
 // decode_join.c. Joins the additions to each counter in scratch->mutations, which are those of a
@@ -148,6 +160,18 @@ NODISCARD enum status data__join_additions(struct data_scratch *scratch,
                                            struct command_commit *commit,
                                            struct data_span *out_positions,
                                            struct data_refusal *refusal);
+
+// decode_order.c. Writes the first `count` of scratch->mutations; an error names one in `list`.
+NODISCARD enum status data__buffer_mutations(struct interactive *buffer,
+                                             struct data_scratch *scratch, uint32_t count,
+                                             const char *list, struct data_refusal *refusal);
+// Checks the grants of a commit, and replaces its mutations with their net effect, which lives in
+// the empty `buffer`. The result passes command_commit_check.
+NODISCARD enum status data__order_mutations(struct data_scratch *scratch,
+                                            struct interactive *buffer,
+                                            struct command_commit *commit,
+                                            struct data_span *out_positions,
+                                            struct data_refusal *refusal);
 
 // --- Transact ---
 
@@ -173,6 +197,9 @@ struct data_transact_request {
     struct hlc_ts begin;
     struct hlc_ts snapshot;
     struct hlc_ts hlc;
+    struct slice retry;  // view into the message
+    // Commit.
+    struct slice body;  // the same
     // Get.
     uint32_t key_count;
     bool for_update;
@@ -187,6 +214,10 @@ struct data_transact_request {
 NODISCARD enum status data__decode_transact(struct data_scratch *scratch, uint32_t keyspace,
                                             struct slice message, struct data_transact_request *out,
                                             struct data_refusal *refusal);
+
+// Applies TransactCommit.used to the read set.
+NODISCARD enum status data__decode_uses(struct slice commit, uint32_t condition_count,
+                                        struct interactive *buffer, struct data_refusal *refusal);
 
 // decode.c: a refusal, and the span of what the writer appended to scratch->encoded since `at`.
 enum status data__too_many(struct data_refusal *refusal, const char *field, uint64_t limit);
@@ -232,6 +263,7 @@ struct data_answer {
     struct slice commit;     // COMMIT: the encoded request
     struct slice positions;  // see data_prepared
     struct slice key;        // READ: one of its full keys
+    bool skips_default_ttl;  // COMMIT
 };
 // Writes the fields that CommitResponse and TxnStatusResponse share.
 void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome);
@@ -251,6 +283,8 @@ struct rpc_error data__encode_error(const struct data_answer *answer, enum statu
 // Field 1 of all answers. A certificate without method is left out.
 void data__put_header(struct data *self, struct proto_writer *w,
                       const struct command_certificate *certificate);
+void data__put_warning_header(struct data *self, struct proto_writer *w,
+                              const struct command_certificate *certificate, struct slice warning);
 // Writes field 2. `key` is any full key of the row's keyspace.
 void data__put_read_row(struct data *self, struct proto_writer *w, const struct slice *key,
                         const struct command_row *row);

@@ -189,7 +189,10 @@ static enum status data_merge_decode(struct data_scratch *scratch, struct slice 
     if ((int)out->kind == DATA_FIELD_ASSIGN_EXPIRING) {
         const enum status st = data__decode_end(message, name, position, &merge.expiry, refusal);
         if (st != STATUS_OK) { return st; }
-        if (merge.expiry.at.v == 0) { merge.expiry.kind = COMMAND_EXPIRES_NEVER; }
+        if (merge.expiry.at.v == 0) {
+            merge.expiry.kind = COMMAND_EXPIRES_NEVER;
+            out->expiry.kind = COMMAND_EXPIRES_AT;  // an explicit "never", as in data__decode_end
+        }
     }
     out->kind = COMMAND_MERGE;
     if (out->key.size == 0 || out->key.size > SHARD_USER_KEY_SIZE_MAX) {
@@ -371,6 +374,8 @@ struct data_commit_fields {
     uint32_t read_count;
     uint32_t condition_count;
     uint32_t mutation_count;
+    bool settle;
+    bool in_order;
 };
 
 static enum status data_commit_operation(struct data_scratch *scratch, struct slice message,
@@ -449,6 +454,12 @@ static enum status data_commit_fields(struct data_scratch *scratch, struct slice
         case 10:
             out->restore.run = proto_get_fixed64(&r, &field);
             break;
+        case 11:
+            out->settle = proto_get_bool(&r, &field);
+            break;
+        case 12:
+            out->in_order = proto_get_bool(&r, &field);
+            break;
         default:
             break;
         }
@@ -487,7 +498,9 @@ static void data_commit_prefix(struct data_scratch *scratch, uint32_t keyspace,
 
 static enum status data_commit_txn(const struct data_commit_fields *fields, bool needs_id,
                                    struct txn_id *out, struct data_refusal *refusal) {
-    if (fields->txn.size > 0 || needs_id) { return data__check_txn(fields->txn, out, refusal); }
+    if (fields->txn.size > 0 || needs_id || fields->settle) {
+        return data__check_txn(fields->txn, out, refusal);
+    }
     const uint64_t random[2] = {loop_entropy(), loop_entropy()};
     *out = txn_id_make(loop_wall_us() / 1000, random);
     return STATUS_OK;
@@ -521,17 +534,31 @@ static enum status data_commit_encode(struct data_scratch *scratch,
     return STATUS_OK;
 }
 
+static enum status data_commit_in_order(struct data_scratch *scratch, struct command_commit *commit,
+                                        struct data_prepared *out, struct data_refusal *refusal) {
+    struct interactive buffer;
+    interactive_init(&buffer, scratch->commit_size_max);
+    enum status st = data__order_mutations(scratch, &buffer, commit, &out->positions, refusal);
+    if (st == STATUS_OK) { st = data_commit_encode(scratch, commit, out, refusal); }
+    interactive_deinit(&buffer);
+    return st;
+}
+
 // Errors name positions in the request, so additions are joined last. Most commits have none to
-// join, and are checked only once.
+// join, and are checked only once. One that is valid without `in_order` is encoded the same way
+// with it, so a node that ignores the flag recognizes a retry.
 static enum status data_commit_admit(struct data_scratch *scratch, struct command_commit *commit,
-                                     struct data_prepared *out, struct data_refusal *refusal) {
-    if (command_commit_check(commit, NULL) == STATUS_OK) {
-        return data__permit_commit(scratch, commit, refusal);
+                                     bool in_order, struct data_prepared *out,
+                                     struct data_refusal *refusal) {
+    const bool is_disjoint = command_commit_check(commit, NULL) == STATUS_OK;
+    enum status st = is_disjoint ? STATUS_OK : command_commit_check_unjoined(commit, &refusal->err);
+    if (st != STATUS_OK && in_order) { return data_commit_in_order(scratch, commit, out, refusal); }
+    refusal->status = st;
+    if (st == STATUS_OK) { st = data__permit_commit(scratch, commit, refusal); }
+    if (st == STATUS_OK && !is_disjoint) {
+        st = data__join_additions(scratch, commit, &out->positions, refusal);
     }
-    refusal->status = command_commit_check_unjoined(commit, &refusal->err);
-    if (refusal->status != STATUS_OK) { return refusal->status; }
-    const enum status st = data__permit_commit(scratch, commit, refusal);
-    return st == STATUS_OK ? data__join_additions(scratch, commit, &out->positions, refusal) : st;
+    return st == STATUS_OK ? data_commit_encode(scratch, commit, out, refusal) : st;
 }
 
 enum status data__decode_commit(struct data_scratch *scratch, struct slice request, bool needs_id,
@@ -565,10 +592,10 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
                                     .mutation_count = fields.mutation_count,
                                     .conditions = scratch->conditions,
                                     .mutations = scratch->mutations};
-    st = data_commit_admit(scratch, &commit, out, refusal);
-    if (st != STATUS_OK) { return st; }
     out->hlc = fields.common.hlc;
-    return data_commit_encode(scratch, &commit, out, refusal);
+    out->settle = fields.settle;
+    out->skips_default_ttl = scratch->skips_default_ttl;
+    return data_commit_admit(scratch, &commit, fields.in_order, out, refusal);
 }
 
 // --- A transaction's writes and conditions ---

@@ -64,13 +64,20 @@ enum status data__decode_end(struct slice message, const char *name, uint32_t po
     return STATUS_OK;
 }
 
+static bool is_permanent_merge(const struct command_mutation *mutation) {
+    struct command_merge merge;
+    return command_merge_of(mutation, &merge) && merge.expiry.kind == COMMAND_EXPIRES_NEVER;
+}
+
 void data__settle_ends(struct data_scratch *scratch, uint32_t keyspace, uint32_t count) {
     const uint64_t ttl_ms = directory_ttl_ms(scratch->directory, keyspace);
+    scratch->skips_default_ttl = false;
     for (uint32_t i = 0; i < count; i++) {
-        if (scratch->mutations[i].kind != COMMAND_PUT) { continue; }
         struct command_expiry *end = &scratch->mutations[i].expiry;
         if (end->kind == COMMAND_EXPIRES_AT && end->at.v == 0) {
             end->kind = COMMAND_EXPIRES_NEVER;
+        } else if (scratch->mutations[i].kind != COMMAND_PUT) {
+            scratch->skips_default_ttl |= ttl_ms != 0 && is_permanent_merge(&scratch->mutations[i]);
         } else if (end->kind == COMMAND_EXPIRES_NEVER && ttl_ms != 0) {
             *end = (struct command_expiry){.kind = COMMAND_EXPIRES_BY_DEFAULT, .ttl_ms = ttl_ms};
         }

@@ -8,6 +8,7 @@ struct data_scan_fields {
     struct data_common common;
     struct slice start;
     struct slice end;
+    struct slice cursor;
     uint64_t limit;
     uint32_t page_rows;
     bool reverse;
@@ -42,6 +43,9 @@ static void data_scan_field(struct proto_reader *r, const struct proto_field *fi
         break;
     case 19:
         out->home_state = proto_get_bool(r, field);
+        break;
+    case 20:
+        out->cursor = proto_get_bytes(r, field);
         break;
     default:
         break;
@@ -100,6 +104,8 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
         .limit = fields.limit == 0 ? UINT64_MAX : fields.limit,
         .pins = fields.one_snapshot && fields.common.snapshot.at.v == 0,
         .hlc = fields.common.hlc,
+        .cursor = fields.cursor,
+        .one_snapshot = fields.one_snapshot,
     };
     if (fields.common.has_partial_fields) {
         st = data__decode_partial(request, &out->partial_ms, &out->partial_token, refusal);

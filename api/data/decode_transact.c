@@ -25,12 +25,13 @@ static enum status data_transact_begin(struct data_scratch *scratch, struct slic
         if (field.number == 4) { out->begin.v = proto_get_fixed64(&r, &field); }
         if (field.number == 5) { out->snapshot.v = proto_get_fixed64(&r, &field); }
         if (field.number == 6) { out->hlc.v = proto_get_fixed64(&r, &field); }
+        if (field.number == 7) { out->retry = proto_get_bytes(&r, &field); }
     }
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     const enum status st = data__keyspace(scratch, keyspace, keyspace_id, &out->keyspace, refusal);
     if (st != STATUS_OK) { return st; }
     if (txn.size > 0) { return data__check_txn(txn, &out->txn, refusal); }
-    if (out->begin.v != 0) {
+    if (out->begin.v != 0 || out->retry.size > 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "begin.txn_id", sizeof(out->txn.v),
                             "a retried transaction must keep its id");
     }
@@ -153,6 +154,38 @@ static enum status data_transact_write(struct data_scratch *scratch, uint32_t ke
                         "the write has no mutations");
 }
 
+// --- Commit ---
+
+enum status data__decode_uses(struct slice commit, uint32_t condition_count,
+                              struct interactive *buffer, struct data_refusal *refusal) {
+    struct proto_reader r;
+    uint32_t count = 0;
+    size_t condition_bytes = 0;
+    proto_reader_init(&r, commit);
+    for (struct proto_field field; proto_next(&r, &field);) {
+        if (field.number == 1) { condition_bytes += field.bytes.size; }
+        if (field.number != 2) { continue; }
+        struct proto_reader use;
+        uint32_t scan = 0;
+        uint32_t rows = 0;
+        proto_reader_init(&use, proto_get_bytes(&r, &field));
+        for (struct proto_field part; proto_next(&use, &part);) {
+            if (part.number == 1) { scan = proto_get_uint32(&use, &part); }
+            if (part.number == 2) { rows = proto_get_uint32(&use, &part); }
+        }
+        if (r.status != STATUS_OK || use.status != STATUS_OK) { return data__garbage(refusal); }
+        if (!interactive_use(buffer, scan, rows)) {
+            char name[DATA_FIELD_SIZE];
+            (void)snprintf(name, sizeof(name), "commit.used[%u].scan", count);
+            return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, 0,
+                                "the transaction has no scan %u; scans count from 0", scan);
+        }
+        count++;
+    }
+    if (count > 0) { interactive_narrow(buffer, condition_count, condition_bytes); }
+    return STATUS_OK;
+}
+
 // --- All of them ---
 
 // TransactRequest{oneof request}: the last member that is set counts.
@@ -199,6 +232,7 @@ enum status data__decode_transact(struct data_scratch *scratch, uint32_t keyspac
     case DATA_TRANSACT_WRITE:
         return data_transact_write(scratch, keyspace, body, refusal);
     case DATA_TRANSACT_COMMIT:
+        out->body = body;
         return data__decode_operations(scratch, keyspace, body, false, refusal);
     case DATA_TRANSACT_ROLLBACK:
         return STATUS_OK;

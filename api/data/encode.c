@@ -40,12 +40,18 @@ static void data_put_certificate(struct proto_writer *w, uint64_t wall_us,
 
 void data__put_header(struct data *self, struct proto_writer *w,
                       const struct command_certificate *certificate) {
+    data__put_warning_header(self, w, certificate, SLICE_EMPTY);
+}
+
+void data__put_warning_header(struct data *self, struct proto_writer *w,
+                              const struct command_certificate *certificate, struct slice warning) {
     const uint64_t wall_us = env_wall_us(self->config.env);
     struct hlc_ts now = hlc_peek(self->config.hlc, wall_us);
     size_t mark = proto_open(w, 1, DATA_HEADER_HINT);
     proto_put_fixed64(w, 1, now.v);
     data_put_certificate(w, wall_us, certificate);
     proto_put_uint(w, 3, self->config.self.v);
+    if (warning.size > 0) { proto_put_bytes(w, 4, warning); }
     proto_close(w, mark);
 }
 
@@ -164,10 +170,7 @@ struct rpc_error data__result_error(const struct data_answer *answer) {
 struct rpc_error data__encode_error(const struct data_answer *answer, enum status st) {
     // Clients would retry UNKNOWN_OUTCOME until their deadline, and this answer is final.
     if (answer->kind == COMMAND_TXN_STATUS && st == STATUS_FAILED_PRECONDITION) {
-        return (struct rpc_error){
-            .status = st,
-            .message = SLICE_LITERAL("the transaction committed, but a restore may have lost its "
-                                     "writes: read its keys to find out")};
+        return (struct rpc_error){.status = st, .message = SLICE_LITERAL(DATA_DOUBTFUL_TEXT)};
     }
     if (answer->kind != COMMAND_COMMIT) { return (struct rpc_error){.status = st}; }
     return (struct rpc_error){.status = STATUS_UNKNOWN_OUTCOME,

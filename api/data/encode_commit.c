@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The response to a commit. An outcome has positions and hashes; the request supplies their keys.
 #include "api/data/data_internal.h"
+#include "dataplane/base/assert.h"
 #include "txn/command/command_topic_use.h"
+
+#include <stdio.h>
 
 enum { FIELD_COUNTERS = 6, FIELD_FAILED_KEY = 7, FIELD_STOCK_ELSEWHERE = 8, COUNTER_OVERHEAD = 24 };
 
@@ -54,6 +57,25 @@ static struct slice find_failure(const struct data_answer *answer, uint32_t *pos
     return SLICE_EMPTY;
 }
 
+// The text names the keyspace, because clients log each distinct text once.
+static void put_ttl_warning(struct data *self, struct proto_writer *w,
+                            const struct data_answer *answer) {
+    struct command_commit_reader reader = command_commit_mutations(answer->commit);
+    struct command_mutation first;
+    const bool has_mutation = command_commit_each(&reader, &first);
+    ASSERT(has_mutation);
+    struct directory *directory = directory_holder_get(&self->directory);
+    const struct slice name = directory_name(directory, shard_keyspace_of(first.key));
+    char text[2 * ERR_MESSAGE_SIZE];
+    (void)snprintf(text, sizeof(text),
+                   "the default TTL of keyspace \"%.*s\" does not apply to counters: a counter "
+                   "expires only if the add or increment that creates it has a ttl, and a set or "
+                   "register never does",
+                   (int)name.size, name.size > 0 ? (const char *)name.data : "");
+    directory_unref(directory);
+    data__put_warning_header(self, w, &answer->result->certificate, slice_from_string(text));
+}
+
 enum status data__encode_commit(struct data *self, struct proto_writer *w,
                                 const struct data_answer *answer) {
     struct codec_reader r;
@@ -64,7 +86,11 @@ enum status data__encode_commit(struct data *self, struct proto_writer *w,
     const struct slice failed_key = outcome.status == STATUS_CONDITION_FAILED
                                         ? find_failure(answer, &outcome.failed_condition)
                                         : SLICE_EMPTY;
-    data__put_header(self, w, &answer->result->certificate);
+    if (answer->skips_default_ttl && outcome.status == STATUS_OK) {
+        put_ttl_warning(self, w, answer);
+    } else {
+        data__put_header(self, w, &answer->result->certificate);
+    }
     proto_put_bytes(w, 2, slice_make(answer->txn.v, sizeof(answer->txn.v)));
     data__put_outcome(w, &outcome);
     if (outcome.counters.count > 0) { put_counters(w, answer->commit, &outcome); }

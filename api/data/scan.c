@@ -19,6 +19,7 @@
 // the loop only notes what it hears: that the next page is wanted, or that the client went away.
 #include "api/data/data_internal.h"
 #include "api/data/partial.h"
+#include "api/data/scan_cursor.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "txn/gateway/gateway_partial.h"
@@ -119,6 +120,20 @@ static void data_scan_keep_rest(struct data_scan *state) {
     codec_reader_init(&state->rows, buf_slice(&state->kept));
 }
 
+// Advances past state->page, which is in `w`, and completes it with a cursor.
+static enum status data_scan_advance(struct data_scan *state, struct proto_writer *w) {
+    const struct data_scan_request *request = &state->request;
+    const struct data_page *page = &state->page;
+    const bool is_resumable = request->one_snapshot || request->partial_ms != 0;
+    const bool more = page->more && state->left > 0;
+    if (more && page->resume.size > 0) { data_scan_resume(state, page->resume); }
+    if (request->is_resumed || (is_resumable && page->more)) {
+        data__cursor_put(w, request, more ? state->left : 0, buf_slice(&state->partial.token));
+    }
+    state->page.more = more;
+    return w->status;
+}
+
 // Adds the next page to the header in `out`, and has the call gather both. On the loop or in a job.
 static void data_scan_write(struct data_scan *state, struct buf *out) {
     struct data_page *page = &state->page;
@@ -131,11 +146,10 @@ static void data_scan_write(struct data_scan *state, struct buf *out) {
     }
     if (page->rows > state->left) { state->status = STATUS_CORRUPT; }  // no more were asked for
     state->left -= page->rows;
-    page->more = page->more && state->left > 0;
+    if (state->status == STATUS_OK) { state->status = data_scan_advance(state, &w); }
     if (state->status == STATUS_OK && (page->rows > 0 || !page->more)) {
         state->status = rpc_gather(rpc_call_of(state), buf_slice(out));
     }
-    if (state->status == STATUS_OK && page->more) { data_scan_resume(state, page->resume); }
     if (codec_remaining(&state->rows) == 0) { buf_deinit(&state->kept); }
 }
 
@@ -225,17 +239,20 @@ static void data_scan_send(struct data_scan *state) {
     }
 }
 
-// Sends a partial scan's token or missing range.
+// Sends a partial scan's token or missing range, or the end of a scan that was already complete.
 static void data_scan_send_notice(struct data_scan *state) {
     struct data *data = state->data;
     struct proto_writer w;
     buf_reset(&data->out);
     proto_writer_init(&w, &data->out);
     data__put_header(data, &w, &state->certificate);
-    state->page = data__partial_put_page(&state->partial, &state->request.scan, &w);
-    state->status =
-        w.status == STATUS_OK ? rpc_gather(rpc_call_of(state), buf_slice(&data->out)) : w.status;
-    if (state->page.resume.size > 0) { data_scan_resume(state, state->page.resume); }
+    state->page = state->left > 0
+                      ? data__partial_put_page(&state->partial, &state->request.scan, &w)
+                      : (struct data_page){0};
+    state->status = data_scan_advance(state, &w);
+    if (state->status == STATUS_OK) {
+        state->status = rpc_gather(rpc_call_of(state), buf_slice(&data->out));
+    }
     if (data_scan_written(state)) { rpc_flush(rpc_call_of(state)); }
 }
 
@@ -353,7 +370,8 @@ static void data_scan_page(struct data_scan *state) {
     }
     struct command_scan scan = state->request.scan;
     const uint32_t partial_ms = state->request.partial_ms;
-    if (partial_ms != 0 && !state->request.pins && data__partial_is_due(&state->partial, &scan)) {
+    if (state->left == 0 ||
+        (partial_ms != 0 && !state->request.pins && data__partial_is_due(&state->partial, &scan))) {
         data_scan_send_notice(state);
         return;
     }
@@ -439,6 +457,7 @@ static enum status data_scan_decode(struct data_scan *state, struct slice reques
     enum status st = data__room_for_keys(scratch, request.size);
     if (st != STATUS_OK) { (void)data__refuse(refusal, st, NULL, 0, "out of memory"); }
     if (st == STATUS_OK) { st = data__decode_scan(scratch, request, &state->request, refusal); }
+    if (st == STATUS_OK) { st = data__cursor_open(&state->request, refusal); }
     if (st == STATUS_OK && (!data_scan_keep(state, &state->request.scan.start) ||
                             !data_scan_keep(state, &state->request.scan.end))) {
         st = data__refuse(refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");

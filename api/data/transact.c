@@ -18,9 +18,9 @@
 #include "api/data/transact_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 
 // --- Answers, on the loop ---
@@ -107,11 +107,25 @@ void data__transact_send(struct data_transact *state, bool last) {
     }
 }
 
+// Returns a view of state->fold; empty without memory.
+static struct slice data_transact_token(struct data_transact *state) {
+    struct codec_writer w = codec_rewrite(&state->fold);
+    interactive_retry_encode(&w, &state->retry);
+    return w.status == STATUS_OK ? buf_slice(&state->fold) : SLICE_EMPTY;
+}
+
 void data__transact_fail(struct data_transact *state, const struct rpc_error *error) {
+    struct rpc_error with_token = *error;
+    if (error->status == STATUS_ABORTED_RETRY && state->keyspace != 0) {
+        const struct interactive_conflict conflict = {state->keyspace, error->key,
+                                                      state->elapsed_ns};
+        interactive_retry_note(&state->retry, &state->buffer, &conflict);
+        with_token.retry = data_transact_token(state);
+    }
     state->failure = error->status;
     data__transact_writer(state);
     size_t mark = proto_open(&state->reply, DATA_TRANSACT_ERROR, DATA_TRANSACT_HINT);
-    rpc_error_encode(&state->reply, error);
+    rpc_error_encode(&state->reply, &with_token);
     proto_close(&state->reply, mark);
     rpc_count_as(rpc_call_of(state), error->status);
     data__transact_send(state, true);
@@ -149,6 +163,11 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
     state->call.begin = state->begin;
     state->call.holds_claims = gateway_claim_holds_keys(&state->hold);
     state->call.deadline_ns = data__transact_deadline(state);
+    if (state->is_catching_up) {
+        const uint64_t patience_ns = (uint64_t)GATEWAY_CLAIM_LEASE_MS * 1000000;
+        state->call.deadline_ns =
+            min_u64(state->call.deadline_ns, data__now(state->data) + patience_ns);
+    }
     state->running = true;
     data__count(state->data, kind);
     gateway_start(state->data->config.gateway, &state->call);
@@ -167,6 +186,7 @@ struct command_snapshot data__transact_snapshot(const struct data_transact *stat
 static void data_transact_take_snapshot(struct data_transact *state,
                                         const struct router_result *result) {
     if (state->snapshot.v == 0) { state->snapshot = result->certificate.timestamp; }
+    if (state->first_read_ns == 0) { state->first_read_ns = data__now(state->data); }
     state->buffer.now = hlc_larger(state->begin, state->snapshot);
 }
 
@@ -180,7 +200,7 @@ static bool data_transact_resize(struct data_transact *state, enum rpc_pool pool
 
 bool data__transact_charge(struct data_transact *state) {
     return data_transact_resize(state, RPC_POOL_TRANSACTIONS, &state->charged,
-                                interactive_memory_size(&state->buffer)) &&
+                                interactive_memory_size(&state->buffer) + state->retry.keys_size) &&
            data_transact_resize(state, RPC_POOL_REPLIES, &state->reply_size, state->out.size);
 }
 
@@ -207,6 +227,7 @@ static void data_transact_begin(struct data_transact *state) {
     if (state->begin.v == 0) {
         state->begin = hlc_now(data->config.hlc, env_wall_us(data->config.env));
     }
+    state->retry.begin = state->begin;
     state->buffer.now = hlc_larger(state->begin, state->snapshot);
     gateway_claim_init(&state->hold, data->config.gateway);
     state->hold.txn = state->txn;
@@ -218,6 +239,7 @@ static void data_transact_begin(struct data_transact *state) {
     size_t mark = proto_open(&state->reply, DATA_TRANSACT_BEGUN, DATA_TRANSACT_HINT);
     proto_put_bytes(&state->reply, 1, slice_make(state->txn.v, sizeof(state->txn.v)));
     proto_put_fixed64(&state->reply, 2, state->begin.v);
+    proto_put_bytes(&state->reply, 3, data_transact_token(state));
     proto_close(&state->reply, mark);
     data__transact_send(state, false);
 }
@@ -235,7 +257,8 @@ static void data_transact_fail_commit(struct data_transact *state, struct rpc_er
 static void data_transact_put_committed(struct data_transact *state,
                                         const struct router_result *result) {
     const struct data_answer answer = {COMMAND_COMMIT, state->txn, result,
-                                       .commit = state->call.payload};
+                                       .commit = state->call.payload,
+                                       .skips_default_ttl = state->skips_default_ttl};
     data__transact_writer(state);
     size_t mark = proto_open(&state->reply, DATA_TRANSACT_COMMITTED, DATA_TRANSACT_HINT);
     const enum status st = data__encode(state->data, &state->reply, &answer);
@@ -303,6 +326,9 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
 static void data_transact_commit(struct data_transact *state) {
     struct slice low;
     struct slice high;
+    if (state->first_read_ns != 0) {
+        state->elapsed_ns = data__now(state->data) - state->first_read_ns;
+    }
     if (interactive_mutations(&state->buffer) == 0 && state->scratch->operation_count == 0) {
         data_transact_commit_reads(state);
         return;
@@ -332,6 +358,10 @@ static void data_transact_done(struct router_call *call, const struct router_res
     if (state->ended[DATA_TRANSACT_CANCELLED]) {
         data_transact_done_with_request(state);
         data_transact_finish(state);
+        return;
+    }
+    if (state->is_catching_up) {
+        data__transact_caught_up(state, result);
         return;
     }
     if (!data__is_success(&answer) &&
@@ -374,14 +404,8 @@ static void data_transact_act(struct data_transact *state) {
         data_transact_begin(state);
         return;
     case DATA_TRANSACT_GET:
-        if (state->request.for_update) {
-            data__transact_get_for_update(state);
-        } else {
-            data__transact_get(state);
-        }
-        return;
     case DATA_TRANSACT_SCAN:
-        data__transact_scan(state);
+        data__transact_lock(state);
         return;
     case DATA_TRANSACT_WRITE:
         data_transact_written(state);
@@ -443,22 +467,22 @@ static void data_transact_end_post(struct rpc_call *call, enum data_transact_end
 
 // --- On a poller ---
 
-// Each mutation by itself: what they are to one another is for the buffer to say.
-static enum status data_transact_write_one(struct data_transact *state, uint32_t position) {
-    const struct command_mutation *mutation = &state->scratch->mutations[position];
-    struct interactive_refusal why = {0};
-    char field[DATA_FIELD_SIZE];
-    enum status st = command_mutation_check(mutation, &why.err);
-    if (st == STATUS_OK) { st = interactive_write(&state->buffer, mutation, &why); }
-    if (st == STATUS_OK) { return STATUS_OK; }
-    (void)snprintf(field, sizeof(field), "write.mutations[%u]", position);
-    return data__refuse(&state->refusal, st, field, why.limit, "%s", why.err.message);
+static void data_transact_write(struct data_transact *state) {
+    state->skips_default_ttl |= state->scratch->skips_default_ttl;
+    if (data__buffer_mutations(&state->buffer, state->scratch, state->scratch->operation_count,
+                               "write.mutations", &state->refusal) == STATUS_OK) {
+        (void)data__transact_charge(state);
+    }
 }
 
-static void data_transact_write(struct data_transact *state) {
-    for (uint32_t i = 0; i < state->scratch->operation_count; i++) {
-        if (data_transact_write_one(state, i) != STATUS_OK) { return; }
+static void data_transact_take_token(struct data_transact *state) {
+    struct data_transact_request *request = &state->request;
+    if (interactive_retry_decode(request->retry, request->keyspace, &state->retry) != STATUS_OK) {
+        (void)data__refuse(&state->refusal, STATUS_INVALID_ARGUMENT, "begin.retry", 0,
+                           "the token is not from an earlier attempt; pass `retry` unchanged");
+        return;
     }
+    request->begin = state->retry.begin;
     (void)data__transact_charge(state);
 }
 
@@ -481,6 +505,11 @@ static void data_transact_message(void *ctx, struct rpc_call *call, struct slice
     }
     if (st == STATUS_OK && state->request.kind == DATA_TRANSACT_WRITE) {
         data_transact_write(state);
+    }
+    if (st == STATUS_OK && state->request.retry.size > 0) { data_transact_take_token(state); }
+    if (st == STATUS_OK && state->request.kind == DATA_TRANSACT_COMMIT) {
+        (void)!data__decode_uses(state->request.body, state->scratch->operation_count,
+                                 &state->buffer, &state->refusal);
     }
     rpc_call_ref(call);
     state->task = (struct loop_task){.run = data_transact_run};
@@ -530,6 +559,7 @@ static void data_transact_released(void *ctx, struct rpc_call *call) {
     if (state->data == NULL) { return; }
     ASSERT(!state->running && state->scratch == NULL);
     interactive_deinit(&state->buffer);
+    interactive_retry_deinit(&state->retry);
     buf_deinit(&state->out);
     buf_deinit(&state->fold);
 }

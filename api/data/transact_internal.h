@@ -10,7 +10,7 @@
 
 #include "api/data/data_internal.h"
 #include "txn/gateway/gateway_claim.h"
-#include "txn/interactive/interactive.h"
+#include "txn/interactive/interactive_retry.h"
 
 enum {
     DATA_TRANSACT_KEPT_MAX = RPC_SMALL_SIZE,
@@ -55,6 +55,11 @@ struct data_transact {
     struct interactive buffer;
     uint64_t charged;  // in RPC_POOL_TRANSACTIONS
     struct gateway_claim hold;
+    struct interactive_retry retry;
+    bool has_read;           // a get or scan has arrived, so automatic locks are no longer due
+    uint64_t first_read_ns;  // when the snapshot was read; 0 = not yet
+    uint64_t elapsed_ns;     // from then to the commit request
+    bool skips_default_ttl;
     // Of the request at hand.
     struct data_scratch *scratch;
     struct data_transact_request request;
@@ -70,8 +75,10 @@ struct data_transact {
     struct buf out;
     struct buf fold;
     // The loop's.
-    bool running;  // the gateway has the request
-    bool holding;  // keys are being taken for it
+    bool running;        // the gateway has the request
+    bool holding;        // keys are being taken for it
+    bool must_catch_up;  // with automatic locks, once they are held
+    bool is_catching_up;
     bool ended[DATA_TRANSACT_END_COUNT];
     bool overflow;  // an answer found no room
     bool finished;
@@ -103,12 +110,17 @@ struct command_snapshot data__transact_snapshot(const struct data_transact *stat
 void data__transact_start(struct data_transact *state, enum command_kind kind, struct slice key,
                           struct slice key_high);
 
+// --- transact_locks.c ---
+
+// Takes the locks that a get or scan needs, and then calls data__transact_read.
+void data__transact_lock(struct data_transact *state);
+void data__transact_held(struct gateway_claim *hold, const struct router_result *result);
+void data__transact_caught_up(struct data_transact *state, const struct router_result *result);
+
 // --- transact_read.c ---
 
-void data__transact_get(struct data_transact *state);
-void data__transact_get_for_update(struct data_transact *state);
-void data__transact_held(struct gateway_claim *hold, const struct router_result *result);
-void data__transact_scan(struct data_transact *state);
+// Runs the get or scan.
+void data__transact_read(struct data_transact *state);
 // What the shards said.
 void data__transact_put_rows(struct data_transact *state, struct slice payload,
                              const struct command_certificate *certificate);

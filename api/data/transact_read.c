@@ -95,7 +95,7 @@ void data__transact_put_rows(struct data_transact *state, struct slice payload,
 }
 
 // Asks the shards for what the transaction has not written itself.
-void data__transact_get(struct data_transact *state) {
+static void data_transact_get(struct data_transact *state) {
     struct data_scratch *scratch = state->scratch;
     struct slice asked[COMMAND_READ_KEYS_MAX];
     struct slice low = SLICE_EMPTY;
@@ -124,39 +124,12 @@ void data__transact_get(struct data_transact *state) {
     data__transact_start(state, COMMAND_READ, low, high);
 }
 
-// --- Get for update ---
-
-// The keys are held, or nobody knows: the read tells the newest, if it is the first.
-void data__transact_held(struct gateway_claim *hold, const struct router_result *result) {
-    struct data_transact *state = data__transact_of(hold, offsetof(struct data_transact, hold));
-    state->holding = false;
-    if (result->status != STATUS_OK) {
-        const struct data_answer answer = {COMMAND_COMMIT, state->txn, .result = result};
-        const struct rpc_error error = data__result_error(&answer);
-        data__transact_fail(state, &error);
-    } else {
-        data__transact_get(state);
-    }
-}
-
-void data__transact_get_for_update(struct data_transact *state) {
-    state->holding = true;
-    const enum status st =
-        gateway_claim_take(&state->hold, state->scratch->keys, state->request.key_count,
-                           data__transact_deadline(state));
-    if (st == STATUS_OK) { return; }
-    state->holding = false;
-    (void)data__refuse(&state->refusal, STATUS_INVALID_ARGUMENT, "get.for_update",
-                       GATEWAY_CLAIM_KEYS_MAX, "a transaction can lock at most %d keys",
-                       GATEWAY_CLAIM_KEYS_MAX);
-    data__transact_refuse(state);
-}
-
 // --- Scan ---
 
 static void data_transact_scan_row(void *ctx, const struct command_row *row) {
     struct data_transact *state = ctx;
     data__put_scan_row(state->data, &state->reply, 3, row);
+    interactive_note_row(&state->buffer, row->key);
     // The scan does not count concurrent values, so this leaves room for one more row with them.
     if (shard_key_is_in_home(row->key) &&
         state->reply.buf->size > COMMAND_SCAN_BYTES_MAX - SHARD_VALUE_SIZE_MAX) {
@@ -179,7 +152,7 @@ static void data_transact_scan_page(struct data_transact *state) {
     data__transact_start(state, COMMAND_SCAN, scan.start, SLICE_EMPTY);
 }
 
-void data__transact_scan(struct data_transact *state) {
+static void data_transact_scan(struct data_transact *state) {
     state->scan = (struct interactive_scan){.reverse = state->request.reverse,
                                             .start = state->request.start,
                                             .end = state->request.end,
@@ -191,6 +164,14 @@ void data__transact_scan(struct data_transact *state) {
     data_transact_scan_page(state);
 }
 
+void data__transact_read(struct data_transact *state) {
+    if (state->request.kind == DATA_TRANSACT_GET) {
+        data_transact_get(state);
+    } else {
+        data_transact_scan(state);
+    }
+}
+
 // The transaction depends on all that it has seen, empty stretches included.
 static void data_transact_scan_end(struct data_transact *state,
                                    const struct command_certificate *certificate) {
@@ -198,7 +179,8 @@ static void data_transact_scan_end(struct data_transact *state,
     struct interactive_refusal why = {0};
     const struct slice low = scan->reverse ? scan->end : state->request.start;
     const struct slice high = scan->reverse ? state->request.end : scan->start;
-    const enum status st = interactive_note_span(&state->buffer, low, high, &why);
+    const enum status st = interactive_note_scan(&state->buffer, (struct command_span){low, high},
+                                                 scan->reverse, &why);
     if (st != STATUS_OK) {
         data__transact_refused(&state->refusal, st, "scan", &why);
         data__transact_refuse(state);

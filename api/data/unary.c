@@ -5,6 +5,7 @@
 // before the reply (that would cost each call a second trip through the core); its deadline bounds
 // what it leaves behind.
 #include "api/data/data_internal.h"
+#include "api/data/settle.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 
@@ -22,8 +23,9 @@ struct data_unary {
     struct txn_id txn;
     struct hlc_ts hlc;
     struct slice positions;  // see data_prepared
-    bool settle;             // TXN_STATUS: what is not known is to be aborted
-    struct buf text;         // the resolution that settles; then the outcome
+    bool settles;
+    bool skips_default_ttl;
+    struct data_settle settle;
 };
 
 static void data_unary_refuse(struct data *data, struct rpc_call *call,
@@ -39,8 +41,13 @@ static void data_unary_answer(struct data_unary *state, enum command_kind kind,
                               const struct router_result *result) {
     struct data *data = state->data;
     struct rpc_call *call = rpc_call_of(state);
-    struct data_answer answer = {
-        kind, state->txn, result, state->call.payload, state->positions, .key = state->call.key};
+    struct data_answer answer = {kind,
+                                 state->txn,
+                                 result,
+                                 state->call.payload,
+                                 state->positions,
+                                 .key = state->call.key,
+                                 .skips_default_ttl = state->skips_default_ttl};
     struct rpc_error error;
     if (data__is_slow(data, &state->timer)) {
         struct data_slow slow = data__slow_of(&state->call, result->status);
@@ -65,63 +72,11 @@ static void data_unary_answer(struct data_unary *state, enum command_kind kind,
     rpc_fail(call, &error);
 }
 
-// Nobody knows of it: from now on everybody knows that it is aborted.
-static void data_unary_settle(struct data_unary *state) {
-    const struct command_resolution item = {.txn = state->txn, .decision = COMMAND_DECIDE_SETTLE};
-    struct codec_writer w;
-    buf_init(&state->text, 1 << 10);
-    codec_writer_init(&w, &state->text);
-    command_resolve_begin(&w, 1);
-    command_resolution_encode(&w, &item);
-    ASSERT(w.status == STATUS_OK);
-    state->call.kind = COMMAND_RESOLVE;
-    state->call.payload = buf_slice(&state->text);
-    gateway_start(state->data->config.gateway, &state->call);
-}
-
-// It was prepared between the question and the settling: an outcome is on its way.
-static void data_unary_ask_again(struct data_unary *state) {
-    MARK("data.settle.prepared_meanwhile");
-    buf_deinit(&state->text);
-    state->call.kind = COMMAND_TXN_STATUS;
-    state->call.payload = slice_make(state->txn.v, sizeof(state->txn.v));
-    gateway_start(state->data->config.gateway, &state->call);
-}
-
-// The shard's answer to a resolution, as if its outcome had been asked for.
-static void data_unary_settled(struct data_unary *state, const struct router_result *result) {
-    struct codec_reader r;
-    struct command_txn_answer told = {0};
-    struct router_result known = *result;
-    codec_reader_init(&r, result->payload);
-    if (result->status == STATUS_OK && command_txn_answer_decode(&r, &told) != STATUS_OK) {
-        known.status = STATUS_CORRUPT;
-    }
-    if (known.status == STATUS_OK && !told.has_outcome) {
-        data_unary_ask_again(state);
-        return;
-    }
-    buf_reset(&state->text);
-    if (known.status == STATUS_OK) {
-        struct codec_writer w;
-        codec_writer_init(&w, &state->text);
-        command_outcome_encode(&w, &told.outcome);
-    }
-    known.payload = buf_slice(&state->text);
-    data_unary_answer(state, COMMAND_TXN_STATUS, &known);
-    buf_deinit(&state->text);
-}
-
 static void data_unary_done(struct router_call *router_call, const struct router_result *result) {
     struct data_unary *state =
         (struct data_unary *)(void *)((uint8_t *)router_call - offsetof(struct data_unary, call));
-    const bool unknown = router_call->kind == COMMAND_TXN_STATUS &&
-                         result->status == STATUS_NOT_FOUND && result->payload.size == 0 &&
-                         result->certificate.method != COMMAND_METHOD_NONE;
-    if (state->settle && unknown) {
-        data_unary_settle(state);
-    } else if (router_call->kind == COMMAND_RESOLVE) {
-        data_unary_settled(state, result);
+    if (state->settle.is_active) {
+        data__settle_step(&state->settle, state->data, router_call, result);
     } else {
         data_unary_answer(state, router_call->kind, result);
     }
@@ -137,6 +92,7 @@ static void data_unary_run(struct loop_task *task) {
         rpc_fail(rpc_call_of(state), &error);
         return;
     }
+    if (state->settles) { data__settle_begin(&state->settle, &state->call, state->txn); }
     data__count(state->data, state->call.kind);
     gateway_start(state->data->config.gateway, &state->call);
 }
@@ -153,7 +109,8 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
     data__timer_begin(&state->timer, loop_monotonic_ns());
     state->txn = prepared->txn;
     state->hlc = prepared->hlc;
-    state->settle = prepared->settle;
+    state->settles = prepared->settle;
+    state->skips_default_ttl = prepared->skips_default_ttl;
     state->positions = slice_make(base + prepared->positions.at, prepared->positions.size);
     state->call = (struct router_call){
         .kind = prepared->kind,

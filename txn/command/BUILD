@@ -68,3 +68,14 @@ lightcone_cc_library(
         "//dataplane/shard",
     ],
 )
+
+lightcone_cc_library(
+    name = "command_text",
+    srcs = ["command_text.c"],
+    hdrs = ["command_text.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":command",
+        "//dataplane/base",
+    ],
+)

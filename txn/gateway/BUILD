@@ -47,6 +47,7 @@ lightcone_cc_library(
         "//deploy/bazel/sys:uthash",
         "//txn/apply",
         "//txn/command",
+        "//txn/command:command_text",
         "//txn/coordinator",
         "//txn/crdt",
         "//txn/lock",

@@ -149,12 +149,11 @@ void gateway_claim_init(struct gateway_claim *self, struct gateway *gateway) {
 enum status gateway_claim_take(struct gateway_claim *self, const struct slice *keys, uint32_t count,
                                uint64_t deadline_ns) {
     ASSERT(!self->taking && self->held == self->count && self->gateway != NULL);
-    if (self->keys == NULL) {
-        self->keys = mem_alloc_array(GATEWAY_CLAIM_KEYS_MAX, sizeof(struct bytes *));
-    }
+    const uint32_t keys_max = GATEWAY_CLAIM_KEYS_MAX + self->extra_keys;
+    if (self->keys == NULL) { self->keys = mem_alloc_array(keys_max, sizeof(struct bytes *)); }
     for (uint32_t i = 0; i < count; i++) {
         if (has_key(self, keys[i])) { continue; }
-        if (self->count == GATEWAY_CLAIM_KEYS_MAX) {
+        if (self->count == keys_max) {
             drop_wanted(self);
             return STATUS_RESOURCE_EXHAUSTED;
         }

@@ -28,6 +28,8 @@ struct gateway_claim {
     void (*done)(struct gateway_claim *self, const struct router_result *result);
     struct story *story;  // of the takes; may be NULL
     bool privileged;      // as in router_call
+    // Keys allowed beyond GATEWAY_CLAIM_KEYS_MAX, for automatic locks. Fixed at the first take.
+    uint32_t extra_keys;
     // Private.
     struct gateway *gateway;
     struct router_call call;  // the key that is being taken

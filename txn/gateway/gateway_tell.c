@@ -5,7 +5,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply.h"
-#include "txn/command/command_merge.h"
+#include "txn/command/command_text.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_count.h"
 
@@ -84,14 +84,7 @@ static void end_outcome(struct gateway_txn *txn, const struct command_outcome *o
     }
     result.certificate.timestamp = outcome->timestamp;
     result.payload = buf_slice(&self->told);
-    if (outcome->status == STATUS_RESOURCE_EXHAUSTED) {
-        result.detail = SLICE_LITERAL(
-            "delete_range: the range contains more than 10000 keys, so nothing was changed; delete "
-            "it in batches, as `lightcone kv delete --start --end` does");
-    }
-    if (outcome->status == STATUS_FAILED_PRECONDITION) {
-        result.detail = SLICE_LITERAL(COMMAND_TYPE_TEXT);
-    }
+    result.detail = slice_from_string(command_outcome_text(outcome->status));
     if (outcome->status == STATUS_CANCELLED) { result.detail = slice_from_string(text_settled); }
     end(txn, &result);
 }

@@ -7,9 +7,14 @@ lightcone_cc_library(
         "interactive.c",
         "interactive_internal.h",
         "interactive_reads.c",
+        "interactive_retry.c",
         "interactive_scan.c",
+        "interactive_use.c",
     ],
-    hdrs = ["interactive.h"],
+    hdrs = [
+        "interactive.h",
+        "interactive_retry.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

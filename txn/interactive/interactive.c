@@ -43,6 +43,8 @@ void interactive_deinit(struct interactive *self) {
     mem_free((void *)self->reads);
     mem_free(self->mutations);
     mem_free(self->spans);
+    mem_free(self->positions);
+    interactive__uses_destroy(self);
     *self = (struct interactive){0};
 }
 
@@ -51,7 +53,7 @@ uint32_t interactive_mutations(const struct interactive *self) {
 }
 
 size_t interactive_memory_size(const struct interactive *self) {
-    return self->bytes +
+    return self->bytes + interactive__uses_size(self) +
            interactive_mutations(self) * (sizeof(struct interactive_entry) + sizeof(void *)) +
            self->read_count * (sizeof(struct interactive_read) + sizeof(void *));
 }
@@ -172,6 +174,7 @@ static enum status insert(struct interactive *self, const struct command_mutatio
     self->entries = list;
     const uint32_t at = interactive__at(self, mutation->key);
     entry->order = order;
+    entry->position = self->position;
     memmove((void *)&self->entries[at + 1], (void *)&self->entries[at],
             (self->entry_count - at) * sizeof(self->entries[0]));
     self->entries[at] = entry;
@@ -317,6 +320,7 @@ static enum status write_merge(struct interactive *self, const struct command_mu
     ASSERT(st == STATUS_OK);
     if (entry == NULL || command_merge_replaces(&second)) { return write_key(self, mutation, out); }
     if (command_merge_of(&entry->mutation, &first)) {
+        if (!first.assigns) { self->position = entry->position; }
         const char *why = join(&first, &second, mutation->key);
         return why == NULL ? write_joined(self, mutation->key, &first, out)
                            : refuse_merge(out, why);
@@ -348,6 +352,7 @@ static enum status write_effect(struct interactive *self, const struct command_m
     if (mutation->kind == COMMAND_EMIT) {
         command_emit_renumber(entry->bytes + mutation->key.size, self->emit_count++);
     }
+    entry->position = self->position;
     self->effects[self->effect_count++] = entry;
     self->bytes += entry_size(mutation);
     return STATUS_OK;
@@ -358,6 +363,7 @@ enum status interactive_write(struct interactive *self, const struct command_mut
     ASSERT(mutation->key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
     const enum status st = interactive_may_write(self, out);
     if (st != STATUS_OK) { return st; }
+    self->position = self->write_count++;
     switch (mutation->kind) {
     case COMMAND_PUT:
     case COMMAND_DELETE:
@@ -389,16 +395,19 @@ static bool place_mutations(struct interactive *self) {
     const struct interactive_entry **sorted = (const struct interactive_entry **)mem_try_alloc(
         (self->entry_count + 1) * sizeof(sorted[0]));
     self->mutations = mem_try_alloc((interactive_mutations(self) + 1) * sizeof(self->mutations[0]));
-    const bool ok = sorted != NULL && self->mutations != NULL;
+    self->positions = mem_try_alloc((interactive_mutations(self) + 1) * sizeof(self->positions[0]));
+    const bool ok = sorted != NULL && self->mutations != NULL && self->positions != NULL;
     if (ok && self->entry_count > 0) {
         memcpy((void *)sorted, (const void *)self->entries, self->entry_count * sizeof(sorted[0]));
         qsort((void *)sorted, self->entry_count, sizeof(sorted[0]), compare_orders);
     }
     for (uint32_t i = 0; ok && i < self->entry_count; i++) {
         self->mutations[i] = sorted[i]->mutation;
+        self->positions[i] = sorted[i]->position;
     }
     for (uint32_t i = 0; ok && i < self->effect_count; i++) {
         self->mutations[self->entry_count + i] = self->effects[i]->mutation;
+        self->positions[self->entry_count + i] = self->effects[i]->position;
     }
     mem_free((void *)sorted);
     return ok;
@@ -407,7 +416,9 @@ static bool place_mutations(struct interactive *self) {
 enum status interactive_commit(struct interactive *self, struct command_commit *out) {
     mem_free(self->mutations);
     mem_free(self->spans);
+    mem_free(self->positions);
     self->mutations = NULL;
+    self->positions = NULL;
     self->spans = mem_try_alloc((self->read_count + 1) * sizeof(self->spans[0]));
     if (self->spans == NULL || !place_mutations(self)) { return STATUS_RESOURCE_EXHAUSTED; }
     for (uint32_t i = 0; i < self->read_count; i++) {

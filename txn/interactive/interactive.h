@@ -15,6 +15,7 @@
 
 struct interactive_entry;
 struct interactive_read;
+struct interactive_uses;
 
 struct interactive {
     size_t bytes_max;
@@ -37,6 +38,14 @@ struct interactive {
     uint64_t next_order;
     struct command_mutation *mutations;  // of interactive_commit
     struct command_span *spans;
+    struct interactive_uses *uses;  // NULL = the read set cannot be narrowed
+    uint32_t scan_count;
+    bool has_scanned;
+    uint32_t write_count;
+    uint32_t position;  // for the entries of the write in progress
+    // Read-only, after interactive_commit: for each merge and effect, the number of writes before
+    // the one that it came from. Joined additions have the position of the first.
+    uint32_t *positions;
 };
 
 void interactive_init(struct interactive *self, size_t bytes_max);
@@ -78,13 +87,20 @@ struct hlc_ts interactive_expires(const struct interactive *self, struct slice k
 NODISCARD enum status interactive_fold(struct slice merge, struct slice before, bool exists,
                                        struct buf *out);
 
-// The transaction depends on what the shard said about a key, or about [start, end) (end not
-// empty). RESOURCE_EXHAUSTED. At a limit, a transaction without writes becomes read-only; any
-// other gets INVALID_ARGUMENT.
+// The transaction depends on what the shard said about a key. RESOURCE_EXHAUSTED. At a limit, a
+// transaction without writes becomes read-only; any other gets INVALID_ARGUMENT.
 NODISCARD enum status interactive_note_key(struct interactive *self, struct slice key,
                                            struct interactive_refusal *out);
-NODISCARD enum status interactive_note_span(struct interactive *self, struct slice start,
-                                            struct slice end, struct interactive_refusal *out);
+// The same for a scan, after interactive_note_row for each row that it returned, in order.
+void interactive_note_row(struct interactive *self, struct slice key);
+NODISCARD enum status interactive_note_scan(struct interactive *self, struct command_span span,
+                                            bool reverse, struct interactive_refusal *out);
+// The application has seen only the first `rows` of the scan with this index, from 0. Of several
+// calls, the largest number counts. Returns false if there is no such scan.
+NODISCARD bool interactive_use(struct interactive *self, uint32_t index, uint32_t rows);
+// Drops the unseen rows from the read set, once and after the last read. It leaves room for so many
+// conditions, and may keep more than was seen.
+void interactive_narrow(struct interactive *self, uint32_t spare_count, size_t spare_bytes);
 // INVALID_ARGUMENT if the transaction has read more than a commit can validate.
 NODISCARD enum status interactive_may_write(const struct interactive *self,
                                             struct interactive_refusal *out);

@@ -10,7 +10,8 @@
 
 struct interactive_entry {
     struct command_mutation mutation;
-    uint64_t order;  // of the first write that it stands for
+    uint64_t order;     // of the first write that it stands for
+    uint32_t position;  // see interactive.positions
     uint8_t bytes[];
 };
 
@@ -34,3 +35,17 @@ NODISCARD enum status interactive__grow(void **list, uint32_t *capacity, uint32_
 NODISCARD enum status interactive__admit(const struct interactive *self, size_t bytes,
                                          struct interactive_refusal *out);
 enum status interactive__no_memory(struct interactive_refusal *out);
+// Adds a key (without an end) or a range to the read set.
+NODISCARD enum status interactive__add_read(struct interactive *self, struct command_span span,
+                                            struct interactive_refusal *out);
+
+// --- interactive_use.c ---
+
+// Records a read that narrowing must keep.
+void interactive__note_certain(struct interactive *self, struct command_span span);
+size_t interactive__uses_size(const struct interactive *self);
+void interactive__uses_destroy(struct interactive *self);
+// Visits the keys that were read, and then the used rows of scans, until `visit` returns false. It
+// may repeat keys, and omits rows that it has not kept.
+typedef bool (*interactive_key_fn)(void *ctx, struct slice key);
+void interactive__each_key(const struct interactive *self, interactive_key_fn visit, void *ctx);

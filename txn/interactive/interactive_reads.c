@@ -135,8 +135,8 @@ enum status interactive_may_write(const struct interactive *self, struct interac
         COMMAND_OPS_MAX, self->bytes_max);
 }
 
-enum status interactive_note_key(struct interactive *self, struct slice key,
-                                 struct interactive_refusal *out) {
+static enum status add_key(struct interactive *self, struct slice key,
+                           struct interactive_refusal *out) {
     const uint32_t at = first_at(self, key);
     if (at < self->read_count && slice_equal(self->reads[at]->span.start, key)) {
         return STATUS_OK;
@@ -153,8 +153,8 @@ static bool meets(const struct command_span *next, struct slice end) {
     return order < 0 || (order == 0 && next->end.size > 0);
 }
 
-enum status interactive_note_span(struct interactive *self, struct slice start, struct slice end,
-                                  struct interactive_refusal *out) {
+static enum status add_span(struct interactive *self, struct slice start, struct slice end,
+                            struct interactive_refusal *out) {
     uint8_t low[SHARD_KEY_SIZE_MAX];
     uint8_t high[SHARD_KEY_SIZE_MAX];
     ASSERT(slice_compare(start, end) < 0 && end.size <= sizeof(high));
@@ -176,4 +176,17 @@ enum status interactive_note_span(struct interactive *self, struct slice start, 
     united.end.data = high;
     remove_reads(self, first, last - first);
     return insert(self, &united, out);
+}
+
+enum status interactive__add_read(struct interactive *self, struct command_span span,
+                                  struct interactive_refusal *out) {
+    return span.end.size == 0 ? add_key(self, span.start, out)
+                              : add_span(self, span.start, span.end, out);
+}
+
+enum status interactive_note_key(struct interactive *self, struct slice key,
+                                 struct interactive_refusal *out) {
+    const enum status st = add_key(self, key, out);
+    interactive__note_certain(self, (struct command_span){key, SLICE_EMPTY});
+    return st;
 }

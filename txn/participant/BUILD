@@ -54,6 +54,7 @@ lightcone_cc_library(
         "//storage/mvcc",
         "//txn/apply",
         "//txn/command",
+        "//txn/command:command_text",
         "//txn/crdt",
         "//txn/dispatch",
         "//txn/heat",

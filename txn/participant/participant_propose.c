@@ -17,6 +17,7 @@
 #include "txn/apply/apply_preview.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_reach.h"
+#include "txn/command/command_text.h"
 #include "txn/command/command_topic_use.h"
 #include "txn/participant/participant_internal.h"
 
@@ -42,24 +43,6 @@ static struct hlc_ts commit_timestamp(const struct participant_exec *self,
     return decoded ? outcome.timestamp : result->timestamp;
 }
 
-static const char *commit_detail(enum status status) {
-    switch ((int)status) {
-    case STATUS_INVALID_ARGUMENT:
-        return "transaction id: already used for a different commit";
-    case STATUS_RESOURCE_EXHAUSTED:
-        return "delete_range: the range contains more than 10000 keys, so nothing was changed; "
-               "delete it in batches, as `lightcone kv delete --start --end` does";
-    case STATUS_FAILED_PRECONDITION:
-        return COMMAND_TYPE_TEXT;
-    case STATUS_CANCELLED:
-        return "transaction id: already settled as aborted; retry with a new id";
-    case STATUS_ABORTED_RETRY:
-        return "a key that the transaction read has a newer version";
-    default:
-        return "";
-    }
-}
-
 static void answer_applied(const struct participant_exec *self,
                            const struct replica_proposal_result *result,
                            struct command_response *out) {
@@ -79,7 +62,7 @@ static void answer_applied(const struct participant_exec *self,
         .closed = frontiers.closed,
     };
     if (self->kind == COMMAND_COMMIT) {
-        out->detail = slice_from_string(commit_detail(result->applied.status));
+        out->detail = slice_from_string(command_outcome_text(result->applied.status));
     }
 }
 

@@ -217,7 +217,8 @@ static void random_scan(void) {
     const struct slice low = seen.reverse ? scan.end : start;
     const struct slice high = seen.reverse ? end : scan.start;
     if (slice_compare(low, high) < 0) {
-        assert_int_equal(interactive_note_span(&txn, low, high, &why), STATUS_OK);
+        assert_int_equal(interactive_note_scan(&txn, (struct command_span){low, high}, false, &why),
+                         STATUS_OK);
     }
     interactive_check(&txn);
     struct command_commit commit;

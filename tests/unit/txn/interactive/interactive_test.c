@@ -290,8 +290,10 @@ static void test_interactive_refuses_merges_that_cannot_be_one(void **state) {
 // --- Reads ---
 
 static void note(const char *start, const char *end) {
-    const enum status st = end == NULL ? interactive_note_key(&txn, key(start), &why)
-                                       : interactive_note_span(&txn, key(start), key(end), &why);
+    const enum status st =
+        end == NULL
+            ? interactive_note_key(&txn, key(start), &why)
+            : interactive_note_scan(&txn, (struct command_span){key(start), key(end)}, false, &why);
     assert_int_equal(st, STATUS_OK);
     interactive_check(&txn);
 }
