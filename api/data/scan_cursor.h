@@ -12,8 +12,8 @@
 // A page has this much room for the missing ranges of a partial scan.
 enum { DATA_CURSOR_GAPS_SIZE_MAX = 16 << 10 };
 
-// Prepares a decoded request for cursors, and resumes it if it has one. A limit of 0 then means that
-// the scan is complete. INVALID_ARGUMENT, or FAILED_PRECONDITION for another keyspace.
+// Prepares a decoded request for cursors, and resumes it if it has one. A limit of 0 then means
+// that the scan is complete. INVALID_ARGUMENT, or FAILED_PRECONDITION for another keyspace.
 NODISCARD enum status data__cursor_open(struct data_scan_request *request,
                                         struct data_refusal *refusal);
 // Writes ScanResponse.cursor for the request's current bounds. `left` is the rest of its limit.

@@ -64,7 +64,7 @@ static void as_commit(struct router_result *result, struct slice commit) {
             .detail = is_pending ? SLICE_LITERAL("the transaction is prepared but not decided yet")
                                  : result->detail};
     } else if (outcome.status == STATUS_CANCELLED) {
-        MARK("data.settle.commit_aborted");
+        result->status = STATUS_OK;  // the response says ABORTED
     } else if (outcome.request_hash == COMMAND_HASH_DOUBTFUL) {
         *result = (struct router_result){.status = STATUS_FAILED_PRECONDITION,
                                          .detail = SLICE_LITERAL(DATA_DOUBTFUL_TEXT)};

@@ -257,6 +257,7 @@ exports_files(
         "regions_test.py",
         "replace_test.py",
         "s3_protocol_test.py",
+        "thin_client_test.py",
     ],
     visibility = ["//tests/mutants:__pkg__"],
 )

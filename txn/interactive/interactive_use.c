@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Narrows the read set to the rows that the application has seen.
 //
-// The read set joins spans and absorbs the keys in them, so nothing can be taken out of it. From the
-// first scan on, a second set therefore holds the reads that are certain, and a list holds the scans
-// with their row keys. Narrowing adds the used part of each scan to the second set, which then
-// replaces the first.
+// The read set joins spans and absorbs the keys in them, so nothing can be taken out of it. From
+// the first scan on, a second set therefore holds the reads that are certain, and a list holds the
+// scans with their row keys. Narrowing adds the used part of each scan to the second set, which
+// then replaces the first.
 //
 // The full set is always safe to validate. So whatever exceeds a bound here, or finds no memory,
 // only narrows less: it never fails the transaction.

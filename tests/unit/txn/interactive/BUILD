@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 
+package(default_visibility = ["//tests/mutants:__pkg__"])
+
 [lightcone_cc_test(
     name = name,
     srcs = [name + ".c"],
@@ -13,5 +15,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
     ],
 ) for name in [
     "interactive_model_test",
+    "interactive_retry_test",
     "interactive_test",
+    "interactive_use_test",
 ]]
