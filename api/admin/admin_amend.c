@@ -97,7 +97,8 @@ void admin__outbox_amend(struct admin_call *call) {
     static const enum command_act_kind kinds[] = {COMMAND_SKIP, COMMAND_BACK, COMMAND_DROP,
                                                   COMMAND_BURY};
     const Lightcone__V1__OutboxAmendRequest *request = (const void *)call->request;
-    const struct catalog_keyspace *keyspace = admin__keyspace_granted(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace =
+        admin__keyspace_granted(call, request->keyspace, request->keyspace_id);
     const uint32_t kind = (uint32_t)request->amendment - 1;
     if (keyspace == NULL) { return; }
     if (kind >= sizeof(kinds) / sizeof(kinds[0])) {

@@ -38,8 +38,13 @@ static void reply(struct admin_call *call, struct command_tally *tallies) {
     Lightcone__V1__TopicTally *topics[COMMAND_TOPICS_MAX];
     Lightcone__V1__OutboxTallyResponse response = LIGHTCONE__V1__OUTBOX_TALLY_RESPONSE__INIT;
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
-        if (catalog_topic_at(keyspace, i) == 0) { continue; }
+        const uint32_t id = catalog_topic_at(keyspace, i);
+        if (id == 0 || (call->topic_id != 0 && id != call->topic_id)) { continue; }
         topics[response.n_topics++] = convert(call, keyspace->topics[i], &tallies[i]);
+    }
+    if (call->topic_id != 0 && response.n_topics == 0) {
+        admin__fail(call, STATUS_NOT_FOUND, "topic", "the topic was deleted");
+        return;
     }
     response.topics = topics;
     admin__reply(call, &response.base);
@@ -75,11 +80,16 @@ static void ask(struct admin_call *call) {
 
 void admin__outbox_tally(struct admin_call *call) {
     const Lightcone__V1__OutboxTallyRequest *request = (const void *)call->request;
-    const struct catalog_keyspace *keyspace = admin__keyspace_granted(call, request->keyspace, 0);
+    const struct catalog_keyspace *keyspace =
+        admin__keyspace_granted(call, request->keyspace, request->keyspace_id);
     if (keyspace == NULL) { return; }
     const struct access_span all = {.keyspace = keyspace->id};
     if (!admin__is_operator(call) && !admin__permit(call, all, ACCESS_READ)) { return; }
     call->keyspace_id = keyspace->id;
+    if (request->topic[0] != '\0') {
+        call->topic_id = admin__topic_of(call, keyspace, request->topic);
+        if (call->topic_id == 0) { return; }
+    }
     struct tally *self = call->progress = admin__alloc(call, sizeof(*self));
     shard_keyspace_prefix(call->keyspace_id, self->key);
     self->next.from.key = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);

@@ -561,6 +561,8 @@ message SubscribeResponse {
 }
 message OutboxTallyRequest {
   string keyspace = 1;
+  uint32 keyspace_id = 2;
+  string topic = 3;
 }
 message TopicTally {
   string topic = 1;
@@ -574,6 +576,7 @@ message TopicTally {
   uint64 oldest_age_us = 9;
   uint32 consumers = 10;
   string reason = 11;
+  uint64 due_age_us = 12;
 }
 message OutboxTallyResponse {
   repeated TopicTally topics = 1;
@@ -590,6 +593,7 @@ message OutboxAmendRequest {
   Amendment amendment = 2;
   repeated EffectRef effects = 3;
   string reason = 4;
+  uint32 keyspace_id = 5;
 }
 message OutboxAmendResponse {
   uint32 amended = 1;

@@ -1599,16 +1599,18 @@ class OtherValue(_message.Message):
     def __init__(self, value: _Optional[bytes] = ..., type: _Optional[_Union[MergeType, str]] = ..., home: _Optional[str] = ..., timestamp: _Optional[int] = ...) -> None: ...
 
 class OutboxAmendRequest(_message.Message):
-    __slots__ = ["amendment", "effects", "keyspace", "reason"]
+    __slots__ = ["amendment", "effects", "keyspace", "keyspace_id", "reason"]
     AMENDMENT_FIELD_NUMBER: _ClassVar[int]
     EFFECTS_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     amendment: Amendment
     effects: _containers.RepeatedCompositeFieldContainer[EffectRef]
     keyspace: str
+    keyspace_id: int
     reason: str
-    def __init__(self, keyspace: _Optional[str] = ..., amendment: _Optional[_Union[Amendment, str]] = ..., effects: _Optional[_Iterable[_Union[EffectRef, _Mapping]]] = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., amendment: _Optional[_Union[Amendment, str]] = ..., effects: _Optional[_Iterable[_Union[EffectRef, _Mapping]]] = ..., reason: _Optional[str] = ..., keyspace_id: _Optional[int] = ...) -> None: ...
 
 class OutboxAmendResponse(_message.Message):
     __slots__ = ["absent", "amended", "locked"]
@@ -1651,10 +1653,14 @@ class OutboxShowResponse(_message.Message):
     def __init__(self, effects: _Optional[_Iterable[_Union[WaitingEffect, _Mapping]]] = ..., resume: _Optional[bytes] = ...) -> None: ...
 
 class OutboxTallyRequest(_message.Message):
-    __slots__ = ["keyspace"]
+    __slots__ = ["keyspace", "keyspace_id", "topic"]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
     keyspace: str
-    def __init__(self, keyspace: _Optional[str] = ...) -> None: ...
+    keyspace_id: int
+    topic: str
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., topic: _Optional[str] = ...) -> None: ...
 
 class OutboxTallyResponse(_message.Message):
     __slots__ = ["topics"]
@@ -2631,10 +2637,11 @@ class TopicListResponse(_message.Message):
     def __init__(self, topics: _Optional[_Iterable[_Union[Topic, _Mapping]]] = ...) -> None: ...
 
 class TopicTally(_message.Message):
-    __slots__ = ["bytes", "consumers", "dead", "effects", "keys_not_due", "keys_parked", "keys_ready", "keys_sent", "oldest_age_us", "reason", "topic"]
+    __slots__ = ["bytes", "consumers", "dead", "due_age_us", "effects", "keys_not_due", "keys_parked", "keys_ready", "keys_sent", "oldest_age_us", "reason", "topic"]
     BYTES_FIELD_NUMBER: _ClassVar[int]
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     DEAD_FIELD_NUMBER: _ClassVar[int]
+    DUE_AGE_US_FIELD_NUMBER: _ClassVar[int]
     EFFECTS_FIELD_NUMBER: _ClassVar[int]
     KEYS_NOT_DUE_FIELD_NUMBER: _ClassVar[int]
     KEYS_PARKED_FIELD_NUMBER: _ClassVar[int]
@@ -2646,6 +2653,7 @@ class TopicTally(_message.Message):
     bytes: int
     consumers: int
     dead: int
+    due_age_us: int
     effects: int
     keys_not_due: int
     keys_parked: int
@@ -2654,7 +2662,7 @@ class TopicTally(_message.Message):
     oldest_age_us: int
     reason: str
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., effects: _Optional[int] = ..., bytes: _Optional[int] = ..., dead: _Optional[int] = ..., keys_ready: _Optional[int] = ..., keys_sent: _Optional[int] = ..., keys_parked: _Optional[int] = ..., keys_not_due: _Optional[int] = ..., oldest_age_us: _Optional[int] = ..., consumers: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., effects: _Optional[int] = ..., bytes: _Optional[int] = ..., dead: _Optional[int] = ..., keys_ready: _Optional[int] = ..., keys_sent: _Optional[int] = ..., keys_parked: _Optional[int] = ..., keys_not_due: _Optional[int] = ..., oldest_age_us: _Optional[int] = ..., consumers: _Optional[int] = ..., reason: _Optional[str] = ..., due_age_us: _Optional[int] = ...) -> None: ...
 
 class TraceEvent(_message.Message):
     __slots__ = ["at", "attempt_tag", "holder", "kind", "reason", "shard", "state", "status", "timestamp", "what"]
