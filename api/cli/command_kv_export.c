@@ -16,6 +16,7 @@
 
 struct export {
     FILE *file;
+    bool tuples;
     int write_error;  // errno of the write that failed; 0 = none did
     struct progress progress;
     struct writer writer;
@@ -24,7 +25,9 @@ struct export {
 
 static enum cli_exit write_plain_row(void *ctx, const struct rows_row *row) {
     struct export *self = ctx;
-    self->write_error = writer_add(&self->writer, row);
+    struct rows_row shown = *row;
+    shown.as_tuple = self->tuples;
+    self->write_error = writer_add(&self->writer, &shown);
     progress_show(&self->progress, self->writer.count, 0);
     return self->write_error == 0 ? CLI_OK : CLI_FAILED;
 }
@@ -59,7 +62,7 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     enum cli_exit exit = session_open(
         cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
     if (exit != CLI_OK) { return exit; }
-    struct export export = {.file = file};
+    struct export export = {.file = file, .tuples = cli->tuples};
     writer_init(&export.writer, file, format);
     progress_init(&export.progress, cli, "rows");
     struct range_walk walk = {.one_snapshot = session.cluster_version >= CLUSTER_VERSION_3,
@@ -195,6 +198,7 @@ const struct cli_command commands_kv_export = {
         " is replaced only after the export completes. A new FILE is readable only by its owner.",
     .examples = "  lightcone kv export users users.jsonl\n"
                 "  lightcone kv export users users.csv.gz\n"
+                "  lightcone kv export shop shop.jsonl --tuples   # tuple keys as arrays\n"
                 "  lightcone kv export users --prefix 4 | head -3\n",
     .operand_min = 1,
     .operand_max = 2,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // `kv get` and `kv members`.
 // The value alone goes to out, so that it can be captured; version and certificate are remarks.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/elements.h"
@@ -56,7 +57,7 @@ static void print_json(struct cli *cli, const struct session *session, struct sl
     const struct lc_row *row = &result->rows[0];
     json_t *object = json_object();
     cli_json_string(object, "keyspace", args_operand(&cli->args, 0));
-    cli_json_bytes(object, "key", key);
+    key_add_json(cli, object, "key", key);
     cli_json_bool(object, "found", row->found);
     if (wants_set(cli)) {
         (void)json_object_set_new(object, "members", elements_json(row->value));

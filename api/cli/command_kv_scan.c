@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rows are printed as they come: a scan may be longer than memory, in JSON too.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/tuple_text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/rows.h"
 #include "api/cli/session/home.h"
@@ -18,7 +20,8 @@ struct printing {
     struct cli *cli;
     enum scan_form form;
     bool keys_only;
-    bool escaped;  // some row is shown with escapes
+    bool escaped;     // some row is shown with escapes
+    bool has_tuples;  // that are shown as bytes
     uint64_t rows;
     uint64_t ending;  // those of them that have an end
     json_t *missing;  // the ranges that --partial has skipped; NULL without it
@@ -27,11 +30,15 @@ struct printing {
 static void print_line(struct printing *self, const struct lc_row *row) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
-    cli_add_field(self->cli, &text, row->key, self->keys_only ? '\n' : '\t');
+    key_add_field(self->cli, &text, row->key, self->keys_only ? '\n' : '\t');
     if (!self->keys_only) { cli_add_field(self->cli, &text, row->value, '\n'); }
-    self->escaped |= text.size > row->key.size + (self->keys_only ? 1 : row->value.size + 2);
+    self->escaped |= !self->cli->tuples &&
+                     text.size > row->key.size + (self->keys_only ? 1 : row->value.size + 2);
     lifetime_add_field(self->cli, &text, row);
     (void)fwrite(text.data, 1, text.size, self->cli->out);
+    if (self->rows == 0 && !self->cli->tuples && row->key.data[0] < ' ') {
+        self->has_tuples = tuple_text_format(row->key, &text);
+    }
     buf_deinit(&text);
 }
 
@@ -47,7 +54,7 @@ static void print_raw(struct printing *self, const struct lc_row *row) {
 
 static void print_json(struct printing *self, const struct lc_row *row) {
     json_t *object = json_object();
-    cli_json_bytes(object, "key", row->key);
+    key_add_json(self->cli, object, "key", row->key);
     if (!self->keys_only) { cli_json_bytes(object, "value", row->value); }
     if (row->type != 0) { cli_json_string(object, "type", rows_type_name(row->type)); }
     cli_json_timestamp(object, "version", row->version);
@@ -92,8 +99,8 @@ static void add_bound(struct buf *text, struct slice key, const char *unbounded)
 static void note_missing(void *ctx, const struct lc_missing *missing) {
     struct printing *self = ctx;
     json_t *object = json_object();
-    cli_json_bytes(object, "start", missing->start);
-    cli_json_bytes(object, "end", missing->end);
+    key_add_json(self->cli, object, "start", missing->start);
+    key_add_json(self->cli, object, "end", missing->end);
     cli_json_u64(object, "shard", missing->shard);
     cli_json_string(object, "status", status_name(missing->status));
     cli_json_bytes(object, "message", missing->message);
@@ -128,6 +135,7 @@ static void end(struct printing *self, const struct session *session,
     if (self->form != SCAN_JSON) {
         cli_note(self->cli, "%" PRIu64 " row%s%s", self->rows, self->rows == 1 ? "" : "s",
                  self->escaped ? ", shown with escapes; use --raw for the exact bytes" : "");
+        if (self->has_tuples) { cli_note(self->cli, "use --tuples to decode tuple keys"); }
         if (self->ending > 0 && self->form == SCAN_LINES && !self->keys_only &&
             !lifetime_is_shown(self->cli)) {
             cli_warn(self->cli,
@@ -208,6 +216,9 @@ static enum cli_exit run(struct cli *cli) {
         !args_flag(&cli->args, "partial")) {
         exit = cli_usage(cli, "--shard-timeout requires --partial");
     }
+    if (exit == CLI_OK && cli->tuples && args_flag(&cli->args, "raw")) {
+        exit = cli_usage(cli, "--raw cannot be used with --tuples");
+    }
     if (exit == CLI_OK) { exit = range_init(cli, &range); }
     if (exit != CLI_OK) { return exit; }
     exit = scan(cli, &range, &read);
@@ -258,6 +269,7 @@ const struct cli_command commands_kv_scan = {
         "there are any.",
     .examples = "  lightcone kv scan packages --prefix lib --limit 5\n"
                 "  lightcone kv scan users --start 40 --end 50 --keys-only\n"
+                "  lightcone kv scan shop --tuples --prefix '[\"order\",7]'\n"
                 "  lightcone kv scan users --reverse --limit 1 --format json\n"
                 "  lightcone kv scan users --at 2026-11-20T13:00:00+01:00   # historical read\n"
                 "  lightcone kv scan users --partial   # whatever is reachable\n"

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Asks for one effect more than it shows, to tell whether the list is cut short.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/range.h"
@@ -7,6 +8,7 @@
 enum { PAGE_EFFECTS = 1000 };
 
 struct shown {
+    const struct cli *cli;
     struct table table;
     json_t *effects;  // NULL = a table is wanted
     uint64_t left;
@@ -18,14 +20,14 @@ static struct slice slice_of(ProtobufCBinaryData bytes) {
     return slice_make(bytes.data, bytes.len);
 }
 
-static json_t *effect_json(const Lightcone__V1__WaitingEffect *waiting) {
+static json_t *effect_json(const struct cli *cli, const Lightcone__V1__WaitingEffect *waiting) {
     const Lightcone__V1__Effect *effect = waiting->effect;
     json_t *object = json_object();
     json_t *headers = json_object();
     for (size_t i = 0; i < effect->n_headers; i++) {
         cli_json_string(headers, effect->headers[i]->key, effect->headers[i]->value);
     }
-    cli_json_bytes(object, "key", slice_of(effect->key));
+    key_add_json(cli, object, "key", slice_of(effect->key));
     cli_json_string(object, "position", waiting->position);
     cli_json_string(object, "id", waiting->id);
     cli_json_timestamp(object, "timestamp", waiting->timestamp);
@@ -45,13 +47,13 @@ static void add(struct shown *self, const Lightcone__V1__WaitingEffect *waiting)
     if (self->more) { return; }
     self->left--;
     if (self->effects != NULL) {
-        (void)json_array_append_new(self->effects, effect_json(waiting));
+        (void)json_array_append_new(self->effects, effect_json(self->cli, waiting));
         return;
     }
     const uint64_t not_before = waiting->effect->not_before;
     const uint64_t due = not_before > waiting->timestamp ? not_before : waiting->timestamp;
     char text[TEXT_SIZE];
-    table_cell_bytes(&self->table, slice_of(waiting->effect->key));
+    key_add_cell(self->cli, &self->table, slice_of(waiting->effect->key));
     table_cell(&self->table, "%s", waiting->position);
     table_cell(&self->table, "%s", text_format_timestamp(self->dead ? waiting->buried : due, text));
     table_cell_bytes(&self->table, slice_of(waiting->effect->payload));
@@ -97,9 +99,10 @@ static enum cli_exit run(struct cli *cli) {
                                            {.title = "PAYLOAD", .elastic = true},
                                            {.title = "REASON", .elastic = true}};
     struct range range;
-    enum cli_exit exit = range_init(cli, &range);
+    enum cli_exit exit = range_init_for_key(cli, args_operand(&cli->args, 2), &range);
     if (exit != CLI_OK) { return exit; }
-    struct shown shown = {.effects = cli->format == CLI_JSON ? json_array() : NULL,
+    struct shown shown = {.cli = cli,
+                          .effects = cli->format == CLI_JSON ? json_array() : NULL,
                           .left = args_number(&cli->args, "limit"),
                           .dead = dead};
     table_init(&shown.table, columns, dead ? 5 : 4);
@@ -135,7 +138,7 @@ static const struct args_option options[] = {
 const struct cli_command commands_outbox_show = {
     .noun = "outbox",
     .verb = "show",
-    .operands = "KEYSPACE TOPIC",
+    .operands = "KEYSPACE TOPIC [KEY]",
     .summary = "list the pending messages in a topic",
     .details =
         "Messages are sorted by key, then by commit order. A message remains pending until a "
@@ -144,7 +147,7 @@ const struct cli_command commands_outbox_show = {
     .examples = "  lightcone outbox show shop mail --ready\n"
                 "  echo 'consume mail order/7 6636a0c2b5e410000000' | lightcone txn run shop -\n",
     .operand_min = 2,
-    .operand_max = 2,
+    .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
 };
@@ -152,14 +155,14 @@ const struct cli_command commands_outbox_show = {
 const struct cli_command commands_outbox_dead_list = {
     .noun = "outbox",
     .verb = "dead list",
-    .operands = "KEYSPACE TOPIC",
+    .operands = "KEYSPACE TOPIC [KEY]",
     .summary = "list dead letters and why they failed",
     .details =
         "A dead letter is a message that reached its topic's --deliveries-max or --refusals-max. "
         "It is kept until you run `outbox dead back` or `outbox dead drop`.",
     .examples = "  lightcone outbox dead list shop mail\n",
     .operand_min = 2,
-    .operand_max = 2,
+    .operand_max = 3,
     .options = {options + 1, sizeof(options) / sizeof(options[0]) - 1},  // without --ready
     .run = run,
 };

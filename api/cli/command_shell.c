@@ -3,6 +3,7 @@
 // program's name in front. Outside of begin and commit each statement is a transaction of its own,
 // tried again by itself; inside, what was read may have been used by the person, so a conflict
 // is reported and not tried again.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
 #include "api/cli/commands.h"
@@ -148,7 +149,7 @@ struct single {
 static void add_row(void *ctx, const struct statement *statement, struct slice key,
                     const struct lc_row *row) {
     const struct single *single = ctx;
-    if (statement->kind == STATEMENT_SCAN) { cli_add_field(single->cli, single->out, key, '\t'); }
+    if (statement->kind == STATEMENT_SCAN) { key_add_field(single->cli, single->out, key, '\t'); }
     cli_add_field(single->cli, single->out, row->found ? row->value : SLICE_LITERAL("(no value)"),
                   '\n');
     lifetime_add_field(single->cli, single->out, row);
@@ -249,10 +250,12 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
     char address[SESSION_ADDRESSES_SIZE + 3 * PATH_MAX];
     char certs[PATH_MAX + 16];
     char timeout[TEXT_SIZE];
-    char *words[STATEMENT_WORDS_MAX + 5];
+    char *words[STATEMENT_WORDS_MAX + 6];
     static char program[] = "lightcone";
+    static char tuples[] = "--tuples";
     int count = 0;
     words[count++] = program;
+    if (cli->tuples) { words[count++] = tuples; }
     (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32, cli->timeout_ms);
     words[count++] = timeout;
     if (cli->address != NULL) {
@@ -350,7 +353,7 @@ static enum cli_exit run_line(struct shell *self, struct slice line) {
     struct statement statement;
     struct err err = {0};
     enum cli_exit exit = CLI_USAGE;
-    if (statement_parse(&statement, line, &err) == STATUS_OK) {
+    if (statement_parse_keys(&statement, line, self->cli->tuples, &err) == STATUS_OK) {
         if (statement.warning != NULL) {
             cli_warn(self->cli, "%.*s: %s", (int)(line.size < 60 ? line.size : 60),
                      (const char *)line.data, statement.warning);

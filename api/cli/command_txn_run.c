@@ -2,6 +2,7 @@
 // The whole file is one transaction, tried again when it meets others: statements of the shell, a
 // line each. What its reads bring is kept and printed once it is committed: an earlier try
 // may have read something else.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/lines.h"
@@ -46,7 +47,7 @@ static void keep_row(void *ctx, const struct statement *statement, struct slice 
     (void)statement;
     if (self->cli->format == CLI_JSON) {
         json_t *object = json_object();
-        cli_json_bytes(object, "key", key);
+        key_add_json(self->cli, object, "key", key);
         cli_json_bool(object, "found", row->found);
         if (row->found) { cli_json_bytes(object, "value", row->value); }
         // What this transaction wrote has no version yet.
@@ -55,7 +56,7 @@ static void keep_row(void *ctx, const struct statement *statement, struct slice 
         home_json_others(object, "others", row);
         (void)json_array_append_new(self->rows, object);
     } else if (row->found) {
-        cli_add_field(self->cli, &self->lines, key, '\t');
+        key_add_field(self->cli, &self->lines, key, '\t');
         cli_add_field(self->cli, &self->lines, row->value, '\n');
         lifetime_add_field(self->cli, &self->lines, row);
         home_warn_of_others(self->cli, key, row);
@@ -208,7 +209,7 @@ static enum status add_step(struct txn_run *self, struct slice line, uint64_t nu
     ARRAY_RESERVE(self->steps, self->count, self->capacity, TXN_RUN_STEPS_MIN);
     struct txn_run_step *step = &self->steps[self->count++];
     *step = (struct txn_run_step){.line = number};
-    enum status st = statement_parse(&step->statement, line, err);
+    enum status st = statement_parse_keys(&step->statement, line, self->cli->tuples, err);
     if (st == STATUS_OK && step->statement.warning != NULL) {
         cli_warn(self->cli, "line %" PRIu64 ": %s", number, step->statement.warning);
     }

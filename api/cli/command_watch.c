@@ -2,6 +2,7 @@
 // Opens the watch before the scan, whose timestamp it tells. Each batch of changes is flushed at
 // once.
 #include "api/cli/base/interrupt.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/home.h"
@@ -37,7 +38,7 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
     const struct lc_row *row = &change->row;
     if (cli->format == CLI_JSON) {
         json_t *object = event_json(kind, row->version);
-        cli_json_bytes(object, "key", row->key);
+        key_add_json(cli, object, "key", row->key);
         if (row->found) { cli_json_bytes(object, "value", row->value); }
         if (row->found) { lifetime_json(object, lc_row_expires_at(row)); }
         home_json_others(object, "others", row);
@@ -55,7 +56,7 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
     buf_init(&line, TEXT_BUF_MAX);
     text_addf(&line, "%s\t%s\t", text_format_timestamp(row->version, time), kind);
     const bool has_value = row->found || change->old.found;
-    cli_add_field(cli, &line, row->key, '\t');
+    key_add_field(cli, &line, row->key, '\t');
     if (has_value) {
         cli_add_field(cli, &line, row->value, args_flag(&cli->args, "old") ? '\t' : '\n');
     }
@@ -162,7 +163,9 @@ static enum cli_exit run(struct cli *cli) {
     const bool ends = args_has(&cli->args, "until");
     enum cli_exit exit = read_options_timestamp(cli, "after", &after);
     if (exit == CLI_OK) { exit = read_options_timestamp(cli, "until", &self.until); }
-    if (exit == CLI_OK) { exit = range_init(cli, &self.range); }
+    if (exit == CLI_OK) {
+        exit = range_init_for_key(cli, args_operand(&cli->args, 1), &self.range);
+    }
     if (exit != CLI_OK) { return exit; }
     if (!ends) { self.until = UINT64_MAX; }
     exit = session_open(cli, &(struct session_options){.keyspace = cli->args.operands[0]},
@@ -204,8 +207,8 @@ static const struct args_option options[] = {
 
 const struct cli_command commands_watch = {
     .noun = "watch",
-    .operands = "KEYSPACE",
-    .summary = "stream the changes to a key range in commit order",
+    .operands = "KEYSPACE [KEY]",
+    .summary = "stream the changes to a key or range in commit order",
     .details =
         "Each line has these tab-separated fields: timestamp, kind (put, delete, or row for the "
         "initial scan), key, value and old value. Each change is printed once, even if nodes fail. "
@@ -214,9 +217,10 @@ const struct cli_command commands_watch = {
         "An expiry is a delete with the extra last field \"expired\", or \"expired\": true in "
         "JSON.",
     .examples = "  lightcone watch shop --prefix seat/ --scan\n"
+                "  lightcone watch shop seat/1   # not seat/10\n"
                 "  lightcone watch shop --after 2026-11-20T12:00:00Z --old --format json\n",
     .operand_min = 1,
-    .operand_max = 1,
+    .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
     .runs_until_stopped = true,

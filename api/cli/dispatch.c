@@ -108,6 +108,7 @@ static void take_globals(struct cli *cli) {
     cli->format = strcmp(format, "json") == 0 ? CLI_JSON : CLI_TABLE;
     cli->quiet = args_flag(&cli->args, "quiet");
     cli->escapes = args_flag(&cli->args, "escape");
+    cli->tuples = args_flag(&cli->args, "tuples");
     cli->timeout_ms = (uint32_t)args_number(&cli->args, "timeout");
     cli->address = args_text_of(&cli->args, &options[COMMANDS_GLOBAL_ADDRESS]);
     cli->certs = args_text_of(&cli->args, &options[COMMANDS_GLOBAL_CERTS]);

@@ -176,7 +176,12 @@ static enum status check(struct statement *self, const struct form *form, struct
 }
 
 enum status statement_parse(struct statement *out, struct slice line, struct err *err) {
-    const enum status st = statement_cut(out, line, err);
+    return statement_parse_keys(out, line, false, err);
+}
+
+enum status statement_parse_keys(struct statement *out, struct slice line, bool tuples,
+                                 struct err *err) {
+    const enum status st = statement_cut(out, line, tuples, err);
     if (st != STATUS_OK || out->word_count == 0) { return st; }
     out->kind = STATEMENT_OTHER;
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {

@@ -56,8 +56,12 @@ struct statement {
 // behind a backslash; within '...' and in JSON everything is as it stands. INVALID_ARGUMENT says
 // what is wrong; the statement is to be freed in any case.
 NODISCARD enum status statement_parse(struct statement *out, struct slice line, struct err *err);
+// With `tuples`, an unquoted key that starts with ( or [ is a tuple, and its word is the encoding.
+NODISCARD enum status statement_parse_keys(struct statement *out, struct slice line, bool tuples,
+                                           struct err *err);
 // Fills in the words alone.
-NODISCARD enum status statement_cut(struct statement *out, struct slice line, struct err *err);
+NODISCARD enum status statement_cut(struct statement *out, struct slice line, bool tuples,
+                                    struct err *err);
 void statement_free(struct statement *self);
 // Offers the names of all statements.
 void statement_suggest(struct suggest *suggest);

@@ -2,8 +2,10 @@
 // Cuts a line into words, much as a Unix shell does. Where that would change what people mean as
 // data, the bytes stay: in JSON, and at a quote within a word that is an apostrophe or has no
 // partner.
+#include "api/cli/base/args.h"
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/tuple_text.h"
 #include "api/cli/statement.h"
 
 #include <ctype.h>
@@ -14,6 +16,7 @@ struct cutting {
     size_t at;
     struct buf raw;  // of one word, with escapes as text_unescape knows them
     struct statement *out;
+    bool tuples;
 };
 
 // Returns a blank beyond the end.
@@ -86,7 +89,7 @@ static bool take_json(struct cutting *self) {
     return true;
 }
 
-static enum status take_word(struct cutting *self, struct err *err) {
+static enum status take_text(struct cutting *self, struct err *err) {
     const size_t start = self->at;
     enum status st = STATUS_OK;
     if (take_json(self)) { return STATUS_OK; }
@@ -108,15 +111,54 @@ static enum status take_word(struct cutting *self, struct err *err) {
     return st == STATUS_OK ? text_unescape(&self->out->text, text_string(&self->raw), err) : st;
 }
 
+// Whether the word being cut is a key. The first word ends with a NUL by then.
+static bool is_key(const struct statement *statement) {
+    const uint32_t operand = statement->word_count - 1;
+    const char *name = (const char *)statement->text.data;
+    return operand > 0 &&
+           (args_is_choice("get|members|delete|delete-range|scan", name) ||
+            (operand == 1 &&
+             args_is_choice("put|incr|add|remove|register|assert|assert-absent", name)) ||
+            (operand == 2 && args_is_choice("emit|consume", name)));
+}
+
+static enum status take_word(struct cutting *self, struct err *err) {
+    const struct slice rest = slice_make(self->line.data + self->at, self->line.size - self->at);
+    const bool wants_key = is_key(self->out);
+    if (!tuple_text_opens(rest) || !(wants_key || self->tuples)) { return take_text(self, err); }
+    size_t size = 0;
+    struct err problem = {0};
+    buf_reset(&self->raw);
+    enum status st = tuple_text_parse(rest, &self->raw, &size, &problem);
+    if (st == STATUS_OK && !json_text_is_blank(ahead(self, size))) {
+        st = err_set(&problem, STATUS_INVALID_ARGUMENT, "unexpected text after a tuple");
+    }
+    if (self->tuples && st == STATUS_OK) {
+        // A value stays as typed, and so does an argument that a command will parse.
+        text_add(&self->out->text, wants_key ? buf_slice(&self->raw) : slice_make(rest.data, size));
+        self->at += size;
+        return STATUS_OK;
+    }
+    if (self->tuples && wants_key) {
+        return err_set(err, st, "%s; put a text key in single quotes", problem.message);
+    }
+    const enum status taken = take_text(self, err);
+    if (st == STATUS_OK) {
+        self->out->warning = "the key is read as text; use --tuples to read it as a tuple, or "
+                             "single quotes if you mean the text";
+    }
+    return taken;
+}
+
 // Notes positions first: the text moves while it grows.
-enum status statement_cut(struct statement *out, struct slice line, struct err *err) {
+enum status statement_cut(struct statement *out, struct slice line, bool tuples, struct err *err) {
     *out = (struct statement){.kind = STATEMENT_EMPTY};
     buf_init(&out->text, TEXT_BUF_MAX);
     if (line.size > 0 && memchr(line.data, 0, line.size) != NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "unexpected NUL byte; write it as \\x00");
     }
     if (line.size > 0 && line.data[line.size - 1] == '\r') { line.size--; }
-    struct cutting cutting = {.line = line, .out = out};
+    struct cutting cutting = {.line = line, .out = out, .tuples = tuples};
     size_t starts[STATEMENT_WORDS_MAX + 1] = {0};
     enum status st = STATUS_OK;
     buf_init(&cutting.raw, TEXT_BUF_MAX);

@@ -3,6 +3,7 @@
 // and can ask, or repeat the very same commit.
 #include "api/cli/write.h"
 
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
 #include "txn/command/command_merge.h"
@@ -54,7 +55,7 @@ static void report_json(struct cli *cli, const struct session *session, const st
     json_t *object = json_object();
     session_txn_text(result->txn, txn);
     cli_json_string(object, "keyspace", args_operand(&cli->args, 0));
-    cli_json_bytes(object, "key", write->mutation.key);
+    key_add_json(cli, object, "key", write->mutation.key);
     if (write->shows_value && counter == NULL) { cli_json_string(object, "value", NULL); }
     if (counter != NULL) {
         (void)json_object_set_new(object, "value", json_sprintf("%" PRId64, counter->value));

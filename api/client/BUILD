@@ -10,6 +10,14 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
+    name = "tuple",
+    srcs = ["tuple.c"],
+    hdrs = ["tuple.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)
+
+lightcone_cc_library(
     name = "url",
     srcs = ["url.c"],
     hdrs = ["url.h"],

@@ -57,6 +57,7 @@ DATA = {
     "report_test": ["//tests/upgrade:clock_shim.so"],
     "survivor_test": ["//tests/upgrade:clock_shim.so"],
     "tls_client_test": [":visit"],
+    "tuples_test": ["//tests/libraries:fixtures"],
     "tutorial_test": [
         "//:README.md",
         "//:docs/tutorial/getting-started.md",

@@ -74,6 +74,7 @@ struct cli {
     bool holds_reports;         // the JSON error and warnings wait for cli_release_reports
     struct session *session;    // see session_connect; closed when the command ends
     enum cli_exit failure;      // the exit code after ASK has returned NULL
+    bool tuples;                // --tuples
 };
 
 // --- For commands

@@ -26,14 +26,18 @@ void table_deinit(struct table *self) {
     *self = (struct table){0};
 }
 
-void table_cell_bytes(struct table *self, struct slice bytes) {
+void table_cell_escaped(struct table *self, struct slice text) {
     ARRAY_RESERVE(self->cells, self->cell_count, self->cell_capacity, 64);
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, bytes, TEXT_LINE);
     char *cell = mem_alloc(text.size + 1);
     if (text.size > 0) { memcpy(cell, text.data, text.size); }
     self->cells[self->cell_count++] = cell;
+}
+
+void table_cell_bytes(struct table *self, struct slice bytes) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_escape(&text, bytes, TEXT_LINE);
+    table_cell_escaped(self, buf_slice(&text));
     buf_deinit(&text);
 }
 

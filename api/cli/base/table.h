@@ -35,6 +35,8 @@ void table_deinit(struct table *self);
 // The next cell, left to right, row after row. Control characters are escaped.
 void table_cell(struct table *self, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void table_cell_bytes(struct table *self, struct slice bytes);
+// For text that is already safe on a terminal.
+void table_cell_escaped(struct table *self, struct slice text);
 // Adds a row to a table of two columns: a name, and a value as table_cell formats it.
 #define TABLE_FIELD(self, name, ...) (table_cell(self, "%s", name), table_cell(self, __VA_ARGS__))
 // Titles, then the rows. The last row must be complete.

@@ -139,6 +139,22 @@ void text_escape(struct buf *out, struct slice in, enum text_mode mode) {
     }
 }
 
+void text_quote(struct buf *out, struct slice in) {
+    text_add_string(out, "\"");
+    for (size_t size; in.size > 0; in = slice_make(in.data + size, in.size - size)) {
+        size = utf8_character(in);
+        ASSERT(size > 0);
+        const uint32_t character = code_point(in, size);
+        if (character == '"' || character == '\\') { text_add_string(out, "\\"); }
+        if (is_printable(character)) {
+            text_add(out, slice_make(in.data, size));
+        } else {
+            text_addf(out, "\\u%04" PRIx32, character);
+        }
+    }
+    text_add_string(out, "\"");
+}
+
 static int hex_digit(char c) {
     if (c >= '0' && c <= '9') { return c - '0'; }
     if (c >= 'a' && c <= 'f') { return c - 'a' + 10; }

@@ -33,7 +33,9 @@ enum text_mode {
 // Printable UTF-8 as it is; a backslash doubled; everything else (control characters, bytes that
 // are not UTF-8, characters that turn the direction of writing) as \n, \t, \r or \xNN.
 void text_escape(struct buf *out, struct slice in, enum text_mode mode);
-// Reads that form. INVALID_ARGUMENT for an unknown or cut-off escape.
+// Appends valid UTF-8 as a JSON string, with the same characters escaped as in TEXT_LINE.
+void text_quote(struct buf *out, struct slice in);
+// Reads the form of text_escape. INVALID_ARGUMENT for an unknown or cut-off escape.
 NODISCARD enum status text_unescape(struct buf *out, const char *text, struct err *err);
 
 // Returns whether the text holds \t, \n or \r, which may be meant as a part of a Windows path.

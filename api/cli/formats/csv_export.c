@@ -5,6 +5,7 @@
 #include "api/cli/formats/csv_export.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/base/tuple_text.h"
 #include "api/cli/formats/csv.h"
 #include "api/cli/formats/rows_internal.h"
 
@@ -13,8 +14,10 @@
 const char *const csv_export_names[CSV_EXPORT_COUNT] = {"key", "value", "type", "expires_at",
                                                         "lightcone_base64"};
 
-enum { BASE64_KEY = 1, BASE64_VALUE = 2, BASE64_COUNT = 4 };
-static const char *const base64_names[BASE64_COUNT] = {"", "key", "value", "both"};
+// The last column is the key's encoding plus the value's.
+enum { BASE64_KEY = 1, TUPLE_KEY = 2, BASE64_VALUE = 3, BASE64_COUNT = 6 };
+static const char *const base64_names[BASE64_COUNT] = {"",      "key",  "tuple",
+                                                       "value", "both", "tuple+value"};
 
 static bool is_break(uint8_t c) {
     return c == '\t' || c == '\r' || c == '\n';
@@ -86,6 +89,15 @@ static bool write_bytes(struct buf *out, struct slice bytes) {
     return true;
 }
 
+static size_t write_key(struct buf *out, const struct rows_row *row) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    const bool is_tuple = row->as_tuple && tuple_text_format(row->key, &text);
+    const bool is_base64 = write_bytes(out, is_tuple ? buf_slice(&text) : row->key);
+    buf_deinit(&text);
+    return is_tuple ? TUPLE_KEY : (is_base64 ? BASE64_KEY : 0);
+}
+
 void csv_export_header(struct buf *out, char delimiter) {
     for (size_t i = 0; i < CSV_EXPORT_COUNT; i++) {
         if (i > 0) { text_add(out, slice_make(&delimiter, 1)); }
@@ -96,9 +108,9 @@ void csv_export_header(struct buf *out, char delimiter) {
 void csv_export_row(struct buf *out, char delimiter, const struct rows_row *row) {
     char expiry[TEXT_SIZE] = "";
     const char *type = rows_type_name(row->type);
-    size_t base64 = write_bytes(out, row->key) ? BASE64_KEY : 0;
+    size_t base64 = write_key(out, row);
     text_add(out, slice_make(&delimiter, 1));
-    if (write_bytes(out, row->value)) { base64 |= BASE64_VALUE; }
+    if (write_bytes(out, row->value)) { base64 += BASE64_VALUE; }
     if (row->expires_at != 0) { (void)text_format_timestamp(row->expires_at, expiry); }
     text_addf(out, "%c%s%c%s%c%s", delimiter, type != NULL ? type : "", delimiter, expiry,
               delimiter, base64_names[base64]);
@@ -127,22 +139,33 @@ static enum status read_bytes(struct buf *out, struct slice cell, bool base64,
     return base64 ? text_unbase64(out, text_trim(buf_slice(scratch))) : STATUS_OK;
 }
 
+static enum status read_key(struct rows *rows, struct slice cell, size_t encoding,
+                            struct err *err) {
+    if (encoding == TUPLE_KEY) {
+        buf_reset(&rows->scratch);
+        read_text(&rows->scratch, cell);
+        return tuple_text_parse(buf_slice(&rows->scratch), &rows->key, NULL, err);
+    }
+    return read_bytes(&rows->key, cell, encoding == BASE64_KEY, &rows->scratch) == STATUS_OK
+               ? STATUS_OK
+               : err_set(err, STATUS_INVALID_ARGUMENT, "\"key\" is not valid base64");
+}
+
 enum status csv_export_read(struct rows *rows, const struct slice cells[CSV_EXPORT_COUNT],
                             struct rows_row *row, struct err *err) {
     size_t base64 = 0;
     while (
         !slice_equal(csv_trim(cells[CSV_EXPORT_BASE64]), slice_from_string(base64_names[base64]))) {
         if (++base64 == BASE64_COUNT) {
-            return err_set(err, STATUS_INVALID_ARGUMENT, "\"%s\" must be key, value, both or empty",
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "\"%s\" must be key, value, both, tuple, tuple+value or empty",
                            csv_export_names[CSV_EXPORT_BASE64]);
         }
     }
-    if (read_bytes(&rows->key, cells[CSV_EXPORT_KEY], (base64 & BASE64_KEY) != 0, &rows->scratch) !=
+    const enum status st = read_key(rows, cells[CSV_EXPORT_KEY], base64 % BASE64_VALUE, err);
+    if (st != STATUS_OK) { return st; }
+    if (read_bytes(&rows->value, cells[CSV_EXPORT_VALUE], base64 >= BASE64_VALUE, &rows->scratch) !=
         STATUS_OK) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "\"key\" is not valid base64");
-    }
-    if (read_bytes(&rows->value, cells[CSV_EXPORT_VALUE], (base64 & BASE64_VALUE) != 0,
-                   &rows->scratch) != STATUS_OK) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "\"value\" is not valid base64");
     }
     const struct slice type = csv_trim(cells[CSV_EXPORT_TYPE]);

@@ -35,6 +35,7 @@ struct rows_options {
     bool no_header;  // the columns are named 1, 2, ...
     uint64_t skip_lines;
     bool keep_spaces;  // around unquoted keys, and in aligned columns
+    bool tuples;       // a CSV or TSV key that starts with ( or [ is a tuple
 };
 
 struct rows_row {
@@ -44,6 +45,7 @@ struct rows_row {
     uint8_t type;   // an lc_merge_type; 0 = a plain value
     bool names_end;
     uint64_t expires_at;  // if it does; 0 = never
+    bool as_tuple;        // for writing: decode the key, if it is a tuple
 };
 
 struct rows {

@@ -15,7 +15,8 @@ static enum cli_exit take_options(struct cli *cli, struct rows_options *out) {
                                  .value_column = args_text(&cli->args, "value-column"),
                                  .no_header = args_flag(&cli->args, "no-header"),
                                  .skip_lines = args_number(&cli->args, "skip-lines"),
-                                 .keep_spaces = args_flag(&cli->args, "keep-spaces")};
+                                 .keep_spaces = args_flag(&cli->args, "keep-spaces"),
+                                 .tuples = cli->tuples};
     if (strcmp(quotes, "auto") != 0) {
         out->quotes = strcmp(quotes, "csv") == 0 ? ROWS_QUOTES_CSV : ROWS_QUOTES_NONE;
     }

@@ -6,6 +6,7 @@
 // readable. A put with other members is refused: a misspelt "vaule" must not import empty values.
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/tuple_text.h"
 #include "api/cli/formats/rows_internal.h"
 
 #include <ctype.h>
@@ -108,10 +109,21 @@ static enum status check_member(const struct object *object, enum member member,
         return err_set(err, STATUS_INVALID_ARGUMENT, "the key is 0 bytes: field \"%.60s\" is empty",
                        name);
     }
-    const bool fits =
-        first == '"' || member == VALUE || (member == KEY && (isdigit(first) || first == '-'));
+    const bool fits = first == '"' || member == VALUE ||
+                      (member == KEY && (isdigit(first) || first == '-' || first == '['));
     return fits ? STATUS_OK
                 : err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is not a string", name);
+}
+
+// Encodes a key that is an array, and inspects any other that may have been mangled.
+static enum status finish_key(struct rows *self, struct slice member, bool inspect, uint64_t line,
+                              struct err *err) {
+    if (!tuple_text_opens(member)) {
+        if (inspect) { warnings_check_key(&self->warnings, line, buf_slice(&self->key)); }
+        return STATUS_OK;
+    }
+    buf_reset(&self->key);
+    return tuple_text_parse(member, &self->key, NULL, err);
 }
 
 // Wants exactly one of a member and its form in base64.
@@ -184,8 +196,9 @@ static enum status finish_put(struct rows *self, const struct object *object, st
     }
     enum status st = finish_end(object->members[EXPIRES_AT], row, err);
     if (st == STATUS_OK) { st = finish_bytes(self, object, KEY, err); }
-    if (st == STATUS_OK && object->members[KEY].size > 0 && object->members[KEY].data[0] != '"') {
-        warnings_check_key(&self->warnings, row->line, buf_slice(&self->key));
+    const struct slice key = object->members[KEY];
+    if (st == STATUS_OK && key.size > 0) {
+        st = finish_key(self, key, key.data[0] != '"', row->line, err);
     }
     return st == STATUS_OK ? finish_bytes(self, object, VALUE, err) : st;
 }
@@ -201,14 +214,14 @@ static enum status read_record(struct rows *self, struct slice text, uint64_t li
     if (st == STATUS_OK) { st = check_shape(self, &object, err); }
     if (st == STATUS_OK) { st = check_member(&object, KEY, err); }
     if (st != STATUS_OK) { return st; }
-    warnings_check_key(&self->warnings, line, buf_slice(&self->key));
     self->ends_left_out += object.members[EXPIRES_AT].size > 0;
     if (names[VALUE] != NULL && strcmp(names[VALUE], names[KEY]) != 0) {
-        return check_member(&object, VALUE, err);
+        st = check_member(&object, VALUE, err);
+    } else {
+        buf_reset(&self->value);
+        text_add(&self->value, names[VALUE] == NULL ? text : buf_slice(&self->key));
     }
-    buf_reset(&self->value);
-    text_add(&self->value, names[VALUE] == NULL ? text : buf_slice(&self->key));
-    return STATUS_OK;
+    return st == STATUS_OK ? finish_key(self, object.members[KEY], true, line, err) : st;
 }
 
 // The first object decides whether the file holds puts or records.
@@ -295,7 +308,12 @@ static void write_member(struct buf *out, const char *lead, struct slice bytes) 
 }
 
 void rows_write_jsonl(struct buf *out, const struct rows_row *row) {
-    write_member(out, "{\"key", row->key);
+    const size_t start = out->size;
+    text_add_string(out, "{\"key\":");
+    if (!row->as_tuple || !tuple_text_format(row->key, out)) {
+        out->size = start;
+        write_member(out, "{\"key", row->key);
+    }
     write_member(out, ",\"value", row->value);
     if (rows_type_name(row->type) != NULL) {
         text_addf(out, ",\"type\":\"%s\"", rows_type_name(row->type));

@@ -3,6 +3,7 @@
 // the key column: nothing else tells it from a row.
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/tuple_text.h"
 #include "api/cli/formats/csv.h"
 #include "api/cli/formats/csv_export.h"
 #include "api/cli/formats/rows_internal.h"
@@ -365,6 +366,21 @@ static enum status read_exported(struct rows *self, struct rows_row *row, struct
     return csv_export_read(self, cells, row, err);
 }
 
+static enum status take_key(struct rows *self, struct slice cell, struct slice key, uint64_t line,
+                            struct err *err) {
+    if (self->options.tuples && tuple_text_opens(text_trim(key))) {
+        return tuple_text_parse(key, &self->key, NULL, err);
+    }
+    if (key.size != cell.size) { warnings_add(&self->warnings, WARNINGS_TRIMMED, line, cell); }
+    if (tuple_text_is_valid(key)) {
+        warnings_add(&self->warnings, WARNINGS_TUPLE, line, key);
+    } else {
+        warnings_check_key(&self->warnings, line, self->options.keep_spaces ? csv_trim(key) : key);
+    }
+    text_add(&self->key, key);
+    return STATUS_OK;
+}
+
 enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err) {
     enum status st = self->table == NULL ? open_table(self, row, err)
                                          : read_record(self, &self->table->record, row, err);
@@ -383,13 +399,11 @@ enum status rows__next_table(struct rows *self, struct rows_row *row, struct err
             rows__shown(name), name.size > 0 ? (const char *)name.data : "");
     }
     if (table->is_export) { return read_exported(self, row, err); }
-    if (key.size != cell.size) { warnings_add(&self->warnings, WARNINGS_TRIMMED, row->line, cell); }
-    warnings_check_key(&self->warnings, row->line, self->options.keep_spaces ? csv_trim(key) : key);
-    text_add(&self->key, key);
+    st = take_key(self, cell, key, row->line, err);
     if (table->value != NO_COLUMN) {
         text_add(&self->value, csv_field(&table->record, table->value));
     } else if (table->other_count > 0) {
         write_object(table, &self->value);
     }
-    return STATUS_OK;
+    return st;
 }

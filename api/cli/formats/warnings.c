@@ -100,6 +100,7 @@ bool warnings_describe(const struct warnings *self, enum warnings_kind kind, str
         [WARNINGS_EXPIRY_COLUMN] =
             "is an ordinary column and sets no expiry time; use --ttl, or the columns that `kv "
             "export` writes",
+        [WARNINGS_TUPLE] = "was imported as a text key; add --tuples to import it as a tuple",
     };
     const struct warnings_entry *entry = &self->entries[kind];
     if (entry->count == 0 ||

@@ -3,7 +3,9 @@
 // each page, in the client library.
 #include "api/cli/session/range.h"
 
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
+#include "api/cli/formats/rows.h"
 
 #include <string.h>
 
@@ -18,7 +20,10 @@ void range_prefix_end(struct slice prefix, struct buf *out) {
 }
 
 void range_warn_of_wildcard(struct cli *cli, const char *text) {
-    if (text == NULL || text[0] == '\0' || args_flag(&cli->args, "literal")) { return; }
+    if (text == NULL || text[0] == '\0' || args_flag(&cli->args, "literal") ||
+        key_is_tuple(cli, text, false)) {
+        return;
+    }
     const bool has_star = strchr(text, '*') != NULL;
     if (has_star || text[strlen(text) - 1] == '%') {
         cli_warn(
@@ -35,13 +40,44 @@ static enum cli_exit add_option(struct cli *cli, const char *name, struct buf *o
     return text == NULL ? CLI_OK : session_key(cli, text, args_flag(&cli->args, "literal"), out);
 }
 
+// Ends the range after its start and `byte`. A bound cannot be longer than the longest key.
+static void end_at_suffix(struct range *self, uint8_t byte) {
+    if (self->start.size >= ROWS_KEY_SIZE_MAX) {
+        range_prefix_end(buf_slice(&self->start), &self->end);
+        return;
+    }
+    text_add(&self->end, buf_slice(&self->start));
+    text_add(&self->end, slice_make(&byte, 1));
+}
+
+// No tuple element starts with 0xff. After a string, that byte continues the string.
+static void end_prefix(struct cli *cli, struct range *self) {
+    if (key_is_tuple(cli, args_text(&cli->args, "prefix"), args_flag(&cli->args, "literal"))) {
+        end_at_suffix(self, UINT8_MAX);
+    } else {
+        range_prefix_end(buf_slice(&self->start), &self->end);
+    }
+}
+
+static enum cli_exit read_key(struct cli *cli, const char *text, struct range *out) {
+    const struct args *args = &cli->args;
+    if (args_has(args, "prefix") || args_has(args, "start") || args_has(args, "end")) {
+        return cli_usage(cli, "KEY cannot be used with --prefix, --start or --end");
+    }
+    if (text[0] == '\0') { return cli_usage(cli, "KEY is empty"); }
+    range_warn_of_wildcard(cli, text);
+    const enum cli_exit exit = session_key(cli, text, args_flag(args, "literal"), &out->start);
+    if (exit == CLI_OK) { end_at_suffix(out, 0); }
+    return exit;
+}
+
 static enum cli_exit read_options(struct cli *cli, struct range *out) {
     bool has_prefix = args_has(&cli->args, "prefix");
     if (has_prefix && (args_has(&cli->args, "start") || args_has(&cli->args, "end"))) {
         return cli_usage(cli, "--prefix cannot be used with --start or --end");
     }
     enum cli_exit exit = add_option(cli, has_prefix ? "prefix" : "start", &out->start);
-    if (exit == CLI_OK && has_prefix) { range_prefix_end(buf_slice(&out->start), &out->end); }
+    if (exit == CLI_OK && has_prefix) { end_prefix(cli, out); }
     if (exit == CLI_OK) { exit = add_option(cli, "end", &out->end); }
     if (exit == CLI_OK && out->end.size > 0 &&
         slice_compare(buf_slice(&out->start), buf_slice(&out->end)) >= 0) {
@@ -51,9 +87,13 @@ static enum cli_exit read_options(struct cli *cli, struct range *out) {
 }
 
 enum cli_exit range_init(struct cli *cli, struct range *out) {
+    return range_init_for_key(cli, NULL, out);
+}
+
+enum cli_exit range_init_for_key(struct cli *cli, const char *key, struct range *out) {
     buf_init(&out->start, TEXT_BUF_MAX);
     buf_init(&out->end, TEXT_BUF_MAX);
-    enum cli_exit exit = read_options(cli, out);
+    enum cli_exit exit = key != NULL ? read_key(cli, key, out) : read_options(cli, out);
     if (exit != CLI_OK) { range_deinit(out); }
     return exit;
 }

@@ -2,8 +2,10 @@
 // Everything that commands share about the server. liblightcone is the only way there.
 #include "api/cli/session/session.h"
 
+#include "api/cli/base/key.h"
 #include "api/cli/base/suggest.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/tuple_text.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/target.h"
@@ -237,16 +239,25 @@ enum cli_exit session_number(struct cli *cli, size_t operand, const char *name, 
 
 enum cli_exit session_key(struct cli *cli, const char *text, bool literal, struct buf *out) {
     struct err err = {0};
+    const struct slice all = slice_from_string(text);
     if (literal) {
-        text_add_string(out, text);
+        text_add(out, all);
+    } else if (key_is_tuple(cli, text, literal)) {
+        if (tuple_text_parse(all, out, NULL, &err) == STATUS_OK) { return CLI_OK; }
+        return cli_usage(cli, "%.80s: %s; for a text key, use --literal", text, err.message);
     } else if (text_unescape(out, text, &err) != STATUS_OK) {
-        return cli_usage(cli, "%s (--literal disables escapes in keys)", err.message);
+        return cli_usage(cli, "%s (--literal disables escapes in keys%s)", err.message,
+                         tuple_text_is_valid(all) ? "; for a tuple, add --tuples" : "");
+    } else if (tuple_text_is_valid(text_trim(all))) {
+        cli_warn(cli,
+                 "warning: %.80s is read as text; add --tuples to read it as a tuple, or --literal "
+                 "if you mean the text",
+                 text);
     } else if (text_has_letter_escape(text)) {
-        cli_warn(
-            cli,
-            "in \"%.80s\", \\t, \\n and \\r are read as control characters; --literal disables "
-            "escapes in keys",
-            text);
+        cli_warn(cli,
+                 "in \"%.80s\", \\t, \\n and \\r are read as control characters; --literal "
+                 "disables escapes in keys",
+                 text);
     }
     return CLI_OK;
 }

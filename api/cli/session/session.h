@@ -96,13 +96,13 @@ NODISCARD enum cli_exit session_show(struct cli *cli, const struct lc_admin_call
 // "NODE", "SHARD": a whole number of 1 to max.
 NODISCARD enum cli_exit session_number(struct cli *cli, size_t operand, const char *name,
                                        uint64_t max, uint64_t *out);
-// A key with escapes, or as it is when `literal`. Appended.
+// A key with escapes, a tuple with --tuples, or the text as it is when `literal`. Appended.
 NODISCARD enum cli_exit session_key(struct cli *cli, const char *text, bool literal,
                                     struct buf *out);
 #define SESSION_OPTION_LITERAL                                                   \
     {                                                                            \
         .name = "literal", .kind = ARGS_FLAG,                                    \
-        .help = "do not interpret backslash escapes in keys on the command line" \
+        .help = "do not interpret escapes or tuples in keys on the command line" \
     }
 // 32 hexadecimal digits, not all zero.
 NODISCARD enum cli_exit session_txn_id(struct cli *cli, const char *text,

@@ -2,6 +2,7 @@
 // JSON lines, appended under a lock and synced. The file is opened for each batch, so it may be
 // rotated. A line that a dead sender has left unfinished is cut off: its effect comes again.
 #include "api/cli/base/cli.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/output.h"
@@ -47,7 +48,7 @@ static void start(struct sink *sink, struct parcel *parcel) {
                                    json_stringn(chars(it->value), it->value.size));
     }
     cli_json_bytes(object, "topic", delivery->effect.topic);
-    cli_json_bytes(object, "key", delivery->key);
+    key_add_json(self->options.cli, object, "key", delivery->key);
     cli_json_bytes(object, "position", delivery->position);
     cli_json_bytes(object, "id", delivery->id);
     cli_json_timestamp(object, "timestamp", delivery->timestamp);

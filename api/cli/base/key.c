@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/cli/base/key.h"
+
+#include "api/cli/base/text.h"
+#include "api/cli/base/tuple_text.h"
+
+bool key_is_tuple(const struct cli *cli, const char *text, bool literal) {
+    return cli->tuples && !literal && tuple_text_opens(text_trim(slice_from_string(text)));
+}
+
+// Escapes the first byte of a key that would otherwise be read as a tuple.
+static void format(struct slice key, struct buf *out) {
+    if (tuple_text_format(key, out)) { return; }
+    if (tuple_text_opens(text_trim(key))) {
+        text_addf(out, "\\x%02x", key.data[0]);
+        key = slice_make(key.data + 1, key.size - 1);
+    }
+    text_escape(out, key, TEXT_LINE);
+}
+
+void key_add_field(struct cli *cli, struct buf *line, struct slice key, char separator) {
+    if (!cli->tuples) {
+        cli_add_field(cli, line, key, separator);
+        return;
+    }
+    format(key, line);
+    text_add(line, slice_make(&separator, 1));
+}
+
+void key_add_cell(const struct cli *cli, struct table *table, struct slice key) {
+    if (!cli->tuples) {
+        table_cell_bytes(table, key);
+        return;
+    }
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    format(key, &text);
+    table_cell_escaped(table, buf_slice(&text));
+    buf_deinit(&text);
+}
+
+void key_add_json(const struct cli *cli, json_t *object, const char *name, struct slice key) {
+    cli_json_bytes(object, name, key);
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    if (cli->tuples && tuple_text_format(key, &text)) {
+        char member[TEXT_SIZE];
+        (void)snprintf(member, sizeof(member), "%s_tuple", name);
+        (void)json_object_set_new(
+            object, member, json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL));
+    }
+    buf_deinit(&text);
+}

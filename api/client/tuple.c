@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+// A zero byte ends a string or a nested tuple. Inside them, a zero byte or a null is followed by
+// 0xff, with which no element starts.
+#include "api/client/tuple.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/utf8.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    CODE_NULL = 0x00,
+    CODE_BYTES = 0x01,
+    CODE_STRING = 0x02,
+    CODE_NESTED = 0x05,
+    CODE_ZERO = 0x14,  // an integer adds or subtracts its size, up to SIZE_LONG
+    CODE_FLOAT = 0x20,
+    CODE_DOUBLE = 0x21,
+    CODE_FALSE = 0x26,
+    CODE_TRUE = 0x27,
+    CODE_UUID = 0x30,
+    SIZE_LONG = 9,  // a byte with the real size follows the code
+    ALL_BITS = 0xff,
+    SIGN_BIT = 0x80,
+};
+
+// The callers have reserved the room.
+static void put(struct buf *out, unsigned byte) {
+    uint8_t *at = buf_room(out, 1);
+    ASSERT(at != NULL);
+    *at = (uint8_t)byte;
+    buf_filled(out, 1);
+}
+
+static void put_masked(struct buf *out, struct slice bytes, uint8_t mask) {
+    for (size_t i = 0; i < bytes.size; i++) {
+        put(out, bytes.data[i] ^ mask);
+    }
+}
+
+// --- Writing
+
+static enum status write_string(struct buf *out, uint8_t code, struct slice bytes) {
+    put(out, code);
+    for (size_t i = 0; i < bytes.size; i++) {
+        put(out, bytes.data[i]);
+        if (bytes.data[i] == 0) { put(out, ALL_BITS); }
+    }
+    put(out, 0);
+    return STATUS_OK;
+}
+
+static enum status write_integer(struct buf *out, struct slice magnitude, bool negative) {
+    while (magnitude.size > 0 && magnitude.data[0] == 0) {
+        magnitude = slice_make(magnitude.data + 1, magnitude.size - 1);
+    }
+    if (magnitude.size > LC_TUPLE_INTEGER_SIZE_MAX) { return STATUS_INVALID_ARGUMENT; }
+    const unsigned size = magnitude.size < SIZE_LONG ? (unsigned)magnitude.size : SIZE_LONG;
+    const uint8_t mask = negative ? ALL_BITS : 0;
+    put(out, negative ? CODE_ZERO - size : CODE_ZERO + size);
+    if (size == SIZE_LONG) { put(out, (unsigned)magnitude.size ^ mask); }
+    put_masked(out, magnitude, mask);
+    return STATUS_OK;
+}
+
+static enum status write_double(struct buf *out, double number) {
+    const uint64_t sign = UINT64_C(1) << 63;
+    uint64_t bits = 0;
+    memcpy(&bits, &number, sizeof(bits));
+    bits = (bits & sign) != 0 ? ~bits : bits | sign;
+    put(out, CODE_DOUBLE);
+    for (int shift = 56; shift >= 0; shift -= 8) {
+        put(out, (uint8_t)(bits >> shift));
+    }
+    return STATUS_OK;
+}
+
+enum status lc__tuple_write(struct lc_tuple_writer *self, struct lc_tuple_item item) {
+    struct buf *out = self->out;
+    const enum status st = buf_reserve(out, 2 * item.bytes.size + 1 + sizeof(double));
+    if (st != STATUS_OK) { return st; }
+    switch (item.type) {
+    case LC_TUPLE_NULL:
+        put(out, CODE_NULL);
+        if (self->depth > 0) { put(out, ALL_BITS); }
+        break;
+    case LC_TUPLE_BYTES:
+        return write_string(out, CODE_BYTES, item.bytes);
+    case LC_TUPLE_STRING:
+        return utf8_is_valid(item.bytes) ? write_string(out, CODE_STRING, item.bytes)
+                                         : STATUS_INVALID_ARGUMENT;
+    case LC_TUPLE_OPEN:
+        self->depth++;
+        put(out, CODE_NESTED);
+        break;
+    case LC_TUPLE_CLOSE:
+        ASSERT(self->depth > 0);
+        self->depth--;
+        put(out, 0);
+        break;
+    case LC_TUPLE_INTEGER:
+        return write_integer(out, item.bytes, item.negative);
+    case LC_TUPLE_DOUBLE:
+        return write_double(out, item.number);
+    case LC_TUPLE_FALSE:
+    case LC_TUPLE_TRUE:
+        put(out, item.type == LC_TUPLE_TRUE ? CODE_TRUE : CODE_FALSE);
+        break;
+    case LC_TUPLE_UUID:
+        if (item.bytes.size != LC_TUPLE_UUID_SIZE) { return STATUS_INVALID_ARGUMENT; }
+        put(out, CODE_UUID);
+        put_masked(out, item.bytes, 0);
+        break;
+    }
+    return STATUS_OK;
+}
+
+// --- Reading
+
+// Returns -1 at the end.
+static int take(struct lc_tuple_reader *self) {
+    if (self->rest.size == 0) { return -1; }
+    self->rest.size--;
+    return *self->rest.data++;
+}
+
+static bool take_escape(struct lc_tuple_reader *self) {
+    return self->rest.size > 0 && self->rest.data[0] == ALL_BITS && take(self) >= 0;
+}
+
+static bool take_masked(struct lc_tuple_reader *self, size_t size, uint8_t mask) {
+    if (self->rest.size < size) { return false; }
+    put_masked(self->scratch, slice_make(self->rest.data, size), mask);
+    self->rest = slice_make(self->rest.data + size, self->rest.size - size);
+    return true;
+}
+
+static bool read_string(struct lc_tuple_reader *self) {
+    for (int byte; (byte = take(self)) >= 0;) {
+        if (byte == 0 && !take_escape(self)) { return true; }
+        put(self->scratch, (unsigned)byte);
+    }
+    return false;
+}
+
+static bool read_integer(struct lc_tuple_reader *self, int code) {
+    const uint8_t mask = code < CODE_ZERO ? ALL_BITS : 0;
+    int size = abs(code - CODE_ZERO);
+    if (size == SIZE_LONG) {
+        if (self->rest.size == 0) { return false; }
+        size = take(self) ^ mask;
+    }
+    return take_masked(self, (size_t)size, mask);
+}
+
+static bool read_float(struct lc_tuple_reader *self, size_t size, double *out) {
+    const bool negative = self->rest.size > 0 && (self->rest.data[0] & SIGN_BIT) == 0;
+    if (!take_masked(self, size, negative ? ALL_BITS : 0)) { return false; }
+    if (!negative) { self->scratch->data[0] ^= SIGN_BIT; }
+    uint64_t bits = 0;
+    for (size_t i = 0; i < size; i++) {
+        bits = bits << 8 | self->scratch->data[i];
+    }
+    float single = 0;
+    memcpy(&single, &(uint32_t){(uint32_t)bits}, sizeof(single));
+    memcpy(out, &bits, sizeof(*out));
+    if (size == sizeof(single)) { *out = (double)single; }
+    return true;
+}
+
+static bool read_item(struct lc_tuple_reader *self, int code, struct lc_tuple_item *out) {
+    switch (code) {
+    case CODE_NULL:
+        out->type = self->depth == 0 || take_escape(self) ? LC_TUPLE_NULL : LC_TUPLE_CLOSE;
+        self->depth -= out->type == LC_TUPLE_CLOSE;
+        return true;
+    case CODE_BYTES:
+        out->type = LC_TUPLE_BYTES;
+        return read_string(self);
+    case CODE_STRING:
+        out->type = LC_TUPLE_STRING;
+        return read_string(self) && utf8_is_valid(buf_slice(self->scratch));
+    case CODE_NESTED:
+        out->type = LC_TUPLE_OPEN;
+        self->depth++;
+        return true;
+    case CODE_FLOAT:
+    case CODE_DOUBLE:
+        out->type = LC_TUPLE_DOUBLE;
+        return read_float(self, code == CODE_FLOAT ? sizeof(float) : sizeof(double), &out->number);
+    case CODE_FALSE:
+    case CODE_TRUE:
+        out->type = code == CODE_TRUE ? LC_TUPLE_TRUE : LC_TUPLE_FALSE;
+        return true;
+    case CODE_UUID:
+        out->type = LC_TUPLE_UUID;
+        return take_masked(self, LC_TUPLE_UUID_SIZE, 0);
+    default:
+        out->type = LC_TUPLE_INTEGER;
+        out->negative = code < CODE_ZERO;
+        return abs(code - CODE_ZERO) <= SIZE_LONG && read_integer(self, code);
+    }
+}
+
+enum status lc__tuple_read(struct lc_tuple_reader *self, struct lc_tuple_item *out) {
+    if (self->rest.size == 0) { return self->depth == 0 ? STATUS_NOT_FOUND : STATUS_CORRUPT; }
+    buf_reset(self->scratch);
+    const enum status st = buf_reserve(self->scratch, self->rest.size);
+    if (st != STATUS_OK) { return st; }
+    struct lc_tuple_item item = {.type = LC_TUPLE_NULL};
+    if (!read_item(self, take(self), &item)) { return STATUS_CORRUPT; }
+    item.bytes = buf_slice(self->scratch);
+    *out = item;
+    return STATUS_OK;
+}
