@@ -4,6 +4,8 @@
 
 #include "dataplane/base/mutant.h"
 
+#define READ_AGE_PREFIX "the replica may be older than the keyspace's maximum read age"
+
 enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_homes) {
     switch (st) {
     case STATUS_UNKNOWN_OUTCOME:
@@ -43,4 +45,31 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
         break;
     }
     return PROTO_ACTION_GIVE_UP;
+}
+
+// These errors reach a node from its peers, and a client from released nodes, as a status and a
+// message only. This is the one place that recognizes messages, and a test provokes each error.
+static const struct {
+    enum status status;
+    const char *prefix;
+    const char *reason;
+} REASONS[] = {
+    {STATUS_NOT_FOUND, "no such keyspace", PROTO_REASON_NO_SUCH_KEYSPACE},
+    {STATUS_NOT_FOUND, "the keyspace was deleted", PROTO_REASON_NO_SUCH_KEYSPACE},
+    {STATUS_UNAVAILABLE, READ_AGE_PREFIX, PROTO_REASON_READ_AGE_EXCEEDED},
+    {STATUS_DEADLINE_EXCEEDED, READ_AGE_PREFIX, PROTO_REASON_READ_AGE_EXCEEDED},
+    {STATUS_FAILED_PRECONDITION, "no live node has a complete replica",
+     PROTO_REASON_NO_COMPLETE_REPLICA},
+    {STATUS_INVALID_ARGUMENT, "a mutation must be one of", PROTO_REASON_UNKNOWN_MUTATION},
+    {STATUS_DEADLINE_EXCEEDED, PROTO_REASON_STREAM_STALLED ":", PROTO_REASON_STREAM_STALLED},
+};
+
+const char *proto_reason_of(enum status st, struct slice message) {
+    for (size_t i = 0; i < sizeof(REASONS) / sizeof(REASONS[0]); i++) {
+        if (REASONS[i].status == st &&
+            slice_has_prefix(message, slice_from_string(REASONS[i].prefix))) {
+            return REASONS[i].reason;
+        }
+    }
+    return NULL;
 }

@@ -6,6 +6,7 @@
 // See:        docs/reference/errors.md; tests/unit/api/proto/errors_test.c
 #pragma once
 
+#include "dataplane/base/bytes.h"
 #include "dataplane/base/status.h"
 
 enum proto_action {
@@ -30,3 +31,8 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
 #define PROTO_REASON_READ_AGE_EXCEEDED   "READ_AGE_EXCEEDED"
 #define PROTO_REASON_NO_COMPLETE_REPLICA "NO_COMPLETE_REPLICA"
 #define PROTO_REASON_UNKNOWN_MUTATION    "UNKNOWN_MUTATION"
+#define PROTO_REASON_STREAM_STALLED      "STREAM_STALLED"
+
+// Returns the reason that follows from a node's status and unmodified message, or NULL. Clients can
+// use it where an error has no reason: on releases up to 0.3, and for STREAM_STALLED.
+const char *proto_reason_of(enum status st, struct slice message);

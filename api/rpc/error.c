@@ -86,7 +86,9 @@ void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error) {
     if (w->status == STATUS_OK) { w->status = buf_append(w->buf, error->homes); }
     proto_put_uint(w, 13, rpc_error_action(error));
     proto_put_bytes(w, 14, error->retry);
-    if (error->reason != NULL) { proto_put_bytes(w, 15, slice_from_string(error->reason)); }
+    const char *reason =
+        error->reason != NULL ? error->reason : proto_reason_of(error->status, text);
+    if (reason != NULL) { proto_put_bytes(w, 15, slice_from_string(reason)); }
 }
 
 void rpc_status_encode(struct proto_writer *w, enum status st, struct slice text,

@@ -111,15 +111,21 @@ static void rpc_recall_if_due(struct rpc_call *call) {
     }
 }
 
-static bool rpc_is_overdue(struct rpc_call *call, uint64_t now_ns) {
+// Returns why the stream must be canceled, or NULL. A cancellation cannot carry an ErrorDetail, and
+// trailers would wait behind the blocked write, so the reason starts the message.
+static const char *rpc_overdue_text(struct rpc_call *call, uint64_t now_ns) {
     uint64_t deadline_ns = rpc_call_deadline_ns(call);
-    if (deadline_ns < now_ns && now_ns - deadline_ns > RPC_DEADLINE_GRACE_NS) { return true; }
+    if (deadline_ns < now_ns && now_ns - deadline_ns > RPC_DEADLINE_GRACE_NS) {
+        return "the stream has outlived the deadline that its client set";
+    }
     (void)pthread_mutex_lock(&call->mu);
     // The write may have begun after the caller read the clock.
     bool stalled = call->writing && now_ns > call->writing_since_ns &&
                    now_ns - call->writing_since_ns > RPC_WRITE_STALL_NS;
     (void)pthread_mutex_unlock(&call->mu);
-    return stalled;
+    return stalled ? PROTO_REASON_STREAM_STALLED
+               ": the client has not read a response for 30 s; read faster, or resume the stream"
+                   : NULL;
 }
 
 // Cancelling only queues completions, so it may be done with the list's mutex held; a call in the
@@ -127,10 +133,11 @@ static bool rpc_is_overdue(struct rpc_call *call, uint64_t now_ns) {
 void rpc__streams_sweep(struct rpc_server *server, uint64_t now_ns) {
     (void)pthread_mutex_lock(&server->mu);
     for (struct rpc_call *call = server->streams; call != NULL; call = call->next) {
-        if (rpc_is_overdue(call, now_ns)) {
+        const char *text = rpc_overdue_text(call, now_ns);
+        if (text != NULL) {
             MARK("rpc.stream.overdue");
-            (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_DEADLINE_EXCEEDED,
-                                               "the stream has exceeded its maximum age", NULL);
+            (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_DEADLINE_EXCEEDED, text,
+                                               NULL);
         }
     }
     (void)pthread_mutex_unlock(&server->mu);

@@ -170,6 +170,7 @@ SLOW = {
         "PlacesTest",
     ],
     "probes_test": ["ReadyTest.test_a_rolling_restart_by_readyz_alone_fails_no_call"],
+    "reasons_test": ["SlowTest"],
     "rebuild_test": [
         "RebuildTest.test_a_cluster_of_the_first_version_is_upgraded",
         "RebuildTest.test_a_former_peer_at_the_address_of_a_new_node",

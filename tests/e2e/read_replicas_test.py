@@ -9,7 +9,7 @@ from typing import Any
 import grpc
 
 from apart import wires
-from cluster import Cluster, Node, cli, free_ports, put, wait
+from cluster import Cluster, Node, cli, detail, free_ports, put, wait
 from stubs import pb
 
 POLICY = ("--regions", "home", "--read-regions", "far", "--max-read-age", "4s")
@@ -83,7 +83,9 @@ class ReadReplicasTest(unittest.TestCase):
         for node in self.home:
             node.kill()
         wait(lambda: self.read(learner, 2).code() == grpc.StatusCode.DEADLINE_EXCEEDED, 60, "a refusal")
-        self.assertIn("maximum read age", self.read(learner, 5).details())
+        stale = self.read(learner, 5)
+        self.assertIn("maximum read age", stale.details())
+        self.assertEqual(detail(stale).reason, "READ_AGE_EXCEEDED")
         refusal = cli("kv", "get", "t", "a", "--consistency", "any", "--timeout", "5s", address=learner.rpc, check=False).stderr
         self.assertRegex(refusal, "maximum read age.*\n  next: try another node")
         for node in self.far * 8:  # Only one of them has the learner.
