@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import time
 
-from case import COMMANDS, LIBRARIES, SHORT, Keyspace, add, for_clients, shared_cluster, start_cluster
+from case import COMMANDS, SHORT, Keyspace, add, for_clients, shared_cluster, start_cluster
 from cluster import free_ports, serves, wait
 from relay import Message
 from stubs import pb
@@ -36,19 +36,6 @@ class Identity:
         stranger.write({b"a": b"theirs"})
         self.stored.write({b"a": b"mine"})
         self.assertEqual(db.next("watch")["value"], b"mine")
-
-    def test_calls_do_not_follow_their_address_to_another_cluster(self):
-        if self.client in COMMANDS:
-            self.skipTest("each command makes its own first connection")
-        stranger, tunnel = self.stranger(), self.tunnel(self.relay().address)
-        db = self.connect(tunnel, stranger.node.rpc, timeout_ms=SHORT)
-        self.assertEqual(db.increment(b"a"), 1)
-        tunnel.lead_to(stranger.node.rpc)
-        self.assertIn("cluster", self.fails("UNAVAILABLE", db.get, b"a").message)
-        for call in (db.scan, lambda: db.commit(add(b"a")), lambda: db.transact(lambda ask: ask("write", mutations=[add(b"a")]))):
-            self.fails("UNAVAILABLE", call)
-        tunnel.lead_to(self.stored.node.rpc)
-        self.assertEqual((db.increment(b"a"), stranger.rows()), (2, {}))
 
 
 class Connections(Identity):
@@ -92,22 +79,6 @@ class Connections(Identity):
         cut()
         self.check_calls(self.connect(f"db.test:{port}", timeout_ms=20000, wrapper=["unshare", "-rm", "sh", "-c", mounts + 'exec "$@"', "sh"]))
 
-    def test_the_first_node_is_used_again_once_it_is_back(self):
-        if self.client in COMMANDS:
-            self.skipTest("each command starts with the first node")
-
-        def is_served_by(relay):
-            before = len(relay.messages)
-            db.increment(b"a")
-            return any(message.commits() for message in relay.messages[before:])
-        near, far = self.relay(), self.relay()
-        db = self.connect(tunnel := self.tunnel(near.address), far)
-        self.assertTrue(is_served_by(near))
-        tunnel.lead_to(None)
-        self.assertTrue(is_served_by(far))
-        tunnel.lead_to(near.address)
-        wait(lambda: time.sleep(0.2) or is_served_by(near), 120, "the return")
-
     def test_a_frozen_node_is_left(self):
         def freeze(message):
             (relay.freeze if message.commits() else Message.forward)(message)
@@ -126,4 +97,37 @@ class Connections(Identity):
         self.assertLess(tunnel.sent, 1.25 * count * size)
 
 
-for_clients(globals(), Connections, LIBRARIES + COMMANDS)
+class Sessions(Identity):
+    """Not for commands, each of which makes its own first connection."""
+
+    def test_calls_do_not_follow_their_address_to_another_cluster(self):
+        stranger, tunnel = self.stranger(), self.tunnel(self.relay().address)
+        db = self.connect(tunnel, stranger.node.rpc, timeout_ms=SHORT)
+        self.assertEqual(db.increment(b"a"), 1)
+        tunnel.lead_to(stranger.node.rpc)
+        self.assertIn("cluster", self.fails("UNAVAILABLE", db.get, b"a").message)
+        for call in (db.scan, lambda: db.commit(add(b"a")), lambda: db.transact(lambda ask: ask("write", mutations=[add(b"a")]))):
+            self.fails("UNAVAILABLE", call)
+        tunnel.lead_to(self.stored.node.rpc)
+        self.assertEqual((db.increment(b"a"), stranger.rows()), (2, {}))
+
+    def test_the_first_node_is_used_again_once_it_is_back(self):
+        def is_served_by(relay):
+            before = len(relay.messages)
+            db.increment(b"a")
+            return any(message.commits() for message in relay.messages[before:])
+        near, far = self.relay(), self.relay()
+        db = self.connect(tunnel := self.tunnel(near.address), far)
+        self.assertTrue(is_served_by(near))
+        tunnel.lead_to(None)
+        self.assertTrue(is_served_by(far))
+        tunnel.lead_to(near.address)
+        wait(lambda: time.sleep(0.2) or is_served_by(near), 120, "the return")
+
+
+class Library(Connections, Sessions):
+    pass
+
+
+for_clients(globals(), Library)
+for_clients(globals(), Connections, COMMANDS)

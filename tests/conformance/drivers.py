@@ -11,7 +11,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import unittest
 
 from cluster import ROOT
 
@@ -173,8 +172,7 @@ class Driver(Calls):
             line = ""
         assert line, f"{self.client} gave no answer to {self._op}; exit code {self.process.poll()}\n{self.errors()[-3000:]}"
         answer = json.loads(line)
-        if "unsupported" in answer:
-            raise unittest.SkipTest(f"{self.client} has no call for {self._op}")
+        assert "unsupported" not in answer, f"{self.client} has no call for {self._op}"
         if "error" not in answer and self._op == "increment":
             return {"value": int(answer["value"])}
         answer = decode(answer)

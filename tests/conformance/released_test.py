@@ -9,7 +9,7 @@ from case import SHORT, for_clients, put
 from cluster import ROOT
 
 
-class Cases(calls_test.Released, connection_test.Identity, faults_test.Outcomes):
+class Cases(calls_test.Released, connection_test.Sessions, faults_test.Outcomes):
     pass
 
 
