@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lightcone
+
+import (
+	"context"
+	"fmt"
+	"math/rand"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"lightcone/internal/pb"
+)
+
+const (
+	firstPatience = 3 * time.Second // per attempt; doubles when it did not suffice
+	patienceMax   = 30 * time.Second
+	heartbeat     = 2 * time.Second // the longest that a node leaves a stream silent
+	backoffMax    = 250 * time.Millisecond
+	gateSlots     = 256
+	slotBytes     = 32 << 10
+)
+
+// call is one operation of the application over all of its attempts.
+type call struct {
+	db       *DB
+	ctx      context.Context
+	timeout  time.Duration
+	deadline time.Time
+	patience time.Duration
+	hold     time.Duration // how long the node may intentionally delay its response
+	urgent   bool          // does not queue behind other calls
+	noHome   string        // why the client must not choose a home for this call
+	inDoubt  bool          // an attempt may have been applied
+	conn     *conn         // of the latest attempt
+	failures int
+	telling  *Error // the most informative error since the last progress
+}
+
+func (db *DB) newCall(ctx context.Context) *call {
+	c := &call{db: db, ctx: ctx}
+	return c.restart(db.timeout)
+}
+
+// restart grants a new timeout.
+func (c *call) restart(timeout time.Duration) *call {
+	c.timeout, c.deadline, c.patience = timeout, time.Now().Add(timeout), shorter(firstPatience, timeout/3)
+	c.failures, c.telling = 0, nil
+	return c
+}
+
+func (c *call) limits() *limits { return &limits{patience: c.patience + c.hold, deadline: c.deadline} }
+
+// interrupted returns an error if the context has ended or the database is closed.
+func (c *call) interrupted() *Error {
+	if c.db.pool.ctx.Err() != nil {
+		return errClosed()
+	}
+	return contextError(c.ctx)
+}
+
+// address sets a data request's keyspace and clock. A home is named by its ID, which survives a
+// rename.
+func (c *call) address(request proto.Message) {
+	m := request.ProtoReflect()
+	fields := m.Descriptor().Fields()
+	name, id := c.db.keyspace, uint32(0)
+	if home := c.db.home.Load(); home != nil && c.noHome == "" {
+		name, id = "", home.KeyspaceId
+	}
+	m.Set(fields.ByName("keyspace"), protoreflect.ValueOfString(name))
+	m.Set(fields.ByName("keyspace_id"), protoreflect.ValueOfUint32(id))
+	if hlc := fields.ByName("hlc"); hlc != nil {
+		m.Set(hlc, protoreflect.ValueOfUint64(c.db.latest.Load()))
+	}
+}
+
+// ask sends a unary request until it has a response or must give up.
+func (c *call) ask(method string, request, response proto.Message) *Error {
+	for {
+		err := c.once(method, request, response)
+		if err == nil {
+			return nil
+		}
+		c.inDoubt = c.inDoubt || err.inDoubt()
+		if err.action == pb.Action_ACTION_NEW_ID {
+			return err
+		}
+		if err = c.recover(err); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *call) once(method string, request, response proto.Message) *Error {
+	if !strings.HasPrefix(method, "Admin/") && method != "Data/Hello" {
+		c.address(request)
+	}
+	data, err := encode(request)
+	if err != nil {
+		return err
+	}
+	c.conn = nil
+	if !c.urgent {
+		slots, err := c.db.calls.enter(c, 1+len(data)/slotBytes)
+		if err != nil {
+			return err
+		}
+		defer c.db.calls.exit(slots)
+	}
+	if err := c.connect(); err != nil {
+		return err
+	}
+	defer c.db.pool.release(c.conn)
+	if err := c.db.pool.unary(c.ctx, c.conn, method, data, response, c.limits()); err != nil {
+		return err
+	}
+	c.db.calls.progress()
+	c.db.note(response)
+	return nil
+}
+
+func (c *call) connect() (err *Error) {
+	if err = c.interrupted(); err == nil {
+		c.conn, err = c.db.pool.take(c.ctx, c.deadline)
+	}
+	return err
+}
+
+// open starts a stream, which holds its connection until it is canceled.
+func (c *call) open(method string) (*stream, *Error) {
+	if err := c.connect(); err != nil {
+		return nil, err
+	}
+	p, conn := c.db.pool, c.conn
+	s, err := p.open(c.ctx, conn, method, c.limits())
+	if err != nil {
+		p.release(conn)
+		return nil, err
+	}
+	p.spawn(func() {
+		select {
+		case <-s.ctx.Done():
+		case <-conn.ctx.Done():
+		}
+		p.release(conn)
+	})
+	return s, nil
+}
+
+// recover follows the error's action. It returns nil once the next attempt may start.
+func (c *call) recover(err *Error) *Error {
+	if interruption := c.interrupted(); interruption != nil && (err.retryable() || err.cause != nil) {
+		if c.telling != nil {
+			interruption.Message += "; the last failure was " + c.telling.Error()
+		}
+		return interruption
+	}
+	switch err.action {
+	case pb.Action_ACTION_GIVE_UP:
+		return err
+	case pb.Action_ACTION_CHOOSE_HOME:
+		if c.noHome != "" || len(err.detail.Homes) == 0 {
+			return invalid("keyspace %q is active-active: %s", c.db.keyspace, c.noHome)
+		}
+		c.db.home.CompareAndSwap(nil, err.detail.Homes[0])
+	case pb.Action_ACTION_NEXT_NODE, pb.Action_ACTION_RESOLVE:
+		if c.conn != nil {
+			c.db.pool.leave(c.conn)
+		}
+		if err.Status == ErrDeadlineExceeded || err.Status == ErrUnknownOutcome {
+			c.patience = shorter(2*c.patience, patienceMax)
+		}
+	}
+	c.failures++
+	pause := time.Duration(err.detail.GetRetryAfterMs())*time.Millisecond + jitter(c.failures)
+	last := pause >= time.Until(c.deadline)
+	// An attempt that the timeout cut short says less than the one before.
+	if err.action != pb.Action_ACTION_CHOOSE_HOME && (c.telling == nil || err.detail != nil || !last) {
+		c.telling = err
+	}
+	if last {
+		final := *nodeError(ErrDeadlineExceeded, err.Address, "the call timed out while choosing a home")
+		if c.telling != nil {
+			final = *c.telling
+		}
+		final.Message += fmt.Sprintf("; gave up after %v", c.timeout)
+		return &final
+	}
+	timer := time.NewTimer(pause)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-c.ctx.Done():
+	case <-c.db.pool.ctx.Done():
+	}
+	return nil
+}
+
+func jitter(failures int) time.Duration {
+	limit := backoffMax
+	if failures < 7 {
+		limit = 2 * time.Millisecond << failures
+	}
+	// Before Go 1.20, every process gets the same random numbers, so the clock is mixed in.
+	return time.Duration((rand.Int63() ^ int64(time.Now().Nanosecond())) % int64(limit))
+}
+
+// gate bounds the work in flight and queues the rest.
+type gate struct {
+	turn, slots chan struct{}
+	progressAt  atomic.Pointer[time.Time]
+}
+
+func newGate() *gate {
+	return &gate{turn: make(chan struct{}, 1), slots: make(chan struct{}, gateSlots)}
+}
+
+func (g *gate) progress() {
+	now := time.Now()
+	g.progressAt.Store(&now)
+}
+
+// enter returns the number of slots taken. While the calls ahead succeed, waiting does not count
+// toward the timeout.
+func (g *gate) enter(c *call, slots int) (int, *Error) {
+	if err := g.put(c, g.turn); err != nil {
+		return 0, err
+	}
+	defer func() { <-g.turn }()
+	taken := 0
+	for ; taken < slots && taken < gateSlots/2; taken++ {
+		if err := g.put(c, g.slots); err != nil {
+			g.exit(taken)
+			return 0, err
+		}
+	}
+	return taken, nil
+}
+
+func (g *gate) put(c *call, queue chan<- struct{}) *Error {
+	select {
+	case queue <- struct{}{}:
+		return nil
+	default:
+	}
+	for {
+		began, timer, entered := time.Now(), time.NewTimer(time.Until(c.deadline)), false
+		select {
+		case queue <- struct{}{}:
+			entered = true
+		case <-timer.C:
+		case <-c.ctx.Done():
+		case <-c.db.pool.ctx.Done():
+		}
+		timer.Stop()
+		if at := g.progressAt.Load(); at != nil && at.After(began) || c.db.pool.busy() {
+			c.deadline = c.deadline.Add(time.Since(began))
+		}
+		if entered {
+			return nil
+		}
+		if err := c.interrupted(); err != nil {
+			return err
+		}
+		if !time.Now().Before(c.deadline) {
+			return nodeError(ErrDeadlineExceeded, "", "the call was queued behind others that made no progress")
+		}
+	}
+}
+
+func (g *gate) exit(slots int) {
+	for ; slots > 0; slots-- {
+		<-g.slots
+	}
+}

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lightcone
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"lightcone/internal/pb"
+)
+
+// TxnID identifies a transaction. A commit is applied at most once under its ID.
+type TxnID [16]byte
+
+// NewTxnID returns a unique ID. It starts with the time, because ascending IDs are cheaper to store.
+func NewTxnID() (id TxnID) {
+	binary.BigEndian.PutUint64(id[:], uint64(time.Now().UnixMilli())<<16)
+	copy(id[6:], random(10))
+	return id
+}
+
+func random(size int) []byte {
+	data := make([]byte, size)
+	if _, err := rand.Read(data); err != nil {
+		panic("lightcone: the system has no random numbers: " + err.Error())
+	}
+	return data
+}
+
+// String returns the ID in hex, as the lightcone command takes it.
+func (id TxnID) String() string { return hex.EncodeToString(id[:]) }
+
+// Commit applies the mutations among ops atomically if all the conditions among them hold, and
+// returns the commit timestamp. Without ops it does nothing and returns 0.
+func (db *DB) Commit(ctx context.Context, ops ...Op) (Timestamp, error) {
+	response, err := db.newCall(ctx).commit(NewTxnID(), ops, true)
+	return Timestamp(response.GetTimestamp()), public(err)
+}
+
+// CommitWithID is Commit under an ID of your own. Repeating the call, even from another process,
+// returns the original outcome. After ErrUnknownOutcome, repeat it or call Settle.
+func (db *DB) CommitWithID(ctx context.Context, id TxnID, ops ...Op) (Timestamp, error) {
+	c := db.newCall(ctx)
+	c.noHome = needsFullName("a transaction ID")
+	response, err := c.commit(id, ops, false)
+	return Timestamp(response.GetTimestamp()), public(err)
+}
+
+// Put commits one Put.
+func (db *DB) Put(ctx context.Context, key string, value []byte, options ...PutOption) (Timestamp, error) {
+	return db.Commit(ctx, Put(key, value, options...))
+}
+
+// PutJSON commits one PutJSON.
+func (db *DB) PutJSON(ctx context.Context, key string, v any, options ...PutOption) (Timestamp, error) {
+	return db.Commit(ctx, PutJSON(key, v, options...))
+}
+
+// Delete commits one Delete.
+func (db *DB) Delete(ctx context.Context, key string) (Timestamp, error) {
+	return db.Commit(ctx, Delete(key))
+}
+
+// Increment adds to a counter and returns its new value. If you do not need that, Add is cheaper.
+func (db *DB) Increment(ctx context.Context, key string, amount int64, options ...CounterOption) (int64, error) {
+	c, id := db.newCall(ctx), NewTxnID()
+	response, err := c.commit(id, []Op{increment(key, amount, true, options)}, true)
+	if err != nil {
+		return 0, err
+	}
+	if len(response.Counters) == 0 {
+		return 0, c.unknown(id, key, errorf(ErrUnavailable, "it was, but the counter's value was lost"))
+	}
+	return response.Counters[0].Value, nil
+}
+
+// Settle resolves an ErrUnknownOutcome, given the error's TxnID and Key. It returns the commit
+// timestamp, or 0 if the transaction was not applied and now never will be.
+func (db *DB) Settle(ctx context.Context, id TxnID, key string) (Timestamp, error) {
+	c := db.newCall(ctx)
+	c.noHome = needsFullName("a transaction ID")
+	status, err := c.settle(id, key)
+	if status.GetResult() != pb.CommitResult_COMMIT_RESULT_COMMITTED {
+		return 0, public(err)
+	}
+	return Timestamp(status.Timestamp), nil
+}
+
+// commit resends a commit under one ID until it has the outcome. Settling spends the ID, so it is
+// the last resort.
+func (c *call) commit(id TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, *Error) {
+	request, response := &pb.CommitRequest{TxnId: id[:], InOrder: true}, new(pb.CommitResponse)
+	for _, op := range ops {
+		if err := op.check(); err != nil {
+			return nil, err
+		} else if op.mutation != nil {
+			request.Mutations = append(request.Mutations, op.mutation)
+		} else {
+			request.Conditions = append(request.Conditions, op.condition)
+		}
+	}
+	if len(ops) == 0 {
+		return nil, nil
+	}
+	if err := c.ask("Data/Commit", request, response); err != nil {
+		if !c.inDoubt || err.action == pb.Action_ACTION_NEW_ID {
+			return nil, err
+		}
+		if !maySettle {
+			return nil, c.unknown(id, ops[0].key, err)
+		}
+		request.Settle = true
+		unsettled := c.restart(c.timeout).ask("Data/Commit", request, response)
+		if unsettled != nil && unsettled.action != pb.Action_ACTION_NEW_ID {
+			return nil, c.unknown(id, ops[0].key, unsettled)
+		}
+		if unsettled != nil || response.Result == pb.CommitResult_COMMIT_RESULT_ABORTED {
+			return nil, withoutDoubt(err)
+		}
+	}
+	if err := c.db.outcome(response); err != nil {
+		return nil, err
+	}
+	return response, nil
+}
+
+// outcome returns why a commit was not applied, or nil if it was.
+func (db *DB) outcome(r *pb.CommitResponse) *Error {
+	db.observe(r.Timestamp)
+	switch r.Result {
+	case pb.CommitResult_COMMIT_RESULT_COMMITTED:
+		return nil
+	case pb.CommitResult_COMMIT_RESULT_CONDITION_FAILED:
+		e := errorf(ErrConditionFailed, "a condition does not hold, a counter would go out of bounds, or a message was already consumed")
+		if e.Key, e.StockElsewhere = string(r.FailedKey), r.StockElsewhere; e.StockElsewhere > 0 {
+			e.Message = fmt.Sprintf("this home could not get enough of the stock; other homes hold %d", e.StockElsewhere)
+		}
+		if e.Key != "" {
+			e.Message = fmt.Sprintf("%q: %s", e.Key, e.Message)
+		}
+		return e
+	}
+	return errorf(ErrFailedPrecondition, "the commit was rejected: a key holds a value of another type, or a range deletion covers too many keys")
+}
+
+// settle returns a transaction's outcome, and aborts it for good if it has none.
+func (c *call) settle(id TxnID, key string) (*pb.TxnStatusResponse, *Error) {
+	request, response := &pb.TxnStatusRequest{TxnId: id[:], Key: []byte(key), Settle: true}, new(pb.TxnStatusResponse)
+	for {
+		if err := c.ask("Data/TxnStatus", request, response); err != nil {
+			return nil, err
+		}
+		if response.Known {
+			c.db.observe(response.Timestamp)
+			return response, nil
+		}
+		if err := c.recover(nodeError(ErrUnavailable, c.conn.address, "the transaction is prepared but not decided yet")); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// unknown does not wrap the failure itself, whose status would suggest that nothing was applied.
+func (c *call) unknown(id TxnID, key string, failure *Error) *Error {
+	e := errorf(ErrUnknownOutcome, "transaction %v may have been committed in %s: %s", id, c.db.fullName(), failure.Message)
+	e.Address, e.TxnID, e.Key, e.Keyspace, e.cause = failure.Address, id, key, c.db.fullName(), failure.cause
+	return e
+}
+
+// withoutDoubt returns the error to report for a commit that was settled as aborted.
+func withoutDoubt(err *Error) *Error {
+	if err.Status == ErrUnknownOutcome {
+		return nodeError(ErrDeadlineExceeded, err.Address, "the commit timed out and was aborted")
+	}
+	return err
+}

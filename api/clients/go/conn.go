@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lightcone
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"lightcone/internal/pb"
+)
+
+const (
+	responseBytesMax = 20 << 20
+	requestBytesMax  = 17 << 20
+	dialTimeout      = 10 * time.Second
+)
+
+// endpoint is one address of a name in the URL.
+type endpoint struct {
+	name, address string
+	rank          int // the name's position in the URL; lower is nearer
+}
+
+// conn is exactly one TCP connection. gRPC is not allowed to redial, because it could reach a node
+// that Hello has not identified.
+type conn struct {
+	endpoint
+	grpc   *grpc.ClientConn
+	socket *socket
+	config *tls.Config // nil for plaintext
+	token  string
+	rtt    time.Duration // of the first Hello
+
+	ctx    context.Context // ends when the connection is closed
+	cancel context.CancelFunc
+	reason atomic.Pointer[string] // why it was closed
+	stale  atomic.Bool            // takes no new calls
+	busyAt atomic.Pointer[time.Time]
+	users  int // guarded by pool.mu
+}
+
+// socket counts the bytes that cross a connection, which tells a slow node from a dead one.
+type socket struct {
+	net.Conn
+	read, written atomic.Int64
+	broken        atomic.Bool
+}
+
+func (s *socket) Read(p []byte) (int, error) {
+	n, err := s.Conn.Read(p)
+	s.read.Add(int64(n))
+	if err != nil {
+		s.broken.Store(true)
+	}
+	return n, err
+}
+
+func (s *socket) Write(p []byte) (int, error) {
+	s.written.Add(int64(len(p))) // first, because a slow link blocks the write
+	return s.Conn.Write(p)
+}
+
+func (c *conn) close(reason string) {
+	c.reason.CompareAndSwap(nil, &reason)
+	c.stale.Store(true)
+	c.cancel()
+	c.socket.Close()
+	c.grpc.Close()
+}
+
+func (c *conn) usable() bool { return !c.stale.Load() && !c.socket.broken.Load() }
+
+// busy reports whether the connection is moving bulk data, behind which a response may be queued.
+func (c *conn) busy() bool {
+	at := c.busyAt.Load()
+	return at != nil && time.Since(*at) < time.Second
+}
+
+// connect opens a connection and calls Hello. It returns the connection only on success.
+func (p *pool) connect(ctx context.Context, at endpoint, config *tls.Config, token string) (*conn, *pb.HelloResponse, *Error) {
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", at.address)
+	if err != nil {
+		e := nodeError(ErrUnavailable, at.address, "cannot connect: %v", err)
+		e.Reason = reasonUnreachable
+		return nil, nil, e
+	}
+	c := &conn{endpoint: at, socket: &socket{Conn: raw}, config: config, token: token}
+	transport, authority := net.Conn(c.socket), at.name
+	if config != nil {
+		secure := tls.Client(c.socket, config)
+		if err := secure.HandshakeContext(ctx); err != nil {
+			raw.Close()
+			if errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.HostnameError)) {
+				return nil, nil, nodeError(ErrUnauthenticated, at.address, "the node's certificate failed verification against ca.crt: %v", err)
+			}
+			return nil, nil, nodeError(ErrUnavailable, at.address, "the TLS handshake failed: %v", err)
+		}
+		transport, authority = secure, nodeName
+	}
+	var dialed atomic.Bool
+	dialer := func(context.Context, string) (net.Conn, error) {
+		if dialed.Swap(true) {
+			c.stale.Store(true)
+			return nil, errors.New("the connection was closed")
+		}
+		return transport, nil
+	}
+	// These options exist in every gRPC release since 1.33. TLS is already below gRPC.
+	c.grpc, err = grpc.Dial("passthrough:///"+at.address, grpc.WithInsecure(), grpc.WithContextDialer(dialer), grpc.WithAuthority(authority),
+		grpc.WithDisableRetry(), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(responseBytesMax), grpc.ForceCodec(codec{})))
+	if err != nil {
+		raw.Close()
+		return nil, nil, nodeError(ErrUnavailable, at.address, "cannot connect: %v", err)
+	}
+	c.ctx, c.cancel = context.WithCancel(p.ctx)
+	began := time.Now()
+	hello, failure := p.hello(ctx, c)
+	if failure != nil {
+		c.close(failure.Message)
+		return nil, nil, failure
+	}
+	c.rtt = time.Since(began)
+	return c, hello, nil
+}
+
+const reasonUnreachable = "UNREACHABLE"
+
+func (p *pool) hello(ctx context.Context, c *conn) (*pb.HelloResponse, *Error) {
+	response := new(pb.HelloResponse)
+	if err := p.unary(ctx, c, "Data/Hello", nil, response, nil); err != nil {
+		if err.Status == ErrNotSupported {
+			return nil, tooOld(c.address)
+		}
+		return nil, err
+	}
+	return response, p.identify(c.address, response.ClusterId)
+}
+
+func tooOld(address string) *Error {
+	return nodeError(ErrNotSupported, address, "the Go client needs a Lightcone node newer than release 0.3; upgrade the node, or check the address")
+}
+
+// dial is connect with the current credentials. If TLS may be at fault, it finds out how, using
+// connections that carry no token.
+func (p *pool) dial(ctx context.Context, at endpoint) (*conn, *pb.HelloResponse, *Error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	config, token := p.credentials.current(0), ""
+	if config != nil && config.GetClientCertificate == nil {
+		token = p.credentials.token
+	}
+	c, hello, err := p.connect(ctx, at, config, token)
+	if err == nil || err.Status != ErrUnavailable || err.detail != nil || err.Reason != "" {
+		return c, hello, err
+	}
+	responds := func(config *tls.Config) bool {
+		c, _, err := p.connect(ctx, at, config, "")
+		if err == nil {
+			c.close("it was a probe")
+		}
+		return err == nil || err.detail != nil || err.Status == ErrNotSupported || err.Status == ErrUnauthenticated
+	}
+	fault := ""
+	if config == nil {
+		// No CA is trusted here, so a node with TLS gets no further than showing its certificate.
+		if responds(&tls.Config{RootCAs: x509.NewCertPool(), ServerName: nodeName, NextProtos: []string{"h2"}}) {
+			fault = "the node requires TLS: specify a certificate directory with ?tls=DIR or LIGHTCONE_CERTS"
+		}
+	} else if anonymous := config.Clone(); config.GetClientCertificate != nil {
+		anonymous.GetClientCertificate = nil
+		if responds(anonymous) {
+			fault = "the node rejected the certificate in " + p.credentials.dir + ": it has expired, or the node does not trust its CA"
+		}
+	}
+	plain := fault == "" && config != nil && responds(nil)
+	if plain {
+		fault = "the node does not use TLS; use prefer:DIR while migrating a cluster to TLS"
+	}
+	if fault == "" {
+		return nil, nil, err
+	}
+	// The node may just have started, so the intended way gets a second chance.
+	if c, hello, err = p.connect(ctx, at, config, token); err == nil || err.Status != ErrUnavailable || ctx.Err() != nil {
+		return c, hello, err
+	}
+	if plain && p.credentials.allowsPlain {
+		return p.connect(ctx, at, nil, "")
+	}
+	return nil, nil, nodeError(ErrUnauthenticated, at.address, "%s", fault)
+}
+
+// codec sends requests that are already encoded, so that an encoding error is never mistaken for a
+// lost request.
+type codec struct{}
+
+func (codec) Name() string                       { return "proto" }
+func (codec) Marshal(v any) ([]byte, error)      { return v.([]byte), nil }
+func (codec) Unmarshal(data []byte, v any) error { return proto.Unmarshal(data, v.(proto.Message)) }
+
+func encode(request proto.Message) ([]byte, *Error) {
+	data, err := proto.Marshal(request)
+	if err != nil {
+		return nil, wrap(ErrInvalidArgument, err)
+	}
+	if len(data) > requestBytesMax {
+		e := invalid("the request has %d bytes; the limit is %d", len(data), requestBytesMax)
+		e.Limit = requestBytesMax
+		return nil, e
+	}
+	return data, nil
+}

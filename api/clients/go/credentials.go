@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lightcone
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+)
+
+const nodeName = "node.lightcone" // in every node's certificate, whatever its address
+
+// credentials is a certificate directory, whose files may change, and a token.
+type credentials struct {
+	dir, token  string
+	allowsPlain bool
+
+	mu      sync.Mutex
+	files   [][]byte // the CAs, then optionally a certificate and its key
+	config  *tls.Config
+	checked time.Time
+}
+
+func newCredentials(certs, token string) (*credentials, *Error) {
+	dir := strings.TrimPrefix(certs, "prefer:")
+	if dir == "" {
+		return nil, invalid("expected a directory after prefer:")
+	}
+	if strings.IndexFunc(token, func(r rune) bool { return r < '!' || r > '~' }) >= 0 {
+		return nil, invalid("the token contains a space, newline or other invalid character")
+	}
+	absolute, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, wrap(ErrInvalidArgument, err)
+	}
+	c := &credentials{dir: absolute, token: token, allowsPlain: dir != certs}
+	return c, c.load()
+}
+
+func (c *credentials) names() []string {
+	stems := []string{"client", "node", "tls"}
+	if c.token != "" {
+		stems = stems[:2] // A Kubernetes secret may be mounted only for its ca.crt.
+	}
+	for _, stem := range stems {
+		for _, suffix := range []string{".crt", ".key"} {
+			if _, err := os.Stat(filepath.Join(c.dir, stem+suffix)); !errors.Is(err, fs.ErrNotExist) {
+				return []string{"ca.crt", stem + ".crt", stem + ".key"}
+			}
+		}
+	}
+	return []string{"ca.crt"}
+}
+
+// load changes nothing unless the files are new, complete and valid.
+func (c *credentials) load() *Error {
+	var files [][]byte
+	names := c.names()
+	for _, name := range names {
+		content, err := os.ReadFile(filepath.Join(c.dir, name))
+		if err != nil {
+			return wrap(ErrInvalidArgument, err)
+		}
+		files = append(files, content)
+	}
+	if len(files) < len(c.files) || c.config != nil && bytes.Equal(bytes.Join(files, nil), bytes.Join(c.files, nil)) {
+		return nil
+	}
+	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: nodeName, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12}
+	if !config.RootCAs.AppendCertsFromPEM(files[0]) {
+		return invalid("%s does not contain a valid PEM certificate", filepath.Join(c.dir, "ca.crt"))
+	}
+	if len(files) > 1 {
+		pair, err := tls.X509KeyPair(files[1], files[2])
+		if err != nil {
+			return invalid("%s and %s are not a certificate and its unencrypted key in PEM format: %v", filepath.Join(c.dir, names[1]), names[2], err)
+		}
+		// By default, Go would silently omit a certificate whose CA the node does not list.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	c.files, c.config = files, config
+	return nil
+}
+
+// current returns the latest valid configuration, or nil for plaintext. It is the same pointer
+// until the files change.
+func (c *credentials) current(maxAge time.Duration) *tls.Config {
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.checked) >= maxAge {
+		c.checked = time.Now()
+		_ = c.load() // Invalid files are a rotation in progress.
+	}
+	return c.config
+}

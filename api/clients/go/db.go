@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package lightcone is the Go client of Lightcone, a sharded transactional database.
+//
+// A DB retries conflicts, fails over between nodes, and resolves commits whose response was lost.
+// Keys are strings, which may hold any bytes. Values are byte slices.
+//
+// A call ends when its context does, or when it has made no progress for the DB's timeout. A failed
+// commit was not applied unless the error is ErrUnknownOutcome. Test for that first, because such
+// an error also wraps the context's error if the commit was canceled after it was sent.
+package lightcone
+
+import (
+	"context"
+	"log"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"lightcone/internal/pb"
+)
+
+const warningsMax = 100 // distinct texts that are logged
+
+// DB is a handle on one keyspace. It is safe for concurrent use, and one per keyspace is enough.
+type DB struct {
+	keyspace    string
+	timeout     time.Duration
+	logf        func(format string, args ...any)
+	pool        *pool
+	calls, txns *gate
+	home        atomic.Pointer[pb.HomeRef] // never changes once it is set
+	latest      atomic.Uint64              // the highest commit or snapshot timestamp seen
+
+	mu        sync.Mutex
+	closing   bool
+	consumers map[*Consumer]struct{}
+	warned    map[string]bool
+}
+
+// An Option configures Open.
+type Option func(*settings)
+
+type settings struct {
+	timeout      time.Duration
+	certs, token string
+	logf         func(format string, args ...any)
+}
+
+// WithTimeout sets how long a call keeps retrying without progress. The default is 30 seconds.
+// Resolving a lost commit can take as long again.
+func WithTimeout(timeout time.Duration) Option { return func(s *settings) { s.timeout = timeout } }
+
+// WithCerts sets the certificate directory, overriding the URL and $LIGHTCONE_CERTS. Rotated files
+// are picked up automatically. The prefix "prefer:" allows nodes without TLS.
+func WithCerts(dir string) Option { return func(s *settings) { s.certs = dir } }
+
+// WithToken sets the access token, overriding $LIGHTCONE_TOKEN. It is sent only over TLS, and only
+// if there is no client certificate.
+func WithToken(token string) Option { return func(s *settings) { s.token = token } }
+
+// WithLogger sends warnings to logf instead of log.Printf. It must be safe for concurrent use.
+func WithLogger(logf func(format string, args ...any)) Option {
+	return func(s *settings) { s.logf = logf }
+}
+
+// Open validates a URL of the form lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR], or
+// $LIGHTCONE_URL if it is empty. List the nearest node first. The first call connects, and from
+// then on the DB uses only the cluster that it reached.
+func Open(url string, options ...Option) (*DB, error) {
+	t, err := parseURL(firstOf(url, os.Getenv("LIGHTCONE_URL")))
+	if err != nil {
+		return nil, err
+	}
+	s := settings{timeout: 30 * time.Second}
+	for _, option := range options {
+		option(&s)
+	}
+	if s.logf == nil {
+		s.logf = log.Printf
+	}
+	s.timeout = shorter(s.timeout, forever)
+	if _, err := millis("the timeout", s.timeout, forever); err != nil {
+		return nil, err
+	}
+	p := &pool{names: t.addresses, lookup: net.DefaultResolver.LookupHost}
+	if certs := firstOf(s.certs, t.certs, os.Getenv("LIGHTCONE_CERTS")); certs != "" {
+		if p.credentials, err = newCredentials(certs, firstOf(s.token, os.Getenv("LIGHTCONE_TOKEN"))); err != nil {
+			return nil, err
+		}
+	} else if s.token != "" {
+		return nil, invalid("a token requires TLS: specify a directory that contains ca.crt")
+	}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	return &DB{keyspace: t.keyspace, timeout: s.timeout, logf: s.logf, pool: p, calls: newGate(), txns: newGate(),
+		consumers: map[*Consumer]struct{}{}, warned: map[string]bool{}}, nil
+}
+
+func firstOf(texts ...string) string {
+	for _, text := range texts {
+		if text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+// Close closes the consumers, fails the calls in progress, and waits for the DB's goroutines. Locks
+// that are still held are lost and left to expire. The error is that of a consumer's Close.
+func (db *DB) Close() error {
+	db.mu.Lock()
+	db.closing = true
+	var consumers []*Consumer
+	for c := range db.consumers {
+		consumers = append(consumers, c)
+	}
+	db.mu.Unlock()
+	for _, c := range consumers {
+		c.leave()
+	}
+	var first error
+	for _, c := range consumers {
+		if err := c.Close(); first == nil {
+			first = err
+		}
+	}
+	db.pool.close()
+	return first
+}
+
+// Ping checks that a node of the cluster responds.
+func (db *DB) Ping(ctx context.Context) error {
+	return public(db.newCall(ctx).ask("Data/Hello", new(pb.HelloRequest), new(pb.HelloResponse)))
+}
+
+// Home returns the full name, such as "carts@eu", of the home that this DB uses in an active-active
+// keyspace. It returns "" for an ordinary keyspace.
+func (db *DB) Home(ctx context.Context) (string, error) {
+	if !strings.Contains(db.fullName(), "@") {
+		// A node checks the keyspace before it rejects a read without keys.
+		err := db.newCall(ctx).ask("Data/Read", new(pb.ReadRequest), new(pb.ReadResponse))
+		if err != nil && err.Status != ErrInvalidArgument {
+			return "", err
+		}
+	}
+	if name := db.fullName(); strings.Contains(name, "@") {
+		return name, nil
+	}
+	return "", nil
+}
+
+func (db *DB) fullName() string { return firstOf(db.home.Load().GetKeyspace(), db.keyspace) }
+
+func needsFullName(what string) string {
+	return what + " is valid in one home only, so use that home's full name"
+}
+
+func (db *DB) observe(timestamp uint64) {
+	for seen := db.latest.Load(); seen < timestamp && !db.latest.CompareAndSwap(seen, timestamp); {
+		seen = db.latest.Load()
+	}
+}
+
+// note takes the timestamp and the warning from a response's header, if it has one.
+func (db *DB) note(response proto.Message) {
+	if r, ok := response.(interface{ GetHeader() *pb.ResponseHeader }); ok {
+		db.observe(r.GetHeader().GetCertificate().GetTimestamp())
+		db.warn(r.GetHeader().GetWarning())
+	}
+}
+
+func (db *DB) warn(text string) {
+	if text == "" {
+		return
+	}
+	db.mu.Lock()
+	isNew := !db.warned[text] && len(db.warned) < warningsMax
+	if isNew {
+		db.warned[text] = true
+	}
+	db.mu.Unlock()
+	if isNew {
+		db.logf("lightcone: %s", text)
+	}
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lightcone
+
+import (
+	"context"
+	"sync/atomic"
+
+	"lightcone/internal/pb"
+)
+
+const clearBatch = 2000 // keys per commit
+
+// A ScanOption is Limit, Reverse or a ReadOption. Transactions accept only the first two.
+type ScanOption interface{ applyScan(*scanOptions) }
+
+type scanOptions struct {
+	limit    uint64
+	reverse  bool
+	keysOnly bool
+	read     []ReadOption
+	err      *Error
+}
+
+type scanOption func(*scanOptions)
+
+func (o scanOption) applyScan(s *scanOptions) { o(s) }
+func (o ReadOption) applyScan(s *scanOptions) { s.read = append(s.read, o) }
+
+// Limit ends a scan after n rows, which must be at least 1.
+func Limit(n int) ScanOption {
+	return scanOption(func(s *scanOptions) {
+		if s.limit = uint64(n); n < 1 {
+			s.err = invalid("the limit must be at least 1, not %d", n)
+		}
+	})
+}
+
+// Reverse scans in descending key order.
+func Reverse() ScanOption { return scanOption(func(s *scanOptions) { s.reverse = true }) }
+
+func parseScan(r Range, options []ScanOption) scanOptions {
+	s := scanOptions{err: r.err}
+	for _, option := range options {
+		option.applyScan(&s)
+	}
+	return s
+}
+
+// Rows iterates over a scan. Call Next until it returns false, and then check Err. Close it if you
+// stop early. Only Close may be called from another goroutine.
+type Rows struct {
+	fetch  func() (*pb.ScanRow, *Error) // returns neither at the end
+	stop   func()
+	closed atomic.Bool
+	row    Row
+	err    *Error
+}
+
+func noRows(err *Error) *Rows {
+	return &Rows{fetch: func() (*pb.ScanRow, *Error) { return nil, err }, stop: func() {}}
+}
+
+// Next advances to the next row, and reports whether there is one.
+func (r *Rows) Next() bool {
+	if r.closed.Load() {
+		return false
+	}
+	var row *pb.ScanRow
+	if row, r.err = r.fetch(); row == nil {
+		r.Close()
+		return false
+	}
+	r.row = toRow(string(row.Key), row)
+	return true
+}
+
+// Row returns the current row.
+func (r *Rows) Row() Row { return r.row }
+
+// Err returns the error that ended the iteration, if any.
+func (r *Rows) Err() error { return public(r.err) }
+
+// Close ends the iteration.
+func (r *Rows) Close() {
+	r.closed.Store(true)
+	r.stop()
+}
+
+// All returns the remaining rows.
+func (r *Rows) All() ([]Row, error) {
+	var rows []Row
+	for r.Next() {
+		rows = append(rows, r.row)
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return rows, nil
+}
+
+// Scan iterates over a range in key order. All rows are from one snapshot, which is chosen at the
+// first Next, and is kept across failovers and however slowly you read.
+func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Rows {
+	o := parseScan(r, options)
+	c, s, err := db.newRead(ctx, o.read)
+	if o.err != nil {
+		err = o.err
+	}
+	if err != nil || r.empty {
+		return noRows(err)
+	}
+	request := &pb.ScanRequest{Start: []byte(r.start), End: []byte(r.end), Limit: o.limit, Reverse: o.reverse, KeysOnly: o.keysOnly,
+		OneSnapshot: true, Consistency: s.level, At: s.at, AtLeast: s.atLeast, MaxStalenessUs: s.staleness}
+	f, page := newFeed(c, "Data/Scan", request), &pb.ScanResponse{More: true}
+	return &Rows{stop: f.close, fetch: func() (*pb.ScanRow, *Error) {
+		for len(page.Rows) == 0 {
+			if !page.More || !f.next(page) {
+				return nil, f.err
+			}
+			if len(page.Cursor) == 0 && (page.More || len(request.Cursor) > 0 && f.fresh) {
+				return nil, tooOld(c.conn.address) // It would repeat rows.
+			}
+			if request.Cursor = page.Cursor; !page.More {
+				f.cancel()
+			}
+		}
+		row := page.Rows[0]
+		page.Rows = page.Rows[1:]
+		return row, nil
+	}}
+}
+
+// Clear deletes a range of any size, and returns the number of keys deleted, also after an error.
+// Unlike DeleteRange, it is not atomic, and keys that are written meanwhile may remain.
+func (db *DB) Clear(ctx context.Context, r Range) (deleted int64, err error) {
+	if r.err == nil && r.start == "" && r.end == "" {
+		return 0, invalid(`the range to clear must not be unbounded; to delete every key, use Between("\x00", "")`)
+	}
+	for {
+		rows, err := db.Scan(ctx, r, Limit(clearBatch), scanOption(func(s *scanOptions) { s.keysOnly = true })).All()
+		if len(rows) == 0 {
+			return deleted, err
+		}
+		ops := make([]Op, len(rows))
+		for i, row := range rows {
+			ops[i] = Delete(row.Key)
+		}
+		if _, err := db.Commit(ctx, ops...); err != nil {
+			return deleted, err
+		}
+		deleted, r = deleted+int64(len(rows)), r.After(rows[len(rows)-1].Key)
+	}
+}

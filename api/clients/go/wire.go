@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lightcone
+
+import (
+	"context"
+	"io"
+	"regexp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"lightcone/internal/pb"
+)
+
+const (
+	watchdogTick = 100 * time.Millisecond
+	busyDiscount = 20 // how much slower patience runs out while the connection moves bulk data
+)
+
+type traceparentKey struct{}
+
+var traceparentPattern = regexp.MustCompile(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
+
+// WithTraceparent returns a context whose calls carry a W3C trace context. As that standard asks,
+// a malformed value is ignored.
+func WithTraceparent(ctx context.Context, traceparent string) context.Context {
+	if !traceparentPattern.MatchString(traceparent) {
+		return ctx
+	}
+	return context.WithValue(ctx, traceparentKey{}, traceparent)
+}
+
+// limits says how long to wait for a node.
+type limits struct {
+	patience time.Duration
+	deadline time.Time       // does not apply while the connection is busy
+	ctx      context.Context // optional, in addition to the stream's own
+}
+
+// stream is one gRPC call of any kind. Its errors have ACTION_RESOLVE if it may have reached the
+// node.
+type stream struct {
+	conn    *conn
+	grpc    grpc.ClientStream
+	ctx     context.Context
+	cancel  context.CancelFunc
+	stalled atomic.Pointer[Error]
+}
+
+// endOfStream is the result of receive when the node has closed the stream with OK.
+var endOfStream = nodeError(ErrUnavailable, "", "the stream ended early")
+
+var bidirectional = &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
+
+func (p *pool) open(ctx context.Context, c *conn, method string, l *limits) (*stream, *Error) {
+	md := metadata.MD{} // replaces the caller's, which is meant for other services
+	if cluster := p.cluster.Load(); cluster != nil {
+		md.Set("lightcone-cluster", *cluster)
+	}
+	if c.token != "" {
+		md.Set("authorization", "Bearer "+c.token)
+	}
+	if traceparent, ok := ctx.Value(traceparentKey{}).(string); ok {
+		md.Set("traceparent", traceparent)
+	}
+	s := &stream{conn: c}
+	s.ctx, s.cancel = context.WithCancel(metadata.NewOutgoingContext(ctx, md))
+	defer s.watch(l)()
+	var err error
+	if s.grpc, err = c.grpc.NewStream(s.ctx, bidirectional, "/lightcone.v1."+method); err != nil {
+		s.cancel()
+		e := s.failure(err, nil)
+		e.action = pb.Action_ACTION_NEXT_NODE // Nothing was sent.
+		return nil, e
+	}
+	return s, nil
+}
+
+// watch cancels the stream if it exceeds the limits before the returned function is called.
+func (s *stream) watch(l *limits) (stop func()) {
+	if l == nil {
+		return func() {}
+	}
+	var mu sync.Mutex
+	var timer *time.Timer
+	var spent time.Duration
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(watchdogTick, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if timer == nil {
+			return
+		}
+		busy := s.conn.busy()
+		if spent += watchdogTick / busyDiscount; !busy {
+			spent += watchdogTick - watchdogTick/busyDiscount
+		}
+		if spent > l.patience || !busy && time.Now().After(l.deadline) || l.ctx != nil && l.ctx.Err() != nil {
+			s.stalled.Store(nodeError(ErrDeadlineExceeded, s.conn.address, "the node did not respond in time"))
+			s.cancel()
+			return
+		}
+		timer.Reset(watchdogTick)
+	})
+	return func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if timer != nil {
+			timer.Stop()
+			timer = nil
+		}
+	}
+}
+
+func (s *stream) failure(err error, trailer metadata.MD) *Error {
+	e := fromRPC(err, trailer, s.conn.address)
+	if e.detail != nil || !e.inDoubt() {
+		return e
+	}
+	if stalled := s.stalled.Load(); stalled != nil {
+		e.Status, e.Message = stalled.Status, stalled.Message
+	} else if reason := s.conn.reason.Load(); reason != nil {
+		e.Status, e.Message = ErrUnavailable, *reason
+	}
+	return e
+}
+
+// send leaves it to receive to report a broken stream.
+func (s *stream) send(request []byte, l *limits) {
+	defer s.watch(l)()
+	_ = s.grpc.SendMsg(request)
+}
+
+func (s *stream) receive(response proto.Message, l *limits) *Error {
+	defer s.watch(l)()
+	switch err := s.grpc.RecvMsg(response); err {
+	case nil:
+		return nil
+	case io.EOF:
+		return endOfStream
+	default:
+		return s.failure(err, s.grpc.Trailer())
+	}
+}
+
+// expect is receive where the stream must not end.
+func (s *stream) expect(response proto.Message, l *limits) *Error {
+	err := s.receive(response, l)
+	if err == endOfStream {
+		err = nodeError(err.Status, s.conn.address, "%s", err.Message)
+		err.action = pb.Action_ACTION_RESOLVE
+	}
+	return err
+}
+
+// unary makes one attempt of a call. Every unary request leaves the client here, so this is the
+// place to multiplex them on a connection's Batch stream.
+func (p *pool) unary(ctx context.Context, c *conn, method string, request []byte, response proto.Message, l *limits) *Error {
+	s, err := p.open(ctx, c, method, l)
+	if err != nil {
+		return err
+	}
+	defer s.cancel()
+	defer s.watch(l)()
+	s.send(request, nil)
+	_ = s.grpc.CloseSend()
+	if err := s.expect(response, nil); err != nil {
+		return err
+	}
+	_ = s.receive(new(pb.HelloRequest), nil) // Reading the status avoids resetting the stream.
+	return nil
+}

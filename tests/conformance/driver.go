@@ -1,0 +1,425 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// The Go client's driver. See driver.md.
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io"
+	"log"
+	"math/big"
+	"os"
+	"strconv"
+	"time"
+
+	"lightcone"
+)
+
+// binary is a string that is hex in JSON.
+type binary string
+
+func (b binary) MarshalText() ([]byte, error) { return []byte(hex.EncodeToString([]byte(b))), nil }
+
+func (b *binary) UnmarshalText(text []byte) error {
+	data, err := hex.DecodeString(string(text))
+	*b = binary(data)
+	return err
+}
+
+// order is also a mutation, a condition or a tuple element.
+type order struct {
+	Op, Kind, Name, On, URL, Token, Topic, Text, How, Reason string
+	Prefix, Start, End, Value, Payload                       binary
+	Key, Bytes                                               *binary
+	String, Integer                                          *string
+	Mutations, When, Items                                   []order
+	Shards, Count, Take, Room                                int
+	Limit                                                    *int
+	Reverse                                                  bool
+
+	At, After, Version lightcone.Timestamp `json:",string"`
+	Amount             int64               `json:",string"`
+	Min, Max           *int64              `json:",string"`
+	TxnID              binary              `json:"txn_id"`
+	ForUpdate          bool                `json:"for_update"`
+	TimeoutMs          time.Duration       `json:"timeout_ms"`
+	WaitMs             time.Duration       `json:"wait_ms"`
+	TTLMs              *time.Duration      `json:"ttl_ms"`
+	NotBeforeMs        *int64              `json:"not_before_ms"`
+}
+
+type answer map[string]any
+
+// object is an open stream or lock.
+type object struct {
+	next     func() (answer, error)
+	close    func() error
+	consumer *lightcone.Consumer
+	lock     *lightcone.Lock
+}
+
+var (
+	ctx       = context.Background()
+	input     = json.NewDecoder(os.Stdin)
+	output    = json.NewEncoder(os.Stdout)
+	db        *lightcone.DB
+	objects   = map[string]object{}
+	errRaised = errors.New("raised by the driver")
+)
+
+func main() {
+	for o, ok := read(); ok; o, ok = read() {
+		write(serve(o))
+	}
+	for _, it := range objects {
+		_ = it.close()
+	}
+	if db != nil {
+		_ = db.Close()
+	}
+}
+
+func read() (o order, ok bool) {
+	err := input.Decode(&o)
+	if err != nil && err != io.EOF {
+		log.Fatal(err)
+	}
+	return o, err == nil
+}
+
+func write(a answer, err error) {
+	var failure *lightcone.Error
+	if errors.As(err, &failure) {
+		a = answer{"error": string(failure.Status), "message": err.Error(), "key": binary(failure.Key)}
+		if failure.TxnID != (lightcone.TxnID{}) {
+			a["txn_id"] = failure.TxnID.String()
+		}
+	} else if err != nil {
+		log.Fatal(err)
+	} else if a == nil {
+		a = answer{}
+	}
+	if err := output.Encode(a); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func (o order) key() string { return string(*o.Key) }
+
+func (o order) id() (id lightcone.TxnID) {
+	copy(id[:], o.TxnID)
+	return id
+}
+
+func (o order) keys() lightcone.Range {
+	if o.Key != nil {
+		return lightcone.Key(o.key())
+	}
+	return lightcone.Prefix(string(o.Prefix)).From(string(o.Start)).Before(string(o.End))
+}
+
+func decimal(t lightcone.Timestamp) string { return strconv.FormatUint(uint64(t), 10) }
+
+func timestamp(t lightcone.Timestamp, err error) (answer, error) {
+	return answer{"timestamp": decimal(t)}, err
+}
+
+func row(r *lightcone.Row, err error) (answer, error) {
+	if r == nil {
+		return answer{"row": nil}, err
+	}
+	return answer{"row": answer{"value": binary(r.Value), "version": decimal(r.Version), "expires_at": decimal(r.ExpiresAt)}}, nil
+}
+
+func pair(r lightcone.Row) answer { return answer{"key": binary(r.Key), "value": binary(r.Value)} }
+
+func ops(o order) (all []lightcone.Op) {
+	for _, it := range append(o.When, o.Mutations...) {
+		all = append(all, op(it))
+	}
+	return all
+}
+
+func op(o order) lightcone.Op {
+	switch o.Kind {
+	case "put":
+		if o.TTLMs != nil {
+			return lightcone.Put(o.key(), []byte(o.Value), lightcone.TTL(*o.TTLMs*time.Millisecond))
+		}
+		return lightcone.Put(o.key(), []byte(o.Value))
+	case "delete":
+		return lightcone.Delete(o.key())
+	case "delete_prefix":
+		return lightcone.DeleteRange(lightcone.Prefix(o.key()))
+	case "add":
+		var bounds []lightcone.CounterOption
+		if o.Min != nil {
+			bounds = append(bounds, lightcone.Min(*o.Min))
+		}
+		if o.Max != nil {
+			bounds = append(bounds, lightcone.Max(*o.Max))
+		}
+		return lightcone.Add(o.key(), o.Amount, bounds...)
+	case "emit":
+		if o.NotBeforeMs != nil {
+			return lightcone.Emit(o.Topic, o.key(), []byte(o.Payload), lightcone.NotBefore(time.UnixMilli(*o.NotBeforeMs)))
+		}
+		return lightcone.Emit(o.Topic, o.key(), []byte(o.Payload))
+	case "exists":
+		return lightcone.IfExists(o.key())
+	case "absent":
+		return lightcone.IfAbsent(o.key())
+	case "equals":
+		return lightcone.IfEquals(o.key(), []byte(o.Value))
+	case "version_equals":
+		return lightcone.IfVersion(o.key(), o.Version)
+	}
+	panic("unknown kind " + o.Kind)
+}
+
+func serve(o order) (_ answer, err error) {
+	switch o.Op {
+	case "connect":
+		db, err = lightcone.Open(o.URL, lightcone.WithTimeout(o.TimeoutMs*time.Millisecond), lightcone.WithToken(o.Token))
+		return nil, err
+	case "disconnect":
+		objects = map[string]object{}
+		return nil, db.Close()
+	case "create_keyspace":
+		created, err := db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{Shards: o.Shards})
+		return answer{"created": created}, err
+	case "get":
+		if o.At != 0 {
+			return row(db.GetRow(ctx, o.key(), lightcone.At(o.At)))
+		}
+		return row(db.GetRow(ctx, o.key()))
+	case "count":
+		count, err := db.Count(ctx, o.keys())
+		return answer{"count": count}, err
+	case "commit":
+		if o.TxnID != "" {
+			return timestamp(db.CommitWithID(ctx, o.id(), ops(o)...))
+		}
+		return timestamp(db.Commit(ctx, ops(o)...))
+	case "increment":
+		value, err := db.Increment(ctx, o.key(), o.Amount)
+		return answer{"value": strconv.FormatInt(value, 10)}, err
+	case "settle":
+		t, err := db.Settle(ctx, o.id(), o.key())
+		if t == 0 {
+			return answer{"timestamp": nil}, err
+		}
+		return timestamp(t, err)
+	case "burst":
+		return nil, burst(o)
+	case "clear":
+		deleted, err := db.Clear(ctx, o.keys())
+		return answer{"deleted": deleted}, err
+	case "pack":
+		return pack(o.Items)
+	case "transact":
+		if _, err = db.Transact(ctx, attempt); err == errRaised {
+			return answer{"raised": true}, nil
+		}
+		return answer{"done": true}, err
+	}
+	return serveOutbox(o)
+}
+
+func serveOutbox(o order) (answer, error) {
+	switch o.Op {
+	case "backlog":
+		backlog, err := db.Backlog(ctx, o.Topic)
+		return answer{"pending": backlog.Pending, "dead": backlog.Dead}, err
+	case "dead_letters":
+		messages, list := []answer{}, db.DeadLetters(ctx, o.Topic, lightcone.Range{})
+		for list.Next() {
+			m := list.Message()
+			messages = append(messages, answer{"key": binary(m.Key), "payload": binary(m.Payload), "reason": m.Reason})
+		}
+		return answer{"messages": messages}, list.Err()
+	case "cancel_messages":
+		canceled, err := db.CancelMessages(ctx, o.Topic, o.key())
+		return answer{"canceled": canceled}, err
+	}
+	return serveObject(o)
+}
+
+func serveObject(o order) (answer, error) {
+	switch it := objects[o.On]; o.Op {
+	case "next":
+		item, err := it.next()
+		return answer{"item": item}, err
+	case "answer":
+		if o.How == "done" {
+			return nil, it.consumer.Message().Ack()
+		}
+		return nil, it.consumer.Message().Reject(o.Reason)
+	case "held":
+		return answer{"held": it.lock.Held()}, nil
+	case "close":
+		delete(objects, o.On)
+		return nil, it.close()
+	case "scan":
+		objects[o.Name] = scan(o)
+		return nil, nil
+	case "observe":
+		objects[o.Name] = observe(o)
+		return nil, nil
+	case "watch":
+		return nil, watch(o)
+	case "consume":
+		return nil, consume(o)
+	case "lock":
+		return lock(o)
+	}
+	return answer{"unsupported": true}, nil
+}
+
+func burst(o order) (first error) {
+	results := make(chan error)
+	for i := 0; i < o.Count; i++ {
+		go func(key string) {
+			_, err := db.Put(ctx, key, []byte(o.Value))
+			results <- err
+		}(string(o.Prefix) + strconv.Itoa(i))
+	}
+	for i := 0; i < o.Count; i++ {
+		if err := <-results; first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
+func pack(items []order) (answer, error) {
+	var elements []any
+	for _, item := range items {
+		if item.String != nil {
+			elements = append(elements, *item.String)
+		} else if item.Bytes != nil {
+			elements = append(elements, []byte(*item.Bytes))
+		} else {
+			n, _ := new(big.Int).SetString(*item.Integer, 10)
+			elements = append(elements, n)
+		}
+	}
+	key, err := lightcone.Pack(elements...)
+	return answer{"key": binary(key)}, err
+}
+
+func attempt(txn *lightcone.Txn) (err error) {
+	for a := (answer{"attempt": true}); err == nil; {
+		write(a, nil)
+		switch o, _ := read(); o.Op {
+		case "get":
+			var options []lightcone.GetOption
+			if o.ForUpdate {
+				options = append(options, lightcone.ForUpdate())
+			}
+			a, err = row(txn.GetRow(ctx, o.key(), options...))
+		case "scan":
+			taken, rows := []answer{}, txn.Scan(ctx, o.keys())
+			for len(taken) < o.Take && rows.Next() {
+				taken = append(taken, pair(rows.Row()))
+			}
+			a, err = answer{"rows": taken}, rows.Err()
+		case "write":
+			a, err = nil, txn.Write(ops(o)...)
+		case "return":
+			return nil
+		default:
+			return errRaised
+		}
+	}
+	return err
+}
+
+func infallible(close func()) func() error { return func() error { close(); return nil } }
+
+func scan(o order) object {
+	var options []lightcone.ScanOption
+	if o.Limit != nil {
+		options = append(options, lightcone.Limit(*o.Limit))
+	}
+	if o.Reverse {
+		options = append(options, lightcone.Reverse())
+	}
+	rows := db.Scan(ctx, o.keys(), options...)
+	return object{close: infallible(rows.Close), next: func() (answer, error) {
+		if !rows.Next() {
+			return nil, rows.Err()
+		}
+		return pair(rows.Row()), nil
+	}}
+}
+
+func watch(o order) error {
+	w, err := db.Watch(ctx, o.keys(), lightcone.WatchOptions{After: o.After})
+	if err != nil {
+		return err
+	}
+	var changes []lightcone.Change
+	objects[o.Name] = object{close: infallible(w.Close), next: func() (answer, error) {
+		if len(changes) == 0 {
+			if !w.Next() {
+				return nil, w.Err()
+			}
+			changes = w.Batch().Changes
+		}
+		c := changes[0]
+		item := answer{"key": binary(c.Key), "value": nil, "timestamp": decimal(c.Timestamp)}
+		if changes = changes[1:]; c.Value != nil {
+			item["value"] = binary(c.Value)
+		}
+		return item, nil
+	}}
+	return nil
+}
+
+func observe(o order) object {
+	observer := db.Observe(ctx, o.key())
+	return object{close: infallible(observer.Close), next: func() (answer, error) {
+		if !observer.Next() {
+			return nil, observer.Err()
+		} else if observer.Holder() == nil {
+			return answer{"holder": nil}, nil
+		}
+		return answer{"holder": observer.Holder().Text}, nil
+	}}
+}
+
+func consume(o order) error {
+	c, err := db.Consume(ctx, o.Topic, lightcone.ConsumeOptions{Prefetch: o.Room})
+	if err != nil {
+		return err
+	}
+	objects[o.Name] = object{consumer: c, close: c.Close, next: func() (answer, error) {
+		if !c.Next() {
+			return nil, c.Err()
+		}
+		return answer{"key": binary(c.Message().Key), "payload": binary(c.Message().Payload), "tries": c.Message().Tries}, nil
+	}}
+	return nil
+}
+
+func lock(o order) (answer, error) {
+	acquire := db.Lock
+	if o.WaitMs == 0 {
+		acquire = db.TryLock
+	}
+	l, err := acquire(ctx, o.key(), lightcone.LockOptions{TTL: *o.TTLMs * time.Millisecond, Text: o.Text, Wait: o.WaitMs * time.Millisecond})
+	if err != nil {
+		return nil, err
+	}
+	objects[o.Name] = object{lock: l, close: func() error {
+		if err := l.Unlock(ctx); !errors.Is(err, lightcone.ErrConditionFailed) { // The other clients return false.
+			return err
+		}
+		return nil
+	}}
+	return answer{"token": strconv.FormatUint(l.Token(), 10)}, nil
+}
