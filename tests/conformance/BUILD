@@ -10,3 +10,13 @@ lightcone_cc_binary(
         "//deploy/bazel/sys:pthread",
     ],
 )
+
+filegroup(
+    name = "go",
+    srcs = [
+        "build_go",
+        "driver.go",
+        "with_go",
+    ],
+    visibility = ["//tests:__subpackages__"],
+)

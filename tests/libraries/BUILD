@@ -138,6 +138,16 @@ cluster_test(
 )
 
 cluster_test(
+    name = "go_test",
+    data = glob(["go/*"]) + [
+        ":fixtures",
+        "//:docs/how-to/go-client.md",
+        "//tests/conformance:go",
+    ],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "ruby_test",
     data = [":fixtures"],
     tags = ["full"],

@@ -24,7 +24,7 @@ class SourcesTest(unittest.TestCase):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         run(CLIENTS / "generate", folder)
         names = [path.relative_to(folder) for path in folder.rglob("*") if path.is_file()]
-        self.assertEqual(len(names), 3)
+        self.assertEqual(len(names), 4)
         for name in names:
             self.assertTrue((folder / name).read_bytes() == (CLIENTS / name).read_bytes(),
                             f"api/clients/{name} is out of date: run api/clients/generate, and commit what it writes")

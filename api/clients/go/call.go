@@ -48,7 +48,7 @@ func (db *DB) newCall(ctx context.Context) *call {
 
 // restart grants a new timeout.
 func (c *call) restart(timeout time.Duration) *call {
-	c.timeout, c.deadline, c.patience = timeout, time.Now().Add(timeout), shorter(firstPatience, timeout/3)
+	c.timeout, c.deadline, c.patience = timeout, time.Now().Add(timeout+c.hold), shorter(firstPatience, timeout/3)
 	c.failures, c.telling = 0, nil
 	return c
 }
@@ -154,7 +154,7 @@ func (c *call) open(method string) (*stream, *Error) {
 
 // recover follows the error's action. It returns nil once the next attempt may start.
 func (c *call) recover(err *Error) *Error {
-	if interruption := c.interrupted(); interruption != nil && (err.retryable() || err.cause != nil) {
+	if interruption := c.interrupted(); interruption != nil && (err.retryable() || err.Status == interruption.Status) {
 		if c.telling != nil {
 			interruption.Message += "; the last failure was " + c.telling.Error()
 		}

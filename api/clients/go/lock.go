@@ -95,6 +95,7 @@ func (db *DB) lock(ctx context.Context, key string, options LockOptions) (*Lock,
 		if err.Status != ErrLockBusy && !err.retryable() || !time.Now().Before(end) {
 			return nil, withoutDoubt(err)
 		}
+		sleep(ctx.Done(), jitter(4)) // The node may have stopped waiting early.
 	}
 }
 
@@ -106,8 +107,7 @@ func (l *Lock) acquire(ctx context.Context, request *pb.AcquireRequest) *Error {
 	}
 	id, response := NewTxnID(), new(pb.AcquireResponse)
 	request.TxnId, c.hold, l.renewed = id[:], time.Duration(request.WaitMs)*time.Millisecond, time.Now()
-	c.deadline = c.deadline.Add(c.hold)
-	if err := c.ask("Data/Acquire", request, response); err != nil {
+	if err := c.restart(c.timeout).ask("Data/Acquire", request, response); err != nil {
 		if c.inDoubt {
 			l.undo(ctx, id)
 		}

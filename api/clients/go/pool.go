@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/hex"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -109,7 +110,7 @@ func (p *pool) take(ctx context.Context, deadline time.Time) (*conn, *Error) {
 		case <-ctx.Done():
 			err = contextError(ctx)
 		case <-timer.C:
-			err = nodeError(ErrUnavailable, "", "no node responded")
+			err = nodeError(ErrUnavailable, strings.Join(p.names, ","), "no node responded")
 		}
 		timer.Stop()
 		if err != nil {

@@ -18,7 +18,12 @@ func Prefix(prefix string) Range { return Range{start: prefix, end: prefixEnd(pr
 
 // TuplePrefix returns a packed tuple and all tuples that extend it. Unlike Prefix, it matches only
 // whole elements.
-func TuplePrefix(packed string) Range { return Range{start: packed, end: packed + "\xff"} }
+func TuplePrefix(packed string) Range {
+	if packed == "" {
+		return Range{}
+	}
+	return Range{start: packed, end: packed + "\xff"}
+}
 
 // Between returns the keys from start up to but not including end. An empty bound is open.
 func Between(start, end string) Range {

@@ -11,14 +11,16 @@ import (
 	"time"
 )
 
+const cancelGrace = time.Second // for a handler to return after its context has ended
+
 // WorkOptions configures DB.Work.
 type WorkOptions struct {
 	// Concurrency is the maximum number of running handlers. The default is 1.
 	Concurrency int
 	// Prefetch is the maximum number of running and waiting messages. The default is Concurrency.
 	Prefetch int
-	// Timeout is how long a handler may run. The default is 1h. After that, it is reported, its
-	// context ends, its message is retried, and its slot goes to the next message.
+	// Timeout is how long a handler may run. The default is 1h. After that, its context ends. If
+	// it still does not return, it is reported, its message is retried, and it loses its slot.
 	Timeout time.Duration
 	// MaxHung is how many handlers may still be running past their timeout before Work fails with
 	// ErrResourceExhausted. The default is 16 more than Concurrency.
@@ -126,32 +128,32 @@ func (w *worker) run(ctx context.Context) *Error {
 func (w *worker) handle(ctx context.Context, m *Message) {
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
-	var decided atomic.Bool // by whichever comes first: the handler's end or its timeout
-	result := make(chan error, 1)
+	result := make(chan error)
+	abandoned := make(chan struct{})
 	go func() {
 		err := error(errorf(ErrCanceled, "the handler called runtime.Goexit"))
 		defer func() {
 			if panicked := recover(); panicked != nil {
 				err = fmt.Errorf("the handler panicked: %v\n%s", panicked, debug.Stack())
 			}
-			if result <- err; decided.Swap(true) {
+			select {
+			case result <- err:
+			case <-abandoned:
 				w.hung.Add(-1)
 			}
 		}()
 		err = w.handler(ctx, m)
 	}()
+	defer close(abandoned)
+	timer := time.NewTimer(w.Timeout + cancelGrace)
+	defer timer.Stop()
 	var err error
 	select {
 	case err = <-result:
 	case <-w.consumer.db.pool.ctx.Done():
 		return
-	case <-ctx.Done():
-		if decided.Swap(true) {
-			err = <-result
-			break
-		}
-		overdue := errorf(ErrDeadlineExceeded, "the handler did not return within %v", w.Timeout)
-		overdue.cause, err = ctx.Err(), overdue
+	case <-timer.C:
+		err = errorf(ErrDeadlineExceeded, "the handler did not return within %v", w.Timeout)
 		if w.hung.Add(1) > int64(w.MaxHung) {
 			w.failure.Store(errorf(ErrResourceExhausted, "more than %d handlers are hung; a handler must return when its context ends", w.MaxHung))
 			w.stop()

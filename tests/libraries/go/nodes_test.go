@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package idioms
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/h2c"
+
+	"lightcone"
+)
+
+// proxy forwards the calls that intercept does not handle, and returns its address.
+func proxy(t *testing.T, intercept func(http.ResponseWriter, *http.Request) bool) string {
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node})
+	forward.Transport = &http2.Transport{AllowHTTP: true, DialTLS: func(network, address string, _ *tls.Config) (net.Conn, error) {
+		return net.Dial(network, address)
+	}}
+	server := httptest.NewServer(h2c.NewHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !intercept(w, r) {
+			forward.ServeHTTP(w, r)
+		}
+	}), new(http2.Server)))
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
+}
+
+func TestAProxysSizeLimitIsReportedAtOnce(t *testing.T) {
+	fresh(t)
+	var commits atomic.Int32
+	db := open(t, proxy(t, func(w http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasSuffix(r.URL.Path, "/Commit") {
+			return false
+		}
+		commits.Add(1)
+		http.Error(w, "too large", http.StatusRequestEntityTooLarge)
+		return true
+	}))
+	fails(t, failure(db.Put(ctx, "k", make([]byte, 1<<20))), lightcone.ErrResourceExhausted, "413")
+	equal(t, commits.Load(), int32(1))
+}
+
+func TestAReleasedNodeIsSkipped(t *testing.T) {
+	fresh(t)
+	old := proxy(t, func(w http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasSuffix(r.URL.Path, "/Hello") {
+			t.Errorf("the old node got %s", r.URL.Path)
+		}
+		w.Header().Set("Content-Type", "application/grpc")
+		w.Header().Set("Grpc-Status", "12")
+		return true
+	})
+	fails(t, failure(open(t, old).Put(ctx, "k", nil)), lightcone.ErrNotSupported, "upgrade")
+	must(open(t, old+","+node).Put(ctx, "k", nil))
+}
+
+func TestTLSFaultsAreNamed(t *testing.T) {
+	fresh(t)
+	secure, certs := os.Getenv("SECURE_NODE"), os.Getenv("CERTS")
+	fails(t, open(t, secure).Ping(ctx), lightcone.ErrUnauthenticated, "requires TLS")
+	fails(t, open(t, secure, lightcone.WithCerts(os.Getenv("EXPIRED_CERTS"))).Ping(ctx), lightcone.ErrUnauthenticated, "rejected the certificate")
+	fails(t, open(t, node, lightcone.WithCerts(certs)).Ping(ctx), lightcone.ErrUnauthenticated, "does not use TLS")
+	for _, address := range []string{secure, node} {
+		equal(t, open(t, address, lightcone.WithCerts("prefer:"+certs)).Ping(ctx), nil)
+	}
+}
+
+func TestAHomeIsChosenOnce(t *testing.T) {
+	db := must(lightcone.Open("lightcone://" + node + "/carts"))
+	defer db.Close()
+	fails(t, failure(db.CommitWithID(ctx, lightcone.NewTxnID(), lightcone.Add("n", 1))), lightcone.ErrInvalidArgument, "full name")
+	must(db.Transact(ctx, func(txn *lightcone.Txn) error { return txn.Write(lightcone.Add("n", 1)) }))
+	must(db.Commit(ctx, lightcone.Add("n", 1)))
+	equal(t, []any{must(db.Home(ctx)), string(must(db.Get(ctx, "n"))), keysOf(db)}, []any{"carts@region1", "2", []string{"n"}})
+	fails(t, failure(db.Lock(ctx, "lock", lightcone.LockOptions{})), lightcone.ErrInvalidArgument, "ordinary keyspace")
+}
