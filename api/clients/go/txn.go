@@ -75,6 +75,9 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 			}
 			return 0, err
 		}
+		if !failure.retryable() {
+			return 0, failure
+		}
 		if retry = t.retry; failure.action == pb.Action_ACTION_NEW_ID {
 			id = NewTxnID()
 		}

@@ -5,7 +5,7 @@ Go has one protobuf registry per program. The file and its package are renamed, 
 """
 import sys
 
-from google.protobuf import descriptor_pb2
+from google.protobuf import descriptor_pb2  # type: ignore[import]
 
 METHODS = {
     "Data": "Hello Read Scan Count Commit TxnStatus Transact Watch Acquire Observe",
