@@ -128,11 +128,23 @@ static enum cli_exit check_operands(struct cli *cli) {
     return CLI_OK;
 }
 
+// A command keeps to one cluster, and so do a shell's lines with the same --address. The exception
+// is `dev`, which replaces clusters.
+static enum cli_exit run_in_cluster(struct cli *cli) {
+    static uint32_t depth;
+    const char *address = cli->address != NULL ? cli->address : "";
+    lc_share_cluster(strcmp(cli->command->noun, "dev") != 0 ? address : NULL);
+    depth++;
+    const enum cli_exit exit = cli->command->run(cli);
+    if (--depth == 0) { lc_share_cluster(NULL); }
+    return exit;
+}
+
 static enum cli_exit run_in_session(struct cli *cli) {
     const size_t mark = arena_mark();  // the shell nests commands
     struct session session = {0};
     cli->session = &session;
-    const enum cli_exit exit = cli->command->run(cli);
+    const enum cli_exit exit = run_in_cluster(cli);
     session_end(cli);
     arena_release(mark, NULL);
     return exit;

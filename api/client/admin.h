@@ -11,6 +11,12 @@
 #include "api/proto/lightcone.pb-c.h"
 #include "api/proto/method_list.h"
 
+enum { LC_REASON_SIZE = 64 };
+
+// Makes all clients and direct calls that start from now on keep to the first cluster that any of
+// them reaches. A call with another `scope` than the last starts afresh; NULL ends the sharing.
+void lc_share_cluster(const char *scope);
+
 // The general form: `method` is a name in service Admin, or "Service/Name". timeout_ms 0 = the
 // client's. On failure err holds the server's sentence.
 struct lc_admin_call {
@@ -21,6 +27,7 @@ struct lc_admin_call {
     bool may_repeat;     // resend even a change, because the caller copes with its repetition
     const char *certs;   // of calls without a client, as in lc_connect_tls
     uint32_t *out_home;  // optional: the first home that an error lists, or 0
+    char *out_reason;    // optional, LC_REASON_SIZE bytes: ErrorDetail.reason, or ""
 };
 NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err);
@@ -59,7 +66,7 @@ NODISCARD enum status lc_outbox_show(struct lc_client *self,
 NODISCARD enum status lc_admin_direct(const char *address, const struct lc_admin_call *call,
                                       ProtobufCMessage **out_response, struct err *err);
 // Calls the first of 1 to LC_ADDRESSES_MAX addresses that answers; each has a head start of 200 ms
-// on the next. A read continues at a later one after UNAVAILABLE. A change prefers one that serves.
+// on the next. One that serves is preferred. A read continues at another after UNAVAILABLE.
 // If the call fails, err begins with the address.
 NODISCARD enum status lc_admin_first(const char *const *addresses, uint32_t count,
                                      const struct lc_admin_call *call,

@@ -4,12 +4,16 @@
 #include "api/client/admin.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/greeting.h"
 #include "api/client/homes.h"
+#include "api/client/lookup.h"
+#include "api/client/standby.h"
 #include "api/proto/methods.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/system_time.h"
 
 #include <grpc/byte_buffer_reader.h>
 #include <grpc/slice.h>
@@ -17,6 +21,7 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { LC_TARGETS_MAX = 2 * LC_ADDRESSES_MAX, LC_STANDBY_WAIT_MS = 2000 };
 enum { LC_PATH_SIZE = 128, LC_CONNECT_SHARE = 4, LC_HEAD_START_MS = 200, LC_LOOK_MS = 5 };
 static const uint64_t LC_MS = UINT64_C(1000000);
 
@@ -47,15 +52,17 @@ grpc_byte_buffer *lc__byte_buffer(struct slice message) {
 
 struct lc_attempt {
     grpc_call *call;
+    grpc_op open;
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
     struct lc_ending ending;
     uint32_t home;
+    char reason[LC_REASON_SIZE];
 };
 
 static void lc_attempt_run(struct lc_attempt *self, struct lc_node *node,
                            grpc_completion_queue *cq) {
-    const grpc_op ops[] = {LC_OP_OPEN,
+    const grpc_op ops[] = {self->open,
                            LC_OP_SEND(self->out),
                            LC_OP_CLOSE,
                            LC_OP_HEADERS(&self->ending),
@@ -79,6 +86,8 @@ static enum status lc_attempt_result(struct lc_attempt *self, grpc_byte_buffer *
     struct lc_error error;
     lc__error_of_call(&self->ending, &error);
     self->home = error.home;
+    (void)snprintf(self->reason, sizeof(self->reason), "%.*s", (int)error.reason.size,
+                   error.reason.size > 0 ? (const char *)error.reason.data : "");
     if (error.status == STATUS_OK) { error.status = STATUS_CORRUPT; }
     struct slice text = error.message;
     if (text.size == 0) { text = slice_from_string(status_text(error.status)); }
@@ -98,10 +107,14 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
                               struct err *err) {
     grpc_completion_queue *cq = grpc_completion_queue_create_for_pluck(NULL);
     struct lc_attempt attempt = {.out = lc__byte_buffer(call->request)};
-    attempt.call = lc__link_call(call->link, call->path, cq, call->deadline_ns);
+    attempt.open = lc__link_open(call->link);
+    attempt.call = call->path != NULL
+                       ? lc__link_call(call->link, call->path, cq, call->deadline_ns)
+                       : lc__link_route(call->link, LC_ROUTE_MAP, cq, call->deadline_ns);
     lc_attempt_run(&attempt, call->node, cq);
     enum status st = lc_attempt_result(&attempt, out_response, err);
     if (call->out_home != NULL) { *call->out_home = attempt.home; }
+    if (call->out_reason != NULL) { memcpy(call->out_reason, attempt.reason, LC_REASON_SIZE); }
     if (call->is_change && (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) &&
         !lc__was_told(&attempt.ending)) {
         err_wrap(err, "no response; the change may have been applied");
@@ -116,7 +129,9 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
 
 // --- Admin ---
 
-uint32_t lc__first_ready(struct lc_link *const *links, uint32_t count, uint64_t until_ns) {
+// Connects the links, each with a head start on the next. Returns the place of the first that
+// is ready, or `count`.
+static uint32_t lc_first_ready(struct lc_link *const *links, uint32_t count, uint64_t until_ns) {
     uint32_t begun = 0;
     uint32_t failed = 0;
     uint64_t next_ns = 0;
@@ -153,49 +168,48 @@ static bool lc_may_resend(const struct lc_admin_call *call, enum status st) {
     return st == STATUS_UNAVAILABLE && (lc_is_repeatable(call) || MUTANT(ADMIN_RESENT));
 }
 
-enum lc_health { LC_SILENT, LC_NOT_SERVING, LC_SERVING };
-
-// Checks a node before a change is sent to it. `node` is as in struct lc_blocking.
-static enum lc_health lc_check(struct lc_link *link, struct lc_node *node, uint64_t until_ns) {
-    if (MUTANT(ADMIN_UNCHECKED)) { return LC_SERVING; }
-    const struct lc_blocking check = {.link = link,
+// Checks a node before a change is sent to it. Returns false if another should get the change.
+static bool lc_check(struct lc_node *node, uint64_t until_ns) {
+    if (MUTANT(ADMIN_UNCHECKED)) { return true; }
+    const struct lc_blocking check = {.link = node->link,
                                       .node = node,
                                       .path = "/grpc.health.v1.Health/Check",
                                       .deadline_ns = until_ns};
     grpc_byte_buffer *response = NULL;
     const enum status st = lc__blocking_call(&check, &response, NULL);
-    if (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) { return LC_SILENT; }
-    if (st != STATUS_OK) { return LC_NOT_SERVING; }
-    grpc_slice flat = lc__flat(response);
-    // HealthCheckResponse{status: SERVING}
-    const bool serves = slice_equal(lc__slice(&flat), SLICE_LITERAL("\x08\x01"));
-    grpc_slice_unref(flat);
+    if (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) { return false; }
+    lc__link_checked(node->link, lc__is_serving(response));
     grpc_byte_buffer_destroy(response);
-    return serves ? LC_SERVING : LC_NOT_SERVING;
+    (void)pthread_mutex_lock(&node->client->mu);
+    const bool is_replaced = lc__standby_replaces(node);
+    (void)pthread_mutex_unlock(&node->client->mu);
+    return !is_replaced;
 }
 
-// Returns the end of the time that one of several nodes gets.
+// Returns the end of the search for a better node than one that is not serving.
 static uint64_t lc_share_end_ns(uint64_t until_ns) {
     const uint64_t now_ns = lc__now_ns();
-    return now_ns < until_ns ? now_ns + (until_ns - now_ns) / LC_CONNECT_SHARE : until_ns;
+    if (now_ns >= until_ns) { return until_ns; }
+    const uint64_t share_ns = (until_ns - now_ns) / LC_CONNECT_SHARE;
+    return now_ns + (share_ns < LC_STANDBY_WAIT_MS * LC_MS ? share_ns : LC_STANDBY_WAIT_MS * LC_MS);
 }
 
-// Like lc__first_ready, but prefers a node that serves to one that is starting or partitioned.
-static uint32_t lc_first_serving(struct lc_link *const *links, uint32_t count, uint64_t until_ns) {
-    uint32_t best = lc__first_ready(links, count, until_ns);
-    if (best + 1 >= count) { return best; }
-    enum lc_health best_health = LC_SILENT;
-    for (uint32_t i = best; i < count;) {
-        const enum lc_health health = lc_check(links[i], NULL, lc_share_end_ns(until_ns));
-        if (health == LC_SERVING) { return i; }
-        if (health > best_health) {
-            best = i;
-            best_health = health;
-        }
-        i++;
-        i += lc__first_ready(links + i, count - i, lc_share_end_ns(until_ns));
+uint32_t lc__first_serving(struct lc_link *const *links, uint32_t count, uint64_t until_ns) {
+    ASSERT(count <= LC_TARGETS_MAX);
+    const uint32_t first = lc_first_ready(links, count, until_ns);
+    if (first == count || MUTANT(ADMIN_UNCHECKED) || MUTANT(CLIENT_STAYS_ISOLATED)) {
+        return first;
     }
-    return best;
+    for (;;) {
+        struct lc_link *silent[LC_TARGETS_MAX];
+        uint32_t left = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            const enum lc_health health = lc__link_health(links[i]);
+            if (health == LC_SERVING) { return i; }
+            if (health == LC_SILENT) { silent[left++] = links[i]; }
+        }
+        if (lc_first_ready(silent, left, lc_share_end_ns(until_ns)) == left) { return first; }
+    }
 }
 
 // The call's path is filled in here.
@@ -204,6 +218,7 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
     const struct proto_method *method = lc_method_of(call);
     blocking->path = method->path;
     blocking->out_home = call->out_home;
+    blocking->out_reason = call->out_reason;
     blocking->is_change = !lc_is_repeatable(call);
     grpc_byte_buffer *response = NULL;
     enum status st = lc__blocking_call(blocking, &response, err);
@@ -229,8 +244,10 @@ static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
     (void)pthread_mutex_lock(&self->mu);
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct lc_node *node = self->nodes[i];
-        if (wanted != 0 && node->id != wanted) { continue; }
-        if (!node->liveness.frozen && lc__link_state(node->link, false) == GRPC_CHANNEL_READY) {
+        const uint32_t id = lc__link_node(node->link);
+        if (wanted != 0 && (id != 0 ? id : node->id) != wanted) { continue; }
+        if (!node->liveness.frozen && !lc__standby_replaces(node) &&
+            lc__link_state(node->link, false) == GRPC_CHANNEL_READY) {
             out[count++] = node;
         } else {
             others[other_count++] = node;
@@ -250,7 +267,7 @@ static struct slice lc_pack(const ProtobufCMessage *message, uint8_t **out_memor
     return slice_make(*out_memory, size);
 }
 
-// Returns st, unless TLS is why none of the links is connected.
+// Returns st, unless TLS or another cluster is why none of the links is connected.
 static enum status lc_unreached(struct lc_link *const *links, uint32_t count, enum status st,
                                 struct err *err) {
     struct err refusal = {0};
@@ -275,18 +292,17 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
     for (uint32_t i = 0; i < count && (repeatable || lc__now_ns() < until_ns); i++) {
         const uint64_t connect_ns = lc__now_ns() + timeout_ms * LC_MS / LC_CONNECT_SHARE;
         const bool has_next = i + 1 < count;
+        const bool may_move = has_next && call->node == 0;
         // Waits for the connection: a change that is not sent need not be feared.
-        if ((has_next && !lc__failover_connect(nodes[i], connect_ns)) ||
+        if ((has_next && lc__failover_connect(nodes[i], lc__now_ns(), connect_ns) != LC_READY) ||
             lc__link_wait(nodes[i]->link, connect_ns) != LC_READY) {
             links[failed++] = nodes[i]->link;
             continue;
         }
         // The connection may be older than a freeze.
-        if (has_next && !repeatable && lc_check(nodes[i]->link, nodes[i], until_ns) == LC_SILENT) {
-            continue;
-        }
+        if (may_move && !repeatable && !lc_check(nodes[i], until_ns)) { continue; }
         struct lc_blocking blocking = {.link = nodes[i]->link,
-                                       .node = repeatable && has_next ? nodes[i] : NULL,
+                                       .node = repeatable && may_move ? nodes[i] : NULL,
                                        .request = request,
                                        .deadline_ns = until_ns};
         st = lc_admin_at(&blocking, call, out_response, err);
@@ -313,50 +329,115 @@ enum status lc_outbox_show(struct lc_client *self, const Lightcone__V1__OutboxSh
     return st;
 }
 
-enum status lc_admin_first(const char *const *addresses, uint32_t count,
-                           const struct lc_admin_call *call, ProtobufCMessage **out_response,
-                           struct err *err) {
-    ASSERT(count > 0 && count <= LC_ADDRESSES_MAX);
+// The addresses of a call without a client.
+struct lc_targets {
     struct lc_credentials credentials;
-    enum status st = lc__credentials_init(&credentials, call->certs, NULL, err);
-    if (st != STATUS_OK) {
-        lc__credentials_deinit(&credentials);
-        return st;
-    }
-    rpc_core_init();
-    grpc_init();
-    struct lc_link *links[LC_ADDRESSES_MAX];
+    const char *addresses[LC_TARGETS_MAX];
+    struct lc_link *links[LC_TARGETS_MAX];
+    uint32_t count;
+    bool is_resolved;  // or is not to be
+};
+
+// Adds a link for each address of each name.
+static void lc_targets_resolve(struct lc_targets *self, uint64_t until_ns) {
+    struct lc_lookup *lookups[LC_TARGETS_MAX];
+    const uint32_t count = self->count;
+    self->is_resolved = true;
     for (uint32_t i = 0; i < count; i++) {
-        links[i] = lc__link_create(addresses[i], &credentials);
+        lookups[i] = lc__is_name(self->addresses[i]) ? lc__lookup_start(self->addresses[i]) : NULL;
     }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct lc_addresses *found = NULL;
+        while (lookups[i] != NULL && (found = lc__lookup_result(lookups[i])) == NULL &&
+               lc__now_ns() < until_ns) {
+            system_sleep_ns(LC_MS);
+        }
+        for (uint32_t k = 0; found != NULL && k < found->count && self->count < LC_TARGETS_MAX;
+             k++) {
+            self->addresses[self->count] = self->addresses[i];
+            self->links[self->count++] = lc__link_create(found->items[k], &self->credentials);
+        }
+        lc__lookup_release(lookups[i]);
+    }
+}
+
+// Returns the place of the best address, or `count`.
+static uint32_t lc_targets_choose(struct lc_targets *self, uint64_t until_ns) {
+    const uint32_t best = lc__first_serving(self->links, self->count, until_ns);
+    // If nothing connects, gRPC has already tried all addresses of a name.
+    bool is_unfit = best < self->count && lc__link_health(self->links[best]) != LC_SERVING;
+    for (uint32_t i = 0; best == self->count && i < self->count; i++) {
+        is_unfit = is_unfit || lc__link_is_foreign(self->links[i]);
+    }
+    if (self->is_resolved || !is_unfit) { return best; }
+    const uint32_t before = self->count;
+    lc_targets_resolve(self, lc_share_end_ns(until_ns));
+    return self->count == before ? best : lc__first_serving(self->links, self->count, until_ns);
+}
+
+static void lc_targets_remove(struct lc_targets *self, uint32_t at) {
+    lc__link_destroy(self->links[at]);
+    for (self->count--; at < self->count; at++) {
+        self->links[at] = self->links[at + 1];
+        self->addresses[at] = self->addresses[at + 1];
+    }
+}
+
+static enum status lc_targets_call(struct lc_targets *self, const struct lc_admin_call *call,
+                                   ProtobufCMessage **out_response, struct err *err) {
     uint8_t *memory = NULL;
     struct lc_blocking blocking = {
         .request = lc_pack(call->request, &memory),
         .deadline_ns = lc__now_ns() + (call->timeout_ms == 0 ? 10000 : call->timeout_ms) * LC_MS};
-    st = err_set(err, STATUS_UNAVAILABLE, "%s%s cannot be reached", addresses[0],
-                 count > 1 ? " and the other addresses" : "");
-    for (uint32_t i = 0; i < count; i++) {
-        i += lc_is_repeatable(call) ? lc__first_ready(links + i, count - i, blocking.deadline_ns)
-                                    : lc_first_serving(links + i, count - i, blocking.deadline_ns);
-        if (i == count) { break; }
-        blocking.link = links[i];
+    enum status st = err_set(err, STATUS_UNAVAILABLE, "%s%s cannot be reached", self->addresses[0],
+                             self->count > 1 ? " and the other addresses" : "");
+    const uint32_t given = self->count;
+    for (uint32_t i; (i = lc_targets_choose(self, blocking.deadline_ns)) < self->count;) {
+        blocking.link = self->links[i];
         st = lc_admin_at(&blocking, call, out_response, err);
-        if (st != STATUS_OK) { err_wrap(err, "%.100s", addresses[i]); }
+        if (st != STATUS_OK) { err_wrap(err, "%.100s", self->addresses[i]); }
         if (!lc_may_resend(call, st)) { break; }
+        lc_targets_remove(self, i);
     }
-    if (blocking.link == NULL) { st = lc_unreached(links, count, st, err); }
     mem_free(memory);
-    for (uint32_t i = 0; i < count; i++) {
-        lc__link_destroy(links[i]);
+    return blocking.link == NULL ? lc_unreached(self->links, given, st, err) : st;
+}
+
+static enum status lc_admin_without_client(struct lc_targets *self,
+                                           const struct lc_admin_call *call,
+                                           ProtobufCMessage **out_response, struct err *err) {
+    enum status st = lc__credentials_init(&self->credentials, call->certs, NULL, err);
+    if (st != STATUS_OK) {
+        lc__credentials_deinit(&self->credentials);
+        return st;
     }
-    lc__credentials_deinit(&credentials);
+    rpc_core_init();
+    grpc_init();
+    for (uint32_t i = 0; i < self->count; i++) {
+        self->links[i] = lc__link_create(self->addresses[i], &self->credentials);
+    }
+    st = lc_targets_call(self, call, out_response, err);
+    while (self->count > 0) {
+        lc_targets_remove(self, self->count - 1);
+    }
+    lc__credentials_deinit(&self->credentials);
     grpc_shutdown();
     return st;
 }
 
+enum status lc_admin_first(const char *const *addresses, uint32_t count,
+                           const struct lc_admin_call *call, ProtobufCMessage **out_response,
+                           struct err *err) {
+    ASSERT(count > 0 && count <= LC_ADDRESSES_MAX);
+    struct lc_targets targets = {.count = count};
+    memcpy(targets.addresses, addresses, count * sizeof(*addresses));
+    return lc_admin_without_client(&targets, call, out_response, err);
+}
+
 enum status lc_admin_direct(const char *address, const struct lc_admin_call *call,
                             ProtobufCMessage **out_response, struct err *err) {
-    return lc_admin_first(&address, 1, call, out_response, err);
+    struct lc_targets targets = {.addresses = {address}, .count = 1, .is_resolved = true};
+    return lc_admin_without_client(&targets, call, out_response, err);
 }
 
 // --- Keyspaces ---

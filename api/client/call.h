@@ -24,7 +24,6 @@ static inline void lc__ending_clear(struct lc_ending *self) {
     *self = (struct lc_ending){0};
 }
 
-#define LC_OP_OPEN        ((grpc_op){.op = GRPC_OP_SEND_INITIAL_METADATA})
 #define LC_OP_CLOSE       ((grpc_op){.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT})
 #define LC_OP_SEND(out)   ((grpc_op){GRPC_OP_SEND_MESSAGE, .data.send_message = {out}})
 #define LC_OP_RECEIVE(in) ((grpc_op){GRPC_OP_RECV_MESSAGE, .data.recv_message = {in}})

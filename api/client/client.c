@@ -5,6 +5,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/homes.h"
+#include "api/client/standby.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -163,10 +164,9 @@ static void *lc_run(void *arg) {
 
 static enum status lc_map_from(struct lc_client *self, struct lc_node *node, uint64_t deadline_ns,
                                struct err *err) {
-    struct lc_blocking call = {
-        .link = node->link, .path = "/lightcone.v1.Admin/MapGet", .deadline_ns = deadline_ns};
+    struct lc_blocking call = {.link = node->link, .deadline_ns = deadline_ns};
     grpc_byte_buffer *response = NULL;
-    lc__link_prepare(node->link, deadline_ns);
+    (void)lc__link_wait(node->link, deadline_ns);
     enum status st = lc__blocking_call(&call, &response, err);
     if (st != STATUS_OK) { return st; }
     grpc_slice flat = lc__flat(response);
@@ -175,18 +175,21 @@ static enum status lc_map_from(struct lc_client *self, struct lc_node *node, uin
     (void)pthread_mutex_unlock(&self->mu);
     grpc_slice_unref(flat);
     grpc_byte_buffer_destroy(response);
+    if (st == STATUS_WRONG_CLUSTER) { return err_set(err, STATUS_UNAVAILABLE, LC_FOREIGN); }
     return st == STATUS_OK ? st : err_set(err, st, "cannot decode the shard map");
 }
 
-// Returns the place of the first address that connects. Requests avoid those before it for a while.
+// Returns the place of the first address that serves, or else connects. Requests avoid silent ones
+// before it for a while.
 static uint32_t lc_pass_silent(struct lc_client *self, uint64_t until_ns) {
     struct lc_link *links[LC_ADDRESSES_MAX] = {0};
     if (self->node_count < 2) { return 0; }
     for (uint32_t i = 0; i < self->node_count; i++) {
         links[i] = self->nodes[i]->link;
     }
-    const uint32_t first = lc__first_ready(links, self->node_count, until_ns) % self->node_count;
+    const uint32_t first = lc__first_serving(links, self->node_count, until_ns) % self->node_count;
     for (uint32_t i = 0; i < first; i++) {
+        if (lc__link_health(links[i]) != LC_SILENT) { continue; }
         self->nodes[i]->usable_at_ns = lc__now_ns() + LC_SILENT_NS;
     }
     return first;
@@ -194,15 +197,14 @@ static uint32_t lc_pass_silent(struct lc_client *self, uint64_t until_ns) {
 
 // Fetches the first map, from one address after the other until the time is up.
 static enum status lc_first_map(struct lc_client *self, struct err *err) {
-    const uint32_t addresses = self->node_count;
     const uint64_t whole_ns = (uint64_t)self->timeout_ms * UINT64_C(1000000);
     const uint64_t until_ns = lc__now_ns() + whole_ns;
     enum status st = STATUS_UNAVAILABLE;
     struct err cause = {0};  // a later attempt that only runs out of time must not hide it
     for (uint32_t i = lc_pass_silent(self, until_ns - whole_ns / 2); lc__now_ns() < until_ns; i++) {
-        uint64_t turn_ns = lc__now_ns() + whole_ns / addresses;
-        st = lc_map_from(self, self->nodes[i % addresses], turn_ns < until_ns ? turn_ns : until_ns,
-                         err);
+        uint64_t turn_ns = lc__now_ns() + whole_ns / self->node_count;
+        struct lc_node *node = self->nodes[i % self->node_count];
+        st = lc_map_from(self, node, turn_ns < until_ns ? turn_ns : until_ns, err);
         if (st == STATUS_UNAVAILABLE && err != NULL) { cause = *err; }
         if (st == STATUS_DEADLINE_EXCEEDED && cause.status != STATUS_OK) {
             st = err_set(err, st, "timed out after: %s", cause.message);
@@ -213,6 +215,7 @@ static enum status lc_first_map(struct lc_client *self, struct err *err) {
             st = err_set(err, refusal.status, "%s", refusal.message);
         }
         if (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED) { break; }
+        lc__standby_resolve(node, lc__now_ns());
         const struct timespec pause = {.tv_nsec = LC_FIRST_MAP_PAUSE_NS};
         (void)nanosleep(&pause, NULL);
     }
@@ -269,13 +272,17 @@ enum status lc_connect_tls(const struct lc_config *config, const char *certs, co
     enum status st = lc__credentials_init(&self->credentials, certs, token, err);
     if (st == STATUS_OK) { st = lc_check_place(config, err); }
     for (uint32_t i = 0; st == STATUS_OK && i < config->address_count; i++) {
-        if (lc__node(self, config->addresses[i], 0) == NULL) {
+        struct lc_node *node = lc__node(self, config->addresses[i], 0);
+        if (node == NULL) {
             st = err_set(err, STATUS_INVALID_ARGUMENT, "the address is too long");
+        } else {
+            node->named = true;
         }
     }
     if (st == STATUS_OK) { st = lc_first_map(self, err); }
     if (st == STATUS_OK) {
-        self->wake_call = lc__link_route(self->nodes[0]->link, LC_ROUTE_READ, self->cq, UINT64_MAX);
+        self->wake_call =
+            lc__link_route(self->nodes[0]->link, LC_ROUTE_HEALTH, self->cq, UINT64_MAX);
         if (pthread_create(&self->thread, NULL, lc_run, self) != 0) {
             st = err_set(err, STATUS_RESOURCE_EXHAUSTED, "cannot start a thread");
         } else {
@@ -376,12 +383,9 @@ void lc_stats(struct lc_client *self, struct lc_stats *out) {
 // --- Starting requests ---
 
 static enum status lc_launch(struct lc_request *request, enum status encoded) {
-    if (encoded != STATUS_OK) {
-        lc__request_drop(request);
-        return encoded;
-    }
-    lc__request_start(request);
-    return STATUS_OK;
+    const enum status st = encoded == STATUS_OK ? lc__request_start(request) : encoded;
+    if (st != STATUS_OK) { lc__request_drop(request); }
+    return st;
 }
 
 enum status lc_read(struct lc_client *self, const struct lc_read *read,

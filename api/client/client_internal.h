@@ -9,6 +9,7 @@
 #pragma once
 
 #include "api/client/admin.h"
+#include "api/client/blocking.h"
 #include "api/client/decode.h"
 #include "api/client/hot_key.h"
 #include "api/client/lightcone.h"
@@ -28,8 +29,14 @@ enum {
     LC_NODES_MAX = 80,
     LC_ADDRESS_SIZE = 256,
     LC_MESSAGE_SIZE_MAX = 20 << 20,
-    LC_MESSAGE_ITEMS_MAX = 2048,         // of one Batch message
-    LC_MESSAGE_SIZE_SOFT_MAX = 4 << 20,  // a message ends with the item that passes it
+    LC_MESSAGE_ITEMS_MAX = 2048,  // of one Batch message
+    // Only a single item makes a message larger. A node answers nothing of a message before it has
+    // all of it, so large ones would make a narrow link look like a frozen node.
+    LC_MESSAGE_SIZE_SOFT_MAX = 16 << 10,
+    LC_MESSAGE_KEPT_MAX = 4 << 20,
+    // Larger requests get a call of their own, so that a proxy's size limit hits no others.
+    LC_ITEM_SIZE_MAX = 1000000,
+    LC_QUEUED_SIZE_MAX = 1 << 30,  // of all requests in flight
     LC_TEXT_SIZE_MAX = 1024,
 };
 
@@ -73,11 +80,14 @@ struct lc_request {
     struct buf high;
     uint8_t txn[LC_TXN_ID_SIZE];
     uint32_t attempts;
-    bool maybe_applied;   // an attempt ended without an answer
-    bool any_replica;     // a read that need not go to the leader
-    bool by_unary;        // also in batch mode
-    bool abort_is_final;  // a commit that depends on reads: ABORTED_RETRY ends it
-    bool is_empty;        // a commit of nothing, which succeeds without being sent
+    bool maybe_applied;           // an attempt ended without an answer
+    bool any_replica;             // a read that need not go to the leader
+    bool by_unary;                // also in batch mode
+    bool abort_is_final;          // a commit that depends on reads: ABORTED_RETRY ends it
+    bool was_left;                // an attempt was given up because its node seemed frozen
+    struct lc_node *declined_by;  // the next attempt prefers another node; or NULL
+    size_t queued_size;           // its share of the client's
+    bool is_empty;                // a commit of nothing, which succeeds without being sent
     enum status last_status;
     struct lc_unary *unary;  // LC_UNARY: the attempt's call
     bool handed;             // the attempt was given to the transport
@@ -144,8 +154,16 @@ struct lc_node {
     uint64_t usable_at_ns;  // after a failure
     uint32_t failures;      // in a row
     struct lc_liveness liveness;
-    uint64_t probed_ns;  // when the liveness probe in flight was sent; 0 = there is none
-    uint64_t left_ns;    // when it was last declared frozen
+    uint64_t probed_ns;         // when the liveness probe in flight was sent; 0 = there is none
+    uint64_t left_ns;           // when it was last declared frozen
+    uint64_t patient_until_ns;  // it may still be receiving a large request
+    bool has_parked;            // a unary attempt waits for the connection
+    bool named;                 // by the caller, directly or through a DNS name
+    bool resolved;              // only through a DNS name
+    bool doubted;               // it has declined a request since its last health check
+    uint64_t check_at_ns;       // of the next such check, at the earliest
+    struct lc_lookup *lookup;   // in progress, or NULL
+    uint64_t lookup_at_ns;
     uint64_t listed_in;  // the latest map with this address, as map_count; 0 = the caller named it
 };
 
@@ -183,6 +201,7 @@ struct lc_client {
     uint32_t request_capacity;
     struct lc_request *free_requests;
     uint32_t in_flight;
+    size_t queued_size;
     struct heap timers;
     struct lc_unary *unaries;
     struct prng prng;
@@ -198,6 +217,7 @@ struct lc_client {
     uint32_t map_rotor;
     uint32_t near_rotor;
     uint32_t witness_rotor;
+    uint32_t standby_rotor;
     uint64_t tick_ns;   // of the next liveness tick; UINT64_MAX = none
     bool any_answered;  // since the last tick
     uint64_t hlc;       // largest seen
@@ -279,7 +299,10 @@ struct lc_request *lc__request_new(struct lc_client *self, enum lc_kind kind,
                                    const struct lc_call *call);
 void lc__request_drop(struct lc_request *request);
 // Sends it for the first time. Takes the mutex.
-void lc__request_start(struct lc_request *request);
+// OVERLOADED, without starting it, beyond LC_QUEUED_SIZE_MAX.
+NODISCARD enum status lc__request_start(struct lc_request *request);
+// Has the timers repeat the unary attempts that waited for the node's connection.
+void lc__requests_unpark(struct lc_node *node);
 // The request of an answer, or NULL when it is over.
 struct lc_request *lc__request_of(struct lc_client *self, uint32_t slot, uint32_t generation);
 // The attempt ended with this error; decides whether the request goes on. True: it is over, and
@@ -298,8 +321,6 @@ uint64_t lc__timers_run(struct lc_client *self);
 static inline bool lc__is_refusal(enum status st) {
     return st == STATUS_UNAUTHENTICATED || st == STATUS_PERMISSION_DENIED;
 }
-// Whether it promises luck to send the same again.
-bool lc__may_retry(enum status st);
 // How long to wait before the attempt behind this many. Mutex held.
 uint64_t lc__retry_delay(struct lc_client *self, uint32_t attempts, uint32_t after_ms);
 // What an answer says of clock and session. Mutex held.
@@ -321,7 +342,7 @@ void lc__put_condition(struct proto_writer *w, uint32_t field,
 bool lc__is_strong(enum lc_consistency consistency);
 
 // --- map.c ---
-// Takes a MapGetResponse. CORRUPT. Mutex held.
+// Takes a MapGetResponse. CORRUPT; WRONG_CLUSTER. Mutex held.
 NODISCARD enum status lc__map_take(struct lc_client *self, struct slice message);
 // Where to send a request now; never NULL.
 struct lc_node *lc__map_route(struct lc_client *self, struct slice key, uint64_t now_ns);
@@ -359,26 +380,7 @@ NODISCARD enum status lc__ask(struct lc_client *self, const struct lc_question *
 void lc__ask_wait(struct lc_client *self, const struct lc_question *question, uint32_t timeout_ms,
                   struct lc_reply *out);
 
-// --- blocking.c: one call on the caller's thread ---
-struct lc_blocking {
-    struct lc_link *link;
-    struct lc_node *node;  // of the link, if the call is to end when that node freezes
-    const char *path;
-    struct slice request;
-    uint64_t deadline_ns;
-    bool is_change;  // if the answer is lost, the error says that the call may have been applied
-    uint32_t *out_home;  // as in lc_admin_call
-};
-// Does what lc_admin does, with a request that is packed already.
-NODISCARD enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
-                                      struct slice request, ProtobufCMessage **out_response,
-                                      struct err *err);
-// Connects the links, each with a head start on the next. Returns the place of the first that
-// is ready, or `count`.
-uint32_t lc__first_ready(struct lc_link *const *links, uint32_t count, uint64_t until_ns);
-// The response message, which the caller destroys, or the error in err.
-NODISCARD enum status lc__blocking_call(const struct lc_blocking *call,
-                                        grpc_byte_buffer **out_response, struct err *err);
+// --- blocking.c ---
 // Contiguous bytes of a message; unref the slice.
 grpc_slice lc__flat(grpc_byte_buffer *buffer);
 grpc_byte_buffer *lc__byte_buffer(struct slice message);

@@ -77,6 +77,7 @@ static enum status lc_take_token(struct lc_credentials *self, const char *token,
 enum status lc__credentials_init(struct lc_credentials *self, const char *certs, const char *token,
                                  struct err *err) {
     *self = (struct lc_credentials){.mu = PTHREAD_MUTEX_INITIALIZER};
+    self->cluster = lc__cluster_acquire();
     const char *dir = lc_given_or(certs, "LIGHTCONE_CERTS");
     if (dir[0] == '\0' && token != NULL && token[0] != '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -91,6 +92,7 @@ enum status lc__credentials_init(struct lc_credentials *self, const char *certs,
 
 void lc__credentials_deinit(struct lc_credentials *self) {
     tls_set_unref(self->set);
+    lc__cluster_release(self->cluster);
     OPENSSL_cleanse(self->token, sizeof(self->token));
     (void)pthread_mutex_destroy(&self->mu);
 }

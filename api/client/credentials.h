@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// credentials.h - what a client shows and trusts: a folder of certificates, and a token.
+// credentials.h - what a client shows and trusts: certificates, a token and a cluster.
 // Invariants: with a folder there is always a checked set; files that fail the check are ignored.
 // Ownership:  owns its copies of both texts, and a reference to the latest set.
 // Thread:     any; `mu` guards `set` and `stamps`, the rest never changes.
 // See:        api/client/README.md "TLS and tokens"
 #pragma once
 
+#include "api/client/cluster.h"
 #include "dataplane/tls/tls_set.h"
 
 #include <limits.h>
@@ -24,6 +25,7 @@ struct lc_credentials {
     char dir[PATH_MAX];  // empty = plain text
     bool prefer;         // plain text where a node speaks no TLS
     char token[LC_TOKEN_SIZE];
+    struct lc_cluster *cluster;
     pthread_mutex_t mu;
     struct tls_set *set;
     struct lc_stamp stamps[LC_FILE_COUNT];

@@ -3,6 +3,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
+#include "api/client/lightcone_warning.h"
 #include "api/client/warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -233,6 +234,22 @@ static uint32_t lc_home_id(struct slice home_ref) {
     return proto_fields_of(home_ref, &fields) ? (uint32_t)fields.values[2] : 0;
 }
 
+static void lc_decode_error_field(struct proto_reader *r, const struct proto_field *field,
+                                  struct lc_error *out) {
+    struct slice *const texts[] = {[2] = &out->field,   [8] = &out->message, [10] = &out->key,
+                                   [11] = &out->holder, [14] = &out->retry,  [15] = &out->reason};
+    const uint32_t number = field->number;
+    if (number < sizeof(texts) / sizeof(texts[0]) && texts[number] != NULL) {
+        *texts[number] = proto_get_bytes(r, field);
+    }
+    if (number == 3) { out->limit = proto_get_uint(r, field); }
+    if (number == 7) { out->retry_after_ms = proto_get_uint32(r, field); }
+    if (number == 12 && out->home == 0) { out->home = lc_home_id(proto_get_bytes(r, field)); }
+    if (number == 13 && proto_get_uint(r, field) < PROTO_ACTION_COUNT) {
+        out->action = (enum proto_action)field->value;
+    }
+}
+
 enum status lc__decode_error(struct slice detail, struct lc_error *out) {
     struct proto_reader r;
     struct proto_field field;
@@ -241,43 +258,35 @@ enum status lc__decode_error(struct slice detail, struct lc_error *out) {
     *out = (struct lc_error){.status = STATUS_UNAVAILABLE};
     proto_reader_init(&r, detail);
     while (proto_next(&r, &field)) {
-        switch (field.number) {
-        case 1:
-            name = proto_get_bytes(&r, &field);
-            break;
-        case 2:
-            out->field = proto_get_bytes(&r, &field);
-            break;
-        case 3:
-            out->limit = proto_get_uint(&r, &field);
-            break;
-        case 4:
-            txn = proto_get_bytes(&r, &field);
-            break;
-        case 7:
-            out->retry_after_ms = proto_get_uint32(&r, &field);
-            break;
-        case 8:
-            out->message = proto_get_bytes(&r, &field);
-            break;
-        case 10:
-            out->key = proto_get_bytes(&r, &field);
-            break;
-        case 11:
-            out->holder = proto_get_bytes(&r, &field);
-            break;
-        case 12:
-            if (out->home == 0) { out->home = lc_home_id(proto_get_bytes(&r, &field)); }
-            break;
-        default:
-            break;
-        }
+        if (field.number == 1) { name = proto_get_bytes(&r, &field); }
+        if (field.number == 4) { txn = proto_get_bytes(&r, &field); }
+        lc_decode_error_field(&r, &field, out);
     }
     enum status st = lc__status_of_name(name);
+    out->has_action = out->action != PROTO_ACTION_UNSPECIFIED;
+    if (st == STATUS_COUNT && out->has_action) {  // a status of a later release
+        st = lc__error_may_retry(out) ? STATUS_UNAVAILABLE : STATUS_FAILED_PRECONDITION;
+        if (out->action == PROTO_ACTION_RESOLVE) { st = STATUS_UNKNOWN_OUTCOME; }
+        if (out->action == PROTO_ACTION_NEW_ID) { st = STATUS_CANCELLED; }
+    }
     if (r.status != STATUS_OK || st == STATUS_OK || st == STATUS_COUNT) { return STATUS_CORRUPT; }
     out->status = st;
-    out->settled = st == STATUS_CANCELLED && txn.size > 0;
+    if (!out->has_action) { out->action = proto_action_of(st, txn.size > 0, out->home != 0); }
+    out->settled = out->action == PROTO_ACTION_NEW_ID;
     return STATUS_OK;
+}
+
+bool lc__error_may_retry(const struct lc_error *error) {
+    const enum proto_action action = error->action != PROTO_ACTION_UNSPECIFIED
+                                         ? error->action
+                                         : proto_action_of(error->status, false, false);
+    return action == PROTO_ACTION_SAME_NODE || action == PROTO_ACTION_NEXT_NODE ||
+           action == PROTO_ACTION_RUN_AGAIN || action == PROTO_ACTION_RESOLVE;
+}
+
+// struct lc_result cannot grow, and an error has no other use for `resume`.
+struct slice lc_result_reason(const struct lc_result *result) {
+    return result->status != STATUS_OK ? result->resume : SLICE_EMPTY;
 }
 
 struct lc_result lc__result_of(const struct lc_error *error) {
@@ -286,7 +295,8 @@ struct lc_result lc__result_of(const struct lc_error *error) {
                                .message = error->message,
                                .field = error->field,
                                .limit = error->limit,
-                               .known = error->settled};
+                               .known = error->settled,
+                               .resume = error->reason};
     if (error->status == STATUS_ABORTED_RETRY || error->status == STATUS_FAILED_PRECONDITION) {
         result.conflict_key = error->key;
     }
@@ -335,6 +345,13 @@ void lc__error_of_call(const struct lc_ending *ending, struct lc_error *out) {
     if (lc_find_detail(ending, out)) { return; }
     *out = (struct lc_error){.status = lc__status_of_code(ending->code),
                              .message = lc__slice(&ending->details)};
+    if (slice_equal(out->message, SLICE_LITERAL("Received http2 header with status: 413"))) {
+        *out = (struct lc_error){
+            .status = STATUS_RESOURCE_EXHAUSTED,
+            .message = SLICE_LITERAL("a proxy refused the request as too large (HTTP status 413); "
+                                     "raise its limit, such as nginx's client_max_body_size"),
+            .too_large = true};
+    }
 }
 
 bool lc__was_told(const struct lc_ending *ending) {

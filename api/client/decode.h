@@ -8,6 +8,7 @@
 
 #include "api/client/call.h"
 #include "api/client/lightcone.h"
+#include "api/proto/errors.h"
 
 #include <grpc/grpc.h>
 
@@ -26,11 +27,17 @@ struct lc_error {
     struct slice field;
     struct slice key;
     struct slice holder;
+    struct slice reason;
+    struct slice retry;
+    enum proto_action action;  // the node's, or else derived from the status
+    bool has_action;           // it is the node's
+    bool too_large;            // for a proxy, which has not passed the whole request on
     uint64_t limit;
     uint32_t retry_after_ms;
     uint32_t home;  // the first that the error lists; 0 = none
     bool settled;   // CANCELLED: the id is aborted for good
 };
+bool lc__error_may_retry(const struct lc_error *error);
 // The result of an error that ends a request.
 struct lc_result lc__result_of(const struct lc_error *error);
 // A response message of that kind into a zeroed result. CORRUPT.

@@ -6,19 +6,24 @@
 // and it closes the connection even when no other node could serve.
 #include "api/client/failover.h"
 
+#include "api/client/lookup.h"
+#include "api/client/standby.h"
+
 enum { WITNESSES_PER_TICK = 3 };
 static const uint64_t TICK_NS = LC_TICK_MS * UINT64_C(1000000);
 static const uint64_t AVOID_NS = UINT64_C(1000000000);
 static const char FROZEN[] = "the node is not responding";
+static const char NOT_SERVING[] = "the node is not serving";
 
-static void cancel(grpc_call *call) {
-    (void)grpc_call_cancel_with_status(call, GRPC_STATUS_UNAVAILABLE, FROZEN, NULL);
+static void cancel(grpc_call *call, const char *why) {
+    (void)grpc_call_cancel_with_status(call, GRPC_STATUS_UNAVAILABLE, why, NULL);
 }
 
 // --- Ticks ---
 
 void lc__failover_start(struct lc_client *self, uint64_t now_ns) {
-    if (self->tick_ns != UINT64_MAX || self->node_count < 2) { return; }
+    if (self->tick_ns != UINT64_MAX) { return; }
+    if (self->node_count < 2 && !lc__is_name(self->nodes[0]->address)) { return; }
     self->tick_ns = now_ns + TICK_NS;
     lc__wake_for(self, self->tick_ns);
 }
@@ -46,23 +51,31 @@ static void avoid_unresponsive(struct lc_client *self, uint64_t now_ns) {
     }
 }
 
-// The probe stays in flight, and its answer brings the node back.
-static void leave(struct lc_node *node, uint64_t now_ns) {
+static void move_calls(struct lc_node *node, const char *why) {
     struct lc_client *self = node->client;
-    node->left_ns = now_ns;
     self->map_wanted = true;
-    avoid_unresponsive(self, now_ns);
-    if (node->stream != NULL) { cancel(node->stream->call); }
+    if (node->stream != NULL) { cancel(node->stream->call, why); }
     for (struct lc_unary *unary = self->unaries; unary != NULL; unary = unary->next) {
-        if (unary->node == node && unary->tag.event != LC_EVENT_HEALTH) { cancel(unary->call); }
+        if (unary->node == node && unary->tag.event != LC_EVENT_HEALTH) {
+            cancel(unary->call, why);
+        }
     }
-    const struct lc_error error = {.status = STATUS_UNAVAILABLE,
-                                   .message = slice_from_string(FROZEN)};
+    const struct lc_error error = {.status = STATUS_UNAVAILABLE, .message = slice_from_string(why)};
     lc__fail_sent(node, &error, false);
     // Callbacks of requests that ran out of time may have started new ones.
     (void)pthread_mutex_unlock(&self->mu);
     lc__streams_flush(self);
     (void)pthread_mutex_lock(&self->mu);
+}
+
+// The probe stays in flight, and its answer brings the node back.
+static void leave(struct lc_node *node, uint64_t now_ns) {
+    node->left_ns = now_ns;
+    avoid_unresponsive(node->client, now_ns);
+    for (struct lc_request *it = node->sent; it != NULL; it = it->next) {
+        it->was_left = it->was_left || it->handed;
+    }
+    move_calls(node, FROZEN);
 }
 
 void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
@@ -72,8 +85,12 @@ void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
     self->tick_ns = UINT64_MAX;
     for (uint32_t i = 0; i < self->node_count && !self->closing; i++) {
         struct lc_node *node = self->nodes[i];
+        lc__standby_tick(node, now_ns);
+        if (node->sent != NULL && lc__standby_replaces(node)) { move_calls(node, NOT_SERVING); }
         if (node->sent != NULL) { node->liveness.awaited = true; }
+        if (node->sent == NULL) { node->patient_until_ns = 0; }
         if (node->liveness.awaited || node->liveness.frozen) { lc__failover_start(self, now_ns); }
+        if (now_ns < node->patient_until_ns) { continue; }
         switch (lc__liveness_tick(&node->liveness, any_answered)) {
         case LC_LIVENESS_WAIT:
             break;
@@ -81,6 +98,7 @@ void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
             lc__health_ask(node, now_ns);
             break;
         case LC_LIVENESS_PROBE_OTHERS:
+            lc__standby_resolve(node, now_ns);
             probe_others(self, now_ns);
             break;
         case LC_LIVENESS_LEAVE:
@@ -97,16 +115,15 @@ static uint64_t slice_end_ns(uint64_t until_ns) {
     return end_ns < until_ns ? end_ns : until_ns;
 }
 
-// Reports that a call still waits for the node. Returns whether it should go on waiting.
-static bool check_in(struct lc_node *node, uint64_t since_ns) {
+// Reports that a call still waits for the node. Returns why it should leave, or NULL.
+static const char *check_in(struct lc_node *node, uint64_t since_ns) {
     (void)pthread_mutex_lock(&node->client->mu);
-    const bool stays = !node->liveness.frozen || node->left_ns < since_ns;
-    if (stays) {
-        node->liveness.awaited = true;
-        lc__failover_start(node->client, lc__now_ns());
-    }
+    const char *why = lc__standby_replaces(node) ? NOT_SERVING : NULL;
+    if (node->liveness.frozen && node->left_ns >= since_ns) { why = FROZEN; }
+    if (why == NULL) { node->liveness.awaited = true; }
+    lc__failover_start(node->client, lc__now_ns());
     (void)pthread_mutex_unlock(&node->client->mu);
-    return stays;
+    return why;
 }
 
 grpc_event lc__failover_pluck(const struct lc_awaited *awaited, void *tag, uint64_t until_ns) {
@@ -115,23 +132,41 @@ grpc_event lc__failover_pluck(const struct lc_awaited *awaited, void *tag, uint6
         const grpc_event event =
             grpc_completion_queue_pluck(awaited->cq, tag, lc__timespec(end_ns), NULL);
         if (event.type != GRPC_QUEUE_TIMEOUT || awaited->node == NULL) { return event; }
-        if (!check_in(awaited->node, awaited->since_ns)) { cancel(awaited->call); }
+        const char *why = check_in(awaited->node, awaited->since_ns);
+        if (why != NULL) { cancel(awaited->call, why); }
         if (end_ns == until_ns) { return event; }
     }
 }
 
-bool lc__failover_connect(struct lc_node *node, uint64_t until_ns) {
-    if (lc__link_state(node->link, false) == GRPC_CHANNEL_READY) { return true; }
-    const uint64_t since_ns = lc__now_ns();
+enum lc_reach lc__failover_connect(struct lc_node *node, uint64_t since_ns, uint64_t until_ns) {
+    if (lc__link_state(node->link, true) == GRPC_CHANNEL_READY) { return LC_READY; }
     enum lc_reach reach = LC_TRYING;
-    while (reach == LC_TRYING && lc__now_ns() < until_ns) {
+    do {
         reach = lc__link_wait(node->link, slice_end_ns(until_ns));
-        if (reach == LC_TRYING && !check_in(node, since_ns)) { return false; }
-    }
-    if (reach == LC_READY) {
+        if (reach == LC_TRYING && check_in(node, since_ns) != NULL) { return LC_FAILED; }
+    } while (reach == LC_TRYING && lc__now_ns() < until_ns);
+    const uint64_t now_ns = lc__now_ns();
+    (void)pthread_mutex_lock(&node->client->mu);
+    if (reach == LC_READY) { lc__failover_answered(node); }
+    if (reach == LC_FAILED) { lc__node_failed(node, now_ns); }
+    lc__failover_start(node->client, now_ns);
+    (void)pthread_mutex_unlock(&node->client->mu);
+    return reach;
+}
+
+struct lc_node *lc__failover_choose(lc_route_fn route, void *ctx, uint64_t until_ns) {
+    struct lc_node *before = NULL;
+    for (uint32_t tries = 0;; tries++) {
+        struct lc_node *node = route(ctx);
+        const enum lc_reach reach = lc__failover_connect(node, lc__now_ns(), until_ns);
+        if (reach == LC_TRYING || node == before) { return node; }
         (void)pthread_mutex_lock(&node->client->mu);
-        lc__failover_answered(node);
+        const bool is_good = reach == LC_READY && !lc__standby_replaces(node);
+        const bool is_last = tries >= node->client->node_count;
+        // Only a tick notices when a node that is passed over serves again.
+        lc__failover_start(node->client, lc__now_ns());
         (void)pthread_mutex_unlock(&node->client->mu);
+        if (is_good || is_last) { return node; }
+        before = node;
     }
-    return true;
 }

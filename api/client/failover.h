@@ -27,7 +27,12 @@ struct lc_awaited {
     grpc_completion_queue *cq;
     uint64_t since_ns;  // earlier verdicts do not concern the call
 };
-// Like grpc_completion_queue_pluck, but cancels the call with UNAVAILABLE if its node freezes.
+// Like grpc_completion_queue_pluck, but cancels the call with UNAVAILABLE if its node freezes,
+// or stops serving while another serves.
 grpc_event lc__failover_pluck(const struct lc_awaited *awaited, void *tag, uint64_t until_ns);
-// Waits until an attempt to connect has ended. Returns false if the node turns out to be frozen.
-bool lc__failover_connect(struct lc_node *node, uint64_t until_ns);
+// Waits until an attempt to connect has ended. LC_FAILED also if the node turns out to be frozen.
+enum lc_reach lc__failover_connect(struct lc_node *node, uint64_t since_ns, uint64_t until_ns);
+typedef struct lc_node *(*lc_route_fn)(void *ctx);
+// Connects to the nodes that `route` picks until one is fit for a call. Returns the last one if
+// none is; a call on it then fails with the cause.
+struct lc_node *lc__failover_choose(lc_route_fn route, void *ctx, uint64_t until_ns);

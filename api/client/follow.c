@@ -146,15 +146,26 @@ static struct lc_node *next_node(struct lc_follow *self) {
     return node;
 }
 
-static void dial(struct lc_follow *self) {
-    struct lc_node *node = next_node(self);
+// Opens a call on the next node. Returns false if that is still connecting at until_ns.
+static bool dial(struct lc_follow *self, uint64_t until_ns) {
+    if (self->connecting == NULL) {
+        self->connecting = next_node(self);
+        self->connecting_ns = lc__now_ns();
+    }
+    struct lc_node *node = self->connecting;
+    const uint64_t end_ns = self->connecting_ns + patience_ns(self);
+    const enum lc_reach reach =
+        lc__failover_connect(node, self->connecting_ns, until_ns < end_ns ? until_ns : end_ns);
+    if (reach == LC_TRYING && lc__now_ns() < end_ns) { return false; }
+    self->connecting = NULL;
     (void)pthread_mutex_lock(&self->mu);
     self->node = node;
     self->dialled_ns = lc__now_ns();
     self->call = lc__link_call(node->link, self->path, self->cq, UINT64_MAX);
     self->answered = 0;
     self->received = 0;
-    const grpc_op sends[] = {LC_OP_OPEN, message_op(self, buf_slice(&self->request)), LC_OP_CLOSE};
+    const grpc_op sends[] = {lc__link_open(node->link), message_op(self, buf_slice(&self->request)),
+                             LC_OP_CLOSE};
     start(self, LC_FOLLOW_SENT, sends, self->talks ? 2 : 3);
     start(self, LC_FOLLOW_INITIAL, &LC_OP_HEADERS(&self->ending), 1);
     start(self, LC_FOLLOW_ENDED, &LC_OP_STATUS(&self->ending), 1);
@@ -162,6 +173,7 @@ static void dial(struct lc_follow *self) {
         send_answers(self, it);
     }
     (void)pthread_mutex_unlock(&self->mu);
+    return true;
 }
 
 // Ends the call, and returns its status: UNAVAILABLE for all that another node may do better.
@@ -180,7 +192,7 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
     struct err cause = {0};
     lc__error_explained(self->client, &self->ending, &error, &cause);
     enum status st = error.status;
-    if (lc__may_retry(st) || st == STATUS_CANCELLED || st == STATUS_DEADLINE_EXCEEDED) {
+    if ((lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD) || error.too_large) {
         st = STATUS_UNAVAILABLE;
     }
     (void)err_set(err, st, "%.*s", (int)error.message.size, error.message.data);
@@ -215,8 +227,7 @@ enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct sl
     while (st == STATUS_OK) {
         if (self->call == NULL) {
             gpr_sleep_until(lc__timespec(until_ns < self->retry_ns ? until_ns : self->retry_ns));
-            if (lc__now_ns() < self->retry_ns) { break; }
-            dial(self);
+            if (lc__now_ns() < self->retry_ns || !dial(self, until_ns)) { break; }
         }
         const bool received = receive(self, until_ns);
         if (received && self->in != NULL) {
@@ -262,10 +273,10 @@ static enum status leave(struct lc_follow *self) {
 bool lc__follow_deinit(struct lc_follow *self) {
     enum status st = self->call != NULL ? leave(self) : STATUS_UNAVAILABLE;
     if (st == STATUS_UNAVAILABLE && self->unconfirmed != NULL) {
-        dial(self);
+        (void)dial(self, UINT64_MAX);
         st = leave(self);
     }
-    const bool ended_well = st == STATUS_OK || self->calls == 0;
+    const bool ended_well = st == STATUS_OK || self->node == NULL;
     lc__follow_confirm(self, UINT64_MAX);
     grpc_byte_buffer_destroy(self->in);
     grpc_slice_unref(self->message);

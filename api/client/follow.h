@@ -29,8 +29,10 @@ struct lc_follow {
     _Atomic uint64_t received;  // deliveries of this call; the owner counts them
     grpc_completion_queue *cq;
     grpc_call *call;
-    struct lc_node *node;               // of the call
-    uint64_t dialled_ns;                // when the call began
+    struct lc_node *node;        // of the call
+    uint64_t dialled_ns;         // when the call began
+    struct lc_node *connecting;  // chosen for the next call, or NULL
+    uint64_t connecting_ns;
     bool pending[LC_FOLLOW_TAG_COUNT];  // their addresses are the tags
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;

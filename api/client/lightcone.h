@@ -34,7 +34,7 @@ struct lc_config {
     const char *const *addresses;  // host:port of one or more nodes; others are found through them
     uint32_t address_count;        // 1 to LC_ADDRESSES_MAX
     enum lc_mode mode;
-    bool via_gateway;          // do not route: every request goes to the first address that answers
+    bool via_gateway;          // do not route: every request goes to the first address that serves
     uint32_t timeout_ms;       // of requests that name none, and of connecting; 0 = 10 000
     uint32_t outstanding_max;  // requests in flight; 0 = 65 536
     // Where the client is, as the nodes name it; NULL = anywhere. Nodes of its zone are near, then
@@ -156,7 +156,7 @@ NODISCARD enum status lc_result_counter(const struct lc_result *result, struct s
 typedef void (*lc_done_fn)(void *ctx, const struct lc_result *result);
 
 // --- Requests. OK: done will be called. INVALID_ARGUMENT, OVERLOADED
-// (outstanding_max): it will not. ---
+// (outstanding_max, or 1 GiB in flight): it will not. ---
 
 struct lc_call {
     uint32_t timeout_ms;  // 0 = the client's

@@ -6,6 +6,7 @@
 #include "api/client/link.h"
 
 #include "api/client/client_internal.h"
+#include "api/client/greeting.h"
 #include "api/client/probe.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -31,9 +32,13 @@ static const uint64_t LC_PREFER_PAUSE_NS = UINT64_C(50000000);  // while a chang
 static const uint64_t LC_PROBE_LOOK_NS = UINT64_C(1000000);
 static const uint64_t LC_FINDING_LIFE_NS = UINT64_C(2000000000);
 static const uint64_t LC_SLOW_FAILURE_NS = UINT64_C(2500000000);  // nearly LC_CONNECT_MS
+static const uint64_t LC_RECOVERY_NS = UINT64_C(2000000000);
+static const uint64_t LC_GREETING_LOOK_NS_MAX = UINT64_C(50000000);
 
 struct lc_link {
     struct lc_credentials *credentials;
+    _Atomic enum lc_health health;  // written under the mutex, like `node`
+    _Atomic uint32_t node;
     pthread_mutex_t mu;  // guards what follows
     char address[LC_ADDRESS_SIZE];
     grpc_channel *channel;
@@ -41,6 +46,8 @@ struct lc_link {
     struct tls_set *set;  // the latest; NULL without a folder
     bool plain;
     uint64_t dialled_ns;  // since when the channel connects; 0 = it does not
+    struct lc_greeting greeting;
+    uint64_t recovers_ns;  // until then, the node does not count as serving
     // The probe.
     pthread_t thread;
     int stop_fd;  // -1 = there is no thread to be joined
@@ -114,6 +121,12 @@ static grpc_channel *lc_channel_create(const struct lc_link *self) {
     return channel;
 }
 
+static void lc_forget_connection(struct lc_link *self) {
+    lc__greeting_reset(&self->greeting);
+    self->health = LC_SILENT;
+    self->node = 0;
+}
+
 static void lc_renew(struct lc_link *self) {
     static const char *const paths[LC_ROUTE_COUNT] = {
         [LC_ROUTE_READ] = "/lightcone.v1.Data/Read",
@@ -123,6 +136,7 @@ static void lc_renew(struct lc_link *self) {
         [LC_ROUTE_MAP] = "/lightcone.v1.Admin/MapGet",
         [LC_ROUTE_HEALTH] = "/grpc.health.v1.Health/Check",
     };
+    lc_forget_connection(self);
     if (self->channel != NULL) { grpc_channel_destroy(self->channel); }
     self->channel = lc_channel_create(self);
     for (uint32_t i = 0; i < LC_ROUTE_COUNT; i++) {
@@ -201,6 +215,27 @@ static void lc_probe_start(struct lc_link *self) {
     }
 }
 
+static void lc_note_health(struct lc_link *self, bool serving) {
+    const uint64_t now_ns = lc__now_ns();
+    if (!serving) { self->recovers_ns = now_ns + LC_RECOVERY_NS; }
+    self->health = now_ns >= self->recovers_ns ? LC_SERVING : LC_NOT_SERVING;
+}
+
+// Returns the state of a link whose channel is READY.
+static grpc_connectivity_state lc_greet(struct lc_link *self) {
+    struct lc_greeting *greeting = &self->greeting;
+    if (lc__greeting_poll(greeting, self->channel, self->credentials->cluster)) {
+        self->node = greeting->node;
+        self->health = LC_SILENT;
+        if (greeting->verdict == LC_VERDICT_OURS) { lc_note_health(self, greeting->serving); }
+    }
+    if (greeting->verdict == LC_VERDICT_PENDING) { return GRPC_CHANNEL_CONNECTING; }
+    return greeting->verdict == LC_VERDICT_OURS ? GRPC_CHANNEL_READY
+                                                : GRPC_CHANNEL_TRANSIENT_FAILURE;
+}
+
+// A channel that has lost its connection stays idle until a call or a look wakes it. Every call
+// passes here, so the next connection is greeted too.
 // Returns the state of the channel, which is a new one if the files have changed. Mutex held.
 static grpc_connectivity_state lc_look(struct lc_link *self, bool connect) {
     grpc_connectivity_state state = grpc_channel_check_connectivity_state(self->channel, 0);
@@ -208,8 +243,10 @@ static grpc_connectivity_state lc_look(struct lc_link *self, bool connect) {
         self->refusal.status = STATUS_OK;
         self->dialled_ns = self->probed_ns = 0;
         self->silent = false;
+        return lc_greet(self);
     }
-    if (state == GRPC_CHANNEL_READY || !connect) { return state; }
+    lc_forget_connection(self);
+    if (!connect) { return state; }
     struct tls_set *before = self->set;
     self->set = lc__credentials_set(self->credentials);
     if (self->set != before && !self->plain) { lc_renew(self); }
@@ -217,7 +254,7 @@ static grpc_connectivity_state lc_look(struct lc_link *self, bool connect) {
     state = grpc_channel_check_connectivity_state(self->channel, 1);
     if (state == GRPC_CHANNEL_IDLE) { self->dialled_ns = lc__now_ns(); }
     if (state == GRPC_CHANNEL_TRANSIENT_FAILURE) { lc_probe_start(self); }
-    return state;
+    return state == GRPC_CHANNEL_READY ? lc_greet(self) : state;
 }
 
 // --- Links
@@ -236,6 +273,7 @@ struct lc_link *lc__link_create(const char *address, struct lc_credentials *cred
 
 void lc__link_destroy(struct lc_link *self) {
     lc_probe_join(self);
+    lc_forget_connection(self);
     grpc_channel_destroy(self->channel);
     tls_set_unref(self->set);
     (void)pthread_mutex_destroy(&self->mu);
@@ -258,9 +296,40 @@ grpc_connectivity_state lc__link_state(struct lc_link *self, bool connect) {
     return state;
 }
 
+enum lc_health lc__link_health(const struct lc_link *self) {
+    return self->health;
+}
+
+void lc__link_checked(struct lc_link *self, bool serving) {
+    (void)pthread_mutex_lock(&self->mu);
+    if (lc_look(self, false) == GRPC_CHANNEL_READY) { lc_note_health(self, serving); }
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+uint32_t lc__link_node(const struct lc_link *self) {
+    return self->node;
+}
+
+bool lc__link_is_foreign(struct lc_link *self) {
+    (void)pthread_mutex_lock(&self->mu);
+    const bool foreign = self->greeting.verdict == LC_VERDICT_FOREIGN;
+    (void)pthread_mutex_unlock(&self->mu);
+    return foreign;
+}
+
 void lc__link_watch(struct lc_link *self, grpc_connectivity_state state, uint64_t until_ns,
                     grpc_completion_queue *cq, void *tag) {
     (void)pthread_mutex_lock(&self->mu);
+    // The end of a greeting does not change the channel's state, so it is polled for.
+    if (self->greeting.began_ns != 0 && self->greeting.verdict != LC_VERDICT_OURS) {
+        const uint64_t now_ns = lc__now_ns();
+        const bool pending = self->greeting.verdict == LC_VERDICT_PENDING;
+        const uint64_t pause_ns = pending ? (now_ns - self->greeting.began_ns) / 16 + 1 : 1;
+        const uint64_t look_ns =
+            now_ns + (pause_ns < LC_GREETING_LOOK_NS_MAX ? pause_ns : LC_GREETING_LOOK_NS_MAX);
+        state = GRPC_CHANNEL_READY;
+        if (look_ns < until_ns) { until_ns = look_ns; }
+    }
     grpc_channel_watch_connectivity_state(self->channel, state, lc__timespec(until_ns), cq, tag);
     (void)pthread_mutex_unlock(&self->mu);
 }
@@ -291,17 +360,35 @@ enum lc_reach lc__link_wait(struct lc_link *self, uint64_t until_ns) {
     return reach;
 }
 
-void lc__link_prepare(struct lc_link *self, uint64_t until_ns) {
-    if (self->credentials->prefer) { (void)lc__link_wait(self, until_ns); }
+grpc_op lc__link_open(const struct lc_link *self) {
+    return lc__cluster_open(self->credentials->cluster);
+}
+
+// Cancels a call unless the connection has been greeted. Does not continue the greeting, which
+// could withdraw a verdict that the caller has just waited for. Mutex held.
+static void lc_guard(struct lc_link *self, grpc_call *call, uint64_t deadline_ns) {
+    const enum lc_verdict verdict = self->greeting.verdict;
+    if (verdict == LC_VERDICT_OURS &&
+        grpc_channel_check_connectivity_state(self->channel, 0) == GRPC_CHANNEL_READY) {
+        return;
+    }
+    struct err why;
+    const bool foreign = verdict == LC_VERDICT_FOREIGN;
+    (void)err_set(&why, STATUS_UNAVAILABLE, "%.80s: %s", self->address,
+                  foreign ? LC_FOREIGN : "the node cannot be reached");
+    const bool late = !foreign && lc__now_ns() >= deadline_ns;
+    (void)grpc_call_cancel_with_status(
+        call, late ? GRPC_STATUS_DEADLINE_EXCEEDED : GRPC_STATUS_UNAVAILABLE, why.message, NULL);
+    (void)lc_look(self, true);
 }
 
 grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion_queue *cq,
                          uint64_t deadline_ns) {
     const grpc_slice method = grpc_slice_from_copied_string(path);
     (void)pthread_mutex_lock(&self->mu);
-    (void)lc_look(self, true);
     grpc_call *call = grpc_channel_create_call(self->channel, NULL, 0, cq, method, NULL,
                                                lc__timespec(deadline_ns), NULL);
+    lc_guard(self, call, deadline_ns);
     (void)pthread_mutex_unlock(&self->mu);
     grpc_slice_unref(method);
     return call;
@@ -310,9 +397,11 @@ grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion
 grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_completion_queue *cq,
                           uint64_t deadline_ns) {
     (void)pthread_mutex_lock(&self->mu);
-    (void)lc_look(self, true);
+    const bool guarded = route != LC_ROUTE_HEALTH && route != LC_ROUTE_MAP;
+    if (!guarded) { (void)lc_look(self, true); }
     grpc_call *call = grpc_channel_create_registered_call(
         self->channel, NULL, 0, cq, self->handles[route], lc__timespec(deadline_ns), NULL);
+    if (guarded) { lc_guard(self, call, deadline_ns); }
     (void)pthread_mutex_unlock(&self->mu);
     return call;
 }
@@ -320,6 +409,7 @@ grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_comple
 // Once one link is refused the others are tried, too: a caller may keep to one node.
 bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err *err) {
     uint32_t refused = 0;
+    bool foreign = false;
     for (uint32_t i = 0; i < count; i++) {
         struct lc_link *link = links[i];
         (void)pthread_mutex_lock(&link->mu);
@@ -328,11 +418,16 @@ bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err 
             (void)err_set(err, STATUS_UNAVAILABLE, "%.80s: %s", link->address,
                           link->refusal.message);
         }
+        if (link->greeting.verdict == LC_VERDICT_FOREIGN && refused == 0 && !foreign) {
+            foreign = true;
+            (void)err_set(err, STATUS_UNAVAILABLE, "%s%.80s: " LC_FOREIGN,
+                          count > 1 ? "no usable node; " : "", link->address);
+        }
         (void)pthread_mutex_unlock(&link->mu);
     }
     for (uint32_t i = 0; refused > 0 && i < count; i++) {
         (void)lc__link_state(links[i], true);
     }
     if (refused > 0 && refused == count) { err->status = STATUS_UNAUTHENTICATED; }
-    return refused > 0;
+    return refused > 0 || foreign;
 }

@@ -84,7 +84,9 @@ enum status lc__map_take(struct lc_client *self, struct slice message) {
         lightcone__v1__map_get_response__unpack(NULL, message.size, message.data);
     if (response == NULL) { return STATUS_CORRUPT; }
     struct shard_map *map = shard_map_create();
-    enum status st = STATUS_OK;
+    const struct slice id = slice_make(response->cluster_id.data, response->cluster_id.len);
+    enum status st =
+        lc__cluster_admits(self->credentials.cluster, id) ? STATUS_OK : STATUS_WRONG_CLUSTER;
     for (size_t i = 0; st == STATUS_OK && i < response->n_shards; i++) {
         if (!lc_map_take_shard(map, response->shards[i])) { st = STATUS_CORRUPT; }
     }
@@ -125,9 +127,13 @@ static uint64_t lc_trouble_end_ns(const struct lc_node *node) {
     return node->liveness.frozen ? UINT64_MAX : node->usable_at_ns;
 }
 
-// The first that is not in trouble; else the one whose trouble ends first.
+// The first that is not in trouble, named ones first; else the one whose trouble ends first.
 static struct lc_node *lc_route_anywhere(struct lc_client *self, uint64_t now_ns) {
     struct lc_node *best = self->nodes[0];
+    for (uint32_t i = 0; i < self->node_count; i++) {
+        struct lc_node *node = self->nodes[i];
+        if (node->named && lc__node_is_usable(node, now_ns)) { return node; }
+    }
     for (uint32_t i = 0; i < self->node_count; i++) {
         if (lc__node_is_usable(self->nodes[i], now_ns)) { return self->nodes[i]; }
         if (lc_trouble_end_ns(self->nodes[i]) < lc_trouble_end_ns(best)) { best = self->nodes[i]; }

@@ -3,6 +3,8 @@
 // client's mutex, so none is freed. In a full table, a new address takes over the node of the one
 // that left the map first.
 #include "api/client/client_internal.h"
+#include "api/client/lookup.h"
+#include "api/client/standby.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -49,6 +51,7 @@ static struct lc_node *lc_node_reuse(struct lc_client *self, const char *address
     lc__link_move(oldest->link, address);
     oldest->id = oldest->failures = 0;
     oldest->usable_at_ns = 0;
+    oldest->named = oldest->resolved = false;
     oldest->liveness = (struct lc_liveness){0};
     return oldest;
 }
@@ -77,6 +80,7 @@ struct lc_node *lc__node(struct lc_client *self, const char *address, uint32_t i
 
 void lc__node_destroy(struct lc_node *self) {
     ASSERT(self->stream == NULL && self->sent == NULL);
+    lc__lookup_release(self->lookup);
     lc__link_destroy(self->link);
     mem_free(self->pending);
     mem_free(self);
@@ -86,21 +90,26 @@ void lc__node_failed(struct lc_node *self, uint64_t now_ns) {
     uint32_t doublings =
         self->failures < LC_BACKOFF_DOUBLINGS_MAX ? self->failures : LC_BACKOFF_DOUBLINGS_MAX;
     uint64_t backoff_ns = LC_BACKOFF_NS_MIN << doublings;
-    if (backoff_ns > LC_BACKOFF_NS_MAX) { backoff_ns = LC_BACKOFF_NS_MAX; }
+    if (backoff_ns > LC_BACKOFF_NS_MAX || lc__link_is_foreign(self->link)) {
+        backoff_ns = LC_BACKOFF_NS_MAX;
+    }
     self->failures++;
     self->usable_at_ns = now_ns + backoff_ns;
 }
 
 bool lc__node_is_usable(const struct lc_node *self, uint64_t now_ns) {
-    return self != NULL && self->usable_at_ns <= now_ns && !self->liveness.frozen;
+    return self != NULL && self->usable_at_ns <= now_ns && !self->liveness.frozen &&
+           !lc__standby_replaces(self);
 }
 
 bool lc__nodes_refusal(const struct lc_client *self, struct err *err) {
     struct lc_link *links[LC_NODES_MAX];
+    uint32_t count = 0;
     for (uint32_t i = 0; i < self->node_count; i++) {
-        links[i] = self->nodes[i]->link;
+        // A name's own link speaks for it: `localhost` often has an address where nothing listens.
+        if (!self->nodes[i]->resolved) { links[count++] = self->nodes[i]->link; }
     }
-    return lc__links_refusal(links, self->node_count, err);
+    return lc__links_refusal(links, count, err);
 }
 
 void lc__explain(const struct lc_client *self, struct lc_error *error, struct err *memory) {

@@ -60,8 +60,7 @@ static bool lc_dial_one(struct lc_visit *self, const struct addrinfo *to) {
     return error == 0;
 }
 
-// Returns the places of "host:port" or "[host]:port", or NULL.
-static struct addrinfo *lc_resolve(const char *address) {
+struct addrinfo *lc__resolve(const char *address) {
     const char *colon = strrchr(address, ':');
     if (colon == NULL || colon == address) { return NULL; }
     const int bracket = address[0] == '[' && colon[-1] == ']';
@@ -186,7 +185,7 @@ static enum lc_finding lc_examine(struct lc_visit *self, const struct addrinfo *
 }
 
 enum lc_finding lc__probe(const struct lc_probe *probe, struct err *why) {
-    struct addrinfo *places = lc_resolve(probe->address);
+    struct addrinfo *places = lc__resolve(probe->address);
     if (places == NULL) { return LC_FOUND_ABSENT; }
     const uint64_t until_ns = lc__now_ns() + LC_PROBE_MS * UINT64_C(1000000);
     enum lc_finding finding = LC_FOUND_ABSENT;

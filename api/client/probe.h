@@ -24,5 +24,7 @@ struct lc_probe {
     int stop_fd;                // ends the probe when it is readable
 };
 
+// Returns the addresses of "host:port" or "[host]:port", or NULL. Free them with freeaddrinfo.
+struct addrinfo *lc__resolve(const char *address);
 // Sets `why` with UNTRUSTED and REFUSED, to a sentence that goes behind the address.
 enum lc_finding lc__probe(const struct lc_probe *probe, struct err *why);

@@ -13,6 +13,7 @@
 #include "api/client/admin.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/standby.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -22,6 +23,7 @@
 
 enum { LC_RETRY_DOUBLINGS_MAX = 8, LC_BODY_KEPT_MAX = 64 << 10, LC_REQUESTS_MIN = 64 };
 static const uint64_t LC_RETRY_NS_MIN = UINT64_C(2000000);
+static const uint64_t LC_SLOWEST_BYTE_NS = UINT64_C(60000);  // 16 KiB per second
 static const uint64_t LC_MS = UINT64_C(1000000);
 
 // --- Memory ---
@@ -69,6 +71,8 @@ struct lc_request *lc__request_new(struct lc_client *self, enum lc_kind kind,
     request->any_replica = false;
     request->by_unary = false;
     request->abort_is_final = false;
+    request->was_left = false;
+    request->declined_by = NULL;
     request->is_empty = false;
     request->last_status = STATUS_OK;
     request->done = call->done;
@@ -105,6 +109,8 @@ void lc__request_drop(struct lc_request *request) {
     request->next = self->free_requests;
     self->free_requests = request;
     self->in_flight--;
+    self->queued_size -= request->queued_size;
+    request->queued_size = 0;
     (void)pthread_mutex_unlock(&self->mu);
 }
 
@@ -145,6 +151,13 @@ static struct lc_node *lc_choose(const struct lc_request *request, uint64_t now_
 static void lc_attempt(struct lc_request *request, uint64_t now_ns) {
     struct lc_client *self = request->client;
     struct lc_node *node = lc_choose(request, now_ns);
+    if (node == request->declined_by) { node = lc__standby_next(node, now_ns); }
+    request->declined_by = NULL;
+    // The node may have seemed frozen only because its probe was queued behind this request.
+    if (request->was_left && request->body.size > LC_MESSAGE_SIZE_SOFT_MAX) {
+        const uint64_t until_ns = now_ns + request->body.size * LC_SLOWEST_BYTE_NS;
+        if (until_ns > node->patient_until_ns) { node->patient_until_ns = until_ns; }
+    }
     request->attempts++;
     request->generation++;
     request->state = LC_SENT;
@@ -157,14 +170,39 @@ static void lc_attempt(struct lc_request *request, uint64_t now_ns) {
     if (request->attempts > 1) { self->stats.retries++; }
     if (self->mode == LC_BATCH && !request->by_unary) {
         lc__stream_send(node, request);
-    } else {
+    } else if (lc__link_state(node->link, true) == GRPC_CHANNEL_READY) {
         lc__unary_send(node, request, now_ns);
+    } else {
+        node->has_parked = true;
     }
 }
 
-void lc__request_start(struct lc_request *request) {
+void lc__requests_unpark(struct lc_node *node) {
+    struct lc_client *self = node->client;
+    node->has_parked = false;
+    for (struct lc_request *request = node->sent, *next; request != NULL; request = next) {
+        next = request->next;
+        if (request->handed || (self->mode == LC_BATCH && !request->by_unary)) { continue; }
+        lc_unlink(request);
+        // The attempt was not made, so it does not count.
+        self->stats.sent--;
+        if (request->attempts-- > 1) { self->stats.retries--; }
+        request->state = LC_WAITING;
+        heap_put(&self->timers, &request->timer, 0);
+    }
+    lc__wake_for(self, 0);
+}
+
+enum status lc__request_start(struct lc_request *request) {
     struct lc_client *self = request->client;
+    if (request->body.size > LC_ITEM_SIZE_MAX) { request->by_unary = true; }
     (void)pthread_mutex_lock(&self->mu);
+    if (self->queued_size + request->body.size > LC_QUEUED_SIZE_MAX) {
+        (void)pthread_mutex_unlock(&self->mu);
+        return STATUS_OVERLOADED;
+    }
+    request->queued_size = request->body.size;
+    self->queued_size += request->queued_size;
     if (request->is_empty) {  // its timer ends it, since callbacks run on the client's thread
         request->state = LC_WAITING;
         request->deadline_ns = lc__now_ns();
@@ -175,11 +213,7 @@ void lc__request_start(struct lc_request *request) {
     (void)pthread_mutex_unlock(&self->mu);
     // What callbacks send leaves as one message after the last of them.
     if (!(lc__is_own_thread(self) && self->in_event)) { lc__streams_flush(self); }
-}
-
-bool lc__may_retry(enum status st) {
-    if (st == STATUS_UNKNOWN_OUTCOME || st == STATUS_CANCELLED) { return true; }
-    return status_is_retryable(st) && st != STATUS_RESOURCE_EXHAUSTED && st != STATUS_CLOCK_AHEAD;
+    return STATUS_OK;
 }
 
 // Exponential with full jitter over the upper half; never sooner than the server asks for.
@@ -191,12 +225,24 @@ uint64_t lc__retry_delay(struct lc_client *self, uint32_t attempts, uint32_t aft
     return prng_between(&self->prng, delay_ns / 2, delay_ns);
 }
 
+static bool lc_is_final(const struct lc_request *request, const struct lc_error *error) {
+    // The node's timeout is nearly the request's, and a last attempt could only add doubt.
+    if (error->status == STATUS_DEADLINE_EXCEEDED) { return true; }
+    // A timestamp that is ahead of every node's clock is the caller's mistake.
+    if (error->status == STATUS_CLOCK_AHEAD && request->attempts >= request->client->node_count) {
+        return true;
+    }
+    return !lc__error_may_retry(error) ||
+           (error->action == PROTO_ACTION_RUN_AGAIN && request->abort_is_final);
+}
+
 bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error) {
     struct lc_client *self = request->client;
     const enum status st = error->status;
     uint64_t now_ns = lc__now_ns();
     uint64_t at_ns = now_ns + lc__retry_delay(self, request->attempts, error->retry_after_ms);
     ASSERT(request->state == LC_SENT && st != STATUS_OK);
+    if (error->action == PROTO_ACTION_NEXT_NODE) { request->declined_by = request->node; }
     lc_unlink(request);
     request->unary = NULL;
     request->last_status = st;
@@ -208,9 +254,8 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error)
     // After an attempt without an answer only the transaction's fate ends the request early, or a
     // refusal to tell it.
     bool open = request->kind == LC_KIND_COMMIT && request->maybe_applied;
-    bool final = error->settled || !lc__may_retry(st) ||
-                 (st == STATUS_ABORTED_RETRY && request->abort_is_final);
-    if ((!open && final) || lc__is_refusal(st) || at_ns >= request->deadline_ns || self->closing) {
+    if ((!open && lc_is_final(request, error)) || lc__is_refusal(st) || error->too_large ||
+        at_ns >= request->deadline_ns || self->closing) {
         heap_remove(&self->timers, &request->timer);
         return true;
     }
@@ -258,12 +303,14 @@ void lc__request_end_status(struct lc_request *request, enum status st, const ch
     lc__request_end(request, &result);
 }
 
-static void lc_expired(struct lc_request *request) {
+static void lc_expired(struct lc_request *request, const struct err *cause) {
     if (request->is_empty) {
         lc__request_end(request, &(struct lc_result){LC_COMMITTED, .timestamp = request->session});
     } else if (request->maybe_applied) {
         lc__request_end_status(request, STATUS_UNKNOWN_OUTCOME,
                                "deadline exceeded; the commit may have been applied");
+    } else if (cause->status != STATUS_OK) {
+        lc__request_end_status(request, cause->status, cause->message);
     } else {
         lc__request_end_status(request, STATUS_DEADLINE_EXCEEDED, "deadline exceeded");
     }
@@ -291,9 +338,13 @@ uint64_t lc__timers_run(struct lc_client *self) {
     while (first != NULL && first->key <= now_ns && !self->closing) {
         struct lc_request *request = lc_of_timer(first);
         if (request->deadline_ns <= now_ns) {
+            struct err cause = {0};
+            if (request->last_status == STATUS_UNAVAILABLE && !request->handed) {
+                (void)lc__nodes_refusal(self, &cause);
+            }
             lc_expire(request);
             (void)pthread_mutex_unlock(&self->mu);
-            lc_expired(request);
+            lc_expired(request, &cause);
             (void)pthread_mutex_lock(&self->mu);
         } else {
             lc_attempt(request, now_ns);

@@ -7,6 +7,7 @@
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "api/client/partial.h"
+#include "api/client/standby.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"
@@ -47,6 +48,7 @@ struct lc_scan {
     grpc_completion_queue *cq;
     grpc_call *call;
     struct lc_node *node;
+    bool declined;  // that node has asked for another to be tried
     char tags[LC_SCAN_TAG_COUNT];
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
@@ -103,17 +105,16 @@ static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
 }
 
 static void lc_scan_start(struct lc_scan *self) {
-    const grpc_op ops[] = {LC_OP_OPEN, LC_OP_SEND(self->out), LC_OP_CLOSE,
+    const grpc_op ops[] = {lc__link_open(self->node->link), LC_OP_SEND(self->out), LC_OP_CLOSE,
                            LC_OP_HEADERS(&self->ending)};
     lc_scan_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_SCAN_ENDED);
     lc_scan_batch(self, ops, 4, LC_SCAN_SENT);
 }
 
-// Begins a stream at the current bounds, at the node that leads the first key, or at one that
-// holds it.
-static void lc_scan_connect(struct lc_scan *self) {
+// Returns the node that leads the first key, or one that holds it.
+static struct lc_node *lc_scan_route(void *ctx) {
+    struct lc_scan *self = ctx;
     struct lc_client *client = self->client;
-    struct buf request;
     uint8_t key[SHARD_KEY_SIZE_MAX];
     shard_keyspace_prefix(self->options.keyspace, key);
     const struct buf *bound = self->options.reverse ? &self->end : &self->start;
@@ -121,9 +122,24 @@ static void lc_scan_connect(struct lc_scan *self) {
     if (size > 0) { memcpy(key + SHARD_KEYSPACE_PREFIX_SIZE, bound->data, size); }
     (void)pthread_mutex_lock(&client->mu);
     struct slice route = slice_make(key, SHARD_KEYSPACE_PREFIX_SIZE + size);
-    self->node = lc__is_strong(self->options.consistency)
-                     ? lc__map_route(client, route, lc__now_ns())
-                     : lc__map_route_any(client, route, self->failures, lc__now_ns());
+    struct lc_node *node = lc__is_strong(self->options.consistency)
+                               ? lc__map_route(client, route, lc__now_ns())
+                               : lc__map_route_any(client, route, self->failures, lc__now_ns());
+    if (self->declined && node == self->node) { node = lc__standby_next(node, lc__now_ns()); }
+    (void)pthread_mutex_unlock(&client->mu);
+    return node;
+}
+
+// Begins a stream at the current bounds.
+static void lc_scan_connect(struct lc_scan *self) {
+    struct lc_client *client = self->client;
+    struct buf request;
+    uint64_t until_ns = self->page_deadline_ns != 0 && self->page_deadline_ns != UINT64_MAX
+                            ? self->page_deadline_ns
+                            : lc__now_ns() + client->timeout_ms * UINT64_C(1000000);
+    if (self->deadline_ns < until_ns) { until_ns = self->deadline_ns; }
+    self->node = lc__failover_choose(lc_scan_route, self, until_ns);
+    (void)pthread_mutex_lock(&client->mu);
     const uint64_t hlc = client->hlc;
     const bool ignores_fence = client->run != 0;
     (void)pthread_mutex_unlock(&client->mu);
@@ -131,7 +147,6 @@ static void lc_scan_connect(struct lc_scan *self) {
     lc_scan_encode(self, hlc, ignores_fence, &request);
     self->out = lc__byte_buffer(buf_slice(&request));
     buf_deinit(&request);
-    lc__link_prepare(self->node->link, self->deadline_ns);
     self->call =
         lc__link_call(self->node->link, "/lightcone.v1.Data/Scan", self->cq, self->deadline_ns);
     lc_scan_start(self);
@@ -281,18 +296,23 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
         if (text.size == 0) { text = slice_from_string(status_text(st)); }
         (void)err_set(err, st, "%.*s", (int)text.size, (const char *)text.data);
     }
+    // This includes DEADLINE_EXCEEDED, with which a node ends a stream that is not being read.
+    const bool may_retry = lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD;
+    const bool told = lc__was_told(&self->ending);
+    self->declined = error.action == PROTO_ACTION_NEXT_NODE;
     lc_scan_release(self);
     if (st == STATUS_OK) { return STATUS_OK; }
     if (lc__now_ns() >= self->page_deadline_ns && self->refusal.status != STATUS_OK) {
         return err_set(err, self->refusal.status, "%s", self->refusal.message);
     }
     if (err != NULL) { self->refusal = *err; }
-    if (!status_is_retryable(st) || self->failures++ >= LC_SCAN_RETRIES_MAX) { return st; }
+    if (!may_retry || self->failures++ >= LC_SCAN_RETRIES_MAX) { return st; }
     uint64_t pause_ns = LC_SCAN_RETRY_NS << self->failures;
     const uint64_t retry_ns = lc__now_ns() + pause_ns;
     if (retry_ns >= self->deadline_ns || retry_ns >= self->page_deadline_ns) { return st; }
     (void)pthread_mutex_lock(&self->client->mu);
     self->client->map_wanted = true;
+    if (!told && st == STATUS_UNAVAILABLE) { lc__node_failed(self->node, lc__now_ns()); }
     (void)pthread_mutex_unlock(&self->client->mu);
     system_sleep_ns(pause_ns);
     lc_scan_connect(self);

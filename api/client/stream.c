@@ -67,6 +67,7 @@ void lc__fail_sent(struct lc_node *node, const struct lc_error *error, bool unre
     }
     node->pending_first = 0;
     node->pending_count = 0;
+    node->has_parked = false;
     (void)pthread_mutex_unlock(&self->mu);
     while (ended != NULL) {
         struct lc_request *request = ended;
@@ -94,9 +95,11 @@ void lc__on_connect(struct lc_node *node) {
     if (state == GRPC_CHANNEL_READY) { lc__failover_answered(node); }
     if (state == GRPC_CHANNEL_TRANSIENT_FAILURE && node->stream == NULL && !self->closing) {
         lc__node_failed(node, lc__now_ns());
-        struct lc_error error = {.status = STATUS_UNAVAILABLE,
-                                 .message = SLICE_LITERAL("the node cannot be reached")};
         struct err cause = {0};
+        (void)err_set(&cause, STATUS_UNAVAILABLE, "%.80s: the node cannot be reached",
+                      node->address);
+        struct lc_error error = {.status = cause.status,
+                                 .message = slice_from_string(cause.message)};
         lc__explain(self, &error, &cause);
         lc__fail_sent(node, &error, false);
     }
@@ -110,7 +113,7 @@ static void lc_start_read(struct lc_stream *stream) {
 }
 
 static void lc_start_write(struct lc_stream *stream, bool first) {
-    const grpc_op ops[] = {LC_OP_OPEN, LC_OP_SEND(stream->out)};
+    const grpc_op ops[] = {lc__link_open(stream->node->link), LC_OP_SEND(stream->out)};
     lc__start_batch(stream->call, first ? ops : &ops[1], first ? 2 : 1, &stream->written);
 }
 
@@ -175,7 +178,7 @@ static void lc_stream_take(struct lc_stream *stream) {
     stream->writing = true;
     stream->ops++;
     self->stats.messages++;
-    if (self->message.capacity > LC_MESSAGE_SIZE_SOFT_MAX) {
+    if (self->message.capacity > LC_MESSAGE_KEPT_MAX) {
         buf_deinit(&self->message);
         buf_init(&self->message, 2 * LC_MESSAGE_SIZE_MAX);
     }
@@ -184,6 +187,7 @@ static void lc_stream_take(struct lc_stream *stream) {
 // True when the node had something to send. The mutex is held, and given up while a batch starts.
 static bool lc_node_flush(struct lc_node *node) {
     struct lc_client *self = node->client;
+    if (node->has_parked && lc_connected(node)) { lc__requests_unpark(node); }
     if (node->pending_count == 0 ||
         (node->stream != NULL && (node->stream->writing || node->stream->ended))) {
         return false;
@@ -339,9 +343,13 @@ static void lc_stream_over(struct lc_stream *stream) {
     // A node that refuses the stream has answered all that it has begun. Other ends of the stream
     // say nothing about a request, which is tried elsewhere.
     const bool unread = stream->refused && !stream->lossy && lc__was_told(&stream->ending);
+    // A proxy's limit applies to the whole stream, so only a call of its own tells about a request.
+    for (struct lc_request *it = node->sent; error.too_large && it != NULL; it = it->next) {
+        it->by_unary = true;
+    }
     if (!stream->refused) {
-        error = (struct lc_error){.status = status_is_retryable(error.status) ? error.status
-                                                                              : STATUS_UNAVAILABLE,
+        const bool passes = status_is_retryable(error.status) && !error.too_large;
+        error = (struct lc_error){.status = passes ? error.status : STATUS_UNAVAILABLE,
                                   .message = SLICE_LITERAL("the connection to the node was lost")};
     }
     node->stream = NULL;
@@ -357,7 +365,8 @@ static void lc_on_ended(struct lc_stream *stream) {
     lc__error_of_call(&stream->ending, &error);
     stream->ended = true;
     stream->refused = lc__is_refusal(error.status) ||
-                      (error.status == STATUS_OVERLOADED && lc__was_told(&stream->ending));
+                      (error.status == STATUS_OVERLOADED && lc__was_told(&stream->ending)) ||
+                      slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_WRONG_CLUSTER));
     if (!stream->refused) { lc_stream_over(stream); }
 }
 

@@ -82,10 +82,11 @@ struct lc_txn {
     bool home_is_unsure;
     // How it ended.
     bool over;
-    bool failed;              // by an error, not by commit or rollback
-    bool may_have_committed;  // the commit was sent and not answered
-    uint32_t retry_after_ms;  // of that error
-    struct lc_reply end;      // what later calls return
+    bool failed;               // by an error, not by commit or rollback
+    bool may_have_committed;   // the commit was sent and not answered
+    uint32_t retry_after_ms;   // of that error
+    enum proto_action action;  // likewise, if a node has sent it
+    struct lc_reply end;       // what later calls return
     // The stream; call == NULL: none.
     grpc_completion_queue *cq;
     grpc_call *call;

@@ -7,6 +7,7 @@
 //          \                                              -> settled    another id, again
 //           -> error -> as the commit's; a status of the body's own     done
 #include "api/client/homes.h"
+#include "api/client/standby.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -16,6 +17,7 @@
 
 // So often the outcome is only asked for: the commit may be on its way. Then it is settled.
 enum { LC_ASKS_BEFORE_SETTLING = 3, LC_ASK_MS_MAX = 2000 };
+enum { LC_CLOCK_TRIES = 2 };
 enum { LC_LOCKING_AFTER = 4, LC_STARVING_AFTER = 8 };  // conflicts
 enum { LC_SLOW_MS = 100 };                             // from the first read to the commit
 static const uint64_t LC_MS = UINT64_C(1000000);
@@ -79,6 +81,7 @@ struct lc_loop {
     struct lc_lock_set locks;
     bool locks_rejected;
     struct lc_node *turn_at;  // see lc_txn
+    struct lc_node *next_at;  // likewise, but after a pause
 };
 
 static void lc_note_contended(struct lc_contended *contended, struct slice key) {
@@ -114,9 +117,13 @@ static void lc_drop_contended(struct lc_contended *self) {
 }
 
 // A transaction that ran out of its own time on a silent node has some left for another one.
-static bool lc_is_worth_a_try(const struct lc_result *result) {
+static bool lc_is_worth_a_try(const struct lc_loop *self, const struct lc_txn *txn,
+                              const struct lc_result *result) {
     if (result->outcome != LC_ABORTED) { return false; }
-    return lc__may_retry(result->status) || result->status == STATUS_DEADLINE_EXCEEDED;
+    if (result->known) { return result->status == STATUS_CANCELLED; }
+    // As for other requests, a timestamp ahead of every node's clock is final.
+    if (result->status == STATUS_CLOCK_AHEAD && self->tries > LC_CLOCK_TRIES) { return false; }
+    return lc__error_may_retry(&(struct lc_error){result->status, .action = txn->action});
 }
 
 // Automatic locks can exceed a limit or grant that the body's own calls would not.
@@ -129,8 +136,8 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     struct lc_txn *txn = lc__txn_create(self->client, &self->options);
     self->tries++;
     self->again = false;
-    txn->turn_at = self->turn_at;
-    self->turn_at = NULL;
+    txn->turn_at = self->turn_at != NULL ? self->turn_at : self->next_at;
+    self->turn_at = self->next_at = NULL;
     const bool locks_all = self->conflicts >= LC_STARVING_AFTER && self->locks.count > 0 &&
                            !self->holds && !self->locks_rejected;
     if (!self->holds && !locks_all) { txn->contended = &self->contended; }
@@ -144,10 +151,10 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     if (st == STATUS_OK) {
         st = lc_txn_commit(txn, NULL, 0, out);
         ASSERT(st == out->result.status);
-        self->again = lc_is_worth_a_try(&out->result);
+        self->again = lc_is_worth_a_try(self, txn, &out->result);
     } else if (txn->failed) {
         lc__reply_fill(out, &txn->end.result);
-        self->again = lc_is_worth_a_try(&out->result);
+        self->again = lc_is_worth_a_try(self, txn, &out->result);
         if (locks_all && lc_rejects_locks(out->result.status)) {
             self->again = self->locks_rejected = true;
         }
@@ -163,6 +170,11 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     if (txn->holds) { self->holds = true; }
     if (self->again && !self->holds && out->result.status == STATUS_ABORTED_RETRY) {
         lc_note_conflict(self, txn, out->result.conflict_key, is_slow);
+    }
+    if (txn->action == PROTO_ACTION_NEXT_NODE) {
+        (void)pthread_mutex_lock(&self->client->mu);
+        self->next_at = lc__standby_next(txn->node, lc__now_ns());
+        (void)pthread_mutex_unlock(&self->client->mu);
     }
     lc_txn_close(txn);
 }

@@ -35,6 +35,13 @@ void lc__txn_fail_status(struct lc_txn *self, enum status st, const char *text) 
     lc__txn_fail(self, &result);
 }
 
+static void lc_txn_fail_error(struct lc_txn *self, const struct lc_error *error) {
+    const struct lc_result result = lc__result_of(error);
+    self->retry_after_ms = error->retry_after_ms;
+    self->action = error->action;
+    lc__txn_fail(self, &result);
+}
+
 // --- Batches ---
 
 static void lc_txn_batch(struct lc_txn *self, const grpc_op *ops, size_t count,
@@ -54,7 +61,7 @@ static bool lc_txn_wait(struct lc_txn *self, enum lc_txn_tag tag) {
 // Sends the encoded message; waits until the transport has taken it.
 static bool lc_txn_transmit(struct lc_txn *self, bool first) {
     grpc_byte_buffer *out = lc__byte_buffer(buf_slice(&self->message));
-    const grpc_op ops[] = {LC_OP_OPEN, LC_OP_SEND(out)};
+    const grpc_op ops[] = {lc__link_open(self->node->link), LC_OP_SEND(out)};
     lc_txn_batch(self, first ? ops : &ops[1], first ? 2 : 1, LC_TXN_TAG_SENT);
     bool sent = lc_txn_wait(self, LC_TXN_TAG_SENT);
     grpc_byte_buffer_destroy(out);
@@ -108,7 +115,7 @@ static void lc_txn_broke(struct lc_txn *self) {
     lc_txn_drain(self);
     struct err cause = {0};
     lc__error_explained(client, &self->ending, &error, &cause);
-    bool told = lc__was_told(&self->ending);
+    bool told = lc__was_told(&self->ending) || error.too_large;
     if (error.status == STATUS_OK) { error.status = STATUS_UNAVAILABLE; }
     if (!told) {
         (void)pthread_mutex_lock(&client->mu);
@@ -118,9 +125,7 @@ static void lc_txn_broke(struct lc_txn *self) {
         if (error.status == STATUS_CANCELLED) { error.status = STATUS_UNAVAILABLE; }
     }
     if (told && lc_is_certain(&error)) { self->may_have_committed = false; }
-    struct lc_result result = lc__result_of(&error);
-    self->retry_after_ms = error.retry_after_ms;
-    lc__txn_fail(self, &result);
+    lc_txn_fail_error(self, &error);
     lc_txn_release(self);
 }
 
@@ -152,9 +157,7 @@ static void lc_txn_on_error(struct lc_txn *self, struct slice detail) {
         lc__txn_set_home(self, error.key, false) != STATUS_OK) {
         self->home_is_unsure = true;
     }
-    self->retry_after_ms = error.retry_after_ms;
-    struct lc_result result = lc__result_of(&error);
-    lc__txn_fail(self, &result);
+    lc_txn_fail_error(self, &error);
 }
 
 static enum status lc_txn_on_begun(struct lc_txn *self, struct slice body) {
@@ -208,7 +211,14 @@ static struct lc_node *lc_txn_route_by(const struct lc_txn *self, struct slice k
                               lc__now_ns());
 }
 
-static struct lc_node *lc_txn_route(struct lc_txn *self, struct slice key) {
+struct lc_opening {
+    struct lc_txn *txn;
+    struct slice key;
+};
+
+static struct lc_node *lc_txn_route(void *ctx) {
+    struct lc_txn *self = ((struct lc_opening *)ctx)->txn;
+    const struct slice key = ((struct lc_opening *)ctx)->key;
     struct lc_client *client = self->client;
     struct lc_node *node = self->turn_at;
     self->turn_at = NULL;
@@ -244,9 +254,7 @@ bool lc__txn_open(struct lc_txn *self, struct slice key) {
         return false;
     }
     uint64_t until_ns = self->deadline_ns - (self->deadline_ns - now_ns) / LC_TXN_RESERVE_PARTS;
-    do {
-        self->node = lc_txn_route(self, key);
-    } while (!lc__failover_connect(self->node, until_ns));
+    self->node = lc__failover_choose(lc_txn_route, &(struct lc_opening){self, key}, until_ns);
     self->call = lc__link_call(self->node->link, "/lightcone.v1.Data/Transact", self->cq, until_ns);
     lc_txn_listen(self);
     lc_txn_encode_begin(self);

@@ -3,6 +3,7 @@
 // kind in both modes. All six operations go in one batch: one completion a call.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/greeting.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
 
@@ -37,12 +38,9 @@ static void lc_unary_free(struct lc_unary *unary) {
 
 // Releases the mutex while the call starts.
 static void lc_unary_start(struct lc_client *self, struct lc_unary *unary) {
-    const grpc_op ops[] = {LC_OP_OPEN,
-                           LC_OP_SEND(unary->out),
-                           LC_OP_CLOSE,
-                           LC_OP_HEADERS(&unary->ending),
-                           LC_OP_RECEIVE(&unary->in),
-                           LC_OP_STATUS(&unary->ending)};
+    const grpc_op ops[] = {
+        lc__link_open(unary->node->link), LC_OP_SEND(unary->out),    LC_OP_CLOSE,
+        LC_OP_HEADERS(&unary->ending),    LC_OP_RECEIVE(&unary->in), LC_OP_STATUS(&unary->ending)};
     (void)pthread_mutex_unlock(&self->mu);
     lc__start_batch(unary->call, ops, 6, &unary->tag);
     lc__started(self);
@@ -74,7 +72,7 @@ static void lc_unary_failed(struct lc_unary *unary, struct lc_request *request) 
     // "OK" without a message is no answer.
     if (error.status == STATUS_OK) { error.status = STATUS_UNAVAILABLE; }
     // Without a detail the status is not the node's word: a commit may have arrived.
-    bool told = lc__was_told(&unary->ending);
+    bool told = lc__was_told(&unary->ending) || error.too_large;
     if (!told && request->kind == LC_KIND_COMMIT) { request->maybe_applied = true; }
     (void)pthread_mutex_lock(&self->mu);
     if (!told && request->node != NULL) { lc__node_failed(request->node, lc__now_ns()); }
@@ -145,9 +143,11 @@ void lc__on_health(struct lc_unary *unary) {
     node->probed_ns = 0;
     if (lc_node_answered(unary)) {
         lc__failover_answered(node);
+        lc__link_checked(node->link, lc__is_serving(unary->in));
         if (!lc__liveness_measured(&node->liveness, took_ms)) { lc__health_ask(node, now_ns); }
     } else {
         lc__liveness_probe_failed(&node->liveness);
+        (void)lc__link_state(node->link, false);  // forgets the health of a lost connection
     }
     (void)pthread_mutex_unlock(&node->client->mu);
     lc_unary_free(unary);

@@ -31,6 +31,7 @@ static char keyspace_name[NAME_SIZE];
 static uint32_t keyspace;  // 0 = not looked up yet
 static struct object objects[OBJECTS_MAX];
 static json_t *order;
+static json_t *target;  // the latest `connect` order
 static struct err err;
 
 // --- Orders and answers ---
@@ -154,10 +155,8 @@ static json_t *outcome(struct lc_reply *reply, json_t *success) {
 static json_t *row_of(const struct lc_result *result) {
     if (result->row_count == 0 || !result->rows[0].found) { return json_pack("{sn}", "row"); }
     const struct lc_row *row = &result->rows[0];
-    const uint64_t expires_at = lc_row_expires_at(row);
     return json_pack("{s{so so so}}", "row", "value", hex(row->value), "version",
-                     decimal(row->version), "expires_at",
-                     expires_at != 0 ? decimal(expires_at) : json_null());
+                     decimal(row->version), "expires_at", decimal(lc_row_expires_at(row)));
 }
 
 static json_t *pair_of(const struct lc_row *row) {
@@ -583,7 +582,8 @@ static json_t *do_held(void) {
 
 static json_t *do_close(void) {
     const enum status st = close_object(find(text(order, "on")));
-    return st != STATUS_OK ? failed(st) : json_object();
+    const bool was_lost = st == STATUS_CONDITION_FAILED;
+    return st != STATUS_OK && !was_lost ? failed(st) : json_object();
 }
 
 // --- Connecting ---
@@ -595,26 +595,33 @@ static json_t *do_disconnect(void) {
     lc_close(client);
     client = NULL;
     keyspace = 0;
+    json_decref(target);
+    target = NULL;
     return json_object();
 }
 
-static json_t *do_connect(void) {
-    json_decref(do_disconnect());
+static enum status connect_now(void) {
     char url[URL_SIZE];
     const char *addresses[LC_ADDRESSES_MAX];
-    (void)snprintf(url, sizeof(url), "%s", text(order, "url") + strlen("lightcone://"));
+    (void)snprintf(url, sizeof(url), "%s", text(target, "url") + strlen("lightcone://"));
     char *certs = url;
     char *hosts = strsep(&certs, "/");
     (void)snprintf(keyspace_name, sizeof(keyspace_name), "%s", strsep(&certs, "?"));
     (void)strsep(&certs, "=");
-    timeout_ms = (uint32_t)number(order, "timeout_ms");
+    timeout_ms = (uint32_t)number(target, "timeout_ms");
     struct lc_config config = {addresses, .via_gateway = true, .timeout_ms = timeout_ms};
     while (hosts != NULL && config.address_count < LC_ADDRESSES_MAX) {
         addresses[config.address_count++] = strsep(&hosts, ",");
     }
-    const char *token = has(order, "token") ? text(order, "token") : NULL;
-    const enum status st = lc_connect_tls(&config, certs, token, &client, &err);
-    return st != STATUS_OK ? failed(st) : json_object();
+    const char *token = has(target, "token") ? text(target, "token") : NULL;
+    return lc_connect_tls(&config, certs, token, &client, &err);
+}
+
+// The other clients connect at their first call, so the cases expect errors there.
+static json_t *do_connect(void) {
+    json_t *json = do_disconnect();
+    target = json_incref(order);
+    return json;
 }
 
 static json_t *dispatch(void) {
@@ -647,9 +654,11 @@ static json_t *dispatch(void) {
     if (is(order, "op", "disconnect")) { return do_disconnect(); }
     for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]); i++) {
         if (!is(order, "op", calls[i].op)) { continue; }
-        if (client == NULL) { return failure("FAILED_PRECONDITION", SLICE_LITERAL("no client")); }
-        const enum status st =
-            keyspace != 0 ? STATUS_OK : lc_keyspace(client, keyspace_name, &keyspace, &err);
+        if (target == NULL) { return failure("FAILED_PRECONDITION", SLICE_LITERAL("no client")); }
+        enum status st = client != NULL ? STATUS_OK : connect_now();
+        if (st == STATUS_OK && keyspace == 0) {
+            st = lc_keyspace(client, keyspace_name, &keyspace, &err);
+        }
         return st != STATUS_OK ? failed(st) : calls[i].run();
     }
     return json_pack("{sb}", "unsupported", 1);

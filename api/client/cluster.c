@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/client/cluster.h"
+
+#include "api/client/admin.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+
+#include <grpc/slice.h>
+
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+struct lc_cluster {
+    uint32_t owners;
+    atomic_bool known;  // publishes the ID and the header
+    uint8_t id[LC_CLUSTER_ID_SIZE];
+    grpc_metadata header;
+    char scope[];
+};
+
+static pthread_mutex_t mu = PTHREAD_MUTEX_INITIALIZER;  // guards `shared` and all clusters
+static struct lc_cluster *shared;
+
+void lc_share_cluster(const char *scope) {
+    (void)pthread_mutex_lock(&mu);
+    struct lc_cluster *before = shared;
+    if (scope == NULL) {
+        shared = NULL;
+    } else if (before == NULL || strcmp(before->scope, scope) != 0) {
+        shared = mem_alloc(sizeof(*shared) + strlen(scope) + 1);
+        memcpy(shared->scope, scope, strlen(scope));
+    }
+    if (shared != NULL) { shared->owners++; }
+    (void)pthread_mutex_unlock(&mu);
+    if (before != NULL) { lc__cluster_release(before); }
+}
+
+struct lc_cluster *lc__cluster_acquire(void) {
+    (void)pthread_mutex_lock(&mu);
+    struct lc_cluster *self = shared != NULL ? shared : mem_alloc(sizeof(*self));
+    self->owners++;
+    (void)pthread_mutex_unlock(&mu);
+    return self;
+}
+
+void lc__cluster_release(struct lc_cluster *self) {
+    (void)pthread_mutex_lock(&mu);
+    const bool is_last = --self->owners == 0;
+    (void)pthread_mutex_unlock(&mu);
+    if (!is_last) { return; }
+    if (self->known) { grpc_slice_unref(self->header.value); }
+    mem_free(self);
+}
+
+static void adopt(struct lc_cluster *self, const uint8_t *id) {
+    char digits[2 * LC_CLUSTER_ID_SIZE + 1];
+    for (size_t i = 0; i < LC_CLUSTER_ID_SIZE; i++) {
+        (void)snprintf(digits + 2 * i, 3, "%02x", id[i]);
+    }
+    memcpy(self->id, id, LC_CLUSTER_ID_SIZE);
+    self->header.key = grpc_slice_from_static_string("lightcone-cluster");
+    self->header.value = grpc_slice_from_copied_string(digits);
+    self->known = true;
+}
+
+bool lc__cluster_admits(struct lc_cluster *self, struct slice id) {
+    static const uint8_t none[LC_CLUSTER_ID_SIZE];
+    if (id.size != LC_CLUSTER_ID_SIZE || memcmp(id.data, none, id.size) == 0) { return true; }
+    (void)pthread_mutex_lock(&mu);
+    if (!self->known) { adopt(self, id.data); }
+    (void)pthread_mutex_unlock(&mu);
+    return memcmp(self->id, id.data, id.size) == 0 || MUTANT(CLIENT_ANY_CLUSTER);
+}
+
+grpc_op lc__cluster_open(struct lc_cluster *self) {
+    const bool known = self->known && !MUTANT(CLIENT_NAMES_NO_CLUSTER);
+    return (grpc_op){GRPC_OP_SEND_INITIAL_METADATA,
+                     .data.send_initial_metadata = {.count = known, .metadata = &self->header}};
+}

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// A healthy client does none of this: gRPC resolves a name, and one connection is enough.
+#include "api/client/standby.h"
+
+#include "api/client/lookup.h"
+#include "dataplane/base/mutant.h"
+
+enum { CONNECTS_PER_TICK = 3 };
+static const uint64_t CHECK_INTERVAL_NS = UINT64_C(1000000000);
+static const uint64_t LOOKUP_INTERVAL_NS = UINT64_C(2000000000);
+
+static bool may_stand_in(const struct lc_node *other, const struct lc_node *node) {
+    return other != node && (!node->client->via_gateway || other->named || !node->named);
+}
+
+bool lc__standby_replaces(const struct lc_node *node) {
+    if (lc__link_health(node->link) != LC_NOT_SERVING || MUTANT(CLIENT_STAYS_ISOLATED)) {
+        return false;
+    }
+    const struct lc_client *client = node->client;
+    const uint64_t now_ns = lc__now_ns();
+    for (uint32_t i = 0; i < client->node_count; i++) {
+        const struct lc_node *other = client->nodes[i];
+        if (may_stand_in(other, node) && lc__link_health(other->link) == LC_SERVING &&
+            other->usable_at_ns <= now_ns && !other->liveness.frozen) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns) {
+    struct lc_client *client = node->client;
+    node->doubted = true;
+    for (uint32_t i = 0; i < client->node_count; i++) {
+        struct lc_node *other = client->nodes[client->standby_rotor++ % client->node_count];
+        const bool is_same = node->id != 0 && lc__link_node(other->link) == node->id;
+        if (may_stand_in(other, node) && !is_same && lc__node_is_usable(other, now_ns)) {
+            return other;
+        }
+    }
+    return node;
+}
+
+void lc__standby_resolve(struct lc_node *node, uint64_t now_ns) {
+    if (node->lookup == NULL) {
+        if (now_ns < node->lookup_at_ns || !lc__is_name(node->address) || !node->named) { return; }
+        node->lookup = lc__lookup_start(node->address);
+    }
+    const struct lc_addresses *found = lc__lookup_result(node->lookup);
+    if (found == NULL) { return; }
+    for (uint32_t i = 0; i < found->count; i++) {
+        struct lc_node *added = lc__node(node->client, found->items[i], 0);
+        if (added != NULL && !added->named) { added->named = added->resolved = true; }
+    }
+    lc__lookup_release(node->lookup);
+    node->lookup = NULL;
+    node->lookup_at_ns = now_ns + LOOKUP_INTERVAL_NS;
+}
+
+// Connects to a few nodes at a time. Their greetings tell whether they serve.
+static void find_standby(const struct lc_node *node) {
+    struct lc_client *client = node->client;
+    uint32_t tried = 0;
+    for (uint32_t i = 0; i < client->node_count && tried < CONNECTS_PER_TICK; i++) {
+        struct lc_node *other = client->nodes[client->standby_rotor++ % client->node_count];
+        if (!may_stand_in(other, node) || lc__link_health(other->link) != LC_SILENT) { continue; }
+        (void)lc__link_state(other->link, true);
+        tried++;
+    }
+}
+
+void lc__standby_tick(struct lc_node *node, uint64_t now_ns) {
+    const bool not_serving = lc__link_health(node->link) == LC_NOT_SERVING;
+    if (not_serving || node->liveness.frozen || node->failures > 0 || node->lookup != NULL) {
+        lc__standby_resolve(node, now_ns);
+    }
+    if (not_serving && !lc__standby_replaces(node)) { find_standby(node); }
+    if ((not_serving || node->doubted) && now_ns >= node->check_at_ns) {
+        node->doubted = false;
+        node->check_at_ns = now_ns + CHECK_INTERVAL_NS;
+        lc__health_ask(node, now_ns);
+    }
+}

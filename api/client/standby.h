@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// standby.h - finds another node for one that is not serving, or that has declined a request.
+// Invariants: I1 a node is avoided only while another is known to serve. I2 without routing, only
+//             an address that the caller has named can stand in for another such address.
+// Ownership:  the state lives in the client's nodes.
+// Thread:     the client's mutex is held.
+// See:        api/client/README.md "Choosing a node"; tests/conformance/connection_test.py
+#pragma once
+
+#include "api/client/client_internal.h"
+
+// Returns whether the node is not serving, and another can stand in for it.
+bool lc__standby_replaces(const struct lc_node *node);
+// Returns the node to try after this one has declined a request, which may be the same.
+struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns);
+// Checks the health of a node in doubt, and connects to others if it is not serving. Only on the
+// client's thread; releases the mutex meanwhile.
+void lc__standby_tick(struct lc_node *node, uint64_t now_ns);
+// If the node's address is a name, adds a node for each of its addresses, over several calls.
+void lc__standby_resolve(struct lc_node *node, uint64_t now_ns);
