@@ -88,13 +88,20 @@ struct access_held *access_held_create(void) {
     return self;
 }
 
-void access_held_destroy(struct access_held *self) {
-    if (self == NULL) { return; }
+void access_held_reset(struct access_held *self) {
+    (void)pthread_mutex_lock(&self->mu);
+    self->has_ungranted = false;
     while (self->hulls != NULL) {
         struct hull *first = self->hulls;
         self->hulls = first->next;
         mem_free(first);
     }
+    (void)pthread_mutex_unlock(&self->mu);
+}
+
+void access_held_destroy(struct access_held *self) {
+    if (self == NULL) { return; }
+    access_held_reset(self);
     (void)pthread_mutex_destroy(&self->mu);
     mem_free(self);
 }

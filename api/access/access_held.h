@@ -15,6 +15,7 @@ struct access_held;
 struct access_held *access_held_create(void);
 // NULL is allowed.
 void access_held_destroy(struct access_held *self);
+void access_held_reset(struct access_held *self);
 void access_held_add(struct access_held *self, const struct access_rights *rights,
                      const struct access_span *span, enum access_use use);
 // Returns the keyspace of a held span that the rights do not cover; 0 = they cover all.

@@ -49,6 +49,7 @@ struct access_pass {
     struct access_caller caller;
     const struct access_fault *fault;  // of its identity at the start
     struct access_held *held;          // of a stream
+    atomic_bool follows_name;          // see access_follow_name
     char *target;                      // of a call that changes something
     // Refusals of the whole call: one has ended it; when one was last let pass, by auth=log.
     atomic_bool is_refused;

@@ -154,7 +154,11 @@ const struct access_fault *access__stream_fault(struct rpc_call *call) {
     const uint32_t lost = view.fault == NULL && view.pass->held != NULL
                               ? access_held_lost(view.pass->held, view.rights)
                               : 0;
-    if (lost != 0) { fault = keyspace_name(&view, lost) != NULL ? &WITHDRAWN : &DELETED; }
+    if (lost != 0 && keyspace_name(&view, lost) != NULL) {
+        fault = &WITHDRAWN;
+    } else if (lost != 0 && !atomic_load(&view.pass->follows_name)) {
+        fault = &DELETED;
+    }
     if (fault != NULL && !access__refuses(&view, fault, NULL)) { fault = NULL; }
     access_view_close(&view);
     return fault;
@@ -163,6 +167,13 @@ const struct access_fault *access__stream_fault(struct rpc_call *call) {
 enum status access_need_again(struct rpc_call *call, struct err *err) {
     const struct access_fault *fault = access__stream_fault(call);
     return fault != NULL ? access__explain(rpc_call_pass(call), fault, err) : STATUS_OK;
+}
+
+void access_follow_name(struct rpc_call *call) {
+    struct access_pass *pass = rpc_call_pass(call);
+    if (pass == NULL || pass->held == NULL) { return; }
+    atomic_store(&pass->follows_name, true);
+    access_held_reset(pass->held);
 }
 
 // --- Filters ---

@@ -38,6 +38,9 @@ NODISCARD enum status access_need(const struct access_view *self, const struct a
                                   enum access_use use, struct err *err);
 // Streams, before each message in or out: needs all that the call has needed so far.
 NODISCARD enum status access_need_again(struct rpc_call *call, struct err *err);
+// For a stream that reopens when another keyspace takes its name. Forgets the spans held so far,
+// and leaves it to the handler to end the stream when its keyspace is deleted.
+void access_follow_name(struct rpc_call *call);
 
 // --- Filters of answers ---
 

@@ -297,7 +297,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     const struct diagnostics_options diagnostics = {options->retained_log, options->config,
                                                     monitor_write_metrics, self->monitor};
     self->diagnostics = diagnostics_create(&diagnostics, self->server);
-    streams_register(&self->streams, self->node, self->server);
+    streams_register(&self->streams, self->node, self->data, self->server);
     rpc_hello_register(self->server);
     publish_cluster(self);
     rpc_health_set(self->server, DAEMON_READS, false);

@@ -4,6 +4,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "data",
     srcs = [
+        "answers.c",
         "batch.c",
         "count.c",
         "data.c",
@@ -38,6 +39,7 @@ lightcone_cc_library(
         "unary.c",
     ],
     hdrs = [
+        "answers.h",
         "data.h",
         "directory.h",
     ],

@@ -2,11 +2,25 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
+    name = "lock_wait",
+    srcs = ["lock_wait.c"],
+    hdrs = ["lock_wait.h"],
+    visibility = ["//tests/unit/api/stream:__pkg__"],
+    deps = [
+        "//dataplane/base",
+        "//txn/command",
+    ],
+)
+
+lightcone_cc_library(
     name = "stream",
     srcs = [
         "effect_wire.c",
         "stream.c",
         "stream_internal.h",
+        "stream_lock.c",
+        "stream_rows.c",
+        "stream_rows.h",
         "stream_subscribe.c",
         "stream_watch.c",
     ],
@@ -16,7 +30,9 @@ lightcone_cc_library(
     ],
     visibility = ["//visibility:public"],
     deps = [
+        ":lock_wait",
         "//api/access",
+        "//api/data",
         "//api/homes:home_lookup",
         "//api/homes:home_wire",
         "//api/node",
@@ -25,5 +41,6 @@ lightcone_cc_library(
         "//api/rpc",
         "//dataplane/base",
         "//txn/command",
+        "//txn/watch:watch_batch",
     ],
 )

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Pollers set bits, and the first one posts the stream's task. A beat each second sends a sign of
 // life, by which a client tells a frozen node from a quiet one.
+#include "api/data/answers.h"
 #include "api/homes/home_lookup.h"
 #include "api/stream/stream_internal.h"
 #include "controlplane/catalog/catalog_homes.h"
@@ -75,7 +76,7 @@ static void flush(void *ctx) {
     struct stream *self = ctx;
     struct proto_writer w;
     struct err err;
-    if (self->writing) { return; }
+    if (self->writing || self->is_replaced) { return; }
     if (access_need_again(rpc_call_of(self), &err) != STATUS_OK ||
         (self->kind->check != NULL && self->kind->check(self, &err) != STATUS_OK)) {
         stream__end(self, err.status, err.message);
@@ -117,8 +118,30 @@ static const struct catalog_keyspace *find_by_id(struct stream *self, uint32_t i
     return may_read_deleted(self) && !catalog_home_is_removed(keyspace) ? keyspace : NULL;
 }
 
+// Returns whether the stream is about to reopen. It pauses first, until the grants have followed
+// the catalog.
+static bool awaits_reopening(struct stream *self) {
+    if (self->name.size == 0) { return false; }
+    const struct catalog_keyspace *named =
+        catalog_keyspace_or_home(node_core_catalog(self->core), self->name);
+    if (named == NULL || named->id == self->keyspace) { return false; }
+    self->is_replaced = true;
+    timer_by(node_core_timers(self->core), &self->beat, loop_monotonic_ns() + FILL_RETRY_NS);
+    return true;
+}
+
 static void beat(void *ctx) {
     struct stream *self = ctx;
+    struct err err;
+    if (self->is_replaced && self->name.size > 0) {
+        self->kind->end(self);
+        if (self->kind->take(self, self->request, &err) != STATUS_OK) {
+            stream__end(self, err.status, err.message);
+            return;
+        }
+    }
+    self->is_replaced = false;
+    if (awaits_reopening(self)) { return; }
     if (find_by_id(self, self->keyspace) == NULL) {
         stream__end(self, STATUS_NOT_FOUND,
                     shard_is_home(self->keyspace)
@@ -139,7 +162,7 @@ static void beat(void *ctx) {
 
 // --- Requests ---
 
-void stream__end(struct stream *self, enum status st, const char *text) {
+void stream__fail(struct stream *self, const struct rpc_error *error) {
     if (self->ended) { return; }
     self->ended = true;
     if (self->core != NULL) {
@@ -151,13 +174,41 @@ void stream__end(struct stream *self, enum status st, const char *text) {
     while (self->messages != NULL) {
         drop_message(self);
     }
-    if (st == STATUS_OK) {
+    if (error->status == STATUS_OK) {
         rpc_finish(rpc_call_of(self));
+    } else if (self->commit.size > 0) {
+        rpc_fail(rpc_call_of(self),
+                 &(struct rpc_error){STATUS_UNKNOWN_OUTCOME, .txn_id = self->commit,
+                                     .message = error->message});
     } else if (self->is_bare) {
         home_lookup_refuse(self->streams->node, self->keyspace, rpc_call_of(self));
     } else {
-        rpc_fail(rpc_call_of(self), &(struct rpc_error){st, .message = slice_from_string(text)});
+        rpc_fail(rpc_call_of(self), error);
     }
+}
+
+void stream__end(struct stream *self, enum status st, const char *text) {
+    stream__fail(self, &(struct rpc_error){
+                           st, .message = st == STATUS_OK ? SLICE_EMPTY : slice_from_string(text)});
+}
+
+void stream__call(struct stream *self, struct router_call *call) {
+    call->deadline_ns = data_step_deadline_ns(loop_monotonic_ns(), rpc_call_of(self));
+    call->privileged = rpc_call_is_privileged(rpc_call_of(self));
+    gateway_start(node_core_gateway(self->core), call);
+}
+
+void stream__read_failed(struct stream *self, enum status st, const struct router_result *result) {
+    if (awaits_reopening(self)) { return; }
+    // The deadline was this node's, and the client may have time to try another.
+    stream__fail(self, &(struct rpc_error){st == STATUS_DEADLINE_EXCEEDED ? STATUS_UNAVAILABLE : st,
+                                           .retry_after_ms = result->retry_after_ms,
+                                           .message = result->detail});
+}
+
+void stream__follow(struct stream *self, struct slice name) {
+    self->name = name;
+    if (name.size > 0) { access_follow_name(rpc_call_of(self)); }
 }
 
 enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id,
@@ -185,9 +236,14 @@ enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id
 enum status stream__permit(struct stream *self, struct slice start, struct slice end,
                            enum access_use use, struct err *err) {
     const struct access_span range = {.keyspace = self->keyspace, .start = start, .end = end};
+    return stream__permit_span(self, range, use, err);
+}
+
+enum status stream__permit_span(struct stream *self, struct access_span span, enum access_use use,
+                                struct err *err) {
     struct access_view view;
     access_view_open(&view, rpc_call_of(self));
-    const enum status st = access_need(&view, &range, use, err);
+    const enum status st = access_need(&view, &span, use, err);
     access_view_close(&view);
     return st;
 }
@@ -290,11 +346,14 @@ void stream__on_canceled(void *ctx, struct rpc_call *call) {
     post(ctx, call, CANCELED);
 }
 
-void streams_register(struct streams *self, struct node *node, struct rpc_server *server) {
-    const struct rpc_method subscribe = stream__subscribe_method(self);
-    const struct rpc_method watch = stream__watch_method(self);
-    *self = (struct streams){.node = node};
+void streams_register(struct streams *self, struct node *node, struct data *data,
+                      struct rpc_server *server) {
+    const struct rpc_method methods[] = {stream__subscribe_method(self), stream__watch_method(self),
+                                         stream__acquire_method(self),
+                                         stream__observe_method(self)};
+    *self = (struct streams){.node = node, .data = data};
     rpc_pool_set_capacity(server, RPC_POOL_STREAMS, STREAMS_MAX);
-    rpc_register(server, &subscribe);
-    rpc_register(server, &watch);
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+        rpc_register(server, &methods[i]);
+    }
 }

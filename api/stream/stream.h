@@ -11,9 +11,13 @@
 
 enum { STREAMS_MAX = 4096 };
 
+struct data;
+
 struct streams {
     struct node *node;
+    struct data *data;
 };
 
 // Registers the methods, before the server starts.
-void streams_register(struct streams *self, struct node *node, struct rpc_server *server);
+void streams_register(struct streams *self, struct node *node, struct data *data,
+                      struct rpc_server *server);

@@ -26,7 +26,7 @@ struct stream_kind {
     // Gives back what `take` has opened.
     void (*end)(struct stream *self);
     // Tells before each message whether the stream can go on. May be NULL.
-    enum status (*check)(const struct stream *self, struct err *err);
+    enum status (*check)(struct stream *self, struct err *err);
 };
 
 struct stream {
@@ -41,10 +41,13 @@ struct stream {
     uint64_t charged;  // for the messages, in RPC_POOL_REPLIES
     struct timer flush;
     struct timer beat;
+    struct slice name;    // of the keyspace, if the stream follows that; see stream__follow
+    struct slice commit;  // the id of a commit in flight, which an error leaves in doubt
     uint32_t keyspace;
     uint32_t stalls;  // beats in a row
     bool is_bare;     // the request has the bare name of an active-active keyspace
     bool allows_deleted;
+    bool is_replaced;  // `name` belongs to another keyspace now
     bool owes_sign;
     bool writing;
     bool ended;
@@ -65,12 +68,22 @@ bool stream__may_fill(struct stream *self, size_t size);
 void stream__wake(void *stream);
 // Ends the call; `text` is for a status other than OK.
 void stream__end(struct stream *self, enum status st, const char *text);
+void stream__fail(struct stream *self, const struct rpc_error *error);
+// Starts a gateway call, with the deadline and the privileges of the stream.
+void stream__call(struct stream *self, struct router_call *call);
+// Ends the stream because such a call, which changed nothing, has failed with `st`.
+void stream__read_failed(struct stream *self, enum status st, const struct router_result *result);
+// For a method with one request, before stream__keyspace: when another keyspace takes this name,
+// calls `end` and `take` again instead of failing. An empty name follows nothing.
+void stream__follow(struct stream *self, struct slice name);
 // Finds a keyspace by name, or without one by id. NOT_FOUND, or a refusal of the caller.
 NODISCARD enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id,
                                        const struct catalog_keyspace **out, struct err *err);
 // Needs a grant for as long as the stream lasts. The range is of user keys of its keyspace.
 NODISCARD enum status stream__permit(struct stream *self, struct slice start, struct slice end,
                                      enum access_use use, struct err *err);
+NODISCARD enum status stream__permit_span(struct stream *self, struct access_span span,
+                                          enum access_use use, struct err *err);
 NODISCARD enum status stream__garbage(struct err *err);
 
 // The handlers that all methods share.
@@ -84,3 +97,5 @@ void stream__on_canceled(void *ctx, struct rpc_call *call);
 
 struct rpc_method stream__subscribe_method(struct streams *streams);
 struct rpc_method stream__watch_method(struct streams *streams);
+struct rpc_method stream__acquire_method(struct streams *streams);
+struct rpc_method stream__observe_method(struct streams *streams);

@@ -132,7 +132,7 @@ static struct command_topic settings_of(const struct subscriber *self) {
                                   self->config.topic);
 }
 
-static enum status check(const struct stream *stream, struct err *err) {
+static enum status check(struct stream *stream, struct err *err) {
     const struct subscriber *self = (const struct subscriber *)stream;
     if (settings_of(self).deleted) {
         return err_set(err, STATUS_NOT_FOUND, "topic \"%s\" was deleted", self->topic);

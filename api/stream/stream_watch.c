@@ -1,25 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // Data.Watch: takes changes from its watch whenever the client can take a message.
+//
+// With `initial`, the watch opens first, so that replicas buffer its changes during the scan. The
+// scan takes its own, later snapshot, because the origin may precede an acknowledged write.
 #include "api/homes/home_wire.h"
 #include "api/stream/stream_internal.h"
+#include "api/stream/stream_rows.h"
 #include "controlplane/catalog/catalog_homes.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+#include "txn/watch/watch_batch.h"
 
 #include <string.h>
 
 enum { INTERVAL_MS = 10000, INTERVAL_MS_MIN = 200, CHANGE_OVERHEAD = 32 };
-
-struct watcher {
-    struct stream stream;  // first
-    struct watch *watch;
-    bool old_values;
-    bool types;
-    bool expirations;
-    bool home_state;
-    bool atomic_restores;
-    bool awaits_upgrade;     // expirations were requested, but the cluster version was too low
-    struct hlc_ts resolved;  // as the client was told
-};
+enum { RESCAN_PAUSE_NS = 200000000 };
 
 struct request {
     struct slice name;
@@ -28,11 +24,45 @@ struct request {
     bool types;
     bool atomic_restores;
     bool allow_deleted;
-    struct watch_config config;
+    bool cursors;
+    bool initial;
+    struct watch_cursor cursor;  // zero = none
+    struct watch_config config;  // with user keys
 };
+
+struct watcher {
+    struct stream stream;  // first
+    struct request request;
+    struct watch *watch;
+    struct stream_rows *rows;  // NULL before the watch has an origin, and after the last row
+    struct watch_batch batch;
+    enum { SENDING_CHANGES, SENDING_RESET, SENDING_ROWS } phase;
+    bool awaits_upgrade;  // expirations were requested, but the cluster version was too low
+    bool was_opened;
+    uint64_t scan_delay_ns;
+    struct hlc_ts resolved;  // as the client was told
+};
+
+static enum status decode_cursor(struct slice cursor, struct request *out, struct err *err) {
+    if (out->initial && out->config.after.v != 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "initial cannot be combined with after; resume with cursor");
+    }
+    if (out->initial && out->config.progress) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "initial cannot be combined with home_state");
+    }
+    out->cursors = out->cursors || out->initial || cursor.size > 0;
+    if (cursor.size == 0) { return STATUS_OK; }
+    if (watch_cursor_decode(cursor, &out->cursor) != STATUS_OK) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "cursor: not a cursor of a watch");
+    }
+    out->config.after = out->cursor.after;
+    return STATUS_OK;
+}
 
 static enum status decode(struct slice message, struct request *out, struct err *err) {
     struct watch_config *config = &out->config;
+    struct slice cursor = SLICE_EMPTY;
     struct proto_reader r;
     proto_reader_init(&r, message);
     for (struct proto_field field; proto_next(&r, &field);) {
@@ -48,6 +78,9 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 10) { out->atomic_restores = proto_get_bool(&r, &field); }
         if (field.number == 11) { out->allow_deleted = proto_get_bool(&r, &field); }
         if (field.number == 12) { config->progress = proto_get_bool(&r, &field); }
+        if (field.number == 13) { out->cursors = proto_get_bool(&r, &field); }
+        if (field.number == 14) { cursor = proto_get_bytes(&r, &field); }
+        if (field.number == 15) { out->initial = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
@@ -65,7 +98,7 @@ static enum status decode(struct slice message, struct request *out, struct err 
                        INTERVAL_MS_MIN);
     }
     config->interval_ns = out->interval_ms * UINT64_C(1000000);
-    return STATUS_OK;
+    return decode_cursor(cursor, out, err);
 }
 
 static struct slice full_key(uint32_t keyspace, struct slice key, uint8_t out[SHARD_KEY_SIZE_MAX]) {
@@ -78,43 +111,77 @@ static bool supports_expirations(const struct stream *stream) {
     return node_core_cluster_version(stream->core) >= CLUSTER_VERSION_WATCH_EXPIRY;
 }
 
+// Returns the request's configuration with full keys.
+static struct watch_config config_of(const struct watcher *self,
+                                     uint8_t bounds[2][SHARD_KEY_SIZE_MAX]) {
+    struct watch_config config = self->request.config;
+    config.start = full_key(self->stream.keyspace, config.start, bounds[0]);
+    config.end = full_key(self->stream.keyspace + (config.end.size == 0), config.end, bounds[1]);
+    return config;
+}
+
+static void open_watch(struct watcher *self, bool resets) {
+    uint8_t bounds[2][SHARD_KEY_SIZE_MAX];
+    struct watch_config config = config_of(self, bounds);
+    if (resets) { config.after = HLC_ZERO; }
+    self->watch = watch_open(node_core_watches(self->stream.core), &config);
+    self->phase = resets ? SENDING_RESET : SENDING_CHANGES;
+    self->batch = (struct watch_batch){0};
+    self->resolved = HLC_ZERO;
+    self->was_opened = true;
+}
+
+static void end(struct stream *stream) {
+    struct watcher *self = (struct watcher *)stream;
+    stream_rows_close(self->rows);
+    if (self->watch != NULL) { watch_close(self->watch); }
+    self->rows = NULL;
+    self->watch = NULL;
+}
+
+static enum status check_after(struct stream *stream, struct hlc_ts after, struct err *err) {
+    const struct hlc_clock *hlc = node_core_hlc(stream->core);
+    const struct hlc_ts limit =
+        hlc_add_us(hlc_peek(hlc, node_core_wall_us(stream->core)), hlc->lead_us_max);
+    if (hlc_before(hlc_add_us(limit, hlc->lag_us), after)) {
+        return err_set(err, STATUS_CLOCK_AHEAD,
+                       "after: the timestamp is in the future, according to this node's clock");
+    }
+    if (hlc_before(limit, after)) {
+        return err_set(err, STATUS_UNAVAILABLE,
+                       "this node's clock has not been confirmed by a quorum yet");
+    }
+    return STATUS_OK;
+}
+
 static enum status take(struct stream *stream, struct slice message, struct err *err) {
     struct watcher *self = (struct watcher *)stream;
-    struct request request = {.config = {.wake = stream__wake, .ctx = self}};
-    struct watch_config *config = &request.config;
+    struct request *request = &self->request;
+    struct watch_config *config = &request->config;
     const struct catalog_keyspace *keyspace = NULL;
-    enum status st = decode(message, &request, err);
+    *request = (struct request){
+        .config = {.wake = stream__wake, .ctx = self, .owner = rpc_call_owner(rpc_call_of(self))}};
+    enum status st = decode(message, request, err);
     if (st == STATUS_OK) {
-        stream->allows_deleted = request.allow_deleted;
-        st = stream__keyspace(stream, request.name, request.keyspace, &keyspace, err);
+        stream->allows_deleted = request->allow_deleted;
+        if (request->initial) { stream__follow(stream, request->name); }
+        st = stream__keyspace(stream, request->name, request->keyspace, &keyspace, err);
     }
     if (st == STATUS_OK) {
         st = stream__permit(stream, config->start, config->end, ACCESS_READ, err);
     }
+    if (st == STATUS_OK) { st = check_after(stream, config->after, err); }
     if (st != STATUS_OK) { return st; }
-    const struct hlc_clock *hlc = node_core_hlc(stream->core);
-    const struct hlc_ts limit =
-        hlc_add_us(hlc_peek(hlc, node_core_wall_us(stream->core)), hlc->lead_us_max);
-    if (hlc_before(hlc_add_us(limit, hlc->lag_us), config->after)) {
-        return err_set(err, STATUS_CLOCK_AHEAD,
-                       "after: the timestamp is in the future, according to this node's clock");
+    const bool resumes = request->cursor.keyspace == keyspace->id ||
+                         (request->cursor.keyspace != 0 && MUTANT(CURSOR_OF_ANY_KEYSPACE));
+    if (request->cursor.keyspace != 0 && !resumes && !request->initial) {
+        return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
+                       "cursor: it belongs to another keyspace, which may have had this name; "
+                       "start over with a new scan");
     }
-    if (hlc_before(limit, config->after)) {
-        return err_set(err, STATUS_UNAVAILABLE,
-                       "this node's clock has not been confirmed by a quorum yet");
-    }
-    uint8_t bounds[2][SHARD_KEY_SIZE_MAX];
-    config->start = full_key(keyspace->id, config->start, bounds[0]);
-    config->end = full_key(keyspace->id + (config->end.size == 0), config->end, bounds[1]);
-    self->old_values = config->old_values;
-    self->home_state = config->progress;
-    self->types = request.types;
-    self->atomic_restores = request.atomic_restores;
     self->awaits_upgrade = config->expirations && !supports_expirations(stream);
     if (self->awaits_upgrade) { config->expirations = false; }
-    self->expirations = config->expirations;
-    config->owner = rpc_call_owner(rpc_call_of(self));
-    self->watch = watch_open(node_core_watches(stream->core), config);
+    open_watch(self, request->initial && (!resumes || self->was_opened));
     return STATUS_OK;
 }
 
@@ -146,10 +213,10 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
     proto_put_uint(w, 3, !change->now.found);
     proto_put_bytes(w, 4, change->now.value);
     proto_put_fixed64(w, 6, change->now.expires.v);
-    if (self->types) { proto_put_uint(w, 7, change->now.type); }
+    if (self->request.types) { proto_put_uint(w, 7, change->now.type); }
     proto_put_uint(w, 8, change->expired);
     const bool is_row = !shard_key_is_progress(change->key);
-    if (self->old_values && is_row) {
+    if (self->request.config.old_values && is_row && self->phase == SENDING_CHANGES) {
         const size_t old = proto_open(w, 5, change->old.value.size);
         proto_put_uint(w, 1, change->old.found);
         proto_put_bytes(w, 2, change->old.value);
@@ -159,34 +226,80 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
         proto_close(w, old);
     }
     if (is_row) { put_others(self, w, &change->now); }
-    if (self->types && crdt_is_stock(&change->now)) {
+    if (self->request.types && crdt_is_stock(&change->now)) {
         proto_put_uint(
             w, 10, node_core_cluster_version(self->stream.core) >= CLUSTER_VERSION_HOME_RESTORE);
     }
-    if (self->home_state) { proto_put_bytes(w, 11, change->now.meta); }
+    if (self->request.config.progress) { proto_put_bytes(w, 11, change->now.meta); }
     proto_close(w, mark);
 }
 
+// --- Messages ---
+
 static struct hlc_ts next_resolved(const struct watcher *self) {
     if (self->resolved.v == 0) { return watch_origin(self->watch); }
-    if (!self->atomic_restores) { return watch_resolved(self->watch); }
-    return hlc_larger(self->resolved, watch_snapshot(self->watch));
+    return hlc_larger(self->resolved, self->request.atomic_restores ? watch_snapshot(self->watch)
+                                                                    : watch_resolved(self->watch));
+}
+
+static bool is_full(const struct watcher *self, const struct proto_writer *w) {
+    return w->buf->size >= COMMAND_WATCH_PAGE_SIZE ||
+           (self->request.cursors &&
+            watch_batch_should_end(&self->batch, next_resolved(self), watch_resolved(self->watch),
+                                   w->buf->size));
+}
+
+static void put_changes(struct watcher *self, struct proto_writer *w) {
+    struct command_change change;
+    const size_t size = min_u64(watch_pending_size(self->watch), COMMAND_WATCH_PAGE_SIZE);
+    const bool takes_changes = self->resolved.v != 0 && stream__may_fill(&self->stream, size);
+    while (takes_changes && !is_full(self, w) && watch_next(self->watch, &change)) {
+        if (watch_batch_add(&self->batch, change.now.version)) { put_change(self, w, &change); }
+    }
+    self->resolved = next_resolved(self);
+}
+
+static void put_rows(struct watcher *self, struct proto_writer *w) {
+    const struct hlc_ts origin = watch_origin(self->watch);
+    if (origin.v == 0) { return; }
+    if (self->rows == NULL) {
+        uint8_t bounds[2][SHARD_KEY_SIZE_MAX];
+        const struct watch_config config = config_of(self, bounds);
+        self->rows =
+            stream_rows_open(&self->stream, config.start, config.end, origin, self->scan_delay_ns);
+    }
+    for (struct command_row row;
+         w->buf->size < COMMAND_WATCH_PAGE_SIZE && stream_rows_next(self->rows, &row);) {
+        put_change(self, w, &(struct command_change){.key = row.key, .now = row});
+    }
+    self->resolved = self->batch.snapshot = stream_rows_completed_at(self->rows);
+    if (self->resolved.v == 0) { return; }
+    ASSERT(!hlc_before(self->resolved, origin));
+    stream_rows_close(self->rows);
+    self->rows = NULL;
+    self->phase = SENDING_CHANGES;
 }
 
 static bool fill(struct stream *stream, struct proto_writer *w) {
     struct watcher *self = (struct watcher *)stream;
     const struct hlc_ts before = self->resolved;
-    struct command_change change;
-    const size_t size = min_u64(watch_pending_size(self->watch), COMMAND_WATCH_PAGE_SIZE);
-    const bool takes_changes = before.v != 0 && stream__may_fill(stream, size);
-    while (takes_changes && w->buf->size < COMMAND_WATCH_PAGE_SIZE &&
-           watch_next(self->watch, &change)) {
-        put_change(self, w, &change);
+    if (self->phase == SENDING_RESET) {
+        proto_put_uint(w, 5, true);
+        self->phase = SENDING_ROWS;
+    } else if (self->phase == SENDING_ROWS) {
+        put_rows(self, w);
+    } else {
+        put_changes(self, w);
     }
-    self->resolved = next_resolved(self);
     const bool has_news = w->buf->size > 0 || !hlc_equal(before, self->resolved);
-    proto_put_fixed64(w, 2, self->resolved.v);
-    proto_put_uint(w, 3, self->expirations && self->resolved.v != 0);
+    if (self->resolved.v == 0 && self->phase == SENDING_CHANGES) { return false; }
+    // Even a zero is written, because an empty heartbeat would not be sent.
+    proto_put_fixed64_always(w, 2, self->resolved.v);
+    proto_put_uint(w, 3, self->request.config.expirations);
+    if (self->request.cursors && watch_batch_end_message(&self->batch, self->resolved)) {
+        const struct watch_cursor cursor = {stream->keyspace, self->resolved};
+        proto_put_bytes(w, 4, watch_cursor_encode(cursor, (uint8_t[WATCH_CURSOR_SIZE]){0}));
+    }
     return has_news;
 }
 
@@ -194,20 +307,22 @@ static bool is_stalled(const struct stream *stream) {
     return watch_is_stalled(((const struct watcher *)stream)->watch);
 }
 
-static enum status check(const struct stream *stream, struct err *err) {
-    const struct watcher *self = (const struct watcher *)stream;
+static enum status check(struct stream *stream, struct err *err) {
+    struct watcher *self = (struct watcher *)stream;
     if (self->awaits_upgrade && supports_expirations(stream)) {
         return err_set(err, STATUS_UNAVAILABLE,
                        "the cluster was upgraded: resume the watch to receive expirations");
     }
-    if (!watch_is_too_old(self->watch)) { return STATUS_OK; }
+    const bool has_lost_rows = self->rows != NULL && stream_rows_is_too_old(self->rows);
+    if (!watch_is_too_old(self->watch) && !has_lost_rows) { return STATUS_OK; }
+    if (self->request.initial) {
+        self->scan_delay_ns = has_lost_rows ? RESCAN_PAUSE_NS : 0;
+        end(stream);
+        open_watch(self, true);
+        return STATUS_OK;
+    }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
                    "after: the timestamp is older than the retention period of the keyspace");
-}
-
-static void end(struct stream *stream) {
-    struct watcher *self = (struct watcher *)stream;
-    if (self->watch != NULL) { watch_close(self->watch); }
 }
 
 static void start(void *ctx, struct rpc_call *call, struct slice request) {

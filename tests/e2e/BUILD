@@ -71,6 +71,7 @@ TAGS = {
     "backup_s3_test": ["full"],
     "cold_test": ["full"],
     "stale_catalog_test": ["full"],
+    "thin_streams_test": ["full"],
     "debt_test": ["full"],
     "dev_distance_test": ["full"],
     "homes_backup_test": ["full"],
@@ -260,6 +261,7 @@ exports_files(
         "replace_test.py",
         "s3_protocol_test.py",
         "thin_client_test.py",
+        "thin_streams_test.py",
     ],
     visibility = ["//tests/mutants:__pkg__"],
 )

@@ -144,6 +144,8 @@ ROWS = [
     (DATA + "Scan", READERS, pb.ScanRequest(keyspace="shop")),
     (DATA + "Count", READERS, pb.CountRequest(keyspace="shop")),
     (DATA + "Watch", READERS, pb.WatchRequest(keyspace="shop")),
+    (DATA + "Observe", READERS, pb.ObserveRequest(keyspace="shop", key=b"lock")),
+    (DATA + "Acquire", WRITERS, pb.AcquireRequest(keyspace="shop", key=b"lock", owner=bytes(10), ttl_ms=100, txn_id=b"2" * 16)),
     (DATA + "Commit", WRITERS, commit(write(b"k"))),
     (DATA + "Commit", WRITERS, commit(write(b"k", put_expiring=pb.PutExpiring(key=b"k", expires_at=0)))),
     (DATA + "Commit", READERS, commit(conditions=[pb.Condition(key=b"k", exists=True)])),

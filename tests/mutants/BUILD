@@ -42,6 +42,7 @@ TABLE = [
     "//tests/e2e:replace_test.py",
     "//tests/e2e:s3_protocol_test.py",
     "//tests/e2e:thin_client_test.py",
+    "//tests/e2e:thin_streams_test.py",
     "//tests/harness",
     "//tests/libraries:admin_failover_test.py",
     "//tests/libraries:fixtures",
@@ -163,6 +164,8 @@ TABLE = [
     "//tests/unit/txn/participant:participant_pools_test",
     "//tests/unit/txn/participant:participant_split_test",
     "//tests/unit/txn/waitroom:waitroom_test",
+    "//tests/unit/api/stream:lock_wait_test",
+    "//tests/unit/txn/watch:watch_batch_test",
     "//tests/unit/txn/watch:watch_test",
 ]
 

@@ -18,3 +18,16 @@ lightcone_cc_library(
         "//txn/router",
     ],
 )
+
+lightcone_cc_library(
+    name = "watch_batch",
+    srcs = ["watch_batch.c"],
+    hdrs = ["watch_batch.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/codec",
+        "//dataplane/hlc",
+        "//txn/command",
+    ],
+)

@@ -12,3 +12,9 @@ lightcone_cc_test(
         "//txn/watch",
     ],
 )
+
+lightcone_cc_test(
+    name = "watch_batch_test",
+    srcs = ["watch_batch_test.c"],
+    deps = ["//txn/watch:watch_batch"],
+)

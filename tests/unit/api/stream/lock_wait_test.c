@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+// The steps of a call that acquires or observes a lock.
+#include "api/stream/lock_wait.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define MINE   "3031323334353637383910cc10cc10cc"
+#define THEIRS "0123456789abcdef0123456789abcdef"
+#define SECOND UINT64_C(1000000000)
+#define UNTIL  (100 * SECOND)
+
+// In these tests, both clocks count from zero.
+static struct hlc_ts at(uint64_t ns) {
+    return hlc_from_wall(ns / 1000);
+}
+
+static struct command_row row_of(const char *value, uint64_t version_ns, uint64_t expires_ns) {
+    return (struct command_row){.found = value != NULL,
+                                .value = slice_from_string(value != NULL ? value : ""),
+                                .version = at(version_ns),
+                                .expires = at(expires_ns)};
+}
+
+static uint64_t expect(struct lock_wait *wait, uint64_t now_ns, enum lock_step step) {
+    uint64_t wake_ns = 0;
+    assert_int_equal(lock_wait_next(wait, now_ns, at(now_ns), &wake_ns), step);
+    return wake_ns;
+}
+
+static void reads(struct lock_wait *wait, uint64_t now_ns, const char *value, uint64_t expires_ns) {
+    const struct command_row row = row_of(value, 0, expires_ns);
+    expect(wait, now_ns, LOCK_READ);
+    lock_wait_on_read(wait, &row, at(now_ns), now_ns);
+}
+
+static void changes(struct lock_wait *wait, uint64_t at_ns, const char *value,
+                    uint64_t expires_ns) {
+    const struct command_row row = row_of(value, at_ns, expires_ns);
+    lock_wait_on_change(wait, &row);
+}
+
+static struct lock_wait acquisition(void) {
+    struct lock_wait wait = {.until_ns = UNTIL};
+    lock_value_init(&wait.mine, SLICE_LITERAL("0123456789"), SLICE_EMPTY);
+    return wait;
+}
+
+static struct lock_wait waiter(uint64_t expires_ns) {
+    struct lock_wait wait = acquisition();
+    reads(&wait, SECOND, THEIRS, expires_ns);
+    expect(&wait, SECOND, LOCK_CHECK_ID);
+    lock_wait_on_id(&wait, false);
+    return wait;
+}
+
+static void test_a_value_has_the_stored_format(void **state) {
+    struct lock_value value;
+    (void)state;
+    lock_value_init(&value, SLICE_LITERAL("0123456789"), SLICE_LITERAL("a b"));
+    assert_true(slice_equal(slice_make(value.data, value.size), SLICE_LITERAL(MINE " a b")));
+    assert_true(slice_equal(lock_value_owner(&value), SLICE_LITERAL(MINE)));
+    assert_true(slice_equal(lock_value_text(&value), SLICE_LITERAL("a b")));
+}
+
+static void test_other_values_are_refused(void **state) {
+    const char *const values[] = {"", "0123", THEIRS "x", "0123456789ABCDEF0123456789abcdef"};
+    (void)state;
+    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
+        struct lock_wait wait = {0};
+        reads(&wait, SECOND, values[i], 0);
+        expect(&wait, SECOND, LOCK_REFUSE);
+    }
+}
+
+static void test_renewals_cause_no_reads_and_a_release_a_commit(void **state) {
+    struct lock_wait wait = waiter(3 * SECOND);
+    (void)state;
+    changes(&wait, 2 * SECOND, THEIRS, 5 * SECOND);
+    expect(&wait, 4 * SECOND, LOCK_SLEEP);
+    assert_int_equal(wait.turns, 1);
+    changes(&wait, 4 * SECOND, NULL, 0);
+    expect(&wait, 4 * SECOND, LOCK_COMMIT);
+}
+
+static void test_an_expiry_is_confirmed_by_a_read(void **state) {
+    struct lock_wait wait = waiter(3 * SECOND);
+    (void)state;
+    assert_in_range(expect(&wait, 5 * SECOND / 2, LOCK_SLEEP), 3 * SECOND, 301 * SECOND / 100);
+    reads(&wait, 3 * SECOND, THEIRS, 3 * SECOND);  // the leader's clock is behind
+    const uint64_t again_ns = expect(&wait, 3 * SECOND, LOCK_SLEEP);
+    assert_true(again_ns > 3 * SECOND);
+    reads(&wait, again_ns, NULL, 0);
+    expect(&wait, again_ns, LOCK_COMMIT);
+}
+
+static void test_a_wait_ends_with_a_commit(void **state) {
+    struct lock_wait wait = waiter(0);
+    (void)state;
+    assert_int_equal(expect(&wait, SECOND, LOCK_SLEEP), UNTIL);
+    expect(&wait, UNTIL, LOCK_COMMIT);
+    lock_wait_on_busy(&wait);
+    reads(&wait, UNTIL, NULL, 0);
+    expect(&wait, UNTIL, LOCK_GIVE_UP);  // although the lock is free: the id is used up
+}
+
+static void test_a_resent_request_does_not_wait(void **state) {
+    struct lock_wait wait = acquisition();
+    (void)state;
+    reads(&wait, SECOND, THEIRS, 0);
+    expect(&wait, SECOND, LOCK_CHECK_ID);
+    lock_wait_on_id(&wait, true);
+    expect(&wait, SECOND, LOCK_COMMIT);
+}
+
+static void test_an_earlier_attempt_may_win_during_the_wait(void **state) {
+    struct lock_wait wait = waiter(0);
+    (void)state;
+    changes(&wait, 2 * SECOND, MINE, 0);
+    expect(&wait, 2 * SECOND, LOCK_CHECK_ID);
+    lock_wait_on_id(&wait, false);  // it had another id, and locks are not reentrant
+    changes(&wait, 3 * SECOND, MINE, 0);
+    expect(&wait, 3 * SECOND, LOCK_SLEEP);
+}
+
+static void test_a_late_change_is_ignored(void **state) {
+    struct lock_wait wait = {0};
+    (void)state;
+    reads(&wait, 2 * SECOND, NULL, 0);
+    changes(&wait, SECOND, THEIRS, 0);
+    assert_int_equal(wait.state, LOCK_FREE);
+    assert_int_equal(expect(&wait, 2 * SECOND, LOCK_SLEEP), UINT64_MAX);
+    lock_wait_on_gap(&wait);
+    expect(&wait, 2 * SECOND, LOCK_READ);
+}
+
+static void test_a_wait_leaves_time_for_the_commit(void **state) {
+    (void)state;
+    assert_int_equal(lock_wait_until_ns(SECOND, 5000, UINT64_MAX), 6 * SECOND);
+    assert_int_equal(lock_wait_until_ns(SECOND, 60000, 11 * SECOND), 9 * SECOND);
+    assert_int_equal(lock_wait_until_ns(SECOND, 60000, 3 * SECOND), 2 * SECOND);
+    assert_int_equal(lock_wait_until_ns(SECOND, 60000, 0), SECOND);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_value_has_the_stored_format),
+        cmocka_unit_test(test_other_values_are_refused),
+        cmocka_unit_test(test_renewals_cause_no_reads_and_a_release_a_commit),
+        cmocka_unit_test(test_an_expiry_is_confirmed_by_a_read),
+        cmocka_unit_test(test_a_wait_ends_with_a_commit),
+        cmocka_unit_test(test_a_resent_request_does_not_wait),
+        cmocka_unit_test(test_an_earlier_attempt_may_win_during_the_wait),
+        cmocka_unit_test(test_a_late_change_is_ignored),
+        cmocka_unit_test(test_a_wait_leaves_time_for_the_commit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
