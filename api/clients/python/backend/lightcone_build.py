@@ -20,7 +20,7 @@ def read(patterns: list[str]) -> dict[str, bytes]:
 
 def metadata() -> bytes:
     lines = ["Metadata-Version: 2.1", f"Name: {PROJECT['name']}", f"Version: {PROJECT['version']}", f"Summary: {PROJECT['description']}",
-             f"License: {PROJECT['license']['text']}", f"Requires-Python: {PROJECT['requires-python']}",
+             f"License: {PROJECT['license']['text']}", "License-File: LICENSE", f"Requires-Python: {PROJECT['requires-python']}",
              *(f"Requires-Dist: {name}" for name in PROJECT["dependencies"]), "Description-Content-Type: text/markdown", "", ""]
     return "\n".join(lines).encode() + (ROOT / PROJECT["readme"]).read_bytes()
 
@@ -33,6 +33,7 @@ def write_wheel(directory: str, files: dict[str, bytes]) -> str:
     """Writes a wheel without dates, so that the same files give the same bytes. Returns its name."""
     info, name = f"{STEM}.dist-info", f"{STEM}-py3-none-any.whl"
     files[f"{info}/METADATA"] = metadata()
+    files[f"{info}/LICENSE"] = (ROOT / "LICENSE").read_bytes()
     files[f"{info}/WHEEL"] = b"Wheel-Version: 1.0\nGenerator: lightcone_build\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
     record = "".join(f"{path},sha256={digest(content)},{len(content)}\n" for path, content in files.items())
     files[f"{info}/RECORD"] = f"{record}{info}/RECORD,,\n".encode()
@@ -53,7 +54,7 @@ def build_editable(wheel_directory: str, config_settings: object = None, metadat
 
 
 def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
-    files = {**read([*PACKAGE, "backend/*.py", "pyproject.toml", PROJECT["readme"]]), "PKG-INFO": metadata()}
+    files = {**read([*PACKAGE, "backend/*.py", "pyproject.toml", "LICENSE", PROJECT["readme"]]), "PKG-INFO": metadata()}
     with tarfile.open(pathlib.Path(sdist_directory, f"{STEM}.tar.gz"), "w:gz") as archive:
         for path, content in files.items():
             entry = tarfile.TarInfo(f"{STEM}/{path}")

@@ -2,9 +2,11 @@
 """The asyncio API. It has the calls of the blocking one; mutations, conditions and errors come from `lightcone`."""
 import asyncio
 import collections
+import functools
+import inspect
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable
-from typing import Any, Concatenate, TypeVar, overload
+from typing import Any, Concatenate, TypeVar, cast, overload
 
 from . import lightcone_pb2 as pb
 from .attempt import Attempt
@@ -13,6 +15,7 @@ from .cursor import Cursor
 from .effects import Effect
 from .expiry import Duration
 from .facade import P, T, U, awaitable, wrapped
+from .json_values import AsyncGetJson, AsyncPutJson
 from .lock import BaseLock, Ownership
 from .mirror import BaseMirror, Replica
 from .runtime_asyncio import Asyncio
@@ -119,15 +122,34 @@ class _Loop:
         self._leave()
 
 
+def _read(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    """Like `awaitable`, but registers the coroutine at once, so that the transaction notices if it is never awaited."""
+    @functools.wraps(method)
+    def call(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, T]:
+        async def read() -> T:
+            try:
+                return await method(self._core, *args, **kwargs)
+            finally:
+                self._core.coroutines.discard(coroutine)
+        self._core.coroutines.add(coroutine := read())
+        return coroutine
+    if mark := getattr(inspect, "markcoroutinefunction", None):  # for mocks
+        mark(call)
+    else:
+        vars(call)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return call
+
+
 class Transaction(BaseTransaction):
     """Reads are awaited, and concurrent ones share a round trip. Writes are buffered, so they are not awaited."""
 
-    get = awaitable(Attempt.get)
-    get_many = awaitable(Attempt.get_many)
-    get_row = awaitable(Attempt.get_row)
-    get_rows = awaitable(Attempt.get_rows)
+    get = _read(Attempt.get)
+    get_json = cast(AsyncGetJson, _read(Attempt.get_json))
+    get_many = _read(Attempt.get_many)
+    get_row = _read(Attempt.get_row)
+    get_rows = _read(Attempt.get_rows)
     scan = _iterating(Attempt.scan)
-    count = awaitable(Attempt.count)
+    count = _read(Attempt.count)
 
 
 class Consumer(_Closing, AsyncIterator[Effect]):
@@ -211,6 +233,7 @@ class Database(_Closing, BaseDatabase):
     close = awaitable(Client.close)
     home = awaitable(Client.home)
     get = awaitable(Client.get)
+    get_json = cast(AsyncGetJson, awaitable(Client.get_json))
     get_many = awaitable(Client.get_many)
     get_row = awaitable(Client.get_row)
     get_rows = awaitable(Client.get_rows)
@@ -219,9 +242,12 @@ class Database(_Closing, BaseDatabase):
     scan_partial = _iterating(Client.scan_partial)
     count = awaitable(Client.count)
     put = awaitable(Client.put)
+    put_json = cast(AsyncPutJson, awaitable(Client.put_json))
     delete = awaitable(Client.delete)
     delete_range = awaitable(Client.delete_range)
     delete_prefix = awaitable(Client.delete_prefix)
+    clear_range = awaitable(Client.clear_range)
+    clear_prefix = awaitable(Client.clear_prefix)
     add = awaitable(Client.add)
     increment = awaitable(Client.increment)
     set_counter = awaitable(Client.set_counter)
@@ -230,7 +256,13 @@ class Database(_Closing, BaseDatabase):
     consume = wrapped(Client.consume, Consumer)
     work = awaitable(Client.work)
     watch = wrapped(Client.watch, Watch)
+    watch_key = wrapped(Client.watch_key, Watch)
     mirror = _opening(Client.mirror, Mirror)
+    backlog = awaitable(Client.backlog)
+    dead_letters = _iterating(Client.dead_letters)
+    requeue_dead_letters = awaitable(Client.requeue_dead_letters)
+    drop_dead_letters = awaitable(Client.drop_dead_letters)
+    cancel_messages = awaitable(Client.cancel_messages)
     lock = _opening(Client.lock, Lock)
     campaign = _opening(Client.campaign, Lock)
     leader = awaitable(Client.leader)

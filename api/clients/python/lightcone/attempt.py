@@ -1,25 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """One attempt of a transaction, on one Transact stream. Requests that are queued together share a round trip."""
 import dataclasses
-import time
-from collections.abc import Iterable, Iterator
+import inspect
+from collections.abc import Coroutine, Iterable, Iterator
+from typing import Any
 
-from . import fork, wire
+from . import fork, json_values, warn, wire
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Cursor
 from .errors import DeadlineExceeded, FailedPrecondition, LightconeError, from_detail
-from .journal import PAGE_ROWS, Entry
-from .outcome import key_of
 from .row import Row, row_of, rows_of
 from .scan import Remainder
-from .values import Key, expect, new_txn_id, to_keys
+from .values import Key, expect, new_txn_id, to_key, to_keys
 
-LOCKS_MAX = 100  # the node's limit
-_SLOW_SECONDS = 0.1  # from the first read to the commit
+_PAGE_ROWS = 1000
 _WRITE_BYTES_MAX = 1 << 20
 _ITEMS_MAX = 1000  # keys or mutations per request
-_ENDED = "the transaction has ended: use it only inside its function"
+_ENDED = "the transaction has ended: use it only inside its function, and await each call"
+_UNFINISHED = ("the transaction was rolled back, because its function returned while it was still in use: await each read, and wait for "
+               "all tasks and threads that use the transaction")
 
 
 @dataclasses.dataclass
@@ -27,10 +27,8 @@ class History:
     """What one attempt passes to the next."""
     txn_id: bytes = dataclasses.field(default_factory=new_txn_id)
     begin: int = 0  # of the first attempt: the older of two conflicting transactions wins
-    conflicts: int = 0
-    contended: list[bytes] = dataclasses.field(default_factory=list)  # keys to lock first, so that the attempt waits its turn
+    retry: bytes = b""  # the node's token, which replaces `begin`
     merges_reads: bool = True
-    locks_keys: bool = True
 
 
 @dataclasses.dataclass
@@ -39,9 +37,6 @@ class _Step:
     response: pb.TransactResponse | None = None
     size: int = 0  # of the mutations
 
-    def __post_init__(self) -> None:
-        self.entry = Entry(self.request)
-
 
 class Attempt:
     def __init__(self, call: Call, history: History) -> None:
@@ -49,21 +44,18 @@ class Attempt:
         self.failure: LightconeError | None = None
         self.is_commit_sent = False
         self.has_merged_reads = False
-        self.is_slow = False
-        self.written: set[bytes] = set()
-        self.read: set[bytes] = set()
         self.firsts: dict[str, pb.Mutation] = {}  # the first mutation of each kind, which determine the home shard
+        self.coroutines: set[Coroutine[Any, Any, Any]] = set()  # reads that asyncio may not have started
         self._call, self._history = call, history
         self._monitor = call.nodes.runtime.monitor()
         self._stream: wire.Stream | None = None
-        self._spare: wire.Stream | None = None  # after a replay, the stream that does not commit
-        self._journal: list[Entry] = []
-        self._snapshot = 0
-        self._first_read_at: float | None = None
-        self._is_narrowed = False  # the commit will not validate unread rows
-        self._queue = [_Step(pb.TransactRequest(begin=pb.TransactBegin(keyspace=call.keyspace, txn_id=self.id, begin=history.begin)))]
-        if history.contended:
-            self._queue.append(_Step(pb.TransactRequest(get=pb.TransactGet(keys=sorted(history.contended), for_update=True))))
+        self._scans = 0  # requests so far
+        self._used: dict[int, int] = {}  # by scan request, the rows that the function has seen, until it has seen the end
+        self._readers = 0  # calls that are waiting for a response
+        self._has_returned = False  # the function has, so any further use is a mistake
+        self._is_unfinished = False  # that mistake was made in time to roll back
+        begin = pb.TransactBegin(keyspace=call.keyspace, txn_id=self.id, begin=history.begin, retry=history.retry)
+        self._queue = [_Step(pb.TransactRequest(begin=begin))]
         self._is_busy = False  # a caller is exchanging messages on behalf of all
         self._is_over = False
 
@@ -82,7 +74,7 @@ class Attempt:
         if not (wanted := to_keys(keys)):
             return []
         with self._monitor:
-            self.read.update(wanted)
+            self._check_open()
             step = self._last("get") if self._history.merges_reads else None
             if step and step.request.get.for_update == for_update and len(step.request.get.keys) + len(wanted) <= _ITEMS_MAX:
                 self.has_merged_reads = True
@@ -90,11 +82,16 @@ class Attempt:
                 step = self._enqueue(pb.TransactRequest(get=pb.TransactGet(for_update=for_update)))
             offset = len(step.request.get.keys)
             step.request.get.keys.extend(wanted)
-        return rows_of(wanted, (await self._complete(step)).rows.rows[offset:offset + len(wanted)])
+            self._readers += 1
+        return rows_of(wanted, (await self._read(step)).rows[offset:offset + len(wanted)])
+
+    async def get_json(self, key: Key, *, for_update: bool = False) -> Any:
+        """Like `get`, but decodes the value as JSON."""
+        return json_values.decode(await self.get(key, for_update=for_update), to_key(key))
 
     def scan(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None, limit: int | None = None,
              reverse: bool = False) -> Cursor[Row]:
-        """Like `Database.scan`. Only the range that you iterate over can conflict. A `limit` is cheaper than leaving the loop early."""
+        """Like `Database.scan`. Only the range that you iterate over can conflict."""
         return _Scan(self, Remainder(prefix, start, end, after, limit, reverse))
 
     async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None) -> int:
@@ -106,59 +103,83 @@ class Attempt:
 
     def write(self, mutation: pb.Mutation) -> None:
         with self._monitor:
+            self._check_open()
             step = self._last("write")
             if not step or step.size >= _WRITE_BYTES_MAX or len(step.request.write.mutations) >= _ITEMS_MAX:
                 step = self._enqueue(pb.TransactRequest())
             step.request.write.mutations.append(mutation)
             step.size += mutation.ByteSize()
-            self.written.add(key_of(mutation))
             self.firsts.setdefault(mutation.WhichOneof("kind"), mutation)
 
-    async def fetch_page(self, rest: Remainder) -> Iterator[Row]:
-        scan = pb.TransactScan(start=rest.start, end=rest.end, limit=min(rest.limit, PAGE_ROWS), reverse=rest.reverse)
-        step = self._enqueue(pb.TransactRequest(scan=scan))
-        page = (await self._complete(step)).rows
-        rest.advance(len(page.scanned), page)
-        return self._reveal(page, step.entry)
+    async def _read(self, step: _Step) -> pb.TransactRows:
+        try:
+            return (await self._complete(step)).rows
+        finally:
+            with self._monitor:
+                self._readers -= 1
 
-    def _reveal(self, page: pb.TransactRows, entry: Entry) -> Iterator[Row]:
+    async def fetch_page(self, rest: Remainder) -> Iterator[Row]:
+        scan = pb.TransactScan(start=rest.start, end=rest.end, limit=min(rest.limit, _PAGE_ROWS), reverse=rest.reverse)
+        with self._monitor:
+            self._check_open()
+            step, number = self._enqueue(pb.TransactRequest(scan=scan)), self._scans
+            self._scans, self._readers, self._used[number] = number + 1, self._readers + 1, 0
+        page = await self._read(step)
+        rest.advance(len(page.scanned), page)
+        return self._reveal(page, number)
+
+    def _reveal(self, page: pb.TransactRows, number: int) -> Iterator[Row]:
         for row in (*page.scanned, None):
             with self._monitor:
-                if self._is_narrowed and entry.is_partly_read():
-                    raise FailedPrecondition(_ENDED)
+                if self._has_returned and (self.is_commit_sent or not self._is_over):  # The commit does not validate unread rows.
+                    self._check_open()
                 if row is None:
-                    entry.see_end(page)
+                    del self._used[number]
                     return
-                entry.see_row(row)
-                if len(self.read) < LOCKS_MAX:
-                    self.read.add(row.key)
+                self._used[number] += 1
             yield row_of(row.key, row)
 
     async def commit(self, when: list[pb.Condition]) -> pb.CommitResponse | None:
         """A transaction without writes and conditions needs no commit: it has read a single snapshot."""
-        self._check()
-        if not self.firsts and not when:
-            return None
-        self.is_slow = self._first_read_at is not None and time.monotonic() - self._first_read_at > _SLOW_SECONDS
+        with self._monitor:
+            self._has_returned = True
+            self._is_unfinished = self._readers > 0 or any(inspect.getcoroutinestate(it) != inspect.CORO_CLOSED for it in self.coroutines)
+        await self._call.nodes.runtime.yield_now()  # Tasks that the function has only created reveal themselves.
+        with self._monitor:
+            self._check()
+            if not self.firsts and not when:
+                self._is_over = True
+                return None
         if self._stream is None or len(self._queue) > 1:  # An unreachable node or a rejected bulk write must not leave the outcome in doubt.
             await self._complete(self._queue[-1])
-        return (await self._complete(self._enqueue(pb.TransactRequest(commit=pb.TransactCommit(conditions=when))))).committed
+        commit = pb.TransactCommit(conditions=when, used=[pb.ScanUse(scan=scan, rows=rows) for scan, rows in self._used.items()])
+        committed = (await self._complete(self._enqueue(pb.TransactRequest(commit=commit)))).committed
+        warn.from_node(committed.header.warning)
+        return committed
 
     def close(self) -> None:
         if not fork.is_unsafe:
             with self._monitor:
                 self._is_over = True
-                for stream in filter(None, (self._stream, self._spare)):
-                    stream.close()
+                if self._stream is not None:
+                    self._stream.close()
+
+    def _check_open(self) -> None:
+        """Guards each call of the application."""
+        if self._has_returned:
+            self._is_unfinished = True
+            raise FailedPrecondition(_ENDED)
+        self._check()
 
     def _check(self) -> None:
         if self._is_over:
             raise FailedPrecondition(_ENDED)
         if self.failure is not None:
             raise self.failure
+        if self._is_unfinished:
+            raise FailedPrecondition(_UNFINISHED)
 
     def _last(self, kind: str) -> _Step | None:
-        self._check()
         return self._queue[-1] if self._queue and self._queue[-1].request.WhichOneof("request") == kind else None
 
     def _enqueue(self, request: pb.TransactRequest) -> _Step:
@@ -192,60 +213,35 @@ class Attempt:
         """Sends the whole queue, then reads the responses. Any failure ends the attempt."""
         self._check()
         try:
-            if self._queue[-1].request.HasField("commit"):
-                await self._narrow()
-            stream, steps = self._send()
+            stream, steps = await self._send()
             for step in steps:
-                response = await stream.receive(self._call.patience())
+                response = await stream.receive(self._call.patience(), self._call.limit())
                 if response.HasField("error"):
                     raise from_detail(response.error, stream.link.address)
                 self._history.begin = self._history.begin or response.begun.begin
+                self._history.retry = response.begun.retry or self._history.retry
                 self._call.nodes.observe(response.rows.snapshot)
-                self._record(step, response)
+                step.response = response
         except LightconeError as error:
-            self.failure = error
+            self.failure, self._history.retry = error, error._retry or self._history.retry
             raise
         except BaseException:  # Unread responses would be mistaken for those of later requests.
             self.failure = FailedPrecondition("an earlier call in this transaction was interrupted")
             raise
 
-    def _record(self, step: _Step, response: pb.TransactResponse) -> None:
-        if response.rows.snapshot and not self._snapshot:
-            self._snapshot, self._first_read_at = response.rows.snapshot, time.monotonic()
-        for row in response.rows.rows:
-            step.entry.see_row(row)
-        if not step.request.HasField("begin"):
-            self._journal.append(step.entry)
-        step.response = response
-
-    async def _narrow(self) -> None:
-        """Switches to a stream without the unread rows; see `journal`. If the node rejects the replay, the first stream is still valid."""
-        with self._monitor:
-            if not any(entry.is_partly_read() for entry in self._journal):
-                return
-            self._is_narrowed = True
-            stream = self._spare = self._call.open("Transact")
-        begin = pb.TransactBegin(keyspace=self._call.keyspace, txn_id=self.id, begin=self._history.begin, snapshot=self._snapshot,
-                                 hlc=self._call.nodes.newest)
-        entries = [Entry(pb.TransactRequest(begin=self._call.addressed(begin))), *self._journal]
-        for entry in entries:
-            stream.send(entry.narrowed())
-        for entry in entries:
-            response = await stream.receive(self._call.patience())
-            if response.HasField("error") or not entry.matches(response.rows):
-                return
-        with self._monitor:
-            self._stream, self._spare = stream, self._stream
-
-    def _send(self) -> tuple[wire.Stream, list[_Step]]:
+    async def _send(self) -> tuple[wire.Stream, list[_Step]]:
         if self._call.left() <= 0:
             raise DeadlineExceeded("the transaction took longer than its timeout")
+        opened = None if self._stream else await self._call.open("Transact")
         with self._monitor:
+            if opened:
+                self._call.addressed(self._queue[0].request.begin).hlc = self._call.nodes.newest
+                self._stream = opened
+                if self._is_over:
+                    opened.close()
             self._check()
+            assert self._stream is not None
             steps, self._queue = self._queue, []
-            if self._stream is None:
-                self._call.addressed(steps[0].request.begin).hlc = self._call.nodes.newest
-                self._stream = self._call.open("Transact")
             for step in steps:
                 self._stream.send(step.request)
                 self.is_commit_sent |= step.request.HasField("commit")
@@ -253,7 +249,7 @@ class Attempt:
 
 
 class _Scan:
-    """Returns one row at a time, so that the journal knows how far the function has read."""
+    """Returns one row at a time, so that the attempt knows how far the function has read."""
 
     def __init__(self, attempt: Attempt, remainder: Remainder) -> None:
         self._attempt, self._remainder = attempt, remainder

@@ -3,11 +3,12 @@
 import random
 import re
 import time
+from collections.abc import Callable
 from typing import Any
 
-from . import homes, wire
-from .errors import (AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, LightconeError, NoSpace, Overloaded, Unauthenticated,
-                     Unavailable, UnknownOutcome)
+from . import greeting, homes, wire
+from . import lightcone_pb2 as pb
+from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome
 from .expiry import Duration, to_seconds
 from .nodes import Link, Nodes
 from .runtime import Metadata
@@ -15,6 +16,7 @@ from .runtime import Metadata
 HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
 _PATIENCE = 3.0  # Seconds that a node gets for an answer. They double when they did not suffice.
 _PATIENCE_MAX = 30.0
+_BYTES_PER_SECOND = 256 << 10  # A large request gets more time, as on a link this slow.
 _PAUSE_MAX = 0.25
 _DAY = 86400
 _TRACEPARENT = re.compile(r"(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}")
@@ -28,22 +30,16 @@ def check_timeout(timeout: Duration, name: str = "timeout") -> float:
 
 def is_settled(error: LightconeError) -> bool:
     """Tells whether the transaction's id is aborted for good."""
-    return isinstance(error, Cancelled) and bool(error.txn_id)
+    return error._action == pb.ACTION_NEW_ID
 
 
 def leaves_doubt(error: LightconeError) -> bool:
     """Tells whether a commit that was sent, and ended so, may have been applied."""
-    return not error.from_node or (isinstance(error, (UnknownOutcome, Cancelled)) and not is_settled(error))
-
-
-def _wants_next_node(error: LightconeError) -> bool:
-    if isinstance(error, Cancelled):
-        return error.from_node and not is_settled(error)
-    return isinstance(error, (Unavailable, DeadlineExceeded, UnknownOutcome, ClockAhead, NoSpace))
+    return not error.from_node or error._action == pb.ACTION_RESOLVE
 
 
 def may_repeat(error: LightconeError) -> bool:
-    return isinstance(error, (AbortedRetry, Overloaded)) or _wants_next_node(error) or bool(error._homes)
+    return error._action not in (pb.ACTION_GIVE_UP, pb.ACTION_NEW_ID)
 
 
 class Call:
@@ -51,6 +47,9 @@ class Call:
         self.nodes, self.keyspace = nodes, keyspace
         self._no_bare_name = no_bare_name  # why the client must not choose a home for this call; empty = it may
         self.is_in_doubt = False  # a commit was sent, and may have been applied
+        self.is_strict = False  # the timeout includes the time behind a queue that is moving
+        self.is_urgent = False  # it bypasses the queue, so that a burst cannot cost a lock
+        self.server_wait = 0.0  # how long the request asks the node to wait
         self.timeout, self._traceparent = timeout, traceparent
         # W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
         self._metadata: Metadata = (("traceparent", traceparent),) if traceparent and _TRACEPARENT.fullmatch(traceparent) else ()
@@ -67,7 +66,9 @@ class Call:
 
     def sequel(self, timeout: float | None = None) -> "Call":
         """Returns a call with the same settings and a timeout of its own."""
-        return Call(self.nodes, self.keyspace, timeout or self.timeout, self._traceparent, self._no_bare_name)
+        call = Call(self.nodes, self.keyspace, timeout or self.timeout, self._traceparent, self._no_bare_name)
+        call.is_strict, call.is_urgent = self.is_strict, self.is_urgent
+        return call
 
     @property
     def full_name(self) -> str:
@@ -90,19 +91,56 @@ class Call:
     def patience(self) -> float:
         return max(0.001, min(self._patience, self.left()))
 
-    async def once(self, method: str, request: bytes) -> Any:
+    def limit(self) -> float:
+        """Returns how long an attempt may last on a link that makes progress. That leaves time to try another node."""
+        return max(self.patience(), min(self.left() / 2, _PATIENCE_MAX))
+
+    @property
+    def is_node_legacy(self) -> bool:
+        return self._link is not None and self._link.is_legacy
+
+    async def _connect(self) -> Link:
+        """Returns a link to the right cluster, which the caller gives back. A node that was never reached thus leaves no doubt."""
         link = self._link = self.nodes.take()
-        is_sent = False
         try:
-            if method == "Commit":  # A node that was never reached shall leave no doubt.
-                await wire.greet(self.nodes, link, self.patience())
-                is_sent = True
-            return await wire.unary(self.nodes, link, method, request, self.patience(), self._metadata)
+            if not link.is_greeted:
+                await greeting.greet(self.nodes, link, self.patience())
+        except BaseException:
+            self.nodes.give_back(link)
+            raise
+        return link
+
+    async def _send(self, method: str, request: bytes) -> Any:
+        link, throttle = await self._connect(), self.nodes.throttle
+        timeout = max(0.001, min(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, self.left()))
+        silence = max(timeout, self._patience + throttle.bytes / _BYTES_PER_SECOND)
+        if throttle.calls > 1:  # A call on its own needs no more time, and gets the node's verdict sooner.
+            timeout = max(timeout, self.limit())
+        try:
+            return await wire.unary(self.nodes, link, method, request, timeout, self._metadata, silence)
         except LightconeError as error:
-            self.is_in_doubt |= is_sent and leaves_doubt(error)
+            is_unread = isinstance(error, (ResourceExhausted, NotSupported))  # A proxy's 413, or an unknown method.
+            self.is_in_doubt |= method in ("Commit", "Acquire") and leaves_doubt(error) and not is_unread
             raise
         finally:
             self.nodes.give_back(link)
+
+    async def once(self, method: str, request: bytes) -> Any:
+        if self.is_urgent:
+            return await self._send(method, request)
+        self.nodes.runtime.check()
+        throttle, began = self.nodes.throttle, time.monotonic()
+        if not await throttle.enter(len(request), self.left(), self.is_strict):
+            self._link = None
+            raise DeadlineExceeded("the call timed out in the client's queue, behind earlier calls")
+        try:
+            if not self.is_strict:
+                self._deadline += max(0, throttle.progress_at - began)
+            response = await self._send(method, request)
+            throttle.progress_at = time.monotonic()
+            return response
+        finally:
+            throttle.leave(len(request))
 
     async def ask(self, method: str, request: Any) -> Any:
         """Sends the same request until it has an answer."""
@@ -113,13 +151,11 @@ class Call:
             except LightconeError as error:
                 await self.recover(error)
 
-    def open(self, method: str, request: Any = None) -> wire.Stream:
-        self._link = self.nodes.take()
+    async def open(self, method: str, build: Callable[[], Any] | None = None) -> wire.Stream:
+        """Builds the request once the node is known. Without one, the stream is bidirectional."""
+        link = await self._connect()
         timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
-        return wire.Stream(self.nodes, self._link, method, None if request is None else self.addressed(request), timeout, self._metadata)
-
-    def is_node_frozen(self) -> bool:
-        return self._link is not None and self._link.is_frozen
+        return wire.Stream(self.nodes, link, method, build and self.addressed(build()), timeout, self._metadata)
 
     def leave_node(self) -> None:
         if self._link is not None:
@@ -136,11 +172,13 @@ class Call:
         cause = ""
         if isinstance(error, Unavailable) and not error.from_node and self._link is not None:
             cause = await self.nodes.examine(self._link, self.patience())
-        if _wants_next_node(error):
+        # One call's deadline is no reason to leave a link that serves the others.
+        is_cut_short = self.left() <= 0 and self._link is not None and time.monotonic() - self._link.progress_at < self._patience
+        if error._action in (pb.ACTION_NEXT_NODE, pb.ACTION_RESOLVE) and not is_cut_short:
             self.leave_node()
         if cause:  # The fault may be this node's alone, so it is final only when all have it.
             error = Unauthenticated(cause, address=error.address)
-            if all(it == error.address or isinstance(self._reasons.get(it), Unauthenticated) for it in self.nodes.addresses):
+            if all(it == error.address or isinstance(self._reasons.get(it), Unauthenticated) for it in self.nodes.cluster.addresses):
                 raise error from None
         if error._homes:
             error = DeadlineExceeded("the call timed out while choosing a home", address=error.address)

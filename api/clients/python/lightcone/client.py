@@ -7,13 +7,15 @@ import os
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import admin, credentials, fork, holder, homes, mutations, outcome, transaction
+from . import admin, backlog, clearing, credentials, fork, holder, homes, json_values, mutations, outcome, transaction
 from . import lightcone_pb2 as pb
+from .backlog import Backlog, DeadLetter
 from .call import Call, check_timeout
+from .cluster import Cluster
 from .consistency import Level, snapshot_fields
 from .cursor import Cursor
 from .effects import Effect
-from .errors import InvalidArgument
+from .errors import Cancelled, InvalidArgument
 from .expiry import Duration, Instant, to_ms, to_optional_ttl_ms, to_timestamp
 from .holder import Leader
 from .lock import Ownership, acquire
@@ -25,7 +27,7 @@ from .runtime import Event, Runtime
 from .scan import Remainder, Scan
 from .subscription import Subscription
 from .url import parse
-from .values import Data, Key, expect, new_txn_id, range_of, to_int, to_key, to_keys, to_txn_id, watched_range
+from .values import Data, Key, expect, key_after, new_txn_id, range_of, to_int, to_key, to_keys, to_txn_id, watched_range
 from .watch import Feed
 from .worker import Worker
 
@@ -51,7 +53,7 @@ class Client:
     def __init__(self, runtime: Runtime, url: str | None, timeout: Duration, certs: str | os.PathLike[str] | None, token: str | None) -> None:
         fork.check()
         addresses, self.keyspace, tls = parse(os.environ.get("LIGHTCONE_URL", "") if url is None else expect(url, str, "the URL"))
-        self.nodes = Nodes(runtime, addresses, credentials.choose(("" if certs is None else os.fspath(certs)) or tls, token))
+        self.nodes = Nodes(runtime, Cluster(runtime, addresses), credentials.choose(("" if certs is None else os.fspath(certs)) or tls, token))
         self._timeout = check_timeout(timeout)
 
     async def close(self) -> None:
@@ -70,7 +72,9 @@ class Client:
 
     def _call(self, timeout: Duration | None, traceparent: str | None, no_bare_name: str = "") -> Call:
         fork.check()
-        return Call(self.nodes, self.keyspace, self._timeout if timeout is None else check_timeout(timeout), traceparent, no_bare_name)
+        call = Call(self.nodes, self.keyspace, self._timeout if timeout is None else check_timeout(timeout), traceparent, no_bare_name)
+        call.is_strict = timeout is not None
+        return call
 
     def _reading(self, timeout: Duration | None, traceparent: str | None, at_least: Instant) -> Call:
         return self._call(timeout, traceparent, homes.needs_full_name("a session token (at_least)") if at_least else "")
@@ -78,7 +82,9 @@ class Client:
     def _locking(self, timeout: Duration | None, traceparent: str | None) -> Call:
         if "@" in self.keyspace:
             raise homes.refusal(self.keyspace, homes.NO_LOCKS)
-        return self._call(timeout, traceparent, homes.NO_LOCKS)
+        call = self._call(timeout, traceparent, homes.NO_LOCKS)
+        call.is_urgent = True
+        return call
 
     async def home(self, *, timeout: Duration | None = None, traceparent: str | None = None) -> str | None:
         """Returns the full name, such as "carts@eu", of the home that this database uses; None for an ordinary keyspace."""
@@ -104,6 +110,13 @@ class Client:
         """
         row = (await self._read(self._reading(timeout, traceparent, at_least), [to_key(key)], at, consistency, max_staleness, at_least)).rows[0]
         return row.value if row.found else None
+
+    async def get_json(self, key: Key, *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
+                       at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> Any:
+        """Like `get`, but decodes the value as JSON."""
+        value = await self.get(key, at=at, consistency=consistency, max_staleness=max_staleness, at_least=at_least, timeout=timeout,
+                               traceparent=traceparent)
+        return json_values.decode(value, to_key(key))
 
     async def get_many(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                        at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[bytes | None]:
@@ -170,16 +183,29 @@ class Client:
         """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
         return await self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), timeout=timeout, traceparent=traceparent)
 
+    async def put_json(self, key: Key, value: object, *, ttl: Duration | None = None, expires_at: Instant | None = None,
+                       timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Like `put`, but encodes the value as JSON."""
+        return await self.put(key, json_values.encode(value), ttl=ttl, expires_at=expires_at, timeout=timeout, traceparent=traceparent)
+
     async def delete(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         return await self.commit(mutations.delete(key), timeout=timeout, traceparent=traceparent)
 
     async def delete_range(self, start: Key, end: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
-        """Atomically deletes the keys in [start, end). Fails if a shard has more than 10,000 of them."""
+        """Atomically deletes the keys in [start, end). Fails if a shard has more than 10,000 of them; see `clear_range`."""
         return await self.commit(mutations.delete_range(start, end), timeout=timeout, traceparent=traceparent)
 
     async def delete_prefix(self, prefix: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Like `delete_range`, for the keys with a nonempty prefix."""
         return await self.commit(mutations.delete_prefix(prefix), timeout=timeout, traceparent=traceparent)
+
+    async def clear_range(self, start: Key, end: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Deletes any number of keys in [start, end), and returns how many. Not atomic: it works in steps, each with its own timeout."""
+        return await clearing.clear(self._call(timeout, traceparent), mutations.delete_range(start, end).delete_range)
+
+    async def clear_prefix(self, prefix: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Like `clear_range`, for the keys with a nonempty prefix."""
+        return await clearing.clear(self._call(timeout, traceparent), mutations.delete_prefix(prefix).delete_range)
 
     async def add(self, key: Key, amount: int, *, ttl: Duration | None = None, min: int | None = None, max: int | None = None,
                   timeout: Duration | None = None, traceparent: str | None = None) -> int:
@@ -203,15 +229,19 @@ class Client:
 
     async def commit(self, *parts: pb.Mutation, when: Iterable[pb.Condition] = (), txn_id: bytes | None = None,
                      timeout: Duration | None = None, traceparent: str | None = None) -> int:
-        """Applies the mutations atomically, once, if all conditions hold. Returns the commit timestamp.
+        """Applies the mutations atomically, in order and once, if all conditions hold. Returns the commit timestamp.
 
         A 16-byte `txn_id` makes the call idempotent for 24 hours: retries return the original outcome.
         """
         for part in parts:
             expect(part, pb.Mutation, "each positional argument of commit")
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id() if txn_id is None else to_txn_id(txn_id), mutations=parts,
-                                   conditions=mutations.to_conditions(when), hlc=self.nodes.newest)
+                                   conditions=mutations.to_conditions(when), hlc=self.nodes.newest, in_order=len(parts) > 1)
         call = self._call(timeout, traceparent, "" if txn_id is None else homes.needs_full_name("a transaction ID"))
+        if not parts and not request.conditions:
+            if self.nodes.closed.is_set():
+                raise Cancelled("the database is closed")
+            return self.nodes.newest
         return (await outcome.commit(call, request, may_settle=txn_id is None)).timestamp
 
     async def transact(self, kind: type[transaction.BaseTransaction], function: Callable[..., Any], when: Iterable[pb.Condition],
@@ -240,6 +270,7 @@ class Client:
                    timeout: Duration | None = None, traceparent: str | None = None) -> None:
         """Runs the handler on each message. Returning acknowledges it; an exception is logged or passed to `on_error`, and retries it.
 
+        A handler that runs for longer than `keepalive` is reported and loses its slot. With asyncio, it is also canceled.
         Stops when `stop` is set or, without `stop` and on the main thread, at SIGTERM or SIGINT. Running handlers finish first.
         """
         to_int(concurrency, "concurrency", 1, _ROOM_MAX)
@@ -262,12 +293,44 @@ class Client:
         call = self._call(timeout, traceparent, homes.needs_full_name("a watch position (after)") if request.after > 1 else "")
         return Feed(call, request, needs_expirations=bool(expirations))
 
+    def watch_key(self, key: Key, *, after: Instant = 0, old_values: bool = False, expirations: bool | None = None, atomic_restores: bool = False,
+                  timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
+        """Like `watch`, for exactly one key."""
+        if not (key := to_key(key)):
+            raise InvalidArgument("the key must not be empty")
+        return self.watch(start=key, end=key_after(key), after=after, old_values=old_values, expirations=expirations,
+                          atomic_restores=atomic_restores, timeout=timeout, traceparent=traceparent)
+
     async def mirror(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, timeout: Duration | None = None,
                      traceparent: str | None = None) -> Replica:
         """Loads a key range into a read-only map that keeps itself up to date. Its reads fail after `timeout` without progress."""
         replica = Replica(self._call(timeout, traceparent), *watched_range(prefix, start, end))
         await replica.open()
         return replica
+
+    # --- Queues ---
+
+    async def backlog(self, topic: str, *, timeout: Duration | None = None, traceparent: str | None = None) -> Backlog:
+        """Counts a topic's messages. This scans the messages of all topics in the keyspace."""
+        return await backlog.measure(self._call(timeout, traceparent), expect(topic, str, "the topic"))
+
+    def dead_letters(self, topic: str, key: Key | None = None, *, timeout: Duration | None = None,
+                     traceparent: str | None = None) -> Cursor[DeadLetter]:
+        """Yields the dead letters of a topic, or of one of its keys, in key order."""
+        return backlog.DeadLetters(self._call(timeout, traceparent), topic, key)
+
+    async def requeue_dead_letters(self, topic: str, key: Key | None = None, *, timeout: Duration | None = None,
+                                   traceparent: str | None = None) -> int:
+        """Makes dead letters pending again, and returns how many. Not atomic."""
+        return await backlog.amend(self._call(timeout, traceparent), topic, key, pb.AMENDMENT_BACK)
+
+    async def drop_dead_letters(self, topic: str, key: Key | None = None, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Deletes dead letters, and returns how many. Not atomic."""
+        return await backlog.amend(self._call(timeout, traceparent), topic, key, pb.AMENDMENT_DROP)
+
+    async def cancel_messages(self, topic: str, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        """Deletes a key's pending messages, including scheduled ones, and returns how many. It does not stop a running handler."""
+        return await backlog.amend(self._call(timeout, traceparent), topic, to_key(key), pb.AMENDMENT_SKIP)
 
     # --- Locks ---
 
@@ -288,7 +351,7 @@ class Client:
 
     async def leader(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> Leader | None:
         """Returns the election's leader or the lock's holder, if any."""
-        return (await holder.read(self._locking(timeout, traceparent), to_key(key)))[0]
+        return await holder.read(self._locking(timeout, traceparent), to_key(key))
 
     def observe(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> Cursor[Leader | None]:
         """Yields the result of `leader` now and after each change. Short-lived leaders may be skipped."""
@@ -297,12 +360,17 @@ class Client:
     # --- Administration ---
 
     async def create_keyspace(self, name: str | None = None, *, replicas: int | None = None, shards: int | None = None, splits: Iterable[Key] = (),
-                              ttl: Duration | None = None, timeout: Duration | None = None, traceparent: str | None = None) -> bool:
-        """Creates a keyspace (default: the URL's). Returns False if it exists; its `replicas` and default `ttl` must then match."""
+                              ttl: Duration | None = None, text_keys: bool = True, timeout: Duration | None = None,
+                              traceparent: str | None = None) -> bool:
+        """Creates a keyspace (default: the URL's). Returns False if it exists; its `replicas` and default `ttl` must then match.
+
+        `shards` are spread over keys that are text or, with `text_keys=False`, over all byte values.
+        """
         request = pb.KeyspaceCreateRequest(name=self.keyspace if name is None else expect(name, str, "the name"),
                                            replicas=0 if replicas is None else to_int(replicas, "replicas", 1, 255),
                                            shard_count=0 if shards is None else to_int(shards, "shards", 1, 4096),
-                                           splits=to_keys(splits, "splits"), ttl_ms=to_optional_ttl_ms(ttl))
+                                           splits=to_keys(splits, "splits"), ttl_ms=to_optional_ttl_ms(ttl),
+                                           text_keys=expect(text_keys, bool, "text_keys") and shards is not None)
         if request.shard_count and request.splits:
             raise InvalidArgument("a keyspace takes shards or splits, not both")
         return await admin.create_keyspace(self._call(timeout, traceparent), request, checks_ttl=ttl is not None)

@@ -36,8 +36,8 @@ class Resumable(abc.ABC):
         while not self._is_closed:
             try:
                 if (stream := self._stream) is not None:
-                    return await stream.receive(self._call.patience() + self._heartbeat)
-                self._stream = self._call.open(self._method, self._resume())
+                    return await stream.receive(self._call.patience() + self._heartbeat, 0 if self._heartbeat else self._call.limit())
+                self._stream = await self._call.open(self._method, self._resume)
             except LightconeError as error:
                 self._disconnect()
                 if not self._is_closed:

@@ -4,13 +4,14 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Coroutine, Generator, Iterable
-from typing import Any, Concatenate
+from typing import Any, Concatenate, cast
 
 from . import lightcone_pb2 as pb
 from .client import BaseDatabase, Client
 from .effects import Effect
 from .expiry import Duration
 from .facade import P, T, U, blocking, iterating, wrapped
+from .json_values import GetJson, PutJson
 from .lock import Lock
 from .mirror import BaseMirror, Replica
 from .runtime_threads import Threads, run
@@ -109,6 +110,7 @@ class Database(BaseDatabase):
     close = blocking(Client.close)
     home = blocking(Client.home)
     get = blocking(Client.get)
+    get_json = cast(GetJson, blocking(Client.get_json))
     get_many = blocking(Client.get_many)
     get_row = blocking(Client.get_row)
     get_rows = blocking(Client.get_rows)
@@ -117,9 +119,12 @@ class Database(BaseDatabase):
     scan_partial = iterating(Client.scan_partial)
     count = blocking(Client.count)
     put = blocking(Client.put)
+    put_json = cast(PutJson, blocking(Client.put_json))
     delete = blocking(Client.delete)
     delete_range = blocking(Client.delete_range)
     delete_prefix = blocking(Client.delete_prefix)
+    clear_range = blocking(Client.clear_range)
+    clear_prefix = blocking(Client.clear_prefix)
     add = blocking(Client.add)
     increment = blocking(Client.increment)
     set_counter = blocking(Client.set_counter)
@@ -128,7 +133,13 @@ class Database(BaseDatabase):
     consume = wrapped(Client.consume, Consumer)
     work = blocking(Client.work)
     watch = wrapped(Client.watch, Watch)
+    watch_key = wrapped(Client.watch_key, Watch)
     mirror = _opening(Client.mirror, Mirror)
+    backlog = blocking(Client.backlog)
+    dead_letters = iterating(Client.dead_letters)
+    requeue_dead_letters = blocking(Client.requeue_dead_letters)
+    drop_dead_letters = blocking(Client.drop_dead_letters)
+    cancel_messages = blocking(Client.cancel_messages)
     lock = _opening(Client.lock, Lock)
     campaign = _opening(Client.campaign, Lock)
     leader = blocking(Client.leader)

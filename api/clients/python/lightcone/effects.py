@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Outbox messages."""
+import math
 from collections.abc import Callable
 
 from . import lightcone_pb2 as pb
@@ -28,6 +29,7 @@ class Effect:
         self.tries = delivery.tries
         self._send = answer
         self._is_answered = False
+        self._due = math.inf  # when its handler is overdue, even if it has answered
 
     def __repr__(self) -> str:
         return f"Effect(topic={self.topic!r}, key={self.key!r}, position={self.position!r})"
@@ -49,5 +51,5 @@ class Effect:
         self._answer(pb.Answer(refused=to_reason(reason) or "refused"))
 
     def working(self) -> None:
-        """Keeps the message for at least another visibility timeout. Needed only if the loop has moved on, or after `keepalive`."""
+        """Restarts `keepalive` or, if the loop has moved on, the visibility timeout."""
         self._send(self, pb.Answer(working=True))

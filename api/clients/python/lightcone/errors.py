@@ -7,6 +7,7 @@ class LightconeError(Exception):
     """Base class of all errors. Except for UnknownOutcome, the call wrote nothing."""
 
     status = "UNKNOWN"
+    _action: int = pb.ACTION_GIVE_UP  # Releases up to 0.3 send no action, so each class has a default.
 
     def __init__(self, message: str, *, address: str = "", key: bytes = b"", txn_id: bytes = b"") -> None:
         super().__init__(message)
@@ -17,6 +18,8 @@ class LightconeError(Exception):
         self.field = ""  # the request field that the node rejected
         self.limit = 0  # the limit that was exceeded
         self.retry_after_ms = 0
+        self.reason = ""  # a stable name for the cause where a status has several, such as WRONG_CLUSTER
+        self._retry = b""  # for a transaction's next attempt
         self._homes: tuple[pb.HomeRef, ...] = ()  # the request has to name one of these
         self.from_node = False  # reported by a node, not by gRPC or this package
 
@@ -57,21 +60,25 @@ class LockBusy(ConditionFailed):
 class AbortedRetry(LightconeError):
     """Transaction conflicts persisted until the timeout."""
     status = "ABORTED_RETRY"
+    _action = pb.ACTION_RUN_AGAIN
 
 
 class Unavailable(LightconeError):
     """No node could serve the call before the timeout."""
     status = "UNAVAILABLE"
+    _action = pb.ACTION_NEXT_NODE
 
 
 class DeadlineExceeded(LightconeError):
     """The call timed out because it was slow or no node responded."""
     status = "DEADLINE_EXCEEDED"
+    _action = pb.ACTION_NEXT_NODE
 
 
 class Overloaded(LightconeError):
     """The node remained overloaded until the timeout."""
     status = "OVERLOADED"
+    _action = pb.ACTION_SAME_NODE
 
 
 class ResourceExhausted(LightconeError):
@@ -82,11 +89,13 @@ class ResourceExhausted(LightconeError):
 class NoSpace(LightconeError):
     """A disk remained full until the timeout."""
     status = "NO_SPACE"
+    _action = pb.ACTION_NEXT_NODE
 
 
 class ClockAhead(LightconeError):
     """A timestamp was still too far ahead of the nodes' clocks at the timeout."""
     status = "CLOCK_AHEAD"
+    _action = pb.ACTION_NEXT_NODE
 
 
 class FailedPrecondition(LightconeError):
@@ -112,6 +121,7 @@ class Cancelled(LightconeError):
 class UnknownOutcome(LightconeError):
     """The commit may have been applied. Call `Database.settle(error.txn_id, error.key)` to find out."""
     status = "UNKNOWN_OUTCOME"
+    _action = pb.ACTION_RESOLVE
     keyspace = ""  # where to settle it; for an active-active keyspace, the full name of the home
 
 
@@ -123,4 +133,11 @@ def from_detail(detail: pb.ErrorDetail, address: str) -> LightconeError:
     error = _CLASSES.get(detail.status, LightconeError)(message, address=address, key=detail.key, txn_id=detail.txn_id)
     error.status, error.field, error.limit, error.retry_after_ms = detail.status, detail.field, detail.limit, detail.retry_after_ms
     error.from_node, error._homes = True, tuple(detail.homes)
+    error.reason, error._retry = detail.reason, detail.retry
+    if detail.action and detail.action in pb.Action.values():
+        error._action = detail.action
+    elif detail.homes:
+        error._action = pb.ACTION_CHOOSE_HOME
+    elif isinstance(error, Cancelled):
+        error._action = pb.ACTION_NEW_ID if detail.txn_id else pb.ACTION_RESOLVE
     return error

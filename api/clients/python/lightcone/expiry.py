@@ -3,6 +3,7 @@
 import datetime
 import math
 
+from . import warn
 from .errors import InvalidArgument
 
 Duration = float | datetime.timedelta  # A number is seconds.
@@ -42,12 +43,23 @@ def to_ms(duration: Duration, name: str, low_ms: int, high_ms: int) -> int:
 
 def to_end(end: Instant, name: str = "expires_at") -> int:
     if isinstance(end, datetime.datetime):
+        if end.utcoffset() is None:
+            warn.about_argument(f"{name} is a datetime without a time zone, and is read as local time, which is wrong for utcnow(); "
+                                "pass one with a zone, such as datetime.now(timezone.utc)")
         end = max(1, (end.astimezone() - _EPOCH) // _MICROSECOND << 12)  # 0 would mean never.
     elif isinstance(end, bool) or not isinstance(end, int):
         raise TypeError(f"{name} must be a timestamp or a datetime, not {type(end).__name__}")
     if not 0 <= end < 2**64:
         raise InvalidArgument(f"{name} is outside the range of timestamps")
     return end
+
+
+def to_expiry(end: Instant) -> int:
+    """Releases accepted any number, although a Unix time or a duration deletes the key."""
+    if 1 < (timestamp := to_end(end)) < _YEAR_2001:
+        warn.about_argument(f"expires_at={end} is before 2001, so the key expires at once; pass ttl, a datetime, or a timestamp: "
+                            "microseconds since 1970, times 4096")
+    return timestamp
 
 
 def to_timestamp(instant: Instant | None, name: str, sentinel_max: int = 0) -> int:

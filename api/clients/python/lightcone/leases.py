@@ -17,6 +17,7 @@ _LEGACY_CONFIRM_AFTER = 15.0  # Release 0.2 confirms nothing, but is finished wi
 class _Lease:
     message: Effect
     deadline: float
+    is_abandoned: bool = False
 
 
 class _Pending(NamedTuple):
@@ -49,6 +50,10 @@ class Leases:
         self._sent_count = 0
         self._node_confirms = False
 
+    @property
+    def _allowance(self) -> float:
+        return max(self._keepalive, self.visibility)
+
     def unconfirmed(self) -> int:
         """Counts the application's answers that could still be lost."""
         return sum(pending.is_explicit for pending in self._pending.values())
@@ -72,7 +77,8 @@ class Leases:
 
     def take(self, now: float) -> Effect:
         message = self.prefetched.pop(next(iter(self.prefetched))).message
-        self.started[_id(message)] = _Lease(message, now + max(self._keepalive, self.visibility))
+        message._due = now + self._allowance
+        self.started[_id(message)] = _Lease(message, message._due)
         self._taken_at = now
         return message
 
@@ -82,14 +88,15 @@ class Leases:
     def abandon(self, message: Effect, now: float) -> None:
         """Allows one more visibility timeout, since the message may have been passed to another thread."""
         if lease := self._lease_of(message):
-            lease.deadline = now + self.visibility
+            lease.deadline, lease.is_abandoned = now + self.visibility, True
 
     def answer(self, message: Effect, answer: pb.Answer, now: float) -> None:
         lease, pending = self._lease_of(message), self._pending.get(_id(message))
         held, is_done = self.started.get(_id(message)) or self.prefetched.get(_id(message)), pending and pending.answer.done
         if answer.working:
+            message._due = now + self._allowance
             if lease:
-                lease.deadline = max(lease.deadline, now + self.visibility)
+                lease.deadline = now + self.visibility if lease.is_abandoned else message._due
         elif message in self._overdue and not (answer.done or is_done):  # A node counts one answer per delivery, so answer the next one.
             self._overdue.remove(message)
             message.tries = max(message.tries + 1, held.message.tries if held else 0)

@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells a frozen node from a slow one: it answers no health check, while another node does."""
+"""Finds out that a node is frozen or not serving, while another one would do better."""
 import contextlib
-import itertools
 import time
 from typing import TYPE_CHECKING
 
-from .runtime import HealthCheck
+from .errors import Cancelled
+from .runtime import NOT_SERVING, HealthCheck
 
 if TYPE_CHECKING:
     from .nodes import Link, Nodes
+
+REQUEST = b"\n\x11lightcone.v1.Data"  # a health check of the service that needs a quorum
 
 # Waits are counted in ticks, so a stall of this process counts as one tick.
 _TICK = 0.1
@@ -17,7 +19,9 @@ _SUSPECT_TICKS = 2  # until other nodes are asked, plus _ROUND_TRIPS
 _GRACE_TICKS = 4  # after another node has answered, plus _ROUND_TRIPS
 _ROUND_TRIPS = 2
 _ROUND_TRIP_MAX = 5.0
-_WITNESS_TICKS = 30  # until the other nodes are dialled again
+_WITNESS_TICKS = 30  # until the other nodes are dialed again
+_SEARCH_TICKS = 8  # to find a node that is serving
+_CLOSED = (ValueError, ConnectionAbortedError, RuntimeError, Cancelled)  # The channel is closed, or the interpreter is exiting.
 
 
 async def _ends_within(probe: HealthCheck, ticks: int) -> bool:
@@ -29,30 +33,41 @@ async def _ends_within(probe: HealthCheck, ticks: int) -> bool:
 
 async def _find_witness(nodes: "Nodes", link: "Link", probe: HealthCheck) -> str | None:
     """Returns the address of another node that answers while the probe is pending. Asks one more node per tick."""
-    at = nodes.addresses.index(link.address)
-    others = nodes.addresses[at + 1:] + nodes.addresses[:at]
     asked: dict[str, HealthCheck] = {}
     with contextlib.ExitStack() as channels:
-        for address in itertools.chain(others, [""] * _WITNESS_TICKS):
+        for address in nodes.cluster.alternatives(link.address) + [""] * _WITNESS_TICKS:
             if address:
-                other = link.sibling(address)
-                channels.callback(other.close)
-                asked[address] = other.channel.check_health()
+                asked[address] = channels.enter_context(nodes.probing(link, address))
             if await _ends_within(probe, 1):
                 return None
             for witness, answer in asked.items():
-                if answer.has_passed():
+                if answer.response() is not None:
                     return witness
     return None
 
 
+async def find_serving(nodes: "Nodes", link: "Link", addresses: list[str]) -> str | None:
+    """Returns the first of the addresses that pass a health check within a short time."""
+    with contextlib.suppress(*_CLOSED), contextlib.ExitStack() as channels:
+        asked = {address: channels.enter_context(nodes.probing(link, address)) for address in addresses}
+        for _ in range(_SEARCH_TICKS):
+            pending = [probe for probe in asked.values() if not await probe.wait(0)]
+            for address, probe in asked.items():
+                if probe.response() not in (None, NOT_SERVING):
+                    return address
+            if not pending:
+                break
+            await pending[0].wait(_TICK)
+    return None
+
+
 async def _check(nodes: "Nodes", link: "Link") -> None:
-    """Probes the node once, and abandons the link if the node is frozen."""
+    """Probes the node once, and abandons the link if the node is frozen or not serving."""
     round_trip = nodes.round_trips.get(link.address, 0.0)
     doubled = min(2 * round_trip + _TICK, _ROUND_TRIP_MAX)
     distance_ticks = int(_ROUND_TRIPS * round_trip / _TICK)
     is_connected = link.answers > 0  # Otherwise the probe also measures the handshake.
-    began, probe = time.monotonic(), link.channel.check_health()
+    began, probe = time.monotonic(), link.channel.check_health(REQUEST, nodes.cluster.metadata)
     while not await _ends_within(probe, _SUSPECT_TICKS + distance_ticks):
         if not nodes.is_in_use(link):
             probe.cancel()
@@ -61,10 +76,15 @@ async def _check(nodes: "Nodes", link: "Link") -> None:
         witness = await _find_witness(nodes, link, probe)
         if witness and not await _ends_within(probe, _GRACE_TICKS + distance_ticks) and link.answers == answers:
             nodes.round_trips[link.address] = doubled  # If the node was only slow, it gets longer next time.
-            nodes.abandon(link, witness)
+            nodes.abandon(link, witness, "the node is not responding")
             return
-    if is_connected and probe.has_passed():
+    if is_connected and probe.response() is not None:
         nodes.round_trips[link.address] = min((round_trip + time.monotonic() - began) / 2, doubled)
+    if probe.response() == NOT_SERVING:
+        if successor := await find_serving(nodes, link, nodes.cluster.alternatives(link.address)):
+            nodes.abandon(link, successor, "the node is not serving")
+        else:
+            await nodes.closed.wait(_SEARCH_TICKS * _TICK)
 
 
 def answered(nodes: "Nodes", link: "Link", seconds: float) -> None:
@@ -77,5 +97,5 @@ def answered(nodes: "Nodes", link: "Link", seconds: float) -> None:
 async def monitor(nodes: "Nodes", link: "Link") -> None:
     """Checks the node for as long as calls use the link."""
     while not await nodes.closed.wait(_PAUSE_TICKS * _TICK) and nodes.keep_monitoring(link):
-        with contextlib.suppress(ValueError, ConnectionAbortedError, RuntimeError):  # The channel is closed, or the interpreter is exiting.
+        with contextlib.suppress(*_CLOSED):
             await _check(nodes, link)

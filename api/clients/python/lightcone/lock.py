@@ -12,7 +12,7 @@ from collections.abc import Callable
 from . import fork, holder, mutations, outcome
 from . import lightcone_pb2 as pb
 from .call import Call, may_repeat
-from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound
+from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported
 from .expiry import Duration, to_seconds
 from .facade import blocking
 from .runtime import Flag
@@ -21,6 +21,7 @@ from .values import new_txn_id
 _TTL_MIN, _TTL_MAX = 0.1, 86400
 _TEXT_MAX = 1024
 _PAUSE = 0.1
+_SERVER_WAIT = 5.0  # seconds per Acquire
 _UNDO_WAIT = 10.0
 _MARK = "10cc10cc10cc"  # tells a restore that the value is a lock
 
@@ -54,11 +55,12 @@ class Ownership:
     def __init__(self, call: Call, key: bytes, ttl: float, text: str | None) -> None:
         self.key = key
         self.owner = os.urandom(10).hex() + _MARK
-        self.value = (self.owner if text is None else f"{self.owner} {text}").encode()  # the key's value
+        self.value = (f"{self.owner} {text}" if text else self.owner).encode()  # the key's value
         self.token = 0  # fencing token, greater than any previous owner's
         self.condition = mutations.equals(key, self.value)  # true while this owner holds the lock
         self.lost = call.nodes.runtime.event()
-        self._call, self._ttl = call, ttl
+        self.rival: holder.Leader | None = None  # the holder that kept it from being acquired
+        self._call, self._ttl, self._text = call, ttl, text or ""
         self._put = mutations.put(key, self.value, ttl=ttl)
         self._sent = -math.inf  # when the last put that committed was first sent
         self._over = Flag(call.nodes.runtime.monitor())  # lost or given back
@@ -86,15 +88,18 @@ class Ownership:
             raise
         return True
 
-    async def _undo(self, txn_id: bytes = b"") -> None:
-        """Frees the key after an interruption. Uses a connection of its own, because the database is often closed next."""
+    async def _undo(self, txn_id: bytes = b"") -> bool:
+        """Frees the key after an interruption, and returns whether that worked. Has its own connection, since the database may be closed."""
         with contextlib.closing(self._call.nodes.clone()) as nodes, contextlib.suppress(LightconeError):
             call = Call(nodes, self._call.keyspace, min(self._ttl, self._call.timeout, _UNDO_WAIT), None)
             if txn_id:  # The put may still be in flight.
                 await outcome.settle(call, txn_id, self.key)
             request = pb.CommitRequest(keyspace=call.keyspace, txn_id=new_txn_id(), mutations=[mutations.delete(self.key)],
                                        conditions=[self.condition])
-            await outcome.commit(call, request, may_settle=False)
+            with contextlib.suppress(ConditionFailed):
+                await outcome.commit(call, request, may_settle=False)
+            return True
+        return False
 
     def _left(self) -> float:
         return self._sent + self._ttl - _now()
@@ -110,20 +115,54 @@ class Ownership:
                                    hlc=self._call.nodes.newest)
         return (await outcome.commit(self._call.sequel(timeout), request, may_settle=False)).timestamp
 
-    async def _take(self) -> bool:
+    async def _acquire(self, wait: float, txn_id: bytes) -> int:
+        """Returns the token, or 0. The node waits for the lock to be free."""
+        call = self._call.sequel(self._call.timeout + wait)
+        call.server_wait = wait
+        request = pb.AcquireRequest(keyspace=call.keyspace, key=self.key, owner=bytes.fromhex(self.owner.removesuffix(_MARK)), txn_id=txn_id,
+                                    text=self._text.encode(), ttl_ms=self._put.put_expiring.ttl_ms, wait_ms=math.ceil(wait * 1000),
+                                    hlc=call.nodes.newest)
+        try:
+            response: pb.AcquireResponse = await call.ask("Acquire", request)
+        except LightconeError as error:
+            if call.is_in_doubt and not await self._undo(txn_id) and not call.nodes.closed.is_set():
+                raise outcome.unknown(call, txn_id, self.key, error) from error
+            raise
+        call.nodes.observe(response.token)
+        self.rival = holder.leader_of(response)
+        return response.token
+
+    async def _put_if_absent(self, wait: float, txn_id: bytes) -> int:
+        """Like `_acquire`, for releases up to 0.3."""
+        try:
+            return await self._commit(self._put, mutations.absent(self.key), self._call.timeout, txn_id)
+        except ConditionFailed:
+            end = _now() + wait
+        except LightconeError as error:
+            if error.txn_id:  # The key may be this owner's.
+                await self.release()
+            raise
+        while (rival := await holder.read(self._call, self.key)) and _now() < end:
+            await self._call.nodes.closed.wait(min(holder.POLL, end - _now()))
+        self.rival = rival
+        return 0
+
+    async def _take(self, wait: float, polls: bool) -> bool:
         """Tries once. Returns False if the key is another's."""
         txn_id = new_txn_id()
         try:
             self._sent = _now()
-            self.token = await self._commit(self._put, mutations.absent(self.key), self._call.timeout, txn_id)
+            self.token = await (self._put_if_absent if polls else self._acquire)(wait, txn_id)
+            if not self.token:
+                return False
             if _now() > self._sent + self._ttl / 3:  # The answer was slow, so the key may have ended already.
                 self._sent = _now()
                 await self._commit(self._put, self.condition, self._call.timeout)
             return True
         except ConditionFailed:
             return False
-        except LightconeError as error:
-            if self.token or error.txn_id:  # The key may be this owner's.
+        except LightconeError:
+            if self.token:
                 await self.release()
             raise
         except BaseException:
@@ -170,16 +209,6 @@ class Lock(BaseLock):
         self.release()
 
 
-async def _await_free(call: Call, key: bytes, end: float) -> None:
-    while True:
-        found, header = await holder.read(call, key)
-        if found is None:
-            return
-        if _now() >= end:
-            raise LockBusy(f"{holder.named(key)} is held by {found.owner} {found.text}".rstrip(), key=key)
-        await holder.pause(call, key, found, header, end - _now())
-
-
 async def acquire(call: Call, key: bytes, text: str | None, *, ttl: Duration, wait: Duration, on_lost: Callable[[], object] | None) -> Ownership:
     ttl, wait = to_seconds(ttl, "ttl"), to_seconds(wait, "wait")
     if not _TTL_MIN <= ttl <= _TTL_MAX:
@@ -192,16 +221,20 @@ async def acquire(call: Call, key: bytes, text: str | None, *, ttl: Duration, wa
         raise InvalidArgument(f"the text has {len(text.encode())} bytes; the limit is {_TEXT_MAX}")
     if on_lost is not None:
         call.nodes.runtime.check_callback(on_lost, "on_lost")
-    end = _now() + wait
+    end, polls = _now() + wait, False
     while True:
         lock = Ownership(call, key, ttl, text)
         try:
-            if not await lock._take():
-                await _await_free(call, key, end)
+            if not await lock._take(min(max(0, end - _now()), _SERVER_WAIT), polls):
+                if lock.rival and _now() >= end:
+                    raise LockBusy(f"{holder.named(key)} is held by {lock.rival.owner} {lock.rival.text}".rstrip(), key=key)
                 if lock.token and _now() >= end:
                     raise LockBusy(f"{holder.named(key)} expired before the node responded: the TTL is too short", key=key)
                 continue
         except LightconeError as error:
+            if isinstance(error, NotSupported) and not polls:
+                polls = True
+                continue
             if not may_repeat(error) or _now() >= end:
                 raise
             await call.nodes.closed.wait(_PAUSE)

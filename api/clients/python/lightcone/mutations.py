@@ -2,12 +2,14 @@
 """The parts of a commit: mutations and conditions."""
 import math
 from collections.abc import Iterable, Mapping
+from typing import overload
 
+from . import json_values
 from . import lightcone_pb2 as pb
 from .effects import Effect
 from .errors import InvalidArgument
-from .expiry import Duration, Instant, to_end, to_optional_ttl_ms, to_seconds, to_timestamp, to_ttl_ms
-from .values import Data, Key, expect, prefix_range, to_bytes, to_key
+from .expiry import Duration, Instant, to_expiry, to_optional_ttl_ms, to_seconds, to_timestamp, to_ttl_ms
+from .values import Data, Key, PlainKey, T, TypedKey, expect, prefix_range, to_bytes, to_key
 
 
 def _int64(number: int, name: str) -> int:
@@ -27,12 +29,25 @@ def put(key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Insta
     if ttl is None:
         if expires_at is None:
             return pb.Mutation(put=pb.Put(key=key, value=value))
-        return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, expires_at=to_end(expires_at)))
+        return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, expires_at=to_expiry(expires_at)))
     if expires_at is not None:
         raise InvalidArgument("a put takes ttl or expires_at, not both")
     if (seconds := to_seconds(ttl, "ttl")) == math.inf:
         return put(key, value, expires_at=0)
     return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, ttl_ms=to_ttl_ms(seconds)))
+
+
+@overload
+def put_json(key: TypedKey[T], value: T, *, ttl: Duration | None = None, expires_at: Instant | None = None) -> pb.Mutation: ...
+
+
+@overload
+def put_json(key: PlainKey, value: object, *, ttl: Duration | None = None, expires_at: Instant | None = None) -> pb.Mutation: ...
+
+
+def put_json(key: Key, value: object, *, ttl: Duration | None = None, expires_at: Instant | None = None) -> pb.Mutation:
+    """Like `put`, but encodes the value as JSON."""
+    return put(key, json_values.encode(value), ttl=ttl, expires_at=expires_at)
 
 
 def delete(key: Key) -> pb.Mutation:

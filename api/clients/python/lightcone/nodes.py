@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The addresses of a cluster, and the connection that calls use at present."""
+"""The connection that calls use at present, and failover to the next."""
 import contextlib
 import functools
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
@@ -11,9 +12,12 @@ import grpc
 
 from . import fork, fork_guard, liveness, probe
 from . import lightcone_pb2 as pb
+from .cluster import Cluster
 from .credentials import HOST, Credentials, Files
-from .errors import Cancelled
-from .runtime import Flag, Runtime
+from .errors import Cancelled, LightconeError
+from .failback import Failback
+from .runtime import Flag, HealthCheck, Runtime
+from .throttle import Throttle
 
 if TYPE_CHECKING:
     from .subscription import Subscription
@@ -30,7 +34,7 @@ class Link:
     """A connection to one node; without files a plain one."""
 
     def __init__(self, runtime: Runtime, address: str, files: Files | None = None, token: str = "") -> None:
-        self.address, self.files, self._runtime = address, files, runtime
+        self.address, self.files = address, files
         self.metadata = (("authorization", f"Bearer {token}"),) if token and files and not files.pair else ()
         fork_guard.note_channel_change()
         options = [*_OPTIONS, *fork_guard.channel_options()]
@@ -41,16 +45,18 @@ class Link:
             self.channel = runtime.channel(f"dns:///{address}", shown, [*options, ("grpc.ssl_target_name_override", HOST)])
         self.has_answered = False
         self.answers = 0  # messages received
+        self.progress_at = 0.0  # when the last response to a request arrived; heartbeats do not count
+        self.monitor = runtime.monitor()  # guards the greeting
+        self.is_greeting = False
+        self.is_greeted = False
+        self.greeting_error: LightconeError | None = None
+        self.is_legacy = False  # the node runs release 0.3 or earlier
         self.is_monitored = False
-        self.is_frozen = False
+        self.abandoned = ""  # why its calls were ended
         self.is_closed = False
         self.finding = probe.Finding()  # of the one probe after its failure
         self.probing = threading.Lock()  # never released
         self.probed = Flag(runtime.monitor())
-
-    def sibling(self, address: str) -> "Link":
-        """Returns a link to another node, with the same certificates and no token."""
-        return Link(self._runtime, address, self.files)
 
     def close(self) -> None:
         self.is_closed = True
@@ -61,16 +67,18 @@ class Link:
 class Nodes:
     """All calls share one link. A link that was left is closed when its last call has ended."""
 
-    def __init__(self, runtime: Runtime, addresses: list[str], credentials: Credentials | None) -> None:
+    def __init__(self, runtime: Runtime, cluster: Cluster, credentials: Credentials | None) -> None:
         self.runtime = runtime
         self.closed = Flag(runtime.monitor())
         self.subscriptions: set["Subscription"] = set()  # to be flushed before closing
         self.newest = 0  # the largest timestamp of a commit or snapshot that was seen
-        self.addresses = addresses
+        self.cluster = cluster
+        self.throttle = Throttle(runtime)
         self.homes: dict[str, pb.HomeRef] = {}  # by bare name; an entry never changes
         self.round_trips: dict[str, float] = {}  # by address, in seconds
         self._credentials = credentials
-        self._turn = 0
+        self._address = cluster.addresses[0]  # of the present or next link
+        self._failback = Failback()
         self._fork_token = object()
         self._idle_channel: grpc.Channel | None = None
         self._present: Link | None = None
@@ -80,13 +88,19 @@ class Nodes:
 
     def clone(self) -> "Nodes":
         """Returns independent connections to the same cluster, starting at the current node."""
-        other = Nodes(self.runtime, self.addresses, self._credentials)
-        other._turn, other.homes = self._turn, self.homes
+        other = Nodes(self.runtime, self.cluster, self._credentials)
+        other._address, other.homes = self._address, self.homes
         return other
 
     def observe(self, timestamp: int) -> None:
         with self._lock:
             self.newest = max(self.newest, timestamp)
+
+    def adopt(self, cluster_id: bytes) -> bool:
+        """Returns whether this is the first cluster that was reached."""
+        with self._lock:
+            self.cluster.id = self.cluster.id or cluster_id
+            return self.cluster.id == cluster_id
 
     def take(self) -> Link:
         self.runtime.check()
@@ -96,14 +110,43 @@ class Nodes:
                 raise Cancelled("the database is closed")
             link = self._present
             files = self._credentials.files(at_once=link is None) if self._credentials else None
-            if link is None or link.files not in (None, files):  # A channel keeps its certificates, also when it dials again.
+            # A channel that reconnects by itself would keep its certificates, and could reach another cluster without a greeting.
+            if link is None or link.files not in (None, files) or (link.is_greeted and not link.channel.is_connected()):
                 link = self._dial(files)
             self._users[link] += 1
             was_monitored, link.is_monitored = link.is_monitored, True
-        if not was_monitored and len(self.addresses) > 1 and not sys.is_finalizing():
+            earlier = self.cluster.earlier(link.address) if self._failback.starts_probe(time.monotonic()) else []
+        if (earlier or not was_monitored) and not sys.is_finalizing():
             with contextlib.suppress(RuntimeError):  # An exiting interpreter starts no thread.
-                self.runtime.spawn(functools.partial(liveness.monitor, self, link), "liveness")
+                if not link.is_greeted:
+                    self.cluster.refresh()
+                if not was_monitored and self.cluster.may_have_several:
+                    self.runtime.spawn(functools.partial(liveness.monitor, self, link), "liveness")
+                if earlier:
+                    self.runtime.spawn(functools.partial(self._fail_back, link, earlier), "failback")
         return link
+
+    async def _fail_back(self, link: Link, earlier: list[str]) -> None:
+        serving = await liveness.find_serving(self, link, earlier)
+        with self._lock:
+            if link is not self._present or not self._failback.on_probe(serving is not None, time.monotonic()):
+                return
+            self._present, self._address = None, serving or link.address
+        self.give_back(link)
+
+    @contextlib.contextmanager
+    def probing(self, link: Link, address: str) -> Iterator[HealthCheck]:
+        """Checks the health of another node, with the link's certificates and no token. Like a call, the check ends at `close`."""
+        fork_guard.wait()
+        with self._lock:
+            if self.closed.is_set():
+                raise Cancelled("the database is closed")
+            other = Link(self.runtime, address, link.files)
+            self._users[other] = 1
+        try:
+            yield other.channel.check_health(liveness.REQUEST, self.cluster.metadata)
+        finally:
+            self.give_back(other)
 
     def is_in_use(self, link: Link) -> bool:
         with self._lock:
@@ -130,7 +173,7 @@ class Nodes:
         fork.connected.add(self._fork_token)
         fork_guard.register(self)
         self._idle_channel = self._idle_channel or fork.keep_running()
-        link = Link(self.runtime, self.addresses[self._turn % len(self.addresses)], files, self._credentials.token if self._credentials else "")
+        link = Link(self.runtime, self._address, files, self._credentials.token if self._credentials else "")
         self._users[link] = 1  # Being the present link counts as a use.
         old, self._present = self._present, link
         if old is not None:
@@ -140,7 +183,7 @@ class Nodes:
     async def examine(self, link: Link, timeout: float) -> str:
         """Returns what TLS has to do with the failure of a new link, if anything. Goes on in plain where that is allowed."""
         credentials = self._credentials
-        if link.has_answered or link.is_frozen or (credentials and link.files is None):
+        if link.has_answered or link.abandoned or (credentials and link.files is None):
             return ""
         if link.probing.acquire(blocking=False):
             try:
@@ -167,22 +210,21 @@ class Nodes:
             del self._users[link]
         link.close()
 
-    def leave(self, link: Link) -> None:
+    def leave(self, link: Link, successor: str | None = None) -> None:
         """Goes on to the next address, unless another call has done so."""
         with self._lock:
             if link is not self._present:
                 return
-            self._present = None
-            self._turn += 1
+            self._present, self._address = None, successor or [*self.cluster.others(link.address), link.address][0]
+            self._failback.on_failover(time.monotonic())
         self.give_back(link)
 
-    def abandon(self, link: Link, successor: str) -> None:
-        """Ends all calls on the link of a frozen node, as a broken connection would."""
+    def abandon(self, link: Link, successor: str, reason: str) -> None:
+        """Ends all calls on the link, as a broken connection would."""
         with self._lock:
-            link.is_frozen = True
+            link.abandoned = reason
             self._users.pop(link, None)
-            if link is self._present:
-                self._present, self._turn = None, self.addresses.index(successor)
+            self.leave(link, successor)
         link.close()
 
     @contextlib.contextmanager

@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Sequence
 
-from . import default_ttl, wire
+from . import wire
 from . import lightcone_pb2 as pb
 from .call import Call, is_settled
 from .errors import ConditionFailed, DeadlineExceeded, FailedPrecondition, LightconeError, Unavailable, UnknownOutcome
@@ -26,7 +26,7 @@ def home_of(mutations: Sequence[pb.Mutation], conditions: Sequence[pb.Condition]
     return conditions[0].key if conditions else b""
 
 
-def _unknown(call: Call, txn_id: bytes, key: bytes, cause: LightconeError) -> UnknownOutcome:
+def unknown(call: Call, txn_id: bytes, key: bytes, cause: LightconeError) -> UnknownOutcome:
     where = f" in {call.full_name}" if "@" in call.full_name else ""
     error = UnknownOutcome(f"transaction {txn_id.hex()} may have been committed{where}: {cause.message}", address=cause.address, key=key,
                            txn_id=txn_id)
@@ -47,12 +47,21 @@ async def settle(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
             await call.recover(error)
 
 
-async def resolve(call: Call, txn_id: bytes, key: bytes) -> pb.TxnStatusResponse:
-    """Settles a commit that is in doubt, within a timeout of its own."""
+async def resolve(call: Call, txn_id: bytes, key: bytes, request: pb.CommitRequest | None = None) -> Outcome:
+    """Settles a commit that is in doubt, within a timeout of its own.
+
+    Its `request` returns the whole outcome. TxnStatus also works with released nodes, and if the request itself cannot get through.
+    """
+    sequel = call.sequel()
+    if request is not None and not call.is_node_legacy:
+        request.settle = True
+        with contextlib.suppress(LightconeError):
+            response: pb.CommitResponse = await sequel.once("Commit", wire.encode(sequel.addressed(request)))
+            return response
     try:
-        return await settle(call.sequel(), txn_id, key)
+        return await settle(sequel, txn_id, key)
     except LightconeError as error:
-        raise _unknown(call, txn_id, key, error) from error
+        raise unknown(call, txn_id, key, error) from error
 
 
 def without_doubt(error: LightconeError) -> LightconeError:
@@ -69,7 +78,7 @@ def _condition_failed(position: int, key: bytes, request: pb.CommitRequest | Non
         key, what = request.conditions[position].key, "the condition does not hold"
     else:
         mutation = request.mutations[position - len(request.conditions)]
-        key = key_of(mutation)
+        key = key or key_of(mutation)
         what = "the outbox message was already consumed" if mutation.HasField("consume") else "the counter would go out of bounds"
     if elsewhere:
         what = f"this home's share of the stock is too small, and it could not borrow enough; other homes hold {elsewhere}"
@@ -98,12 +107,11 @@ async def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> Out
             raise
         home = home_of(request.mutations, request.conditions)
         if not may_settle:
-            raise _unknown(call, request.txn_id, home, error) from error
-        outcome = await resolve(call, request.txn_id, home)
+            raise unknown(call, request.txn_id, home, error) from error
+        outcome = await resolve(call, request.txn_id, home, request)
         if outcome.result == pb.COMMIT_RESULT_ABORTED:
             raise without_doubt(error) from None
     timestamp_of(call, outcome, request)
-    await default_ttl.warn_if_skipped(call, request.mutations)
     return outcome
 
 

@@ -16,8 +16,10 @@ T = TypeVar("T")
 Job = Callable[[], Coroutine[Any, Any, object]]
 Metadata = tuple[tuple[str, str], ...]
 Decoder = Callable[[bytes], Any]
+Patience = Callable[[], float]  # returns the seconds left to wait, which can grow
 
 HEALTH_CHECK = "/grpc.health.v1.Health/Check"
+NOT_SERVING = b"\x08\x02"  # its response
 log = logging.getLogger("lightcone")
 
 
@@ -77,7 +79,7 @@ class Stream(Protocol):
     def send(self, request: bytes | None) -> None:
         """Queues a request. None half-closes the stream."""
 
-    async def receive(self, timeout: float) -> Any:
+    async def receive(self, patience: Patience) -> Any:
         """Returns the next response, or None at the end. A timeout cancels the stream and raises ReadTimeout."""
 
     def cancel(self) -> None: ...
@@ -87,7 +89,8 @@ class HealthCheck(Protocol):
     async def wait(self, timeout: float) -> bool:
         """Returns whether the check has finished."""
 
-    def has_passed(self) -> bool: ...
+    def response(self) -> bytes | None:
+        """Returns None while the check is pending, or if it failed."""
 
     def cancel(self) -> None: ...
 
@@ -95,12 +98,15 @@ class HealthCheck(Protocol):
 class Channel(Protocol):
     """Calls raise grpc.RpcError or, once the channel or stream is closed locally, possibly ConnectionAbortedError."""
 
-    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata) -> Any: ...
+    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
+        """Raises ReadTimeout if `patience` runs out before the timeout."""
 
     def stream(self, path: str, request: bytes | None, decode: Decoder, timeout: float | None, metadata: Metadata) -> Stream:
         """Opens a server stream or, without a request, a bidirectional one."""
 
-    def check_health(self) -> HealthCheck: ...
+    def check_health(self, request: bytes, metadata: Metadata) -> HealthCheck: ...
+
+    def is_connected(self) -> bool: ...
 
     def close(self) -> None: ...
 

@@ -16,7 +16,7 @@ import grpc.aio
 
 from . import fork
 from .errors import FailedPrecondition
-from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, ReadTimeout, T
+from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, Patience, ReadTimeout, T
 from .values import check_callable
 
 _EXIT_WAIT = 1.0  # seconds for background tasks to notice that the database is closed
@@ -51,6 +51,13 @@ def _result(task: asyncio.Future[T]) -> T:
     if task.cancelled():
         raise ConnectionAbortedError
     return task.result()
+
+
+async def _outlasts(task: asyncio.Future[Any], patience: Patience) -> bool:
+    await asyncio.wait([task], timeout=patience())
+    while not task.done() and (left := patience()) > 0:
+        await asyncio.wait([task], timeout=left)
+    return not task.done()
 
 
 class _Monitor(Monitor):
@@ -88,19 +95,19 @@ class _Stream:
         self._loop = asyncio.get_running_loop()
         self._responses = aiter(call)
         self._read: asyncio.Future[Any] | None = None
-        self._deadline = 0.0
+        self._patience: Patience = float
 
     def send(self, request: bytes | None) -> None:
         with contextlib.suppress(RuntimeError):  # The loop is closed.
             self._loop.call_soon_threadsafe(self._requests.put_nowait, request)  # One path for all threads preserves the order.
 
-    async def receive(self, timeout: float) -> Any:
+    async def receive(self, patience: Patience) -> Any:
         if self._read is None:
-            self._read, self._deadline = _isolate(anext(self._responses, None)), time.monotonic() + timeout
+            self._read, self._patience = _isolate(anext(self._responses, None)), patience
         read = self._read
-        await asyncio.wait([read], timeout=self._deadline - time.monotonic())
+        is_late = await _outlasts(read, self._patience)
         self._read = None
-        if not read.done():
+        if is_late:
             self.cancel()
             raise ReadTimeout
         return _result(read)
@@ -118,8 +125,8 @@ class _HealthCheck:
         await asyncio.wait([self._task], timeout=timeout)
         return self._task.done()
 
-    def has_passed(self) -> bool:
-        return self._task.done() and not self._task.cancelled() and self._task.exception() is None
+    def response(self) -> Any:
+        return self._task.result() if self._task.done() and not self._task.cancelled() and self._task.exception() is None else None
 
     def cancel(self) -> None:
         self._call.cancel()
@@ -139,11 +146,15 @@ class _Channel:
         call.add_done_callback(self._calls.discard)
         return call
 
-    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata) -> Any:
+    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
         call = self._start(self._channel.unary_unary, path, request, decode, timeout=timeout, metadata=metadata)
+        task = _isolate(call)
         try:
-            await asyncio.wait([task := _isolate(call)])
-        except asyncio.CancelledError:
+            if patience is None:
+                await asyncio.wait([task])
+            elif await _outlasts(task, patience):
+                raise ReadTimeout
+        except (asyncio.CancelledError, ReadTimeout):
             call.cancel()
             raise
         return _result(task)
@@ -157,8 +168,11 @@ class _Channel:
         shape = self._channel.stream_stream if request is None else self._channel.unary_stream
         return _Stream(self._start(shape, path, queued() if request is None else request, decode, timeout=timeout, metadata=metadata), requests)
 
-    def check_health(self) -> _HealthCheck:
-        return _HealthCheck(self._start(self._channel.unary_unary, HEALTH_CHECK, b"", bytes))
+    def check_health(self, request: bytes, metadata: Metadata) -> _HealthCheck:
+        return _HealthCheck(self._start(self._channel.unary_unary, HEALTH_CHECK, request, bytes, metadata=metadata))
+
+    def is_connected(self) -> bool:
+        return bool(self._channel.get_state() == grpc.ChannelConnectivity.READY)
 
     def close(self) -> None:
         self._is_closed = True

@@ -2,6 +2,7 @@
 """The blocking runtime. Its coroutines never suspend, and background jobs are daemon threads."""
 import atexit
 import contextlib
+import functools
 import inspect
 import math
 import queue
@@ -12,9 +13,10 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 import grpc
+import grpc.experimental.gevent
 
 from . import fork
-from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, ReadTimeout, T
+from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, Patience, ReadTimeout, T
 from .values import check_callable
 
 
@@ -32,6 +34,17 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
     except _CallbackStopped as carrier:
         raise carrier.args[0] from None
     raise AssertionError("a coroutine of the blocking client was suspended")
+
+
+@functools.cache
+def _enable_gevent() -> None:
+    grpc.experimental.gevent.init_gevent()
+
+
+def _adapt_to_gevent() -> None:
+    """gRPC's threads are greenlets in a patched process. Unless gRPC knows, each of them blocks all others while it polls."""
+    if (monkey := sys.modules.get("gevent.monkey")) and any(map(monkey.is_module_patched, ("threading", "socket"))):
+        _enable_gevent()
 
 
 class _Monitor(Monitor):
@@ -55,9 +68,9 @@ class _Watchdog:
         self._deadlines: dict[_Stream, float] = {}
         self._wake_at: float | None = None  # None: there is no thread
 
-    def arm(self, stream: "_Stream", timeout: float) -> None:
+    def arm(self, stream: "_Stream") -> None:
         with self._condition:
-            deadline = self._deadlines[stream] = time.monotonic() + timeout
+            deadline = self._deadlines[stream] = time.monotonic() + stream.patience()
             if self._wake_at is None:
                 if not sys.is_finalizing():
                     threading.Thread(target=self._run, name="lightcone-watchdog", daemon=True).start()
@@ -76,7 +89,11 @@ class _Watchdog:
 
     def _expire(self) -> None:
         for stream, deadline in list(self._deadlines.items()):
-            if deadline <= time.monotonic():
+            if deadline > time.monotonic():
+                continue
+            if (left := stream.patience()) > 0:
+                self._deadlines[stream] = time.monotonic() + left
+            else:
                 del self._deadlines[stream]
                 stream.has_timed_out = True
                 stream.cancel()
@@ -93,13 +110,15 @@ class _Watchdog:
 class _Stream:
     def __init__(self, call: Any, requests: queue.SimpleQueue[bytes | None], watchdog: _Watchdog) -> None:
         self.has_timed_out = False
+        self.patience: Patience = float
         self._call, self._requests, self._watchdog = fork.protect(call), requests, watchdog
 
     def send(self, request: bytes | None) -> None:
         self._requests.put(request)
 
-    async def receive(self, timeout: float) -> Any:
-        self._watchdog.arm(self, timeout)
+    async def receive(self, patience: Patience) -> Any:
+        self.patience = patience
+        self._watchdog.arm(self)
         try:
             return next(self._call, None)
         except grpc.RpcError:
@@ -123,8 +142,8 @@ class _HealthCheck:
             self._future.exception(timeout)
         return bool(self._future.done())
 
-    def has_passed(self) -> bool:
-        return bool(self._future.done() and self._future.code() == grpc.StatusCode.OK)
+    def response(self) -> bytes | None:
+        return self._future.result() if self._future.done() and self._future.code() == grpc.StatusCode.OK else None
 
     def cancel(self) -> None:
         self._future.cancel()
@@ -135,18 +154,35 @@ class _Channel:
         self._channel, self._watchdog = fork.protect(channel), _Watchdog()
         self._methods: dict[str, Any] = {}
 
-    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata) -> Any:
+    async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
         if path not in self._methods:
             self._methods[path] = self._channel.unary_unary(path, response_deserializer=decode)
-        return self._methods[path](request, timeout=timeout, metadata=metadata)
+        if patience is None:
+            return self._methods[path](request, timeout=timeout, metadata=metadata)
+        future = fork.protect(self._methods[path].future(request, timeout=timeout, metadata=metadata))
+        try:
+            while (left := patience()) > 0:
+                with contextlib.suppress(grpc.FutureTimeoutError):
+                    return future.result(left)
+            raise ReadTimeout
+        except grpc.FutureCancelledError:
+            raise ConnectionAbortedError from None
+        finally:
+            future.cancel()
 
     def stream(self, path: str, request: bytes | None, decode: Decoder, timeout: float | None, metadata: Metadata) -> _Stream:
         requests: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
         method = (self._channel.stream_stream if request is None else self._channel.unary_stream)(path, response_deserializer=decode)
         return _Stream(method(iter(requests.get, None) if request is None else request, timeout=timeout, metadata=metadata), requests, self._watchdog)
 
-    def check_health(self) -> _HealthCheck:
-        return _HealthCheck(self._channel.unary_unary(HEALTH_CHECK).future(b""))
+    def check_health(self, request: bytes, metadata: Metadata) -> _HealthCheck:
+        return _HealthCheck(self._channel.unary_unary(HEALTH_CHECK).future(request, metadata=metadata))
+
+    def is_connected(self) -> bool:
+        try:  # The public API would need a polling thread.
+            return bool(self._channel._channel.check_connectivity_state(False) == grpc.ChannelConnectivity.READY.value[0])
+        except AttributeError:
+            return True
 
     def close(self) -> None:
         self._channel.close()
@@ -154,10 +190,14 @@ class _Channel:
 
 
 class Threads:
+    def __init__(self) -> None:
+        _adapt_to_gevent()
+
     def check(self) -> None:
         fork.check()
 
     def channel(self, target: str, credentials: Any, options: list[Any]) -> _Channel:
+        _adapt_to_gevent()
         return _Channel(grpc.secure_channel(target, credentials, options) if credentials else grpc.insecure_channel(target, options))
 
     def monitor(self) -> Monitor:

@@ -34,11 +34,18 @@ class Pages(Resumable):
         super().__init__(call, "Scan")
         self.timestamp: int = snapshot.get("at", 0)  # of the snapshot, once it is known
         self._remainder, self._snapshot = remainder, snapshot
+        self._request = pb.ScanRequest()
+        self._cursor = b""
 
     def _resume(self) -> pb.ScanRequest:
-        rest = self._remainder
-        return pb.ScanRequest(keyspace=self._call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
-                              one_snapshot=True, **self._snapshot)
+        """The node's cursor keeps the scan in its keyspace after a rename. Releases up to 0.3 need the remaining range instead."""
+        if self._cursor and not self._call.is_node_legacy:
+            self._request.cursor = self._cursor
+        else:
+            rest, self._cursor = self._remainder, b""
+            self._request = pb.ScanRequest(keyspace=self._call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
+                                           one_snapshot=True, **self._snapshot)
+        return self._request
 
     async def _next_page(self) -> Any:
         if self._remainder.is_empty or (page := await self._receive()) is None:
@@ -47,6 +54,7 @@ class Pages(Resumable):
         self._snapshot = {"at": self.timestamp, "hlc": self._snapshot["hlc"]}
         self._call.nodes.observe(self.timestamp)
         self._remainder.advance(len(page.rows), page)
+        self._cursor = page.cursor
         return page
 
 

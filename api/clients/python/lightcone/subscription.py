@@ -17,6 +17,7 @@ from .runtime import log
 _ANSWERS_MAX = 1000  # per request
 _FLUSH_WAIT = 30.0  # seconds that closing waits for the application's answers
 _LEAVE_WAIT = 5.0  # the same, if there are none
+_HEARTBEAT_MS = 2000  # A request is sent twice as often.
 _RETRY_PAUSE = 0.25
 _FLUSH_TURNS = 8  # of the event loop, for grpc.aio to finish one write and start the next
 
@@ -147,13 +148,23 @@ class Subscription:
             stream.half_close()
             self._stream = None
 
+    def renew(self) -> None:
+        with self._monitor:
+            self._leases.renew(time.monotonic())
+            self._flush()
+
     async def _keep_alive(self) -> None:
+        renewed_at = time.monotonic()
         while not self._is_leaving:
             visibility = self._leases.visibility
-            await self._monitor.until(lambda: self._is_leaving or self._leases.visibility != visibility, visibility / 3)
+            left = min(renewed_at + visibility / 3 - time.monotonic(), _HEARTBEAT_MS / 2000)
+            has_changed = await self._monitor.until(lambda: self._is_leaving or self._leases.visibility != visibility, left)
             with self._monitor:
-                self._leases.renew(time.monotonic())
-                self._flush()
+                if has_changed or time.monotonic() >= renewed_at + visibility / 3:
+                    renewed_at = time.monotonic()
+                    self.renew()
+                if self._stream is not None:
+                    self._stream.send(pb.SubscribeRequest())
 
     async def _run(self) -> None:
         unregister = self._runtime.at_exit(self.finish)
@@ -222,13 +233,13 @@ class Subscription:
 
     async def _subscribe(self, call: Call) -> None:
         has_responded = False
-        with contextlib.closing(call.open("Subscribe")) as stream:
+        with contextlib.closing(await call.open("Subscribe")) as stream:
             try:
                 with self._monitor:
                     self._leases.on_connect(time.monotonic())
                     answers = self._leases.outgoing(time.monotonic(), _ANSWERS_MAX)
                     stream.send(call.addressed(pb.SubscribeRequest(keyspace=call.keyspace, topic=self._topic, confirm=True, answers=answers,
-                                                                   room=1 if self._is_leaving else self._room)))
+                                                                   room=1 if self._is_leaving else self._room, heartbeat_ms=_HEARTBEAT_MS)))
                     self._stream = stream
                     self._flush()
                 while (response := await stream.receive(call.patience() + HEARTBEAT)) is not None:

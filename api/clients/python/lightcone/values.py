@@ -4,16 +4,24 @@ import inspect
 import os
 import time
 from collections.abc import Iterable
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
+from . import warn
 from .errors import InvalidArgument
 from .tuples import Packed, pack
 
 T = TypeVar("T")
 Data = str | bytes | bytearray | memoryview
-Key = str | bytes | bytearray | memoryview | tuple[Any, ...]
+PlainKey = str | bytes | bytearray | memoryview | tuple[Any, ...]
 
 _KEY_SIZE_MAX = 4096
+
+
+class TypedKey(Generic[T]):
+    """To a type checker, a key whose JSON value is a T. At run time, such a key is plain bytes."""
+
+
+Key = PlainKey | TypedKey[Any]
 
 
 def to_bytes(data: Data, name: str) -> bytes:
@@ -73,6 +81,21 @@ def _prefix_end(prefix: bytes) -> bytes:
     return stem and stem[:-1] + bytes([stem[-1] + 1])
 
 
+def key_after(key: bytes) -> bytes:
+    """Returns the smallest greater key, or an empty one if there is none."""
+    return key + b"\0" if len(key) < _KEY_SIZE_MAX else _prefix_end(key)
+
+
+def _check_bound(name: str, bound: bytes, is_lower: bool, low: bytes, high: bytes) -> None:
+    """A bound outside the prefix was probably meant as relative to it. Releases accepted one, so it is an error only if it excludes every key."""
+    if not bound or (low <= bound and (not high or bound <= high)):
+        return
+    text = f"{name} is outside the prefix; a bound is a whole key, so it must begin with the prefix"
+    if is_lower == (bound > low):
+        raise InvalidArgument(text)
+    warn.about_argument(f"{text}, or it has no effect")
+
+
 def prefix_range(prefix: Key) -> tuple[bytes, bytes]:
     """Returns start and end of the keys with a prefix. An empty end is unbounded."""
     start = to_key(prefix, "prefix")
@@ -86,9 +109,10 @@ def range_of(prefix: Key, start: Key | None, end: Key | None, after: Key | None 
     if last and first > last:
         raise InvalidArgument("start is greater than end; start is the lower bound, even in a reverse scan")
     low, high = prefix_range(prefix)
+    for name, bound, is_lower in (("start", first, True), ("end", last, False), ("after", cursor, not reverse)):
+        _check_bound(name, bound, is_lower, low, high)
     if cursor and not reverse:
-        following = cursor + b"\0" if len(cursor) < _KEY_SIZE_MAX else _prefix_end(cursor)
-        if not following:
+        if not (following := key_after(cursor)):
             return None
         low = max(low, following)
     low, high = max(low, first), min(filter(None, (high, last, cursor if reverse else b"")), default=b"")

@@ -47,6 +47,7 @@ class Feed(Resumable):
     def __init__(self, call: Call, request: pb.WatchRequest, needs_expirations: bool = False) -> None:
         super().__init__(call, "Watch", HEARTBEAT)
         self._request, self._needs_expirations = request, needs_expirations
+        request.cursors = True
         self._unresolved: list[Change] = []
         self._start: int | None = None
 
@@ -74,6 +75,8 @@ class Feed(Resumable):
             self._disconnect()
             raise NotSupported("expiry events require cluster version 11; see `lightcone cluster upgrade`")
         self._unresolved.extend(map(_change_of, response.changes))
+        if response.cursor or response.resolved > self._request.after:  # Releases up to 0.3 resume by `after` alone.
+            self._request.cursor = response.cursor
         self._request.after = resolved = max(self._request.after, response.resolved)
         changes = list(itertools.takewhile(lambda change: change.timestamp <= resolved, self._unresolved))
         del self._unresolved[:len(changes)]

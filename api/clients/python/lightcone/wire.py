@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Single gRPC calls at one node. Each failure leaves here as a LightconeError."""
+import math
+import re
 import sys
 import threading
 import time
@@ -7,20 +9,23 @@ from typing import Any
 
 import grpc
 
-from . import fork, liveness
+from . import fork, liveness, warn
 from . import lightcone_pb2 as pb
-from .errors import Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, Unavailable, from_detail
+from .errors import Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
 from .nodes import Link, Nodes
-from .runtime import HEALTH_CHECK, Metadata, ReadTimeout
+from .runtime import HEALTH_CHECK, Metadata, Patience, ReadTimeout
 
 _MESSAGE_MAX = 17 << 20  # A node's gRPC refuses more without a detail, which would look like a lost answer.
 _SERVICES = {
-    "Data": ["Read", "Scan", "Count", "Commit", "TxnStatus", "Transact", "Watch"],
-    "Outbox": ["Subscribe"],
-    "Admin": ["KeyspaceCreate", "KeyspaceList", "TopicCreate", "TopicAlter", "TopicDelete", "TopicList"],
+    "Data": ["Read", "Scan", "Count", "Commit", "TxnStatus", "Transact", "Watch", "Hello", "Acquire", "Observe"],
+    "Outbox": ["Subscribe", "Show", "Tally", "Amend"],
+    "Admin": ["KeyspaceCreate", "KeyspaceList", "TopicCreate", "TopicAlter", "TopicDelete", "TopicList", "MapGet"],
 }
-_METHODS = {method: (f"/lightcone.v1.{service}/{method}", getattr(pb, f"{method}Response").FromString)
-            for service, methods in _SERVICES.items() for method in methods}
+_METHODS = {method: (f"/lightcone.v1.{service}/{method}",
+                     getattr(pb, pb.DESCRIPTOR.services_by_name[service].methods_by_name[method].output_type.name).FromString)
+            for service, methods in _SERVICES.items() for method in methods} | {"Check": (HEALTH_CHECK, bytes)}
+_OPTIONAL = {"Count", "Hello", "Acquire", "Observe", "Tally", "Amend", *_SERVICES["Admin"]} - {"MapGet"}  # Some releases lack them.
+_TOO_LARGE = re.compile(r"(?i)http.*status\D{0,8}413\b")
 _FAILURES = (grpc.RpcError, ReadTimeout, ConnectionAbortedError, ValueError)  # Blocking gRPC raises ValueError on a closed channel.
 
 
@@ -37,17 +42,27 @@ def encode(request: Any) -> bytes:
     return data
 
 
-def _translate(nodes: Nodes, link: Link, error: Exception) -> Exception:
+def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Exception:
     code, details = None, "the call was closed"
     if isinstance(error, grpc.RpcError):
         code, details = error.code(), error.details()
         for name, value in error.trailing_metadata() or ():
             if name == "lightcone-error-bin":
-                return from_detail(pb.ErrorDetail.FromString(value), link.address)
+                told = from_detail(pb.ErrorDetail.FromString(value), link.address)
+                if told.reason == "WRONG_CLUSTER":
+                    nodes.cluster.foreign.add(link.address)
+                if (is_admin(method) or method == "Amend") and told._action == pb.ACTION_GIVE_UP:
+                    told._action = type(told)._action  # A node cannot know that this package repeats only idempotent changes.
+                return told
     if nodes.closed.is_set():
         return Cancelled("the database is closed")
-    if link.is_frozen:
-        return Unavailable("the node is not responding", address=link.address)
+    if link.abandoned:
+        return Unavailable(link.abandoned, address=link.address)
+    if code == grpc.StatusCode.UNIMPLEMENTED and method in _OPTIONAL:
+        return NotSupported(f"the node does not support {method}; upgrade the cluster", address=link.address)
+    if _TOO_LARGE.search(details or ""):
+        return ResourceExhausted("a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size",
+                                 address=link.address)
     if isinstance(error, ReadTimeout) or code == grpc.StatusCode.DEADLINE_EXCEEDED:
         return DeadlineExceeded("the node did not respond in time", address=link.address)
     if isinstance(error, ValueError) and not link.is_closed:
@@ -55,27 +70,23 @@ def _translate(nodes: Nodes, link: Link, error: Exception) -> Exception:
     return Unavailable(f"the node cannot be reached: {details}", address=link.address)
 
 
-async def greet(nodes: Nodes, link: Link, timeout: float) -> None:
-    """Makes sure that the link has carried an answer."""
-    if not link.has_answered:
-        try:
-            await link.channel.unary(HEALTH_CHECK, b"", bytes, timeout, ())
-        except _FAILURES as error:
-            raise _translate(nodes, link, error) from None
-        link.has_answered = True
-
-
-async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata) -> Any:
-    path, decode = _METHODS[method]
+def _patience(link: Link, silence: float, limit: float) -> Patience:
+    """Runs out after `silence` seconds in which the link makes no progress, or after `limit` seconds in all."""
     began = time.monotonic()
+    return lambda: min(max(began, link.progress_at) + silence, began + limit) - time.monotonic()
+
+
+async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata = (), silence: float = math.inf) -> Any:
+    path, decode = _METHODS[method]
+    began, patience = time.monotonic(), _patience(link, silence, math.inf) if silence < timeout else None
     try:
-        answer = await link.channel.unary(path, request, decode, timeout, metadata + link.metadata)
+        answer = await link.channel.unary(path, request, decode, timeout, metadata + link.metadata + nodes.cluster.metadata, patience)
     except _FAILURES as error:
-        if method in ("Count", *_SERVICES["Admin"]) and isinstance(error, grpc.RpcError) and error.code() == grpc.StatusCode.UNIMPLEMENTED:
-            raise NotSupported(f"the node does not support {method}: {error.details()}", address=link.address) from None
-        raise _translate(nodes, link, error) from None
-    link.has_answered = True
-    liveness.answered(nodes, link, time.monotonic() - began)
+        raise _translate(nodes, link, method, error) from None
+    link.has_answered, link.progress_at = True, time.monotonic()
+    liveness.answered(nodes, link, link.progress_at - began)
+    if header := getattr(answer, "header", None):
+        warn.from_node(header.warning)
     return answer
 
 
@@ -85,16 +96,17 @@ class Stream:
     def __init__(self, nodes: Nodes, link: Link, method: str, request: Any, timeout: float | None, metadata: Metadata) -> None:
         self.link = link
         self.has_finished = False  # the node responded to a half-close with OK
-        self._nodes = nodes
+        self._nodes, self._method = nodes, method
         self._is_half_closed = False
         self._closing = threading.Lock()  # never released, so that only the first `close` has an effect
         path, decode = _METHODS[method]
+        metadata += link.metadata + nodes.cluster.metadata
         try:
-            self._call = link.channel.stream(path, None if request is None else encode(request), decode, timeout, metadata + link.metadata)
+            self._call = link.channel.stream(path, None if request is None else encode(request), decode, timeout, metadata)
         except BaseException as error:
             nodes.give_back(link)
             if isinstance(error, _FAILURES):
-                raise _translate(nodes, link, error) from None
+                raise _translate(nodes, link, method, error) from None
             raise
 
     def send(self, request: Any) -> None:
@@ -104,17 +116,22 @@ class Stream:
         self._is_half_closed = True
         self._call.send(None)
 
-    async def receive(self, patience: float) -> Any:
-        """Returns the next message, or None if the stream ends after a half-close. Silence for `patience` seconds is an error."""
+    async def receive(self, patience: float, limit: float = 0) -> Any:
+        """Returns the next message, or None if the stream ends after a half-close.
+
+        Waits for `patience` seconds, or for up to `limit` while other requests on the link get responses.
+        """
         self._nodes.runtime.check()
         try:
-            message = await self._call.receive(patience)
+            message = await self._call.receive(_patience(self.link, patience, max(patience, limit)))
         except _FAILURES as error:
-            raise _translate(self._nodes, self.link, error) from None
+            raise _translate(self._nodes, self.link, self._method, error) from None
         if message is None and not self._is_half_closed:
             raise Unavailable("the node closed the stream", address=self.link.address)
         self.has_finished = message is None
         self.link.answers += 1
+        if limit:
+            self.link.progress_at = time.monotonic()
         return message
 
     def close(self) -> None:

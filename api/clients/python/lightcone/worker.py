@@ -2,17 +2,21 @@
 """The worker loop: concurrent handlers on one subscription, with graceful shutdown."""
 import asyncio
 import contextlib
+import dataclasses
+import functools
 import signal
 import threading
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from .effects import Effect
-from .errors import Cancelled
+from .errors import Cancelled, DeadlineExceeded, ResourceExhausted
 from .runtime import Event, Runtime, log
 from .subscription import Subscription
 
 _POLL = 0.05  # seconds; neither a signal handler nor the application's event can notify a monitor
+_OVERDUE_MAX = 100  # handlers that have lost their slots and are still running
 
 
 class _Signals:
@@ -57,6 +61,13 @@ def _log_failure(error: Exception, message: Effect) -> None:
     log.error("the handler failed on delivery %d of %r", message.tries, message, exc_info=error)
 
 
+@dataclasses.dataclass(eq=False)
+class _Slot:
+    """A thread or task that runs one handler at a time."""
+    cancel: Callable[[], object] = object
+    message: Effect | None = None
+
+
 class Worker:
     def __init__(self, runtime: Runtime, subscription: Subscription, handler: Callable[[Effect], object],
                  on_error: Callable[[Exception, Effect], object] | None, stop: Event | None) -> None:
@@ -69,61 +80,97 @@ class Worker:
         self._stop = stop or threading.Event()
         self._handles_signals = stop is None and threading.current_thread() is threading.main_thread()
         self._monitor = runtime.monitor()
-        self._exits: list[BaseException | None] = []  # one per finished thread or task
+        self._slots: set[_Slot] = set()
+        self._overdue: set[_Slot] = set()  # replaced, but still running
+        self._exits: list[BaseException | None] = []  # one per finished slot
         self._is_canceled = False
 
     async def run(self, concurrency: int) -> None:
-        cancels = []
         with contextlib.ExitStack() as stack:
             if self._handles_signals:
                 stack.enter_context(_signals.setting(self._stop))
             try:
                 for _ in range(concurrency):
-                    cancels.append(self._runtime.spawn(self._serve, "worker"))
-                while not (self._stop.is_set() or self._exits):
-                    await self._monitor.until(lambda: self._exits, _POLL)
-                await self._join(len(cancels))
+                    self._add_slot()
+                await self._supervise(lambda: self._stop.is_set() or self._exits)
+                await self._join()
             except BaseException as error:
                 self._is_canceled = True
-                for cancel in cancels:
-                    cancel()
+                for slot in self._slots.copy():
+                    slot.cancel()
                 if not (self._stop.is_set() and isinstance(error, KeyboardInterrupt)):  # A second Ctrl-C does not wait.
-                    await self._join(len(cancels))
+                    await self._join()
                 raise
             finally:
                 await self._subscription.finish()
         if failure := next(filter(None, self._exits), None):
             raise failure
 
-    async def _join(self, count: int) -> None:
-        self._subscription.pause()
-        await self._monitor.until(lambda: len(self._exits) == count)
+    def _add_slot(self, overdue: Effect | None = None) -> None:
+        with self._monitor:
+            slot = _Slot()
+            slot.cancel = self._runtime.spawn(functools.partial(self._serve, slot, overdue), "worker")
+            self._slots.add(slot)
 
-    async def _serve(self) -> None:
+    async def _join(self) -> None:
+        self._subscription.pause()
+        await self._supervise(lambda: not self._slots)
+
+    async def _supervise(self, is_done: Callable[[], object]) -> None:
+        while not await self._monitor.until(is_done, _POLL):
+            with self._monitor:
+                now = time.monotonic()
+                for slot in [slot for slot in self._slots if slot.message and now >= slot.message._due]:
+                    self._replace(slot)
+
+    def _replace(self, slot: _Slot) -> None:
+        self._slots.remove(slot)
+        self._overdue.add(slot)
+        self._subscription.renew()  # gives up the message
+        slot.cancel()
+        self._add_slot(slot.message)
+
+    async def _report(self, overdue: Effect) -> None:
+        error = DeadlineExceeded("the handler is overdue and has lost its slot; for long jobs, raise keepalive or call working()", key=overdue.key)
+        await self._runtime.invoke(self._on_error, error, overdue)
+        if not await self._monitor.until(lambda: len(self._overdue) <= _OVERDUE_MAX, 1):  # Canceled tasks need a moment.
+            raise ResourceExhausted(f"the worker cannot go on: more than {_OVERDUE_MAX} overdue handlers are still running")
+
+    async def _serve(self, slot: _Slot, overdue: Effect | None) -> None:
         failure = None
         try:
+            if overdue is not None:
+                await self._report(overdue)
             while (message := await self._subscription.take(True, lambda: not self._stop.is_set())) is not None:
-                await self._handle(message)
+                slot.message = message
+                await self._handle(slot, message)
+                with self._monitor:
+                    slot.message = None
+                    if slot in self._overdue:
+                        break
         except BaseException as error:  # `run` raises it.
             failure = error
         with self._monitor:
-            self._exits.append(failure)
+            if slot in self._slots or isinstance(failure, Exception):
+                self._exits.append(failure)
+            self._slots.discard(slot)
+            self._overdue.discard(slot)
             self._monitor.notify()
 
-    async def _invoke(self, message: Effect) -> None:
+    async def _invoke(self, slot: _Slot, message: Effect) -> None:
         try:
             await self._runtime.invoke(self._handler, message)
         except asyncio.CancelledError as error:
             await self._runtime.yield_now()  # If all tasks were canceled together, `run` notices now.
-            if self._is_canceled:
+            if self._is_canceled or slot in self._overdue:
                 raise
             raise Cancelled("the handler awaited something that was canceled") from error
 
-    async def _handle(self, message: Effect) -> None:
+    async def _handle(self, slot: _Slot, message: Effect) -> None:
         try:
-            await self._invoke(message)
+            await self._invoke(slot, message)
         except Exception as error:
-            if not message._is_answered:
+            if not (message._is_answered or slot in self._overdue):
                 message.later(reason=f"{type(error).__name__}: {error}")
             await self._runtime.invoke(self._on_error, error, message)
         else:

@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Deletes a range of any size. It names each key, so that concurrent writes cannot push a step over a limit."""
+import contextlib
+
+from . import lightcone_pb2 as pb
+from . import mutations, outcome
+from .call import Call
+from .scan import Remainder, Scan
+from .values import key_after, new_txn_id
+
+_STEP_KEYS = 1000
+
+
+class _Keys(Scan):
+    def _resume(self) -> pb.ScanRequest:
+        request = super()._resume()
+        request.keys_only = True
+        return request
+
+
+async def clear(call: Call, bounds: pb.DeleteRange) -> int:
+    start, total = bounds.start, 0
+    while start and start < bounds.end:
+        count = 0
+        with contextlib.closing(_Keys(call.sequel(), Remainder(b"", start, bounds.end, limit=_STEP_KEYS), {"hlc": call.nodes.newest})) as keys:
+            while (page := await keys.next()) is not None:
+                if page:  # A page lies within one shard.
+                    request = pb.CommitRequest(keyspace=call.keyspace, txn_id=new_txn_id(), mutations=[mutations.delete(row.key) for row in page],
+                                               hlc=call.nodes.newest)
+                    await outcome.commit(call.sequel(), request, may_settle=True)
+                    count, start = count + len(page), key_after(page[-1].key)
+        total += count
+        if count < _STEP_KEYS:
+            break
+    return total
