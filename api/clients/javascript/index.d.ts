@@ -1,6 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /// <reference types="node" />
 
+declare global {
+  interface SymbolConstructor {
+    readonly asyncDispose: unique symbol;
+  }
+}
+
+/** `await using` closes or releases it. */
+export interface Resource {
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
 /** A key or value. Strings are sent as UTF-8. */
 export type Data = string | Uint8Array;
 
@@ -14,6 +25,28 @@ export type Key = Data | Tuple;
 export function pack(tuple: Tuple): Buffer;
 /** Decodes a key. Integers are numbers if safe, and otherwise BigInts. */
 export function unpack(key: Uint8Array): TupleElement[];
+
+declare const valueType: unique symbol;
+/** A packed key whose JSON value is a T. */
+export type TypedKey<T> = Buffer & { readonly [valueType]: T };
+/** The value type that a key demands. */
+export type ValueOf<K> = K extends TypedKey<infer T> ? T : unknown;
+
+/** The keys that begin with the given tuple elements. T is the type of their JSON values, which is not checked at run time. */
+export class Subspace<T = unknown> {
+  constructor(...elements: TupleElement[]);
+  /** For `scan`, `watch`, `clearPrefix` and so on. */
+  readonly prefix: Buffer;
+  /** Returns the packed key with these elements after the prefix. It also works as a longer prefix. */
+  key(...elements: TupleElement[]): TypedKey<T>;
+  subspace<U = T>(...elements: TupleElement[]): Subspace<U>;
+  contains(key: Key): boolean;
+  /** Returns the key's elements after the prefix. */
+  unpack(key: Key): TupleElement[];
+  /** Decodes the JSON value of a row or change. */
+  decode(value: Uint8Array): T;
+  decode(value: Uint8Array | undefined): T | undefined;
+}
 
 export interface CallOptions {
   /** Aborts the call, which throws the signal's reason. A commit that was already sent throws UnknownOutcome instead. */
@@ -34,7 +67,7 @@ export interface ReadOptions extends CallOptions {
   atLeast?: bigint | Date;
 }
 
-/** Narrows a prefix. */
+/** Narrows a prefix. The bounds are whole keys that begin with it. */
 export interface RangeOptions {
   /** The lower bound, inclusive. */
   start?: Key;
@@ -64,7 +97,7 @@ export interface WatchOptions extends CallOptions, RangeOptions {
 }
 
 export interface ConsumeOptions extends CallOptions {
-  /** How long a running message is kept alive without a call of `working`. Default: one hour. */
+  /** How long a running message is kept alive without a call of `working`. In `work`, its handler then loses its slot. Default: one hour. */
   keepaliveMs?: number;
 }
 
@@ -75,14 +108,16 @@ export interface WorkOptions extends ConsumeOptions {
   room?: number;
   /** Stops the worker, which returns after the running handlers have finished. */
   signal?: AbortSignal;
-  /** Reports a handler's exception or, without `effect`, an outage. Default: console.error. Throwing stops the worker. */
+  /** Reports a handler's exception, an overdue handler or, without `effect`, an outage. Default: console.error. Throwing stops the worker. */
   onError?: (error: unknown, effect?: Effect) => unknown;
 }
 
 export interface KeyspaceOptions extends CallOptions {
   replicas?: number;
-  /** The initial number of shards, split evenly over the first two key bytes. */
+  /** The initial number of shards, spread over keys that are text. */
   shards?: number;
+  /** With `false`, `shards` are spread over all byte values. */
+  textKeys?: boolean;
   /** Ascending split keys, instead of `shards`. */
   splits?: readonly Key[];
   /** The default TTL of puts. */
@@ -110,14 +145,15 @@ export type Expiry =
   | { /** Measured from the commit timestamp. */ ttlMs?: number; expiresAt?: undefined }
   | { ttlMs?: undefined; /** A Date or a cluster timestamp. */ expiresAt?: Date | bigint };
 
+/** JSON.stringify writes its timestamps as decimal strings. */
 export interface Row {
   readonly key: Buffer;
   readonly value: Buffer;
   /** A timestamp; 0n = never. */
   readonly expiresAt: bigint;
-  /** The commit timestamp of the value, for `versionEquals`. Not enumerable. */
+  /** The commit timestamp of the value, for `versionEquals`. */
   readonly version: bigint;
-  /** Concurrent values in an active-active keyspace, newest first. Not enumerable. */
+  /** Concurrent values in an active-active keyspace, newest first. */
   readonly others: readonly Other[];
 }
 
@@ -166,7 +202,7 @@ export interface LockOptions extends CallOptions {
  * An acquired lock. Timers renew it and keep the process alive until `release`.
  * It can be lost at any time. To prevent stale writes, add `condition` to commits or have external systems check `token`.
  */
-export interface Lock {
+export interface Lock extends Resource {
   readonly key: Buffer;
   /** 32 hex digits. */
   readonly owner: string;
@@ -220,12 +256,14 @@ export interface ConnectOptions {
 export function connect(url?: string, options?: ConnectOptions): Promise<Database>;
 
 /** A handle to a keyspace. Writes return their commit timestamp. */
-export interface Database {
+export interface Database extends Resource {
   /** Assigning it affects later calls only. */
   keyspace: string;
   /** Returns the full name, such as "carts@eu", of the home that this database uses; undefined for an ordinary keyspace. */
   home(options?: CallOptions): Promise<string | undefined>;
   get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;
+  /** Like `get`, but decodes the value as JSON. */
+  getJson<T = unknown>(key: TypedKey<T> | Key, options?: ReadOptions): Promise<T | undefined>;
   /** Reads up to 1000 keys from a single snapshot. */
   getMany(keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
   /** Like `get`, but includes the version and expiry time. */
@@ -240,21 +278,27 @@ export interface Database {
   /** Counts keys without transferring them. */
   count(prefix?: Key, options?: RangeOptions & ReadOptions): Promise<number>;
   put(key: Key, value: Data, options?: Expiry & CommitOptions): Promise<bigint>;
+  /** Like `put`, but encodes the value as JSON. */
+  putJson<K extends Key>(key: K, value: ValueOf<K>, options?: Expiry & CommitOptions): Promise<bigint>;
   delete(key: Key, options?: CommitOptions): Promise<bigint>;
   /** Atomically deletes [start, end), which may hold up to 10,000 keys per shard. */
   deleteRange(start: Key, end: Key, options?: CommitOptions): Promise<bigint>;
   deletePrefix(prefix: Key, options?: CommitOptions): Promise<bigint>;
+  /** Deletes any number of keys in [start, end), and returns how many. Not atomic: it works in steps, each with its own timeout. */
+  clearRange(start: Key, end: Key, options?: CallOptions): Promise<number>;
+  clearPrefix(prefix: Key, options?: CallOptions): Promise<number>;
   /** Increments a counter, which is read as decimal text. Returns the commit timestamp, not the sum. */
   add(key: Key, amount: number | bigint, options?: CounterOptions & CommitOptions): Promise<bigint>;
   /** Adds `amount` (default 1) to a counter, and returns its new value. */
   increment(key: Key, amount?: number | bigint, options?: CounterOptions & CommitOptions): Promise<bigint>;
   /** Replaces any value with a permanent counter. */
   setCounter(key: Key, value: number | bigint, options?: CommitOptions): Promise<bigint>;
-  /** Applies the mutations atomically, once, if all conditions hold. */
+  /** Applies the mutations atomically, in order and once, if all conditions hold. */
   commit(mutations: Iterable<Mutation>, options?: CommitOptions): Promise<bigint>;
   /**
    * Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
    * The function is retried after a conflict or node failure, so it should have no side effects.
+   * If it returns while a read is pending, the transaction rolls back with FailedPrecondition.
    */
   transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition> }): Promise<Result>;
   /** Resolves an UnknownOutcome. Returns the commit timestamp, or undefined if the transaction is permanently aborted. */
@@ -263,8 +307,23 @@ export interface Database {
   consume(topic: string, options?: ConsumeOptions & { room?: number }): Consumer;
   /** Handles a topic's messages until stopped. Returning acknowledges a message, and throwing retries it with backoff. */
   work(topic: string, handler: (effect: Effect) => unknown, options?: WorkOptions): Promise<void>;
+  /** Counts a topic's messages. */
+  backlog(topic: string, options?: CallOptions): Promise<Backlog>;
+  /** Yields the dead letters of a topic, or of one of its keys, in key order. */
+  deadLetters(topic: string, key?: Key, options?: CallOptions): AsyncGenerator<DeadLetter, void, undefined>;
+  deadLetters(topic: string, options: CallOptions): AsyncGenerator<DeadLetter, void, undefined>;
+  /** Makes dead letters pending again, and returns how many. Not atomic. */
+  requeueDeadLetters(topic: string, key?: Key, options?: CallOptions): Promise<number>;
+  requeueDeadLetters(topic: string, options: CallOptions): Promise<number>;
+  /** Deletes dead letters, and returns how many. Not atomic. */
+  dropDeadLetters(topic: string, key?: Key, options?: CallOptions): Promise<number>;
+  dropDeadLetters(topic: string, options: CallOptions): Promise<number>;
+  /** Deletes a key's pending messages, including scheduled ones, and returns how many. It does not stop a running handler. */
+  cancelMessages(topic: string, key: Key, options?: CallOptions): Promise<number>;
   /** Streams changes to keys with a prefix, later than timestamp `after` (default: when the watch starts). */
   watch(prefix?: Key, options?: WatchOptions & { after?: bigint | Date }): Watch;
+  /** Like `watch`, for exactly one key. */
+  watchKey(key: Key, options?: Omit<WatchOptions, keyof RangeOptions> & { after?: bigint | Date }): Watch;
   /** Loads a range into memory, and keeps it current until it is closed or the signal aborts. */
   mirror(prefix?: Key, options?: RangeOptions & CallOptions): Promise<Mirror>;
   /** Acquires a lock and renews it in the background. */
@@ -299,13 +358,15 @@ export interface Transaction {
   /** The commit timestamp, set after the writes commit. */
   readonly timestamp: bigint | undefined;
   get(key: Key, options?: GetOptions): Promise<Buffer | undefined>;
+  getJson<T = unknown>(key: TypedKey<T> | Key, options?: GetOptions): Promise<T | undefined>;
   getMany(keys: readonly Key[], options?: GetOptions): Promise<(Buffer | undefined)[]>;
   getRow(key: Key, options?: GetOptions): Promise<Row | undefined>;
   getRows(keys: readonly Key[], options?: GetOptions): Promise<(Row | undefined)[]>;
-  /** Only the range that you iterate over can conflict. A `limit` is cheaper than leaving the loop early. */
+  /** Only the range that you iterate over can conflict. */
   scan(prefix?: Key, options?: ScanOptions): AsyncGenerator<ScannedRow, void, undefined>;
   count(prefix?: Key, options?: RangeOptions): Promise<number>;
   put(key: Key, value: Data, expiry?: Expiry): Promise<void>;
+  putJson<K extends Key>(key: K, value: ValueOf<K>, expiry?: Expiry): Promise<void>;
   delete(key: Key): Promise<void>;
   deleteRange(start: Key, end: Key): Promise<void>;
   deletePrefix(prefix: Key): Promise<void>;
@@ -319,6 +380,7 @@ export interface Transaction {
 
 /** Keeps the current and the prefetched messages alive. Leaving the loop closes it. */
 export interface Consumer extends AsyncGenerator<Effect, void, undefined> {
+  [Symbol.asyncDispose](): Promise<void>;
   /**
    * Ends the loop, hands back prefetched messages, and waits until all acknowledgments have taken effect.
    * If the loop is processing a message, this returns immediately and the loop closes the consumer after that message.
@@ -341,6 +403,8 @@ export interface Effect {
   readonly position: string;
   readonly timestamp: bigint;
   readonly tries: number;
+  /** In `work`, aborts when the handler is overdue. Pass it to whatever the handler awaits. */
+  readonly signal: AbortSignal;
   /** Acknowledges and removes the message, unblocking its key. */
   done(): void;
   /** Requests redelivery after a delay (default: exponential backoff). */
@@ -349,6 +413,23 @@ export interface Effect {
   refuse(reason: string): void;
   /** Restarts the visibility timeout. */
   working(): void;
+}
+
+export interface Backlog {
+  /** Includes running and scheduled messages. */
+  readonly pending: number;
+  readonly dead: number;
+  /** Of both, in bytes. */
+  readonly size: number;
+  readonly consumers: number;
+  /** The time since the oldest pending message was committed. */
+  readonly oldestAgeMs: number;
+}
+
+export interface DeadLetter extends Pick<Effect, 'topic' | 'key' | 'payload' | 'headers' | 'id' | 'position' | 'timestamp'> {
+  /** A timestamp. */
+  readonly deadAt: bigint;
+  readonly reason: string;
 }
 
 export interface Change {
@@ -367,7 +448,7 @@ export interface Change {
 }
 
 /** A read-only copy of a range. Reads throw once it is closed, and while it cannot follow the database. */
-export interface Mirror extends Iterable<[key: Buffer, value: Buffer]> {
+export interface Mirror extends Iterable<[key: Buffer, value: Buffer]>, Resource {
   /** The contents equal the snapshot at this timestamp. */
   readonly timestamp: bigint;
   readonly size: number;
@@ -383,7 +464,7 @@ export interface Mirror extends Iterable<[key: Buffer, value: Buffer]> {
 }
 
 /** A change stream. Iterate it or `batches()` once; it then closes. */
-export interface Watch extends AsyncIterable<Change> {
+export interface Watch extends AsyncIterable<Change>, Resource {
   /** Starts the watch before iteration. Returns the timestamp after which changes are delivered. */
   start(): Promise<bigint>;
   /** Yields batches of zero or more whole commits, and the timestamp up to which delivery is complete. */
@@ -397,6 +478,7 @@ export interface Mutation { readonly [kind]: 'mutation' }
 export interface Condition { readonly [kind]: 'condition' }
 
 export function put(key: Key, value: Data, expiry?: Expiry): Mutation;
+export function putJson<K extends Key>(key: K, value: ValueOf<K>, expiry?: Expiry): Mutation;
 declare function remove(key: Key): Mutation;
 export { remove as delete };
 export function deleteRange(start: Key, end: Key): Mutation;
@@ -432,6 +514,8 @@ export class LightconeError extends Error {
   /** The limit that was exceeded. */
   readonly limit: number;
   readonly retryAfterMs: number;
+  /** A stable name for the cause where a status has several, such as WRONG_CLUSTER. */
+  readonly reason: string;
   /** Reported by a node, not by gRPC or this package. */
   readonly fromNode: boolean;
 }

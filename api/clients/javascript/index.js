@@ -15,10 +15,11 @@ try {
 const { connect } = require('./lib/database.js');
 const { timeOf } = require('./lib/expiry.js');
 const {
-  put, remove, deleteRange, deletePrefix, add, setCounter, addElement, removeElement, emit, consume, exists, absent, equals, versionEquals,
+  put, putJson, remove, deleteRange, deletePrefix, add, setCounter, addElement, removeElement, emit, consume, exists, absent, equals, versionEquals,
 } = require('./lib/mutations.js');
 const { Missing } = require('./lib/partial.js');
 const { elements } = require('./lib/row.js');
+const { Subspace } = require('./lib/subspace.js');
 const { pack, unpack } = require('./lib/tuple.js');
 const {
   LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
@@ -28,7 +29,7 @@ const {
 // Node finds the names for `import` in this literal.
 module.exports = {
   connect, put, delete: remove, deleteRange, deletePrefix, add, setCounter, emit, consume, exists, absent, equals, versionEquals, timeOf, pack, unpack,
-  addElement, removeElement, elements, Missing,
+  addElement, removeElement, elements, Missing, putJson, Subspace,
   LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
   NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated, Unavailable, UnknownOutcome,
 };

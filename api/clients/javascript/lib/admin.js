@@ -6,7 +6,7 @@ const { endOf } = require('./expiry.js');
 const { checkType, toFlag, toInteger } = require('./options.js');
 const { toKeys } = require('./values.js');
 
-const KEYSPACE = ['replicas', 'shards', 'splits', 'ttlMs'];
+const KEYSPACE = ['replicas', 'shards', 'splits', 'ttlMs', 'textKeys'];
 const TOPIC = ['deliveriesMax', 'refusalsMax', 'visibilityMs', 'bytesMax'];
 
 // Returns false if the request fails with the status that means there was nothing to do.
@@ -30,9 +30,10 @@ async function find(call, method, request, select) {
 }
 
 async function createKeyspace(call, name, options) {
-  const { replicas, shards, splits = [] } = options;
+  const { replicas, shards, splits = [], textKeys = true } = options;
   const ttlMs = options.ttlMs === undefined ? undefined : endOf(options).ttlMs ?? '0';
   const request = { name, ttlMs, replicas: toInteger(replicas, 'replicas', 1, 9), shardCount: toInteger(shards, 'shards', 1, 4096), splits: toKeys(splits) };
+  request.textKeys = toFlag(textKeys, 'textKeys') && shards !== undefined;
   checkType(name, 'string', 'the keyspace name');
   if (shards && splits.length > 0) throw new InvalidArgument('createKeyspace takes shards or splits, not both');
   const isCreated = await change(call, 'KeyspaceCreate', request, 'ALREADY_EXISTS');

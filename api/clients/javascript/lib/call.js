@@ -5,12 +5,14 @@ const homes = require('./homes.js');
 const wire = require('./wire.js');
 const { sleep } = require('./abort.js');
 const {
-  AbortedRetry, Cancelled, ClockAhead, DeadlineExceeded, InvalidArgument, NoSpace, Overloaded, Unauthenticated, Unavailable, UnknownOutcome,
+  DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome, actionOf, wantsFailover, withMessage,
 } = require('./errors.js');
+const { greet } = require('./greeting.js');
 
 const HEARTBEAT_MS = 2000; // between two messages of a watch or a subscription, at most
 const PATIENCE_MS = 3000; // What a node gets for an answer. It doubles when it did not suffice.
 const PATIENCE_MAX_MS = 30000;
+const BYTES_PER_MS = 256; // A large request gets more time, as on a link this slow.
 const PAUSE_MAX_MS = 250;
 const DAY_MS = 86400000;
 const SLOW_METHODS = ['Count', 'KeyspaceCreate', 'TopicDelete']; // Their work is unbounded, so one attempt gets the whole timeout.
@@ -26,23 +28,16 @@ function checkCallOptions(options) {
 const isAny = (error, ...kinds) => kinds.some((kind) => error instanceof kind);
 
 // Tells whether the transaction's id is aborted for good.
-const isSettled = (error) => error instanceof Cancelled && error.txnId.length > 0;
+const isSettled = (error) => actionOf(error) === 'NEW_ID';
 
 // Tells whether a commit that was sent, and ended so, may have been applied.
-const leavesDoubt = (error) => !error.fromNode || (isAny(error, UnknownOutcome, Cancelled) && !isSettled(error));
+const leavesDoubt = (error) => !error.fromNode || actionOf(error) === 'RESOLVE';
 
-function wantsNextNode(error) {
-  if (error instanceof Cancelled) return error.fromNode && !isSettled(error);
-  return isAny(error, Unavailable, DeadlineExceeded, UnknownOutcome, ClockAhead, NoSpace);
-}
-
-// Tells whether the request has to name a home.
-const hasHomes = (error) => error instanceof InvalidArgument && error.homes !== undefined;
-
-const mayRepeat = (error) => isAny(error, AbortedRetry, Overloaded) || wantsNextNode(error) || hasHomes(error);
+const mayRepeat = (error) => !['GIVE_UP', 'NEW_ID'].includes(actionOf(error));
 
 class Call {
   isInDoubt = false; // a commit was sent, and may have been applied
+  serverWaitMs = 0; // how long the request asks the node to wait
   #headers;
   #link;
   #failures = 0;
@@ -50,12 +45,14 @@ class Call {
   #patienceMs;
   #deadline;
 
-  constructor({ nodes, keyspace, timeoutMs, traceparent, signal, noBareName }) {
+  constructor({ nodes, keyspace, timeoutMs, traceparent, signal, noBareName, isStrict, isUrgent }) {
     this.nodes = nodes;
     this.keyspace = keyspace;
     this.timeoutMs = timeoutMs;
     this.signal = signal;
     this.noBareName = noBareName; // if set, why the client must not choose a home for this call
+    this.isStrict = isStrict; // the timeout includes the time behind a queue that is moving
+    this.isUrgent = isUrgent; // it bypasses the queue, so that a burst cannot cost a lock
     // W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
     this.#headers = typeof traceparent === 'string' && TRACEPARENT.test(traceparent) ? { traceparent } : {};
     this.#patienceMs = Math.min(PATIENCE_MS, timeoutMs / 3);
@@ -96,18 +93,66 @@ class Call {
     return Math.max(1, Math.min(this.#patienceMs, this.left()));
   }
 
-  async once(method, request) {
-    let link = this.#takeLink();
-    while (method === 'Commit' && !link.hasAnswered) { // A node that was never reached shall leave no doubt.
-      await wire.unary(this.nodes, link, 'Check', Buffer.alloc(0), { timeoutMs: this.patience(), signal: this.signal });
-      link = this.#takeLink();
-    }
-    const timeoutMs = SLOW_METHODS.includes(method) ? Math.max(1, Math.min(this.left(), DAY_MS)) : this.patience();
+  // Returns how long an attempt may last on a link that makes progress. That leaves time to try another node.
+  limit() {
+    return Math.max(this.patience(), Math.min(this.left() / 2, PATIENCE_MAX_MS));
+  }
+
+  get isNodeLegacy() {
+    return this.#link?.isLegacy ?? false;
+  }
+
+  // Calls `use` with a link to the right cluster. A node that was never reached thus leaves no doubt.
+  async #connected(use) {
+    this.signal?.throwIfAborted();
+    const link = this.nodes.link();
+    this.#link = link;
+    if (link.isGreeted) return use(link);
+    const hold = { cancel() {} };
+    link.calls.add(hold);
     try {
-      return await wire.unary(this.nodes, link, method, request, { timeoutMs, headers: this.#headers, signal: this.signal });
+      await greet(this.nodes, link, this.patience(), this.signal);
+      this.nodes.checkOpen();
+      return use(link);
+    } finally {
+      this.nodes.release(link, hold);
+    }
+  }
+
+  async #send(link, method, request) {
+    const { throttle } = this.nodes;
+    const wantedMs = SLOW_METHODS.includes(method) ? DAY_MS : this.#patienceMs + this.serverWaitMs + request.length / BYTES_PER_MS;
+    const aloneMs = Math.max(1, Math.min(wantedMs, this.left())); // A call on its own needs no more time, and gets the node's verdict sooner.
+    const timeoutMs = throttle.calls > 1 ? Math.max(aloneMs, this.limit()) : aloneMs;
+    const silenceMs = Math.max(aloneMs, this.#patienceMs + throttle.bytes / BYTES_PER_MS);
+    try {
+      return await wire.unary(this.nodes, link, method, request, { timeoutMs, silenceMs, headers: this.#headers, signal: this.signal });
     } catch (error) {
-      this.isInDoubt ||= method === 'Commit' && leavesDoubt(error);
+      const isUnread = isAny(error, ResourceExhausted, NotSupported); // a proxy's 413, or an unknown method
+      this.isInDoubt ||= ['Commit', 'Acquire'].includes(method) && leavesDoubt(error) && !isUnread;
       throw error;
+    }
+  }
+
+  async #queue(size) {
+    const { throttle } = this.nodes;
+    const began = performance.now();
+    this.#link = undefined;
+    if (!await throttle.enter(size, this.left(), this)) throw new DeadlineExceeded("the call timed out in the client's queue, behind earlier calls");
+    if (!this.isStrict) this.#deadline += Math.max(0, throttle.progressAt - began);
+  }
+
+  async once(method, request) {
+    const { throttle } = this.nodes;
+    const send = (link) => this.#send(link, method, request);
+    if (this.isUrgent) return this.#connected(send);
+    if (!throttle.tryEnter(request.length)) await this.#queue(request.length);
+    try {
+      const response = await this.#connected(send);
+      throttle.progressAt = performance.now();
+      return response;
+    } finally {
+      throttle.leave(request.length);
     }
   }
 
@@ -123,15 +168,12 @@ class Call {
     }
   }
 
-  open(method, request) {
-    const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
-    return new wire.Stream(this.nodes, this.#takeLink(), method, request && this.addressed(request), { timeoutMs, headers: this.#headers, signal: this.signal });
-  }
-
-  #takeLink() {
-    this.signal?.throwIfAborted();
-    this.#link = this.nodes.link();
-    return this.#link;
+  // Builds the request once the node is known. Without one, the stream is bidirectional.
+  open(method, build) {
+    return this.#connected((link) => {
+      const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
+      return new wire.Stream(this.nodes, link, method, build && this.addressed(build()), { timeoutMs, headers: this.#headers, signal: this.signal });
+    });
   }
 
   leaveNode() {
@@ -151,12 +193,13 @@ class Call {
     if (!mayRepeat(failure)) throw failure;
     const cause = failure instanceof Unavailable && !failure.fromNode && this.#link && await this.nodes.examine(this.#link, this.patience());
     this.signal?.throwIfAborted();
-    if (wantsNextNode(failure)) this.leaveNode();
+    const isCutShort = this.left() <= 0 && performance.now() - this.#link?.progressAt < this.#patienceMs;
+    if (wantsFailover(failure) && !isCutShort) this.leaveNode(); // One call's deadline is no reason to leave a link that serves the others.
     let error = cause ? new Unauthenticated(cause, { address: failure.address }) : failure;
     // The fault may be this node's alone, so it is final only when all have it.
-    if (cause && this.nodes.addresses.every((it) => it === error.address || this.#reasons.get(it) instanceof Unauthenticated)) throw error;
+    if (cause && this.nodes.cluster.addresses.every((it) => it === error.address || this.#reasons.get(it) instanceof Unauthenticated)) throw error;
     if (isAny(error, DeadlineExceeded, UnknownOutcome)) this.#patienceMs = Math.min(2 * this.#patienceMs, PATIENCE_MAX_MS);
-    if (hasHomes(error)) error = this.#chooseHome(error);
+    if (error.homes) error = this.#chooseHome(error);
     this.#failures += 1;
     const pauseMs = error.retryAfterMs + Math.random() * Math.min(PAUSE_MAX_MS, 2 * 2 ** this.#failures);
     const isLast = pauseMs >= this.left();
@@ -169,7 +212,7 @@ class Call {
       const others = [...this.#reasons.values()].sort((a, b) => weight(a) - weight(b));
       const last = others.pop();
       const message = [last.message, `gave up after ${this.timeoutMs} ms`, ...others.map((other) => other.message)].join('; ');
-      throw Object.assign(new last.constructor(message), last);
+      throw withMessage(last, message);
     }
     await sleep(pauseMs, this.signal);
     this.signal?.throwIfAborted();

@@ -2,23 +2,28 @@
 // The calls on a keyspace.
 'use strict';
 const admin = require('./admin.js');
+const backlog = require('./backlog.js');
 const credentials = require('./credentials.js');
 const effects = require('./effects.js');
 const holder = require('./holder.js');
 const homes = require('./homes.js');
+const json = require('./json.js');
 const lock = require('./lock.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const transaction = require('./transaction.js');
 const { Call, checkCallOptions } = require('./call.js');
+const { clear } = require('./clearing.js');
+const { Cluster } = require('./cluster.js');
 const { SNAPSHOT, snapshotOf } = require('./consistency.js');
+const { DISPOSE } = require('./dispose.js');
 const { InvalidArgument } = require('./errors.js');
 const { toTime } = require('./expiry.js');
 const { Mirror } = require('./mirror.js');
 const { Nodes } = require('./nodes.js');
 const { CALL, checkCallback, checkType, isRecord, optionsOf, pick, toFlag } = require('./options.js');
 const { PARTIAL, partialOf, partialRows } = require('./partial.js');
-const { RANGE, SCAN, Cursor, isEmpty, rangeOf } = require('./range.js');
+const { RANGE, SCAN, Cursor, isEmpty, rangeOf, rangeOfKey } = require('./range.js');
 const { rowsOf } = require('./row.js');
 const { rows } = require('./scan.js');
 const { parse } = require('./url.js');
@@ -27,15 +32,19 @@ const { Watch } = require('./watch.js');
 
 const COMMIT = ['when', 'txnId'];
 const CONSUME = ['room', 'keepaliveMs'];
+const WATCH = ['after', 'oldValues', 'expirations', 'atomicRestores'];
 const LOCK = ['ttlMs', 'waitMs'];
 const LOCK_METHODS = ['lock', 'campaign', 'leader', 'observe'];
 
 function whyNoBareName(method, { txnId, atLeast, after }) {
   if (LOCK_METHODS.includes(method)) return homes.NO_LOCKS;
   if (method === 'settle' || txnId !== undefined) return homes.needsFullName('a transaction ID');
-  if (method === 'watch' && after > 1n) return homes.needsFullName('a watch position (after)');
+  if (method.startsWith('watch') && after > 1n) return homes.needsFullName('a watch position (after)');
   return atLeast ? homes.needsFullName('a session token (atLeast)') : undefined;
 }
+
+// Allows options in place of the optional first argument.
+const splitOptional = (args) => (isRecord(args[0]) ? [undefined, ...args] : args);
 
 function watchedRange(prefix, options) {
   const range = rangeOf(prefix, options);
@@ -58,13 +67,18 @@ class Database {
     return this.#nodes.close();
   }
 
+  [DISPOSE]() {
+    return this.close();
+  }
+
   // Returns the call and the options of a method. `known` lists its own options.
   #call(name, rest, known = []) {
     const options = checkCallOptions(optionsOf(name, rest, [...known, ...CALL]));
     const { timeoutMs = this.#timeoutMs, traceparent, signal } = options;
     const noBareName = whyNoBareName(name, options);
     if (noBareName === homes.NO_LOCKS && this.keyspace.includes('@')) throw homes.refusal(this.keyspace, noBareName);
-    return [new Call({ nodes: this.#nodes, keyspace: this.keyspace, timeoutMs, traceparent, signal, noBareName }), options];
+    const queueing = { isStrict: options.timeoutMs !== undefined, isUrgent: LOCK_METHODS.includes(name) };
+    return [new Call({ nodes: this.#nodes, keyspace: this.keyspace, timeoutMs, traceparent, signal, noBareName, ...queueing }), options];
   }
 
   async home(...rest) {
@@ -96,6 +110,10 @@ class Database {
 
   async get(key, ...rest) {
     return (await this.#read('get', [key], rest))[0]?.value;
+  }
+
+  async getJson(key, ...rest) {
+    return json.decode((await this.#read('getJson', [key], rest))[0]?.value, toKey(key));
   }
 
   async getMany(keys, ...rest) {
@@ -145,7 +163,10 @@ class Database {
     const id = txnId === undefined ? outcome.newTxnId() : toBytes(txnId, 'txnId');
     if (id.length !== 16) throw new InvalidArgument(`txnId has ${id.length} bytes instead of 16`);
     const request = this.#request({ txnId: id, mutations: build(pick(options, own)), conditions: mutations.toConditions(when) });
-    return send(call, request, txnId === undefined);
+    if (request.mutations.length + request.conditions.length > 0) return send(call, { ...request, inOrder: request.mutations.length > 1 }, txnId === undefined);
+    call.signal?.throwIfAborted();
+    this.#nodes.checkOpen();
+    return this.#nodes.newest;
   }
 
   async commit(parts, ...rest) {
@@ -155,6 +176,10 @@ class Database {
 
   async put(key, value, ...rest) {
     return this.#commit('put', rest, mutations.EXPIRY, (expiry) => [mutations.put(key, value, expiry)]);
+  }
+
+  async putJson(key, value, ...rest) {
+    return this.#commit('putJson', rest, mutations.EXPIRY, (expiry) => [mutations.putJson(key, value, expiry)]);
   }
 
   async delete(key, ...rest) {
@@ -167,6 +192,14 @@ class Database {
 
   async deletePrefix(prefix, ...rest) {
     return this.#commit('deletePrefix', rest, [], () => [mutations.deletePrefix(prefix)]);
+  }
+
+  async clearRange(start, end, ...rest) {
+    return clear(this.#call('clearRange', rest)[0], mutations.deleteRange(start, end).deleteRange);
+  }
+
+  async clearPrefix(prefix, ...rest) {
+    return clear(this.#call('clearPrefix', rest)[0], mutations.deletePrefix(prefix).deleteRange);
   }
 
   async add(key, amount, ...rest) {
@@ -203,12 +236,44 @@ class Database {
     return effects.work(call, topic, handler, options);
   }
 
+  async backlog(topic, ...rest) {
+    return backlog.measure(this.#call('backlog', rest)[0], topic);
+  }
+
+  deadLetters(topic, ...args) {
+    const [key, ...rest] = splitOptional(args);
+    return backlog.deadLetters(this.#call('deadLetters', rest)[0], topic, key);
+  }
+
+  async requeueDeadLetters(topic, ...args) {
+    const [key, ...rest] = splitOptional(args);
+    return backlog.amend(this.#call('requeueDeadLetters', rest)[0], topic, key, 'AMENDMENT_BACK');
+  }
+
+  async dropDeadLetters(topic, ...args) {
+    const [key, ...rest] = splitOptional(args);
+    return backlog.amend(this.#call('dropDeadLetters', rest)[0], topic, key, 'AMENDMENT_DROP');
+  }
+
+  async cancelMessages(topic, key, ...rest) {
+    return backlog.amend(this.#call('cancelMessages', rest)[0], topic, toKey(key), 'AMENDMENT_SKIP');
+  }
+
   watch(prefix, ...rest) {
-    const [call, options] = this.#call('watch', rest, [...RANGE, 'after', 'oldValues', 'expirations', 'atomicRestores']);
+    const [call, options] = this.#call('watch', rest, [...RANGE, ...WATCH]);
+    return this.#watch(call, watchedRange(prefix, options), options);
+  }
+
+  watchKey(key, ...rest) {
+    const [call, options] = this.#call('watchKey', rest, WATCH);
+    return this.#watch(call, rangeOfKey(key), options);
+  }
+
+  #watch(call, range, options) {
     const { after, oldValues, expirations } = options;
     const fields = { after: toTime(after, 'after'), oldValues: toFlag(oldValues, 'oldValues'), expirations: expirations !== false };
     fields.atomicRestores = toFlag(options.atomicRestores, 'atomicRestores');
-    return new Watch(call, { keyspace: this.keyspace, ...watchedRange(prefix, options), ...fields }, toFlag(expirations, 'expirations'));
+    return new Watch(call, { keyspace: this.keyspace, ...range, ...fields }, toFlag(expirations, 'expirations'));
   }
 
   async mirror(prefix, ...rest) {
@@ -228,7 +293,7 @@ class Database {
 
   async leader(key, ...rest) {
     const [call] = this.#call('leader', rest);
-    return (await holder.read(call, toKey(key))).leader;
+    return holder.read(call, toKey(key));
   }
 
   observe(key, ...rest) {
@@ -237,7 +302,7 @@ class Database {
   }
 
   async createKeyspace(...args) {
-    const [name = this.keyspace, ...rest] = isRecord(args[0]) ? [undefined, ...args] : args;
+    const [name = this.keyspace, ...rest] = splitOptional(args);
     const [call, options] = this.#call('createKeyspace', rest, admin.KEYSPACE);
     return admin.createKeyspace(call, name, options);
   }
@@ -256,7 +321,7 @@ class Database {
 async function connect(url = process.env.LIGHTCONE_URL, ...rest) {
   const { timeoutMs = 30000, certs, token } = checkCallOptions(optionsOf('connect', rest, ['timeoutMs', 'certs', 'token']));
   const { addresses, keyspace, tls } = parse(url);
-  return new Database(new Nodes(addresses, credentials.choose(certs || tls, token)), keyspace, timeoutMs);
+  return new Database(new Nodes(new Cluster(addresses), credentials.choose(certs || tls, token)), keyspace, timeoutMs);
 }
 
 module.exports = { connect };

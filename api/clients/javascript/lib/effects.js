@@ -2,12 +2,16 @@
 // Outbox messages, and the two loops that process them: `consume` and `work`.
 'use strict';
 const { inspect } = require('node:util');
-const { onAbort } = require('./abort.js');
-const { InvalidArgument } = require('./errors.js');
+const { Notifier, onAbort } = require('./abort.js');
+const { DISPOSE } = require('./dispose.js');
+const { DeadlineExceeded, InvalidArgument, ResourceExhausted } = require('./errors.js');
+const { serializable } = require('./json.js');
 const { checkCallback, checkType, optionsOf, toInteger } = require('./options.js');
 const { ROOM_MAX, Subscription } = require('./subscription.js');
 
 const UINT32_MAX = 2 ** 32 - 1;
+const OVERDUE_MAX = 100; // handlers that have lost their slots and are still running
+const SETTLE_MS = 1000; // for aborted handlers to end
 
 function toReason(cause) {
   const text = typeof cause === 'string' || cause instanceof Error ? String(cause) : inspect(cause);
@@ -16,11 +20,17 @@ function toReason(cause) {
 
 class Effect {
   #answer;
+  #overdue;
 
-  constructor(subscription, lease) {
+  constructor(subscription, lease, overdue = new AbortController()) {
     const { effect: { key, payload, headers }, id, position, timestamp, tries } = lease.delivery;
     Object.assign(this, { topic: subscription.topic, key: Buffer.from(key), payload, headers, id, position, timestamp: BigInt(timestamp), tries });
     this.#answer = (outcome) => subscription.answer(lease, outcome);
+    this.#overdue = overdue;
+  }
+
+  get signal() {
+    return this.#overdue.signal;
   }
 
   done(...rest) {
@@ -44,6 +54,8 @@ class Effect {
     this.#answer({ working: true });
   }
 }
+
+serializable(Effect.prototype);
 
 async function* deliveries(subscription, signal) {
   signal?.throwIfAborted();
@@ -79,11 +91,24 @@ function consume(call, topic, { room, keepaliveMs }) {
     if (hasLoop && subscription.isBusy) subscription.stop(); // The loop does the rest. Waiting for it would deadlock a call from its body.
     else await generator.return();
   };
+  generator[DISPOSE] = () => generator.close();
   return generator;
 }
 
 function logError(error, effect) {
   console.error(effect ? `lightcone: message ${effect.id} of topic ${effect.topic} failed on delivery ${effect.tries}:` : 'lightcone: reconnecting:', error);
+}
+
+// Returns whether the job settles before the time that `due` returns.
+async function endsInTime(job, due) {
+  const ended = new Notifier();
+  let hasEnded = false;
+  job.catch(() => {}).then(() => {
+    hasEnded = true;
+    ended.notify();
+  });
+  for (let leftMs; !hasEnded && (leftMs = due() - performance.now()) > 0;) await ended.wait(undefined, leftMs);
+  return hasEnded;
 }
 
 // By default nothing is prefetched, so idle workers get the rest.
@@ -93,15 +118,40 @@ async function work(call, topic, handler, { concurrency = 1, room = concurrency,
   toInteger(room, 'room', toInteger(concurrency, 'concurrency', 1, ROOM_MAX), ROOM_MAX);
   const subscription = new Subscription(call, topic, { room, keepaliveMs }, onError);
   if (call.signal?.aborted) return;
-  async function handle(lease) {
-    const effect = new Effect(subscription, lease);
+  const overdueJobs = new Set();
+  const changed = new Notifier();
+  let lateFailure; // thrown by onError for an overdue job
+  async function run(lease, effect, overdue) {
     try {
       await handler(effect);
       if (!lease.isAnswered) effect.done();
     } catch (error) {
-      if (!lease.isAnswered) subscription.answer(lease, { laterMs: 0, reason: toReason(error) });
+      if (overdue.isReported && [error, error?.cause].includes(overdue.signal.reason)) return;
+      if (!lease.isAnswered && !overdue.isReported) subscription.answer(lease, { laterMs: 0, reason: toReason(error) });
       await onError(error, effect);
     }
+  }
+  async function handle(lease) {
+    const overdue = new AbortController();
+    const effect = new Effect(subscription, lease, overdue);
+    const job = run(lease, effect, overdue);
+    if (await endsInTime(job, () => subscription.dueOf(lease))) return job;
+    overdueJobs.add(job);
+    job.catch(() => {
+      lateFailure ??= job;
+      subscription.stop();
+    }).finally(() => {
+      overdueJobs.delete(job);
+      changed.notify();
+    });
+    subscription.renew();
+    overdue.isReported = true;
+    overdue.abort(new DeadlineExceeded('the handler is overdue and has lost its slot; for long jobs, raise keepaliveMs or call working()', { key: effect.key }));
+    await onError(overdue.signal.reason, effect);
+    for (const end = performance.now() + SETTLE_MS; overdueJobs.size > OVERDUE_MAX; await changed.wait(undefined, end - performance.now())) {
+      if (performance.now() >= end) throw new ResourceExhausted(`the worker cannot go on: more than ${OVERDUE_MAX} overdue handlers are still running`);
+    }
+    return undefined;
   }
   async function loop() {
     try {
@@ -116,7 +166,7 @@ async function work(call, topic, handler, { concurrency = 1, room = concurrency,
   await Promise.allSettled(loops);
   unsubscribe();
   await subscription.close();
-  await Promise.all(loops);
+  await Promise.all([...loops, lateFailure]);
 }
 
 module.exports = { consume, work };

@@ -9,7 +9,7 @@ class LightconeError extends Error {
 
   constructor(message, { cause, ...fields } = {}) {
     super(fields.address ? `${message} (at ${fields.address})` : message, cause && { cause });
-    const defaults = { status: new.target.status, address: '', key: NOTHING, txnId: NOTHING, field: '', limit: 0, retryAfterMs: 0, fromNode: false };
+    const defaults = { status: new.target.status, address: '', key: NOTHING, txnId: NOTHING, field: '', limit: 0, retryAfterMs: 0, reason: '', fromNode: false };
     Object.assign(this, defaults, fields);
   }
 
@@ -53,12 +53,43 @@ const CLASSES = {
 for (const [value, kind] of Object.entries({ LightconeError, LockBusy, ...CLASSES })) Object.defineProperty(kind, 'name', { value });
 const BY_STATUS = new Map([...Object.values(CLASSES).map((kind) => [kind.status, kind]), ['NOT_LEADER', Unavailable], ['STALE_SHARD_MAP', Unavailable]]);
 
-function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, homes }, address) {
+// Releases up to 0.3 send no action, and neither does gRPC.
+const DEFAULT_ACTIONS = new Map([
+  [AbortedRetry, 'RUN_AGAIN'], [Overloaded, 'SAME_NODE'], [UnknownOutcome, 'RESOLVE'],
+  ...[Unavailable, DeadlineExceeded, NoSpace, ClockAhead].map((kind) => [kind, 'NEXT_NODE']),
+]);
+const ACTIONS = /^ACTION_(?!UNSPECIFIED)(.*)/;
+const details = new WeakMap(); // by error, what only this package needs
+
+// Returns what to do next, as a name of the schema's `Action` without its prefix.
+function actionOf(error) {
+  const told = ACTIONS.exec(details.get(error)?.action)?.[1];
+  if (told) return told;
+  if (error instanceof InvalidArgument && error.homes) return 'CHOOSE_HOME';
+  if (error instanceof Cancelled && error.fromNode) return error.txnId.length > 0 ? 'NEW_ID' : 'RESOLVE';
+  return DEFAULT_ACTIONS.get(error?.constructor) ?? 'GIVE_UP';
+}
+
+const wantsFailover = (error) => ['NEXT_NODE', 'RESOLVE'].includes(actionOf(error));
+
+// Returns the token for a transaction's next attempt, if the error has one.
+const retryOf = (error) => (details.get(error)?.retry?.length > 0 ? details.get(error).retry : undefined);
+
+function withMessage(error, message) {
+  const copy = Object.assign(new error.constructor(message), error);
+  details.set(copy, details.get(error));
+  return copy;
+}
+
+function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, homes, action, retry, reason }, address) {
   const Kind = BY_STATUS.get(status) ?? LightconeError;
   const text = message.includes(field) ? message : `${field}: ${message}`;
   // An older node answers an unknown mutation by listing those that it knows.
   const hint = /mutations\[\d+\]$/.test(field) && message.includes('delete_range,') ? '; this write needs a newer release on the cluster' : '';
-  return new Kind(text + hint, { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, fromNode: true, ...(homes?.length > 0 && { homes }) });
+  const fields = { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, reason, fromNode: true, ...(homes?.length > 0 && { homes }) };
+  const error = new Kind(text + hint, fields);
+  details.set(error, { action, retry });
+  return error;
 }
 
-module.exports = { LightconeError, LockBusy, ...CLASSES, fromDetail };
+module.exports = { LightconeError, LockBusy, ...CLASSES, actionOf, fromDetail, retryOf, wantsFailover, withMessage };

@@ -1,73 +1,68 @@
 // SPDX-License-Identifier: Apache-2.0
 // The holder of a lock or leader of an election, and waiting for another one.
 'use strict';
-const { onAbort } = require('./abort.js');
-const { InvalidArgument, LightconeError } = require('./errors.js');
+const { sleep } = require('./abort.js');
+const { HEARTBEAT_MS } = require('./call.js');
+const { InvalidArgument, NotSupported } = require('./errors.js');
+const { serializable } = require('./json.js');
 
+const POLL_MS = 100; // between reads, with a node that has neither Acquire nor Observe
 const VALUE = /^([0-9a-f]{32})(?: (.*))?$/s;
-const PAUSE_MIN_MS = 20;
-const PAUSE_MAX_MS = 2000; // The cluster's clock may jump ahead, and end the key sooner.
+
+const leaderOf = (holder) => (holder ? serializable({ owner: holder.owner, text: String(holder.text), expiresAt: BigInt(holder.expiresAt) }) : undefined);
 
 async function read(call, key) {
   call.renew();
   const { header, rows: [row] } = await call.ask('Read', { keyspace: call.keyspace, keys: [key], hlc: String(call.nodes.newest) });
   call.nodes.observe(header.certificate.timestamp);
-  if (!row.found) return { header };
+  if (!row.found) return undefined;
   const [, owner, text = ''] = VALUE.exec(String(row.value)) ?? [];
   if (!owner) throw new InvalidArgument(`"${key}": the key holds a value that is not a lock`, { key });
-  return { header, leader: { owner, text, expiresAt: BigInt(row.expiresAt) } };
+  return leaderOf({ owner, text, expiresAt: row.expiresAt });
 }
 
-// Returns at the first change of the key, or when the node is frozen. The watch is only a hint: the next read meets what is wrong.
-async function changed(stream) {
-  try {
-    while ((await stream.receive(2 * PAUSE_MAX_MS)).changes.length === 0);
-    return true;
-  } catch (error) {
-    if (!(error instanceof LightconeError)) throw error;
-    return stream.link.isFrozen;
+async function* streamed(call, key) {
+  for (;;) {
+    let stream;
+    try {
+      stream = await call.open('Observe', () => ({ keyspace: call.keyspace, key, hlc: String(call.nodes.newest) }));
+      for (;;) {
+        const { header, holder } = await stream.receive(call.patience() + HEARTBEAT_MS);
+        call.nodes.observe(header?.certificate?.timestamp ?? '0');
+        yield leaderOf(holder);
+        call.renew();
+      }
+    } catch (error) {
+      if (error instanceof NotSupported) return;
+      await call.recover(error);
+    } finally {
+      stream?.close();
+    }
   }
 }
 
-// Waits until the key may differ from what `read` has told, for at most `limitMs`.
-async function pause(call, key, { leader, header }, limitMs = Infinity) {
-  if (call.nodes.isClosed || call.signal?.aborted) return;
-  const after = header.certificate.timestamp;
-  const leftMs = leader?.expiresAt ? Math.min(...[after, header.hlc].map((now) => Number((leader.expiresAt - BigInt(now)) >> 12n) / 1000)) : Infinity;
-  const stream = call.open('Watch', { keyspace: call.keyspace, start: key, end: Buffer.concat([key, Buffer.alloc(1)]), after });
-  let wake;
-  let timer;
-  let unsubscribe;
-  await new Promise((resolve, reject) => {
-    wake = resolve;
-    timer = setTimeout(wake, Math.max(1, Math.ceil(Math.min(Math.max(leftMs, PAUSE_MIN_MS), PAUSE_MAX_MS, limitMs))));
-    call.nodes.atClose.add(wake);
-    unsubscribe = onAbort(call.signal, wake);
-    changed(stream).then((isChanged) => isChanged && wake(), reject);
-  }).finally(() => {
-    clearTimeout(timer);
-    call.nodes.atClose.delete(wake);
-    unsubscribe();
-    stream.close();
-  });
+async function* states(call, key) {
+  call.renew();
+  yield* streamed(call, key);
+  for (;;) {
+    yield await read(call, key);
+    await sleep(POLL_MS, call.signal);
+  }
 }
 
 async function* observe(call, key) {
-  for (let shown; !call.nodes.isClosed;) {
-    let state;
-    try {
-      state = await read(call, key);
-    } catch (error) {
+  let shown;
+  try {
+    for await (const leader of states(call, key)) {
+      const owner = leader?.owner ?? '';
       if (call.nodes.isClosed) return;
-      throw error;
-    }
-    const owner = state.leader?.owner ?? '';
-    if (owner !== shown) {
+      call.signal?.throwIfAborted();
+      if (owner !== shown) yield leader;
       shown = owner;
-      yield state.leader && { ...state.leader };
     }
-    await pause(call, key, state);
+  } catch (error) {
+    if (!call.nodes.isClosed) throw error;
   }
 }
 
-module.exports = { read, pause, observe };
+module.exports = { POLL_MS, leaderOf, read, observe };

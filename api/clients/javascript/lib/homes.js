@@ -2,6 +2,7 @@
 // Active-active keyspaces: concurrent values, and the reasons for which a call does not choose a home.
 'use strict';
 const { InvalidArgument } = require('./errors.js');
+const { serializable } = require('./json.js');
 
 const NO_LOCKS = 'locks and elections need an ordinary keyspace, because each region would have its own owner';
 const NONE = Object.freeze([]);
@@ -10,7 +11,7 @@ const TYPES = {
 };
 
 function othersOf(values) {
-  return values?.length > 0 ? values.map(({ value, type, home, timestamp }) => ({ value, type: TYPES[type], home, timestamp: BigInt(timestamp) })) : NONE;
+  return values?.length > 0 ? values.map(({ value, type, home, timestamp }) => serializable({ value, type: TYPES[type], home, timestamp: BigInt(timestamp) })) : NONE;
 }
 
 const needsFullName = (what) => `${what} is valid in one home only, so use that home's full name`;

@@ -126,9 +126,8 @@ class Leases {
     const current = this.#held.get(lease.name);
     const isDone = this.unconfirmed.get(lease.name)?.outcome.done;
     if (outcome.working) {
-      if (current !== lease) return;
       lease.touched = now;
-      this.#send(lease, outcome);
+      if (current === lease) this.#send(lease, outcome);
     } else if (outcome.done || (!lease.isAnswered && (lease.isOverdue || (current ?? lease) === lease) && !isDone)) {
       // A node counts one answer per delivery, so answer the next one.
       if (lease.isOverdue && !outcome.done) lease.delivery.tries = Math.max(lease.delivery.tries + 1, current?.delivery.tries ?? 0);
@@ -138,10 +137,15 @@ class Leases {
     }
   }
 
+  // Returns when the message is overdue, unless `working` is called first.
+  dueOf({ touched, isDetached }) {
+    return touched + Math.max(this.visibilityMs, isDetached ? 0 : this.#keepaliveMs);
+  }
+
   // Extends the visibility timeouts, and gives up messages that are getting nowhere here.
   renew(now) {
     for (const lease of this.#held.values()) {
-      if (now - lease.touched >= (lease.isDetached ? this.visibilityMs : this.#keepaliveMs)) {
+      if (now >= this.dueOf(lease)) {
         lease.isOverdue = true;
         this.#release(lease, ABANDONED); // Silence would occupy its prefetch slot forever.
       } else if (this.#prefetched.has(lease) && now - Math.max(this.#taken, lease.received) >= this.visibilityMs) {

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tells a frozen node from a slow one: it answers no health check, while another node does.
+// Finds out that a node is frozen or not serving, while another one would do better.
 'use strict';
 const { setTimeout: sleep } = require('node:timers/promises');
+const grpc = require('@grpc/grpc-js');
+const { accepts } = require('./probe.js');
+
+const REQUEST = Buffer.from('\n\x11lightcone.v1.Data'); // a health check of the service that needs a quorum
+const NOT_SERVING = Buffer.of(8, 2);
 
 // Waits are counted in ticks, so a blocked event loop counts as one tick.
 const TICK_MS = 100;
@@ -10,23 +15,27 @@ const SUSPECT_TICKS = 2; // until other nodes are asked, plus ROUND_TRIPS
 const GRACE_TICKS = 4; // after another node has answered, plus ROUND_TRIPS
 const ROUND_TRIPS = 2;
 const ROUND_TRIP_MAX_MS = 5000;
-const WITNESS_TICKS = 30; // until the other nodes are dialled again
+const WITNESS_TICKS = 30; // until the other nodes are dialed again
+const SEARCH_TICKS = 8; // to find a node that is serving
 
 const same = (bytes) => bytes;
+const isServing = (response) => response !== undefined && !NOT_SERVING.equals(response);
 const pause = (ticks) => sleep(ticks * TICK_MS, undefined, { ref: false });
 
 class Probe {
   isDone = false;
-  isAnswered = false;
+  response; // undefined while it is pending, or if it failed
   #call;
   #wake;
 
-  constructor(link) {
+  constructor(nodes, link, onDone) {
+    const metadata = grpc.Metadata.fromHttp2Headers(nodes.cluster.headers);
     this.link = link;
-    this.#call = link.client.makeUnaryRequest('/grpc.health.v1.Health/Check', same, same, Buffer.alloc(0), (error) => {
+    this.#call = link.client.makeUnaryRequest('/grpc.health.v1.Health/Check', same, same, REQUEST, metadata, (error, response) => {
       this.isDone = true;
-      this.isAnswered = !error;
+      this.response = error ? undefined : response;
       this.#wake?.();
+      onDone?.();
     });
   }
 
@@ -50,14 +59,13 @@ class Probe {
 
 // Returns the address of another node that answers while the probe is pending. Asks one more node per tick.
 async function findWitness(nodes, probe) {
-  const at = nodes.addresses.indexOf(probe.link.address);
-  const others = [...nodes.addresses.slice(at + 1), ...nodes.addresses.slice(0, at)];
+  const others = nodes.cluster.alternatives(probe.link.address);
   const asked = [];
   try {
     for (let tick = 0; tick < others.length + WITNESS_TICKS; tick += 1) {
-      if (tick < others.length) asked.push(new Probe(nodes.sibling(probe.link, others[tick])));
+      if (tick < others.length) asked.push(new Probe(nodes, nodes.sibling(probe.link, others[tick])));
       if (await probe.endsWithin(1)) break;
-      const witness = asked.find((other) => other.isAnswered);
+      const witness = asked.find((other) => other.response);
       if (witness) return witness.link.address;
     }
     return undefined;
@@ -69,25 +77,58 @@ async function findWitness(nodes, probe) {
   }
 }
 
-// Probes the node once, and abandons the link if the node is frozen.
+async function serves(nodes, link, address, signal) {
+  if (!await accepts(address, signal) || signal.aborted) return false;
+  let probe;
+  await new Promise((resolve) => {
+    probe = new Probe(nodes, nodes.sibling(link, address), resolve);
+    signal.addEventListener('abort', resolve);
+  });
+  probe.cancel();
+  probe.link.client.close();
+  return isServing(probe.response);
+}
+
+// Returns one of the addresses that pass a health check within a short time.
+async function findServing(nodes, link, addresses) {
+  const searches = addresses.map(() => new AbortController());
+  const stop = () => searches.forEach((search) => search.abort());
+  const timer = setTimeout(stop, SEARCH_TICKS * TICK_MS);
+  let found;
+  nodes.atClose.add(stop);
+  await Promise.all(addresses.map(async (address, i) => {
+    if (nodes.isClosed || !await serves(nodes, link, address, searches[i].signal)) return;
+    found ??= address;
+    stop();
+  }));
+  nodes.atClose.delete(stop);
+  clearTimeout(timer);
+  return found;
+}
+
+// Probes the node once, and abandons the link if the node is frozen or not serving.
 async function check(nodes, link) {
   const roundTripMs = nodes.roundTripsMs.get(link.address) ?? 0;
   const doubledMs = Math.min(2 * roundTripMs + TICK_MS, ROUND_TRIP_MAX_MS);
   const distanceTicks = Math.floor(ROUND_TRIPS * roundTripMs / TICK_MS);
   const isConnected = link.answers > 0; // Otherwise the probe also measures the handshake.
   const began = performance.now();
-  const probe = new Probe(link);
+  const probe = new Probe(nodes, link);
   while (!await probe.endsWithin(SUSPECT_TICKS + distanceTicks)) {
     const { answers } = link; // The probe may be queued behind other calls.
     const witness = await findWitness(nodes, probe);
     if (witness && !await probe.endsWithin(GRACE_TICKS + distanceTicks) && link.answers === answers) {
       nodes.roundTripsMs.set(link.address, doubledMs); // If the node was only slow, it gets longer next time.
       probe.cancel();
-      nodes.abandon(link, witness);
+      nodes.abandon(link, witness, 'the node is not responding');
       return;
     }
   }
-  if (isConnected && probe.isAnswered) nodes.roundTripsMs.set(link.address, Math.min((roundTripMs + performance.now() - began) / 2, doubledMs));
+  if (isConnected && probe.response) nodes.roundTripsMs.set(link.address, Math.min((roundTripMs + performance.now() - began) / 2, doubledMs));
+  if (!probe.response || isServing(probe.response)) return;
+  const successor = await findServing(nodes, link, nodes.cluster.alternatives(link.address));
+  if (successor) nodes.abandon(link, successor, 'the node is not serving');
+  else await pause(SEARCH_TICKS);
 }
 
 // Records how long a call took. Fast calls cause no probes, so nothing else would lower an estimate that a freeze has raised.
@@ -98,14 +139,14 @@ function answered(nodes, link, ms) {
 
 // Checks the node for as long as calls use the link.
 async function monitor(nodes, link) {
-  if (link.isMonitored || nodes.addresses.length < 2) return;
+  if (link.isMonitored || !nodes.cluster.mayHaveSeveral) return;
   link.isMonitored = true;
   await pause(PAUSE_TICKS);
-  while (!nodes.isClosed && !link.isFrozen && link.calls.size > 0) {
+  while (!nodes.isClosed && !link.abandoned && link.calls.size > 0) {
     await check(nodes, link);
     await pause(PAUSE_TICKS);
   }
   link.isMonitored = false;
 }
 
-module.exports = { answered, monitor };
+module.exports = { REQUEST, answered, findServing, isServing, monitor };

@@ -8,7 +8,8 @@ const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const { sleep } = require('./abort.js');
 const { checkCallOptions, mayRepeat } = require('./call.js');
-const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, UnknownOutcome } = require('./errors.js');
+const { DISPOSE } = require('./dispose.js');
+const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported, UnknownOutcome } = require('./errors.js');
 const { toMs } = require('./expiry.js');
 const { CALL, optionsOf } = require('./options.js');
 
@@ -16,7 +17,9 @@ const TTL_MIN_MS = 100;
 const TTL_MAX_MS = 86400000;
 const TEXT_MAX = 1024;
 const PAUSE_MS = 100;
+const SERVER_WAIT_MS = 5000; // per Acquire
 const CLEANUP_MS = 1000; // for each step of undoing an aborted acquisition
+const UNDO_MS = 10000; // the same, for one that has failed
 const MARK = '10cc10cc10cc'; // tells a restore that the value is a lock
 
 // Reads a clock that is never set and, on Linux, runs on while the machine sleeps.
@@ -26,6 +29,7 @@ class Lock {
   token = 0n;
   #call;
   #ttlMs;
+  #text;
   #put;
   #sent; // when the last put that committed was first sent
   #isOver = false; // lost or given back
@@ -37,11 +41,12 @@ class Lock {
   constructor(call, key, ttlMs, text) {
     this.key = key;
     this.owner = randomBytes(10).toString('hex') + MARK;
-    this.value = Buffer.from(text === undefined ? this.owner : `${this.owner} ${text}`);
+    this.value = Buffer.from(text ? `${this.owner} ${text}` : this.owner);
     this.condition = mutations.equals(key, this.value);
     this.lost = this.#lost.signal;
     this.#call = call.sequel({ signal: undefined }); // The signal cancels only the acquisition.
     this.#ttlMs = ttlMs;
+    this.#text = text ?? '';
     this.#put = mutations.put(key, this.value, { ttlMs });
   }
 
@@ -64,6 +69,11 @@ class Lock {
     }
   }
 
+  async [DISPOSE]() {
+    if (this.#isOver && !this.lost.aborted) return; // It was released by hand.
+    await this.release();
+  }
+
   #left() {
     return this.#sent + this.#ttlMs - now();
   }
@@ -81,33 +91,74 @@ class Lock {
     this.#lost.abort(reason);
   }
 
-  #commit(mutation, condition, options) {
+  #commit(mutation, condition, options, txnId = outcome.newTxnId()) {
     const { keyspace, nodes } = this.#call;
-    const request = { keyspace, txnId: outcome.newTxnId(), mutations: [mutation], conditions: [condition], hlc: String(nodes.newest) };
+    const request = { keyspace, txnId, mutations: [mutation], conditions: [condition], hlc: String(nodes.newest) };
     return outcome.commit(this.#call.sequel(options), request, false);
   }
 
-  // Tries once. Returns false if the key is another's.
-  static async take(lock, signal) {
+  // Frees the key, and returns whether that worked. Has its own connection, since the database may be closed.
+  async #undo(txnId, isHasty) {
+    const nodes = this.#call.nodes.clone();
+    const options = { nodes, timeoutMs: isHasty ? CLEANUP_MS : Math.min(this.#ttlMs, this.#call.timeoutMs, UNDO_MS) };
+    try {
+      if (!this.token) await outcome.settle(this.#call.sequel(options), txnId, this.key); // The release must not overtake the put.
+      await this.#commit(mutations.remove(this.key), this.condition, options);
+      return true;
+    } catch (error) {
+      return error instanceof ConditionFailed;
+    } finally {
+      nodes.close();
+    }
+  }
+
+  // Sets the token, or returns the holder. The node waits for the lock to be free.
+  async #acquire(call, txnId, waitMs) {
+    const owner = Buffer.from(this.owner.slice(0, -MARK.length), 'hex');
+    const request = { keyspace: call.keyspace, key: this.key, owner, text: Buffer.from(this.#text), ttlMs: Math.ceil(this.#ttlMs), waitMs, txnId };
+    call.serverWaitMs = waitMs;
+    const response = await call.ask('Acquire', { ...request, hlc: String(call.nodes.newest) });
+    call.nodes.observe(response.token);
+    this.token = BigInt(response.token);
+    return holder.leaderOf(response.holder);
+  }
+
+  // Like `#acquire`, for releases up to 0.3.
+  async #putIfAbsent(call, txnId, waitMs) {
+    try {
+      this.token = await this.#commit(this.#put, mutations.absent(this.key), { signal: call.signal }, txnId);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof ConditionFailed)) throw error;
+    }
+    for (const end = now() + waitMs; ; await sleep(Math.min(holder.POLL_MS, end - now()), call.signal)) {
+      const rival = await holder.read(call, this.key);
+      if (!rival || now() >= end) return rival;
+    }
+  }
+
+  // Tries once. Returns whether the lock is held, or else its holder, if that is known.
+  static async take(lock, { signal, waitMs, polls }) {
+    const call = lock.#call.sequel({ signal, timeoutMs: lock.#call.timeoutMs + (polls ? 0 : waitMs) });
+    const txnId = outcome.newTxnId();
     try {
       lock.#sent = now();
-      lock.token = await lock.#commit(lock.#put, mutations.absent(lock.key), { signal });
+      const rival = await (polls ? lock.#putIfAbsent(call, txnId, waitMs) : lock.#acquire(call, txnId, waitMs));
+      if (!lock.token) return { rival };
       if (now() > lock.#sent + lock.#ttlMs / 3) { // The answer was slow, so the key may have ended already.
         lock.#sent = now();
         await lock.#commit(lock.#put, lock.condition, { signal });
       }
     } catch (error) {
-      if (error instanceof ConditionFailed && !signal?.aborted) return false;
-      const options = signal?.aborted ? { timeoutMs: CLEANUP_MS } : {};
-      if (error instanceof UnknownOutcome && signal?.aborted) { // The release must not overtake the put. If this fails, the key expires.
-        await outcome.settle(lock.#call.sequel(options), error.txnId, lock.key).catch(() => {});
-      }
-      if (lock.token || error instanceof UnknownOutcome) await lock.release(options); // The key may be this owner's.
+      if (error instanceof ConditionFailed) return {};
+      const isHasty = signal?.aborted || call.nodes.isClosed;
+      const mayOwn = lock.token || call.isInDoubt || error instanceof UnknownOutcome;
+      if (mayOwn && !await lock.#undo(txnId, isHasty) && call.isInDoubt && !isHasty) throw outcome.unknown(call, txnId, lock.key, error);
       throw error;
     }
     lock.#call.nodes.atClose.add(lock.#closed);
     lock.#plan();
-    return true;
+    return { isHeld: true };
   }
 
   #plan(pauseMs = this.#left() - (this.#ttlMs * 2) / 3) {
@@ -135,15 +186,6 @@ class Lock {
   }
 }
 
-async function awaitFree(call, key, end) {
-  for (;;) {
-    const state = await holder.read(call, key);
-    if (!state.leader) return;
-    if (now() >= end) throw new LockBusy(`"${key}" is held by ${state.leader.owner} ${state.leader.text}`.trimEnd(), { key });
-    await holder.pause(call, key, state, end - now());
-  }
-}
-
 async function take(call, key, text, { ttlMs = 15000, waitMs = Infinity, signal } = {}) {
   if (!(toMs(ttlMs, 'ttlMs') >= TTL_MIN_MS && ttlMs <= TTL_MAX_MS)) {
     throw new InvalidArgument(`the lock TTL must be ${TTL_MIN_MS} to ${TTL_MAX_MS} ms, not ${ttlMs}`);
@@ -151,20 +193,20 @@ async function take(call, key, text, { ttlMs = 15000, waitMs = Infinity, signal 
   if (!(toMs(waitMs, 'waitMs') >= 0)) throw new InvalidArgument(`the wait must be 0 or more, not ${waitMs}`);
   if (key.length === 0) throw new InvalidArgument('the lock key must not be empty');
   if (Buffer.byteLength(text ?? '') > TEXT_MAX) throw new InvalidArgument(`the text has ${Buffer.byteLength(text)} bytes; the limit is ${TEXT_MAX}`);
-  for (const end = now() + waitMs; ;) {
+  for (let end = now() + waitMs, polls = false; ;) {
     signal?.throwIfAborted();
     const lock = new Lock(call, key, ttlMs, text);
     try {
-      if (await Lock.take(lock, signal)) {
-        if (!signal?.aborted) return lock;
-        await lock.release();
-      }
-      await awaitFree(call, key, end);
+      const { isHeld, rival } = await Lock.take(lock, { signal, polls, waitMs: Math.ceil(Math.min(Math.max(0, end - now()), SERVER_WAIT_MS)) });
+      if (isHeld && !signal?.aborted) return lock;
+      if (isHeld) await lock.release();
+      if (rival && now() >= end) throw new LockBusy(`"${key}" is held by ${rival.owner} ${rival.text}`.trimEnd(), { key });
       if (lock.token && now() >= end) throw new LockBusy(`"${key}" expired before the node responded: the TTL is too short`, { key });
     } catch (error) {
       signal?.throwIfAborted();
-      if (!mayRepeat(error) || now() >= end) throw error;
-      await sleep(PAUSE_MS, signal);
+      if (error instanceof NotSupported && !polls) polls = true;
+      else if (mayRepeat(error) && now() < end) await sleep(PAUSE_MS, signal);
+      else throw error;
     }
   }
 }

@@ -3,6 +3,7 @@
 'use strict';
 const { Notifier, onAbort, sleep } = require('./abort.js');
 const { checkCallOptions, mayRepeat } = require('./call.js');
+const { DISPOSE } = require('./dispose.js');
 const { Cancelled, DeadlineExceeded, LightconeError, NotFound, SnapshotTooOld } = require('./errors.js');
 const { checkType, optionsOf } = require('./options.js');
 const { Cursor } = require('./range.js');
@@ -47,6 +48,7 @@ class Mirror {
   #range;
   #table;
   #timestamp = 0n;
+  #cursor; // of the watch, at that timestamp
   #outage; // why the table is stale
   #closed = new AbortController();
   #changed = new Notifier();
@@ -127,6 +129,10 @@ class Mirror {
     await this.#running;
   }
 
+  [DISPOSE]() {
+    return this.close();
+  }
+
   async #run(signal) {
     const { nodes } = this.#call;
     const atClose = () => this.#closed.abort(new Cancelled('the database is closed'));
@@ -151,7 +157,7 @@ class Mirror {
 
   async #follow(needsLoad) {
     const after = needsLoad ? '0' : String(this.#timestamp);
-    const request = { keyspace: this.#call.keyspace, ...this.#range, after, ...WATCH_OPTIONS };
+    const request = { keyspace: this.#call.keyspace, ...this.#range, after, cursor: needsLoad ? undefined : this.#cursor, ...WATCH_OPTIONS };
     let table = needsLoad ? undefined : this.#table;
     let advanced = performance.now();
     for await (const { changes, resolved, expirations } of follow(this.#call, request)) {
@@ -164,7 +170,7 @@ class Mirror {
       } else if (performance.now() - advanced > this.#call.timeoutMs + RESOLVED_INTERVAL_MS) { // A node without a quorum still sends heartbeats.
         this.#outage ??= new DeadlineExceeded(`the mirror has not advanced for ${this.#call.timeoutMs} ms`);
       }
-      [this.#table, this.#timestamp] = [table, table.timestamp];
+      [this.#table, this.#timestamp, this.#cursor] = [table, table.timestamp, request.cursor];
       this.#changed.notify();
     }
   }

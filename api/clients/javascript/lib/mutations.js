@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts of a commit: mutations and conditions.
 'use strict';
+const json = require('./json.js');
 const { InvalidArgument } = require('./errors.js');
 const { endOf, toDue } = require('./expiry.js');
 const { checkType, isRecord, kindOf, optionsOf } = require('./options.js');
@@ -16,6 +17,8 @@ function put(key, value, ...rest) {
   const [row, end] = [{ key: toKey(key), value: toBytes(value, 'value') }, endOf(optionsOf('put', rest, EXPIRY))];
   return end ? { putExpiring: { ...row, ...end } } : { put: row };
 }
+
+const putJson = (key, value, ...rest) => put(key, json.encode(value), optionsOf('putJson', rest, EXPIRY));
 
 function remove(key, ...rest) {
   optionsOf('delete', rest);
@@ -119,6 +122,6 @@ function keyOf(mutation) {
 }
 
 module.exports = {
-  COUNTER, EXPIRY, put, remove, deleteRange, deletePrefix, add, increment, setCounter, addElement, removeElement, emit, consume,
+  COUNTER, EXPIRY, put, putJson, remove, deleteRange, deletePrefix, add, increment, setCounter, addElement, removeElement, emit, consume,
   exists, absent, equals, versionEquals, toMutations, toConditions, keyOf,
 };

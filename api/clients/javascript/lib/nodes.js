@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// The addresses of a cluster, and the connection that calls use at present.
+// The connection that calls use at present, and failover to the next.
 'use strict';
 const grpc = require('@grpc/grpc-js');
 const liveness = require('./liveness.js');
 const probe = require('./probe.js');
 const { HOST } = require('./credentials.js');
 const { Cancelled } = require('./errors.js');
+const { Failback } = require('./failback.js');
 const { secureCredentials } = require('./handshake.js');
+const { Throttle } = require('./throttle.js');
 
 const OPTIONS = {
   'grpc.max_receive_message_length': 20 << 20,
@@ -19,9 +21,21 @@ const OPTIONS = {
 function makeLink(address, files, token) {
   const shown = files ? secureCredentials(files.context) : grpc.credentials.createInsecure();
   const client = new grpc.Client(`dns:///${address}`, shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
-  const state = { calls: new Set(), hasAnswered: false, answers: 0, isMonitored: false, isFrozen: false };
+  const state = {
+    calls: new Set(),
+    hasAnswered: false,
+    answers: 0,
+    progressAt: -Infinity, // when the last response to a request arrived; heartbeats do not count
+    greeting: undefined,
+    isGreeted: false,
+    isLegacy: false, // the node runs release 0.3 or earlier
+    isMonitored: false,
+    abandoned: '', // why its calls were ended
+  };
   return { address, files, token: files && !files.hasPair ? token : '', client, ...state };
 }
+
+const isConnected = ({ client }) => client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
 
 // All calls share one link. A link that was left is closed when its last call has ended.
 class Nodes {
@@ -30,20 +44,23 @@ class Nodes {
   atClose = new Set(); // functions that `close` calls and waits for
   roundTripsMs = new Map(); // by address
   homes = new Map(); // by bare name; an entry never changes
+  throttle = new Throttle();
   #credentials;
-  #turn = 0;
+  #address; // of the present or next link
+  #failback = new Failback();
   #present;
   #links = new Set();
 
-  constructor(addresses, credentials) {
-    this.addresses = addresses;
+  constructor(cluster, credentials) {
+    this.cluster = cluster;
+    [this.#address] = cluster.addresses;
     this.#credentials = credentials;
   }
 
   // Returns an independent connection that starts at the current address.
   clone() {
-    const other = new Nodes(this.addresses, this.#credentials);
-    other.#turn = this.#turn;
+    const other = new Nodes(this.cluster, this.#credentials);
+    other.#address = this.#address;
     other.roundTripsMs = this.roundTripsMs;
     other.homes = this.homes;
     return other;
@@ -53,14 +70,28 @@ class Nodes {
     if (BigInt(timestamp) > this.newest) this.newest = BigInt(timestamp);
   }
 
+  checkOpen() {
+    if (this.isClosed) throw new Cancelled('the database is closed');
+  }
+
   // Returns the present link. Its user keeps each gRPC call in `calls` until `release`.
   link() {
-    if (this.isClosed) throw new Cancelled('the database is closed');
+    this.checkOpen();
     const link = this.#present;
     const files = this.#credentials?.files(!link);
-    if (!link || (link.files && link.files !== files)) this.#dial(files); // A channel keeps its certificates, also when it dials again.
+    // A channel that reconnects by itself would keep its certificates, and could reach another cluster without a greeting.
+    if (!link || (link.files && link.files !== files) || (link.isGreeted && !isConnected(link))) this.#dial(files);
+    if (!this.#present.isGreeted) this.cluster.refresh();
+    if (this.#failback.startsProbe(performance.now())) this.#failBack(this.#present);
     liveness.monitor(this, this.#present);
     return this.#present;
+  }
+
+  async #failBack(link) {
+    const serving = await liveness.findServing(this, link, this.cluster.earlier(link.address));
+    if (link !== this.#present || !this.#failback.onProbe(serving !== undefined, performance.now())) return;
+    [this.#present, this.#address] = [undefined, serving];
+    this.release(link);
   }
 
   // Returns a link to another node, with the same certificates and no token.
@@ -71,14 +102,14 @@ class Nodes {
   // Replaces the present link, at the present address.
   #dial(files) {
     const old = this.#present;
-    this.#present = makeLink(this.addresses[this.#turn % this.addresses.length], files, this.#credentials?.token);
+    this.#present = makeLink(this.#address, files, this.#credentials?.token);
     this.#links.add(this.#present);
     if (old) this.release(old);
   }
 
   // Returns what TLS has to do with the failure of a new link, if anything. Goes on in plain where that is allowed.
   async examine(link, timeoutMs) {
-    if (link.hasAnswered || link.isFrozen || (this.#credentials && !link.files)) return undefined;
+    if (link.hasAnswered || link.abandoned || (this.#credentials && !link.files)) return undefined;
     link.finding ??= probe.examine(link.address, this.#credentials?.files(true), timeoutMs);
     const { cause, isPlain } = await link.finding;
     if (!(isPlain && this.#credentials.allowsPlain)) return cause;
@@ -92,20 +123,18 @@ class Nodes {
   }
 
   // Goes on to the next address, unless another call has done so.
-  leave(link) {
+  leave(link, successor) {
     if (!link || link !== this.#present) return;
     this.#present = undefined;
-    this.#turn += 1;
+    this.#address = successor ?? this.cluster.others(link.address)[0] ?? link.address;
+    this.#failback.onFailover(performance.now());
     this.release(link);
   }
 
-  // Ends all calls on the link of a frozen node, as a broken connection would.
-  abandon(link, successor) {
-    link.isFrozen = true;
-    if (link === this.#present) {
-      this.#present = undefined;
-      this.#turn = this.addresses.indexOf(successor);
-    }
+  // Ends all calls on the link, as a broken connection would.
+  abandon(link, successor, reason) {
+    link.abandoned = reason;
+    this.leave(link, successor);
     link.calls.forEach((call) => call.cancel());
     this.release(link);
   }

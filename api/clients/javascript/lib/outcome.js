@@ -4,7 +4,6 @@
 const { randomBytes } = require('node:crypto');
 const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
-const { warnIfSkipped } = require('./default_ttl.js');
 const { ConditionFailed, DeadlineExceeded, FailedPrecondition, Unavailable, UnknownOutcome } = require('./errors.js');
 const { keyOf } = require('./mutations.js');
 
@@ -37,7 +36,13 @@ async function settle(call, txnId, key) {
 }
 
 // Settles a commit that is in doubt, within a timeout of its own.
-const resolve = (call, txnId, key) => settle(call.sequel(), txnId, key).catch((error) => { throw unknown(call, txnId, key, error); });
+// Its `request` returns the whole outcome. TxnStatus also works with released nodes, and if the request itself cannot get through.
+async function resolve(call, txnId, key, request) {
+  const sequel = call.sequel();
+  const whole = request && !call.isNodeLegacy
+    && await sequel.once('Commit', wire.encode('Commit', sequel.addressed({ ...request, settle: true }))).catch(() => {});
+  return whole || settle(sequel, txnId, key).catch((error) => { throw unknown(call, txnId, key, error); });
+}
 
 // Returns the error to tell of a commit that was settled as aborted.
 function withoutDoubt(error) {
@@ -49,7 +54,7 @@ function conditionFailed({ failedCondition: position, failedKey, stockElsewhere 
   const failed = (key, what) => new ConditionFailed(`"${key}": ${shortage || what}`, { key, stockElsewhere: BigInt(stockElsewhere) });
   if (position < conditions.length) return failed(conditions[position].key, 'the condition does not hold');
   const mutation = mutations[position - conditions.length];
-  if (mutation) return failed(keyOf(mutation), mutation.consume ? 'the outbox message was already consumed' : 'the counter would go out of bounds');
+  if (mutation) return failed(failedKey?.length > 0 ? failedKey : keyOf(mutation), mutation.consume ? 'the outbox message was already consumed' : 'the counter would go out of bounds');
   const what = 'a counter would go out of bounds, or an outbox message was already consumed';
   return failedKey?.length > 0 ? failed(failedKey, what) : new ConditionFailed(what);
 }
@@ -68,16 +73,14 @@ function send(call, request, maySettle) {
     if (!call.isInDoubt || (isSettled(error) && error.txnId.equals(request.txnId))) throw error;
     const home = homeOf(request.mutations, request.conditions);
     if (!maySettle) throw unknown(call, request.txnId, home, error);
-    const told = await resolve(call, request.txnId, home);
+    const told = await resolve(call, request.txnId, home, request);
     if (told.result === ABORTED) throw withoutDoubt(error);
     return told;
   });
 }
 
 async function commit(call, request, maySettle) {
-  const timestamp = timestampOf(call, await send(call, request, maySettle), request);
-  await warnIfSkipped(call, request.mutations);
-  return timestamp;
+  return timestampOf(call, await send(call, request, maySettle), request);
 }
 
 // Commits one increment, and returns the counter's new value.
@@ -88,9 +91,8 @@ async function increment(call, request, maySettle) {
     const fields = { keyspace: call.fullName, key: keyOf(request.mutations[0]), txnId: request.txnId, cause };
     throw new UnknownOutcome('the increment was applied, but its result could not be retrieved', fields);
   };
-  // A settled outcome has no values. Resending the commit returns them without applying it again.
+  // TxnStatus returns no values. Resending the commit returns them without applying it again.
   const { counters: [counter] } = outcome.counters ? outcome : await call.sequel().ask('Commit', request).catch(lost);
-  await warnIfSkipped(call, request.mutations);
   return counter ? BigInt(counter.value) : lost();
 }
 
@@ -101,4 +103,4 @@ function newTxnId() {
   return id;
 }
 
-module.exports = { COMMITTED, ABORTED, newTxnId, homeOf, settle, resolve, withoutDoubt, timestampOf, commit, increment };
+module.exports = { COMMITTED, ABORTED, newTxnId, homeOf, unknown, settle, resolve, withoutDoubt, timestampOf, commit, increment };

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Finds out why a connection has failed, with short ones of its own: gRPC does not tell. They carry no call and no token.
 'use strict';
+const { once } = require('node:events');
 const net = require('node:net');
 const tls = require('node:tls');
+const { split } = require('./cluster.js');
 const { HOST } = require('./credentials.js');
 
 const HINT_PATIENCE_MS = 1000; // What a client without TLS spends on a node that may be dead.
@@ -12,7 +14,7 @@ const PREFACE = Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0
 // Tells by `isGreeted` whether the node begins HTTP/2. With TLS 1.3 only this shows that it has accepted the client.
 // `distrust` is what is wrong with the node's certificate.
 function greet(address, tlsOptions, deadline) {
-  const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address);
+  const [host, port] = split(address);
   return new Promise((resolve) => {
     const place = { host, port: Number(port) };
     const socket = tlsOptions ? tls.connect({ ...place, servername: HOST, ALPNProtocols: ['h2'], ...tlsOptions }) : net.connect(place);
@@ -53,4 +55,11 @@ async function examine(address, files, timeoutMs) {
   return { cause: 'the node does not use TLS; use prefer:DIR while migrating a cluster to TLS', isPlain: true };
 }
 
-module.exports = { examine };
+// Unlike gRPC's, this connection attempt can be canceled, so a host that drops all packets does not keep the process alive.
+async function accepts(address, signal) {
+  const [host, port] = split(address);
+  const socket = net.connect({ host, port: Number(port) }).on('error', () => {});
+  return once(socket, 'connect', { signal }).then(() => true, () => false).finally(() => socket.destroy());
+}
+
+module.exports = { accepts, examine };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Key ranges: [start, end), where an empty end is unbounded.
 'use strict';
+const warn = require('./warn.js');
 const { InvalidArgument } = require('./errors.js');
 const { toFlag, toInteger } = require('./options.js');
 const { isPacked } = require('./tuple.js');
@@ -21,12 +22,32 @@ const laterStart = (a, b) => (a.compare(b) >= 0 ? a : b);
 const earlierEnd = (a, b) => (b.length === 0 || (a.length > 0 && a.compare(b) <= 0) ? a : b);
 const isEmpty = ({ start, end }) => end.length > 0 && start.compare(end) >= 0;
 
+// Returns the smallest greater key, or an empty one if there is none.
+const keyAfter = (key) => extend(key, 0);
+
+function rangeOfKey(key) {
+  const start = toKey(key);
+  if (start.length === 0) throw new InvalidArgument('the key must not be empty');
+  return { start, end: keyAfter(start) };
+}
+
+// A bound outside the prefix was probably meant as relative to it. Releases accepted one, so it is an error only if it excludes every key.
+function checkBound(name, bound, isLower, { start, end }) {
+  const isAbove = end.length > 0 && bound.compare(end) > 0;
+  if (bound.length === 0 || !(isAbove || bound.compare(start) < 0)) return;
+  const text = `${name} is outside the prefix; a bound is a whole key, so it must begin with the prefix`;
+  if (isLower === isAbove) throw new InvalidArgument(text);
+  warn.aboutArgument(`${text}, or it has no effect`);
+}
+
 // Returns the intersection of a prefix and bounds.
 function rangeOf(prefix = '', { start = '', end = '' } = {}) {
   const [first, low, high] = [toKey(prefix, 'prefix'), toKey(start, 'start'), toKey(end, 'end')];
   if (high.length > 0 && low.compare(high) > 0) throw new InvalidArgument('start must not be greater than end, even in a reverse scan');
   // After a tuple, 0xff can only continue its last element, as in "a\0b" after "a".
   const last = Array.isArray(prefix) || isPacked(prefix) ? extend(first, 0xff) : prefixEnd(first);
+  checkBound('start', low, true, { start: first, end: last });
+  checkBound('end', high, false, { start: first, end: last });
   return { start: laterStart(first, low), end: earlierEnd(last, high) };
 }
 
@@ -38,7 +59,8 @@ class Cursor {
     this.range = { ...rangeOf(prefix, options), reverse: toFlag(reverse, 'reverse') };
     this.left = limit === Infinity ? limit : toInteger(limit, 'limit', 1);
     if (last.length === 0) return;
-    const next = extend(last, 0);
+    checkBound('after', last, !reverse, rangeOf(prefix));
+    const next = keyAfter(last);
     if (reverse) this.range.end = earlierEnd(this.range.end, last);
     else if (next.length > 0) this.range.start = laterStart(this.range.start, next);
     else this.left = 0; // `after` is the greatest possible key.
@@ -54,4 +76,4 @@ class Cursor {
   }
 }
 
-module.exports = { RANGE, SCAN, Cursor, isEmpty, rangeOf };
+module.exports = { RANGE, SCAN, Cursor, isEmpty, keyAfter, rangeOf, rangeOfKey };

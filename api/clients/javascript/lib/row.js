@@ -3,24 +3,17 @@
 'use strict';
 const { InvalidArgument } = require('./errors.js');
 const { othersOf } = require('./homes.js');
+const { serializable } = require('./json.js');
 const { optionsOf } = require('./options.js');
 const { toBytes } = require('./values.js');
 
-// Adds fields that are not enumerable, so they do not affect how the object compares or prints.
-function withHidden(object, fields) {
-  for (const name in fields) Object.defineProperty(object, name, { value: fields[name] });
-  return object;
+function fieldsOf(key, { value, expiresAt, version, others }) {
+  return { key, value, expiresAt: BigInt(expiresAt), version: BigInt(version), others: othersOf(others) };
 }
 
-function rowOf(key, { value, expiresAt, version, others }) {
-  return withHidden({ key, value, expiresAt: BigInt(expiresAt) }, { version: BigInt(version), others: othersOf(others) });
-}
+const rowsOf = (keys, rows) => rows.map((row, i) => (row.found ? serializable(fieldsOf(keys[i], row)) : undefined));
 
-const rowsOf = (keys, rows) => rows.map((row, i) => (row.found ? rowOf(keys[i], row) : undefined));
-
-function pairOf({ key, value, expiresAt, version, others }) {
-  return withHidden([key, value], { key, value, expiresAt: BigInt(expiresAt), version: BigInt(version), others: othersOf(others) });
-}
+const pairOf = (row) => Object.assign([row.key, row.value], fieldsOf(row.key, row));
 
 function elements(value = '', ...surplus) {
   optionsOf('elements', surplus);

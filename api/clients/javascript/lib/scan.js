@@ -5,31 +5,47 @@ const { Missing } = require('./partial.js');
 const { pairOf } = require('./row.js');
 
 // Sets `request.at` to the snapshot's timestamp.
-async function* rows(call, cursor, request) {
+async function* pages(call, cursor, request) {
+  let sent;
+  let token;
+  // The node's cursor keeps the scan in its keyspace after a rename. Releases up to 0.3 need the remaining range instead.
+  function resume() {
+    if (token?.length > 0 && !call.isNodeLegacy) return { ...sent, cursor: token, partialToken: request.partialToken };
+    [sent, token] = [{ ...request, ...cursor.range, limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true }, undefined];
+    return sent;
+  }
   call.signal?.throwIfAborted();
   call.renew();
   while (!cursor.isDone) {
-    const stream = call.open('Scan', { ...request, ...cursor.range, limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true });
+    let stream;
     try {
+      stream = await call.open('Scan', resume);
       while (!cursor.isDone) {
-        const page = await stream.receive(call.patience());
+        const page = await stream.receive(call.patience(), call.limit());
         cursor.advance(page.rows.length, page);
+        token = page.cursor;
         if (request.at === '0') request.at = page.header.certificate?.timestamp ?? '0';
         call.nodes.observe(request.at);
         if (page.partialToken?.length > 0) request.partialToken = page.partialToken;
-        if (page.missing) yield new Missing(page.missing);
-        for (const row of page.rows) {
-          call.signal?.throwIfAborted();
-          yield pairOf(row);
-        }
+        yield page;
         call.renew();
       }
     } catch (error) {
       await call.recover(error);
     } finally {
-      stream.close();
+      stream?.close();
     }
   }
 }
 
-module.exports = { rows };
+async function* rows(call, cursor, request) {
+  for await (const page of pages(call, cursor, request)) {
+    if (page.missing) yield new Missing(page.missing);
+    for (const row of page.rows) {
+      call.signal?.throwIfAborted();
+      yield pairOf(row);
+    }
+  }
+}
+
+module.exports = { pages, rows };

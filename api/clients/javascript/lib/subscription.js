@@ -15,6 +15,7 @@ const FLUSH_MAX_MS = 30000; // to close with unconfirmed answers
 const LEAVE_MAX_MS = 2000; // to close without any
 const FLUSH_TURNS = 3; // of the event loop: gRPC writes one request per turn, and timers run in between
 const TICK_MAX_MS = 250;
+const CONSUMER_HEARTBEAT_MS = 2000; // A request is sent twice as often.
 
 class Subscription {
   #parent;
@@ -28,6 +29,7 @@ class Subscription {
   #running;
   #failure;
   #ticker;
+  #beatAt = 0;
   #deadline;
   #hasConnected = false;
   #waiting = 0; // calls of `take`
@@ -67,6 +69,16 @@ class Subscription {
   // The application is working on a message, and not waiting for another.
   get isBusy() {
     return this.#waiting === 0 && this.#leases.hasRunning;
+  }
+
+  dueOf(lease) {
+    return this.#leases.dueOf(lease);
+  }
+
+  // Gives up the overdue messages now.
+  renew() {
+    this.#leases.renew(performance.now());
+    this.#flush();
   }
 
   detach(lease) {
@@ -129,6 +141,10 @@ class Subscription {
     if (!this.#stream) return;
     this.#leases.renew(performance.now());
     this.#flush();
+    if (performance.now() - this.#beatAt >= CONSUMER_HEARTBEAT_MS / 2) {
+      this.#beatAt = performance.now();
+      this.#stream.send({});
+    }
     this.#ticker = setTimeout(() => this.#tick(), Math.min(this.#leases.visibilityMs / 8, TICK_MAX_MS));
   }
 
@@ -154,13 +170,14 @@ class Subscription {
 
   async #session() {
     const call = this.#call;
-    const stream = call.open('Subscribe');
+    const stream = await call.open('Subscribe');
     try {
       this.#stream = stream;
       this.#received = 0;
       this.#leases.connected(performance.now());
       const answers = this.#leases.drain(ANSWERS_MAX);
-      stream.send(call.addressed({ keyspace: call.keyspace, topic: this.topic, room: this.#isLeaving ? 1 : this.#room, confirm: true, answers }));
+      const room = this.#isLeaving ? 1 : this.#room;
+      stream.send(call.addressed({ keyspace: call.keyspace, topic: this.topic, room, confirm: true, heartbeatMs: CONSUMER_HEARTBEAT_MS, answers }));
       if (this.#isLeaving) this.#halfClose();
       this.#flush();
       for (let visibilityMs; ;) {

@@ -3,13 +3,15 @@
 'use strict';
 const { onAbort } = require('./abort.js');
 const { HEARTBEAT_MS } = require('./call.js');
+const { DISPOSE } = require('./dispose.js');
 const { Cancelled, NotSupported } = require('./errors.js');
 const { othersOf } = require('./homes.js');
+const { serializable } = require('./json.js');
 const { optionsOf } = require('./options.js');
 
 // Fields at their defaults are not enumerable, so a plain change compares and prints as its key, value and timestamp.
 function toChange({ key, deleted, value, timestamp, expiresAt, expired, old, others }) {
-  return Object.defineProperties({ key, value: deleted ? undefined : value, timestamp: BigInt(timestamp) }, {
+  return Object.defineProperties(serializable({ key, value: deleted ? undefined : value, timestamp: BigInt(timestamp) }), {
     expiresAt: { value: BigInt(expiresAt), enumerable: expiresAt !== '0' },
     expired: { value: expired, enumerable: expired },
     others: { value: othersOf(others), enumerable: others.length > 0 },
@@ -17,15 +19,19 @@ function toChange({ key, deleted, value, timestamp, expiresAt, expired, old, oth
   });
 }
 
+// Keeps `request.cursor` at the last batch.
 async function* follow(call, request) {
   let resolved = BigInt(request.after);
   call.renew();
   while (!call.nodes.isClosed) {
-    const stream = call.open('Watch', { ...request, after: String(resolved) });
+    let stream;
     let expirations = false;
     try {
+      stream = await call.open('Watch', () => ({ ...request, after: String(resolved), cursors: true }));
       for (const held = []; ;) { // a part of one timestamp or restore; it comes again after a break
         const message = await stream.receive(call.patience() + HEARTBEAT_MS);
+        // Releases up to 0.3 resume by `after` alone.
+        if (message.cursor.length > 0 || BigInt(message.resolved) > resolved) request.cursor = message.cursor;
         if (BigInt(message.resolved) > resolved) resolved = BigInt(message.resolved);
         for (const change of message.changes) held.push(toChange(change));
         const end = held.findIndex((change) => change.timestamp > resolved);
@@ -36,7 +42,7 @@ async function* follow(call, request) {
     } catch (error) {
       if (!call.nodes.isClosed) await call.recover(error);
     } finally {
-      stream.close();
+      stream?.close();
     }
   }
 }
@@ -103,6 +109,10 @@ class Watch {
     optionsOf('watch.close', rest);
     this.#closed.abort();
     await this.#batches.return();
+  }
+
+  [DISPOSE]() {
+    return this.close();
   }
 }
 

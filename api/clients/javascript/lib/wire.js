@@ -5,11 +5,14 @@ const grpc = require('@grpc/grpc-js');
 const protobuf = require('protobufjs');
 const liveness = require('./liveness.js');
 const schema = require('./schema.js');
+const warn = require('./warn.js');
 const { onAbort } = require('./abort.js');
-const { Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, Unavailable, fromDetail } = require('./errors.js');
+const { Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, fromDetail } = require('./errors.js');
 
 const MESSAGE_MAX = 17 << 20; // A node's gRPC refuses more without a detail, which would look like a lost answer.
 const GRACE_MS = 10;
+const OPTIONAL = ['Count', 'Hello', 'Acquire', 'Observe', 'Tally', 'Amend']; // Some releases lack them, and some Admin methods.
+const TOO_LARGE = /http.*status\D{0,8}413\b/i;
 const SCHEMA = protobuf.parse(schema).root.resolveAll().lookup('lightcone.v1');
 const same = (bytes) => bytes;
 const decode = (type, bytes) => type.toObject(type.decode(bytes), { longs: String, enums: String, defaults: true, oneofs: true });
@@ -35,19 +38,47 @@ const isAdmin = (method) => METHODS[method].path.includes('.Admin/');
 
 const silence = ({ address }) => new DeadlineExceeded('the node did not respond in time', { address });
 
-function translate(nodes, link, error, signal) {
+// Calls `giveUp` after `silenceMs` in which the link makes no progress, or after `limitMs` in all. Returns a function that disarms it.
+function watchProgress(link, silenceMs, limitMs, giveUp) {
+  const began = performance.now();
+  let alarm;
+  function arm(isGrace) {
+    const leftMs = Math.min(Math.max(began, link.progressAt) + silenceMs, began + limitMs) - performance.now();
+    if (leftMs > 0) alarm = setTimeout(arm, Math.ceil(leftMs), false);
+    else if (isGrace) giveUp();
+    else alarm = setTimeout(arm, GRACE_MS, true); // After a blocked event loop, timers fire before the messages that arrived meanwhile are read.
+  }
+  arm(false);
+  return () => clearTimeout(alarm);
+}
+
+function translate(nodes, link, method, error, signal) {
   const [detail] = error.metadata?.get('lightcone-error-bin') ?? [];
-  if (detail) return fromDetail(decode(SCHEMA.lookupType('ErrorDetail'), detail), link.address);
+  if (detail) {
+    const fields = decode(SCHEMA.lookupType('ErrorDetail'), detail);
+    // A node cannot know that this package repeats only idempotent changes.
+    if ((isAdmin(method) || method === 'Amend') && fields.action === 'ACTION_GIVE_UP') delete fields.action;
+    const told = fromDetail(fields, link.address);
+    if (told.reason === 'WRONG_CLUSTER') nodes.cluster.foreign.add(link.address);
+    return told;
+  }
   if (nodes.isClosed) return new Cancelled('the database is closed');
   if (error.code === grpc.status.CANCELLED && signal?.aborted) return new Cancelled('the call was aborted', { address: link.address });
-  if (link.isFrozen) return new Unavailable('the node is not responding', { address: link.address });
+  if (link.abandoned) return new Unavailable(link.abandoned, { address: link.address });
+  if (error.code === grpc.status.UNIMPLEMENTED && method !== 'MapGet' && (isAdmin(method) || OPTIONAL.includes(method))) {
+    return new NotSupported(`the node does not support ${method}; upgrade the cluster`, { address: link.address });
+  }
+  if (TOO_LARGE.test(error.details)) {
+    const message = "a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size";
+    return new ResourceExhausted(message, { address: link.address });
+  }
   if (error.code === grpc.status.DEADLINE_EXCEEDED) return silence(link);
   return new Unavailable(`the node cannot be reached: ${error.details ?? error.message}`, { address: link.address });
 }
 
 // Returns the last arguments of a gRPC call.
-function settings(link, { timeoutMs, headers = {} }) {
-  const metadata = grpc.Metadata.fromHttp2Headers(headers);
+function settings(nodes, link, { timeoutMs, headers }) {
+  const metadata = grpc.Metadata.fromHttp2Headers({ ...headers, ...nodes.cluster.headers });
   if (link.token) metadata.set('authorization', `Bearer ${link.token}`);
   return [metadata, { deadline: Math.ceil(Date.now() + timeoutMs) }];
 }
@@ -57,21 +88,27 @@ async function unary(nodes, link, method, request, options) {
   const began = performance.now();
   let call;
   let unsubscribe;
+  let disarm;
+  let isSilent = false;
   try {
     const answer = await new Promise((resolve, reject) => {
-      call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(link, options), (error, value) => (error ? reject(error) : resolve(value)));
+      call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(nodes, link, options), (error, value) => (error ? reject(error) : resolve(value)));
       link.calls.add(call);
       unsubscribe = onAbort(options.signal, () => call.cancel());
+      disarm = options.silenceMs < options.timeoutMs ? watchProgress(link, options.silenceMs, Infinity, () => {
+        isSilent = true;
+        call.cancel();
+      }) : undefined;
     });
     link.hasAnswered = true;
-    liveness.answered(nodes, link, performance.now() - began);
+    link.progressAt = performance.now();
+    liveness.answered(nodes, link, link.progressAt - began);
+    warn.fromNode(answer.header?.warning);
     return answer;
   } catch (error) {
-    if (error.code === grpc.status.UNIMPLEMENTED && isAdmin(method)) {
-      throw new NotSupported(`the node does not support ${method}; upgrade the cluster`, { address: link.address });
-    }
-    throw translate(nodes, link, error, options.signal);
+    throw isSilent ? silence(link) : translate(nodes, link, method, error, options.signal);
   } finally {
+    disarm?.();
     unsubscribe?.();
     nodes.release(link, call);
   }
@@ -94,8 +131,8 @@ class Stream {
     this.#nodes = nodes;
     this.#method = method;
     this.#call = request
-      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, encode(method, request), ...settings(link, options))
-      : link.client.makeBidiStreamRequest(name, same, responseDeserialize, ...settings(link, options));
+      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, encode(method, request), ...settings(nodes, link, options))
+      : link.client.makeBidiStreamRequest(name, same, responseDeserialize, ...settings(nodes, link, options));
     // grpc-js emits an error without destroying the stream, so it would miss an iterator that has not begun.
     this.#call.on('error', (error) => this.#call.destroy(error));
     this.#messages = this.#call[Symbol.asyncIterator]();
@@ -114,19 +151,18 @@ class Stream {
     if (this.#call.writable) this.#call.end();
   }
 
-  // Returns the next message. The end of the stream, and a silence of `patienceMs`, are errors.
-  async receive(patienceMs) {
-    const giveUp = () => {
+  // Returns the next message; the end of the stream is an error. Waits for `patienceMs`, or up to `limitMs` while other requests get responses.
+  async receive(patienceMs, limitMs = 0) {
+    const disarm = watchProgress(this.link, patienceMs, Math.max(patienceMs, limitMs), () => {
       this.#isSilent = true;
       this.#call.cancel();
-    };
-    // After a blocked event loop, timers fire before the messages that arrived meanwhile are read.
-    let alarm = setTimeout(() => { alarm = setTimeout(giveUp, GRACE_MS); }, patienceMs);
+    });
     const { value, done } = await this.#messages.next()
-      .catch((error) => { throw this.#isSilent ? silence(this.link) : translate(this.#nodes, this.link, error, this.#signal); })
-      .finally(() => clearTimeout(alarm));
+      .catch((error) => { throw this.#isSilent ? silence(this.link) : translate(this.#nodes, this.link, this.#method, error, this.#signal); })
+      .finally(disarm);
     if (done) throw new Unavailable('the node closed the stream', { address: this.link.address });
     this.link.answers += 1;
+    if (limitMs > 0) this.link.progressAt = performance.now();
     return value;
   }
 
