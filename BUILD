@@ -5,6 +5,7 @@ package(default_visibility = ["//tests:__subpackages__"])
 exports_files(
     [
         ".clang-format",
+        "LICENSE",
         "README.md",
         "WORKSPACE",
     ] + glob(["docs/**/*.md"]),

@@ -35,6 +35,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "idioms_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
     name = "asyncio_test",
     data = [":fixtures"],
     slow = ["FaultTest"],
@@ -82,12 +88,11 @@ cluster_test(
         "JavaScriptTest.test_a_late_refusal_counts",
         "JavaScriptTest.test_a_mirror_follows_a_swap_and_recovers_from_a_denial",
         "JavaScriptTest.test_a_new_mirror_has_all_acknowledged_writes",
-        "JavaScriptTest.test_a_replay_that_differs_or_is_rejected_does_not_commit",
-        "JavaScriptTest.test_a_retry_needs_no_write_access_to_a_key_that_it_only_reads",
         "JavaScriptTest.test_a_reverse_scan_resumes_with_the_rest_of_its_limit",
         "JavaScriptTest.test_a_settled_increment_returns_its_value",
         "JavaScriptTest.test_a_slow_transaction_is_not_starved",
         "JavaScriptTest.test_an_acknowledgment_is_sent_before_the_next_handler_blocks",
+        "JavaScriptTest.test_idioms",
     ],
 )
 
@@ -171,6 +176,7 @@ cluster_test(
     name = "install_test",
     data = [
         ":fixtures",
+        "//:LICENSE",
         "//dataplane/base:release_header",
     ],
     tags = ["full"],

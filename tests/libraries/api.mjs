@@ -17,7 +17,8 @@ const settle = async (result) => (result?.[Symbol.asyncIterator] ? take(result) 
 // The positional arguments of each call.
 const CALLS = {
   home: [], addElement: ['k', 'e'], removeElement: ['k', 'e'], elements: [Buffer.alloc(0)],
-  getPartial: [['k']], scanPartial: [''],
+  getPartial: [['k']], scanPartial: [''], getJson: ['k'], putJson: ['k', 1], clearRange: ['k', 'l'], clearPrefix: ['k'], watchKey: ['k'],
+  backlog: ['mails'], deadLetters: ['mails', 'k'], requeueDeadLetters: ['mails', 'k'], dropDeadLetters: ['mails', 'k'], cancelMessages: ['mails', 'k'],
   get: ['k'], getMany: [['k']], getRow: ['k'], getRows: [['k']], scan: ['k'], count: ['k'], put: ['k', 'v'], delete: ['k'], deleteRange: ['k', 'l'],
   deletePrefix: ['k'], add: ['k', 1], increment: ['k', 1], setCounter: ['k', 1], commit: [[put('k', 'v')]], transact: [assert.fail],
   settle: [randomBytes(16), 'k'], consume: ['mails'], work: ['mails', assert.fail], watch: ['k'], mirror: ['k'], lock: ['k'], campaign: ['k', 'me'],

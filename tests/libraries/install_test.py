@@ -38,12 +38,18 @@ class SourcesTest(unittest.TestCase):
     def test_both_packages_have_the_same_names(self):
         names = json.loads(run(NODE, "-p", "JSON.stringify(Object.keys(require('lightcone-db')))", cwd=node_project()))
         types = ["Database", "Transaction", "Effect", "Change", "Watch", "Mutation", "Condition", "Row", "Other", "Lock", "Leader",
-                 "Consumer", "Mirror"]
+                 "Consumer", "Mirror", "Backlog", "DeadLetter", "TypedKey"]
         self.assertCountEqual(names + types, [re.sub("_(.)", lambda it: it[1].upper(), name) for name in lightcone.__all__])
         (node_project() / "names.cts").write_text(f"import lightcone = require('lightcone-db');\nconst {{ {', '.join(f'{n}: _{n}' for n in names)} }}"
-                                                  f" = lightcone;\ntype All = [{', '.join('lightcone.' + name for name in types)}];\n")
+                                                  f" = lightcone;\ntype All = [{', '.join('lightcone.' + name for name in types)}<1>];\n")
         run(NODE, "node_modules/typescript/bin/tsc", "--noEmit", "--strict", "--skipDefaultLibCheck", "--module", "node16", "--target", "es2022",
             "--lib", "es2022", "typed.mts", "names.cts", cwd=node_project())
+
+    def test_both_packages_contain_the_license(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        run(sys.executable, *PIP, "install", "--no-index", "--no-deps", "--target", folder, CLIENTS / "python")
+        copies = [*folder.glob("*.dist-info/LICENSE"), node_project() / "node_modules/lightcone-db/LICENSE"]
+        self.assertEqual([copy.read_text() == (ROOT / "LICENSE").read_text() for copy in copies], [True, True])
 
     def test_the_lock_file_names_no_registry(self):
         self.assertNotIn('"resolved"', (HERE / "package-lock.json").read_text())
@@ -76,10 +82,14 @@ class InstallTest(LibraryCase):
         self.outside(sys.executable, *PIP, "wheel", "--no-index", "--no-deps", *self.folder.glob("*.tar.gz"))
         python = self.install(*self.folder.glob("*.whl"))
         self.assert_sells_once(python, EXAMPLES / "shop.py")
-        (self.folder / "wrong.py").write_text("import lightcone\nlightcone.connect().put('a', 5)\nlightcone.connect().get('a').decode()\n")
+        (self.folder / "wrong.py").write_text("import lightcone\nlightcone.connect().put('a', 5)\nlightcone.connect().get('a').decode()\n"
+                                              "db, key = lightcone.connect(), lightcone.Subspace[int]('n').key()\n"
+                                              "db.put_json(key, db.get_json(key) or 0)\n"
+                                              "text: str = db.get_json(key)\ndb.put_json(key, 'one')\n")
         checked = subprocess.run([python, "-m", "mypy", "--strict", "--cache-dir", os.devnull, EXAMPLES / "shop.py", "wrong.py"],
                                  cwd=self.folder, env=OUTSIDE, capture_output=True, text=True, check=False).stdout
-        self.assertEqual(re.findall(r"(?m)^(\S+): error: .*\[(.*)\]$", checked), [("wrong.py:2", "arg-type"), ("wrong.py:3", "union-attr")], checked)
+        self.assertEqual(re.findall(r"(?m)^(\S+): error: .*\[(.*)\]$", checked),
+                         [("wrong.py:2", "arg-type"), ("wrong.py:3", "union-attr"), ("wrong.py:6", "assignment"), ("wrong.py:7", "misc")], checked)
 
     def test_python_out_of_a_clone(self):
         self.assert_sells_once(self.install("--editable", self.clone / "api/clients/python"), EXAMPLES / "shop.py")
@@ -109,6 +119,16 @@ class InstallTest(LibraryCase):
         for words in (["app.cjs"], ["app.mjs", "--format=esm", f"--banner:js={banner}"]):
             self.assertEqual(bundled(*words), [str(2**62 + 1), "ConditionFailed"])
         self.assertRaisesRegex(AssertionError, r"(?m)^Error: gRPC needs .* --banner:js", bundled, "app.mjs", "--format=esm")
+
+    def test_javascript_from_a_git_address(self):
+        git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org"]
+        for words in (["init"], ["add", "."], ["commit", "-m", "all"]):
+            run(*git, *words, cwd=self.clone)
+        run(*git, "branch", "npm", run(*git, "commit-tree", "-m", "npm", "HEAD:api/clients/javascript", cwd=self.clone).strip(), cwd=self.clone)
+        for file in (HERE / "package.json", HERE / "package-lock.json", EXAMPLES / "shop.mjs"):
+            shutil.copy(file, self.folder)
+        self.outside("npm", "install", *NPM_OPTIONS, "--omit=dev", f"git+file://{self.clone}#npm")
+        self.assert_sells_once(NODE, "shop.mjs", more="seat/12: ann\n")
 
     def test_javascript_out_of_a_clone(self):
         for file in (HERE / "package.json", HERE / "package-lock.json", EXAMPLES / "shop.mjs"):

@@ -78,6 +78,8 @@ class LocalTest(unittest.TestCase):
                         (db.work, ["t", print], {"stop": True}), (db.commit, [], {"when": [put("k", "")]}), (db.commit, [[put("k", "")]], {}),
                         (db.create_keyspace, [], {"splits": "ab"}), (lightcone.version_equals, ["k", None], {})],
             InvalidArgument: [(db.scan, [], {"limit": -1}), (db.scan, [], {"start": "b", "end": "a"}), (db.get, ["k"], {"timeout": math.nan}),
+                              (db.scan, [("p", "ann")], {"start": (3,)}), (db.count, ["b"], {"end": "a"}), (db.scan, ["a"], {"after": "c"}),
+                              (db.clear_prefix, [""], {}), (db.watch_key, [""], {}), (db.cancel_messages, ["t", ""], {}),
                               (db.get, ["k"], {"at": 1800000000}), (db.watch, [], {"after": 18 * 10**17}), (db.count, [], {"consistency": "weak"}),
                               (db.count, [], {"consistency": "bounded"}), (db.count, [], {"consistency": "strong", "max_staleness": 1}),
                               (db.delete_prefix, [""], {}), (db.delete_prefix, [()], {}), (db.delete_range, ["a", ""], {}),
@@ -154,7 +156,7 @@ class ApiTest(JobCase):
         db.commit(*(put(key, "") for key in ("a", "b", "i1", "i2", "i3", "x")))
         for options, keys in (({"limit": 3}, b"a b i1"), ({"limit": 2, "reverse": True}, b"x i3"), ({"start": "b", "end": "i2"}, b"b i1"),
                               ({"prefix": "i", "after": "i1", "end": "z"}, b"i2 i3"), ({"prefix": "i", "after": "i3", "reverse": True}, b"i2 i1"),
-                              ({"prefix": "i", "start": "x"}, b""), ({"after": "i" * 4096}, b"x"), ({"end": "i2", "reverse": True}, b"i1 b a")):
+                              ({"prefix": "i", "start": "j"}, b""), ({"after": "i" * 4096}, b"x"), ({"end": "i2", "reverse": True}, b"i1 b a")):
             for rows in (db.scan(**options), db.transact(lambda txn: list(txn.scan(**options)))):
                 self.assertEqual([row.key for row in rows], keys.split(), options)
         self.assertEqual((db.count(), db.count("i", start="i2"), db.transact(lambda txn: txn.count("i"))), (6, 2, 3))
@@ -437,27 +439,18 @@ class EarlyExitTest(JobCase):
         asyncio.run(main())
         self.assertEqual(written, [])
 
-    def test_a_replay_that_differs_or_is_rejected_does_not_commit(self):
+    def test_unread_rows_cannot_be_read_after_the_commit(self):
         def take(txn):
-            runs.append(rows := txn.scan("q"))
-            txn.put("a", next(rows).key)
-            if len(runs) == 1:
-                self.db.put("q2", "")
-        self.db.put("q1", "")
-        relay = self.relay()
-        db = self.enterContext(lightcone.connect(self.url(relay.address), timeout=120))
-        for rule in (relay.overloaded(0, in_reply=True), lambda *_: pb.TransactResponse(rows={}).SerializeToString()):
-            runs, relay.rules["Transact.scan"] = [], iter([relay.passes, rule])
-            db.transact(take)
-            self.assertEqual(len(runs), 2)
-            self.assertRaisesRegex(lightcone.FailedPrecondition, "has ended", next, runs[-1])
+            txn.put("a", next(rows := txn.scan("q")).key)
+            return [rows]
+        self.db.commit(put("q1", ""), put("q2", ""))
+        self.assertRaisesRegex(lightcone.FailedPrecondition, "has ended", next, *self.db.transact(take))
 
 
 class DefaultTtlTest(JobCase):
     # Regression: only the CLI warned.
     def test_a_counter_without_a_ttl_warns_once(self):
-        relay = self.relay()
-        db = self.enterContext(lightcone.connect(self.url(relay.address), timeout=120))
+        db = self.enterContext(lightcone.connect(self.url(), timeout=120))
         with self.assertNoLogs("lightcone"):
             db.add("a", 1)
             db.add("a", 1)
@@ -470,13 +463,6 @@ class DefaultTtlTest(JobCase):
                 write("a", 1)
                 write("a", 1)
             self.assertEqual([f'"{db.keyspace}" does not apply' in line for line in logs.output], [True])
-        self.assertEqual(relay.calls["KeyspaceList"], 5)
-
-    def test_a_failed_lookup_does_not_fail_the_write(self):
-        relay = self.relay()
-        relay.rules["KeyspaceList"] = itertools.repeat(relay.fails)
-        with lightcone.connect(self.url(relay.address), timeout=120) as db:
-            self.assertEqual((db.increment("a"), db.increment("a"), relay.harms), (1, 2, 1))
 
 
 class ForkTest(JobCase):

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Uses that tsc must take, and some that it must refuse. It is never run.
 import { absent, add, connect, consume, delete as remove, emit, put, ConditionFailed, PermissionDenied, UnknownOutcome, type Transaction } from 'lightcone-db';
-import { deletePrefix, pack, setCounter, unpack, versionEquals } from 'lightcone-db';
+import { deletePrefix, pack, setCounter, unpack, versionEquals, putJson, Subspace } from 'lightcone-db';
 
 const db = await connect(undefined, { timeoutMs: 1000, certs: 'certs/app', token: process.env.TOKEN });
 const buy = async (txn: Transaction): Promise<'taken' | 'yours'> => (await txn.get('seat') ? 'taken' : 'yours');
@@ -29,7 +29,22 @@ await db.createKeyspace({ shards: 2 }) && await db.createTopic('jobs', { deliver
 await db.work('jobs', (job) => db.increment(job.key, 1, { ttlMs: 5 }), { concurrency: 4, signal: lock.lost, onError: (_, job) => job?.id });
 for (const [key, value] of await db.mirror('a')) key.equals(value);
 for await (const change of db.watch('a', { oldValues: true })) change.expired && change.oldValue?.length;
+const users = new Subspace<{ name: string }>('user');
+(await db.getJson(users.key(1)))?.name.trim();
+(await db.getJson<number>('n'))?.toFixed();
+await db.transact((txn) => txn.putJson(users.key(1), { name: 'ann' })).then(() => db.commit([putJson('any', [1])]));
+for await (const row of db.scan(users.prefix)) users.decode(row.value).name.trim();
+for await (const { key, reason } of db.deadLetters('jobs')) reason && await db.requeueDeadLetters('jobs', key);
+{
+  await using held = await db.lock('a');
+  await using consumer = db.consume('jobs');
+  await using watch = db.watchKey(users.key(1));
+}
 
+// @ts-expect-error The key determines the type of the value.
+await db.putJson(users.key(1), { name: 5 });
+// @ts-expect-error A plain key says nothing about its value.
+(await db.getJson('a')).name;
 // @ts-expect-error Conditions belong to the transaction.
 await db.transact((txn) => txn.put('a', 'b', { when: [] }));
 // @ts-expect-error A key has one end.

@@ -1,0 +1,250 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the conformance suite cannot express for Python: unfinished transactions, overdue handlers, gevent, times, JSON and subspaces."""
+import asyncio
+import concurrent.futures
+import datetime
+import itertools
+import math
+import os
+import sys
+import threading
+import unittest
+import warnings
+from unittest import mock
+
+import grpc
+
+import lightcone
+from cluster import wait
+from job_case import JobCase
+from library_case import run
+from lightcone import FailedPrecondition, InvalidArgument, Subspace, emit, put, put_json
+from lightcone.failback import Failback
+from stubs import pb
+
+
+class LocalTest(unittest.TestCase):
+    def warned(self, call):
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            call()
+        return [(it.filename, str(it.message).split()[0]) for it in caught]
+
+    # Regression: east of UTC, utcnow() plus 30 minutes silently deleted the key.
+    def test_an_ambiguous_time_warns_at_the_callers_line(self):
+        naive, db = datetime.datetime(2040, 1, 1), lightcone.connect("lightcone://127.0.0.1:1/none")
+        for name, call in (("expires_at", lambda time: put("k", "", expires_at=time)), ("not_before", lambda time: emit("t", "k", not_before=time)),
+                           ("at", lambda time: db.scan(at=time)), ("after", lambda time: db.watch(after=time))):
+            self.assertEqual(self.warned(lambda: call(naive)), [(__file__, name)])
+            self.assertEqual(self.warned(lambda: call(naive.astimezone())), [])
+        self.assertEqual([len(self.warned(lambda: put("k", "", expires_at=end))) for end in (0, 3600, 1800000000, 2**63)], [0, 1, 1, 0])
+        self.assertEqual(self.warned(lambda: db.scan(("p", "ann"), end=(3,))), [(__file__, "end")])
+
+    def test_subspaces(self):
+        users = Subspace("user")
+        key = users.subspace("ann").key(1)
+        self.assertEqual((key, users.unpack(key)), (lightcone.pack(("user", "ann", 1)), ("ann", 1)))
+        self.assertEqual([users.contains(it) for it in (key, ("user",), ("users",), ("user\0",), "user")], [True, True, False, False, False])
+        self.assertRaises(InvalidArgument, users.unpack, ("user\0", 1))
+
+    def test_a_node_that_keeps_failing_is_tried_less_often(self):
+        failback, returns = Failback(), []
+        failback.on_failover(0)
+        for now in range(100):
+            if failback.starts_probe(now) and failback.on_probe(True, now):
+                returns.append(now)
+                failback.on_failover(now)
+        self.assertEqual(returns, [6, 18, 42, 90])
+
+
+class ValuesTest(JobCase):
+    def test_json_values(self):
+        db, users, ann = self.db, Subspace("user"), {"name": "Änn", "tags": [1, None]}
+        db.put_json(users.key(1), ann)
+        db.commit(put_json(users.key(2), 2, ttl=3600), put("text", "ann"))
+        db.transact(lambda txn: txn.put_json(users.key(3), txn.get_json(users.key(2)) + 1))
+        self.assertEqual((db.get(users.key(1)).decode(), db.get_json("none")), ('{"name":"Änn","tags":[1,null]}', None))
+        self.assertEqual({users.unpack(key): users.decode(value) for key, value in db.scan(users.prefix)}, {(1,): ann, (2,): 2, (3,): 3})
+        self.assertRaisesRegex(InvalidArgument, '"text" is not JSON', db.get_json, "text")
+        for value in (math.nan, {1}, b""):
+            self.assertRaises(TypeError, db.put_json, "k", [value])
+
+    def test_dead_letters_can_be_requeued_and_dropped(self):
+        db = self.db
+        db.create_topic("mails", refusals_max=1)
+        db.commit(*(emit("mails", key, key) for key in ("a", "ab", "x")))
+        with db.consume("mails") as consumer:
+            for message in itertools.islice(consumer, 3):
+                message.refuse("bad")
+        wait(lambda: db.backlog("mails").dead == 3, 60, "the dead letters")
+        self.assertEqual([it.payload for it in db.dead_letters("mails", "a")], [b"a"])
+        self.assertEqual([db.requeue_dead_letters("mails", "a"), db.drop_dead_letters("mails"), db.drop_dead_letters("mails")], [1, 2, 0])
+        self.assertEqual((self.waiting(), db.backlog("mails")[:2]), ([b"a"], (1, 0)))
+        self.assertRaises(lightcone.NotFound, db.backlog, "none")
+
+    def test_a_range_is_cleared_across_shards(self):
+        self.db.commit(*(put(f"{letter}{number}", "") for letter in "aix" for number in range(700)))
+        self.assertEqual((self.db.clear_range("a1", "x99"), [row.key for row in self.db.scan()]), (2098, [b"a0", b"x99"]))
+
+
+class UnfinishedTest(JobCase):
+    # Regression: the debit committed without its credit.
+    def test_asyncio_rolls_back(self):
+        async def credit(txn):
+            txn.put("credit", await txn.get("a") or "")
+
+        async def forgets_await(txn):
+            leftovers.append(txn.get("a"))
+
+        async def creates_a_task(txn):
+            tasks.append(asyncio.create_task(credit(txn)))
+
+        async def leaves_a_read(txn):
+            await creates_a_task(txn)
+            await asyncio.sleep(0)
+
+        async def leaves_a_scan(txn):
+            tasks.append(asyncio.ensure_future(anext(txn.scan(), None)))
+            await asyncio.sleep(0)
+
+        async def main():
+            async with lightcone.aio.connect(self.url(), timeout=120) as db:
+                for mistake in (forgets_await, creates_a_task, leaves_a_read, leaves_a_scan):
+                    with self.subTest(mistake.__name__), self.assertRaisesRegex(FailedPrecondition, "rolled back.*await"):
+                        await db.transact(lambda txn: txn.put("debit", "") or mistake(txn))
+                await asyncio.gather(*tasks, return_exceptions=True)
+                self.assertEqual(await db.count(), 0)
+                await db.transact(lambda txn: asyncio.gather(credit(txn), txn.get_json("none")))
+        leftovers, tasks = [], []
+        asyncio.run(main())
+        leftovers.pop().close()
+        self.assertEqual(dict(self.db.scan()), {b"credit": b""})
+
+    def test_a_thread_that_is_still_reading_rolls_back(self):
+        def body(txn):
+            txn.put("debit", "")
+            pool.submit(txn.get, "a")
+            wait(lambda: relay.harms, 60, "the read")
+        relay, pool = self.relay(), self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        relay.rules["Transact.get"] = iter([relay.freezes])
+        with lightcone.connect(self.url(relay.address), timeout=120) as db:
+            self.assertRaisesRegex(FailedPrecondition, "rolled back.*threads", db.transact, body)
+        self.assertEqual(self.db.count(), 0)
+
+    # Regression: a write was accepted while the commit was in flight, and then dropped.
+    def test_a_write_during_the_commit_raises(self):
+        def write_late(forward, context):
+            try:
+                escaped[0].put("late", "")
+            except FailedPrecondition as error:
+                escaped.append(error.status)
+            return forward()
+        relay, escaped = self.relay(), []
+        relay.rules["Transact.commit"] = iter([write_late])
+        with lightcone.connect(self.url(relay.address), timeout=120) as db:
+            db.transact(lambda txn: escaped.append(txn) or txn.put("a", ""))
+        self.assertEqual((escaped[1:], dict(self.db.scan())), (["FAILED_PRECONDITION"], {b"a": b""}))
+
+
+class OverdueTest(JobCase):
+    """Regression: a hung job took every slot in turn, and nothing was reported."""
+
+    def setUp(self):
+        super().setUp()
+        self.db.create_topic("mails", visibility=1)
+        self.db.commit(emit("mails", "hangs", "hangs"))
+        self.errors = []
+
+    def on_error(self, error, message):
+        if message.key == b"hangs":
+            self.errors.append(type(error))
+            self.db.commit(emit("mails", "sound"))
+
+    def work(self):
+        stop, end = threading.Event(), threading.Event()
+        self.addCleanup(end.set)
+        self.db.work("mails", lambda message: end.wait() if message.key == b"hangs" else stop.set(), keepalive=1, stop=stop, on_error=self.on_error)
+
+    def test_a_thread_loses_its_slot(self):
+        self.work()
+        self.assertEqual((set(self.errors), b"hangs" in self.waiting()), ({lightcone.DeadlineExceeded}, True))
+
+    def test_too_many_hung_threads_are_an_error(self):
+        with mock.patch("lightcone.worker._OVERDUE_MAX", 0):
+            self.assertRaisesRegex(lightcone.ResourceExhausted, "overdue", self.work)
+
+    def test_a_task_is_canceled(self):
+        async def handle(message):
+            if message.key == b"sound":
+                return stop.set()
+            try:
+                await asyncio.Event().wait()
+            finally:
+                ends.append(sys.exception().__class__)
+
+        async def main():
+            async with lightcone.aio.connect(self.url(), timeout=120) as db:
+                await db.work("mails", handle, keepalive=1, stop=stop, on_error=self.on_error)
+                self.assertEqual((set(self.errors), set(ends)), ({lightcone.DeadlineExceeded}, {asyncio.CancelledError}))
+        stop, ends = asyncio.Event(), []
+        asyncio.run(main())
+
+
+class TransportTest(JobCase):
+    # Regression: the first stream hung the process.
+    def test_gevent(self):
+        program = """if True:
+            from gevent import monkey, pool
+            monkey.patch_all()
+            import threading, lightcone
+            with lightcone.connect(timeout=120) as db, db.lock("lock"), db.mirror("k") as mirror:
+                pool.Pool(20).map(lambda number: db.put(f"k{number}", ""), range(50))
+                mirror.wait_for(db.commit(lightcone.emit("mails", "a")))
+                stop = threading.Event()
+                db.work("mails", lambda message: stop.set(), stop=stop)
+                print(len(list(db.scan("k"))), db.transact(lambda txn: txn.count("k")), len(mirror))"""
+        self.assertEqual(run(sys.executable, "-c", program, env={**os.environ, "LIGHTCONE_URL": self.url()}), "50 50 50\n")
+
+    # Regression: it was resent until the timeout, and then reported as an unreachable node.
+    def test_a_proxys_413_is_final(self):
+        relay = self.relay()
+        relay.rules["Commit"] = itertools.repeat(lambda _, context: context.abort(grpc.StatusCode.UNKNOWN, "Received http2 header with status: 413"))
+        with lightcone.connect(self.url(relay.address)) as db:
+            self.assertRaisesRegex(lightcone.ResourceExhausted, "413", db.put, "a", "")
+        self.assertEqual((relay.calls["Commit"], relay.calls["TxnStatus"]), (1, 0))
+
+    def test_creating_a_topic_is_retried_although_the_node_cannot_advise_that(self):
+        def in_doubt(forward, context):
+            detail = pb.ErrorDetail(status="UNAVAILABLE", action=pb.ACTION_GIVE_UP)
+            context.set_trailing_metadata([("lightcone-error-bin", detail.SerializeToString())])
+            context.abort(grpc.StatusCode.UNAVAILABLE, "no leader")
+        relay = self.relay()
+        relay.rules["TopicCreate"] = iter([in_doubt])
+        with lightcone.connect(self.url(relay.address), timeout=120) as db:
+            self.assertTrue(db.create_topic("jobs"))
+
+    def test_calls_queue_behind_a_full_window_but_locks_do_not(self):
+        def hold(forward, context):
+            released.wait(120)
+            return forward()
+
+        async def main():
+            async with lightcone.aio.connect(self.url(relay.address), timeout=120) as db:
+                reads = [asyncio.create_task(db.get("a")) for _ in range(6)]
+                await asyncio.to_thread(wait, lambda: relay.calls["Read"] >= 2, 60, "two reads")
+                with self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue"):
+                    await db.put("late", "", timeout=0.2)
+                reads.pop().cancel()
+                await (await db.lock("lock")).release()
+                released.set()
+                self.assertEqual((await asyncio.gather(*reads), db._core.nodes.throttle.calls), ([None] * 5, 0))
+        relay, released = self.relay(), threading.Event()
+        self.addCleanup(released.set)
+        relay.rules["Read"] = itertools.repeat(hold)
+        with mock.patch("lightcone.throttle.CALLS_MAX", 2):
+            asyncio.run(main())
+        self.assertEqual(self.db.count(), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
