@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//tests/harness:defs.bzl", "script_test")
+load("//tests/harness:defs.bzl", "cluster_test", "script_test")
 load(":paths.bzl", "released_paths")
 
 [script_test(
@@ -27,6 +27,15 @@ load(":paths.bzl", "released_paths")
     "checkers_test",
     "compat_test",
 ]]
+
+cluster_test(
+    name = "output_test",
+    data = [
+        "baseline/output.txt",
+        "canned_node.py",
+        "output.py",
+    ],
+)
 
 # Released labels whose headers have moved, with those headers and one of their functions.
 MOVED = {

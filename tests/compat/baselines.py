@@ -50,8 +50,11 @@ def lost(before: Iterable[str], now: Iterable[str]) -> str:
 
 
 def main() -> None:
+    import output  # needs the cluster harness, which compat_test lacks
+
     for name, facts in INTERFACES.items():
         (FOLDER / f"{name}.txt").write_text("".join(f"{fact}\n" for fact in sorted(set(facts()))))
+    (FOLDER / "output.txt").write_text("".join(f"{line}: {' '.join(members)}\n" for line, members in output.shapes(str(CLI)).items()))
     ABI.write_text(abi.record(LIBRARY, HEADER.read_text()))
 
 
