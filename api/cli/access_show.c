@@ -2,6 +2,7 @@
 #include "api/cli/access_show.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 
@@ -15,17 +16,10 @@ static struct slice prefix_of(const Lightcone__V1__Grant *grant) {
 }
 
 json_t *access_show_grant_json(const Lightcone__V1__Grant *grant) {
-    json_t *object = json_object();
-    cli_json_u64(object, "id", grant->id);
-    cli_json_string(object, "user", grant->user);
+    json_t *object = json_of(grant, "id user");
     cli_json_string(object, "role", access_show_role(grant->role));
-    cli_json_string(object, "keyspace", grant->keyspace[0] != '\0' ? grant->keyspace : NULL);
-    cli_json_u64(object, "keyspace_id", grant->keyspace_id);
-    cli_json_bool(object, "keyspace_deleted", grant->keyspace_deleted);
-    cli_json_bytes(object, "prefix", prefix_of(grant));
-    cli_json_string(object, "by", grant->by);
-    cli_json_timestamp(object, "at", grant->at);
-    return object;
+    return json_fields(object, grant,
+                       "keyspace:null keyspace_id keyspace_deleted prefix by at:time");
 }
 
 json_t *access_show_grants_json(Lightcone__V1__Grant *const *grants, size_t count) {
@@ -64,34 +58,23 @@ void access_show_grants(struct cli *cli, Lightcone__V1__Grant *const *grants, si
     cli_print_table(cli, &table);
 }
 
-json_t *access_show_token_json(const Lightcone__V1__Token *token) {
-    json_t *object = json_object();
-    cli_json_u64(object, "id", token->id);
-    cli_json_string(object, "user", token->user);
-    cli_json_timestamp(object, "expires", token->expires);
-    cli_json_bool(object, "expired", token->expired);
-    cli_json_string(object, "by", token->by);
-    cli_json_timestamp(object, "at", token->at);
-    return object;
-}
-
-json_t *access_show_behind(struct cli *cli, const uint32_t *nodes, size_t count) {
-    json_t *behind = json_array();
+void access_show_behind(struct cli *cli, const uint32_t *nodes, size_t count) {
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(behind, json_integer(nodes[i]));
         cli_warn(cli,
                  "node %" PRIu32
                  " has not confirmed the change, and may enforce the old grants until it is "
                  "reachable and has synced the change to disk",
                  nodes[i]);
     }
-    return behind;
 }
 
-void access_show_change(struct cli *cli, json_t *object, struct access_change change) {
-    cli_json_u64(object, "auth_version", change.auth_version);
-    (void)json_object_set_new(object, "nodes_behind",
-                              access_show_behind(cli, change.nodes_behind, change.behind_count));
+void access_show_change(struct cli *cli, json_t *object, const void *response) {
+    const json_t *behind =
+        json_object_get(json_fields(object, response, "auth_version nodes_behind"), "nodes_behind");
+    for (size_t i = 0; i < json_array_size(behind); i++) {
+        const uint32_t node = (uint32_t)json_integer_value(json_array_get(behind, i));
+        access_show_behind(cli, &node, 1);
+    }
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, object);
     } else {

@@ -14,20 +14,11 @@ const char *access_show_role(Lightcone__V1__Role role);
 json_t *access_show_grant_json(const Lightcone__V1__Grant *grant);
 json_t *access_show_grants_json(Lightcone__V1__Grant *const *grants, size_t count);
 void access_show_grants(struct cli *cli, Lightcone__V1__Grant *const *grants, size_t count);
-json_t *access_show_token_json(const Lightcone__V1__Token *token);
+#define ACCESS_TOKEN_FIELDS "id user expires:time expired by at:time"
 
-// Warns of each node that has not confirmed a change, and returns them as a new array.
-json_t *access_show_behind(struct cli *cli, const uint32_t *nodes, size_t count);
+// Warns of each node that has not confirmed a change.
+void access_show_behind(struct cli *cli, const uint32_t *nodes, size_t count);
 
-// What every answer to a change has.
-struct access_change {
-    uint64_t auth_version;
-    const uint32_t *nodes_behind;
-    size_t behind_count;
-};
-#define ACCESS_CHANGE(response)                                                 \
-    ((struct access_change){(response)->auth_version, (response)->nodes_behind, \
-                            (response)->n_nodes_behind})
 // Ends a change. With --format json it prints the object with the change's members. It also
 // warns of the nodes that are behind. Drops the object.
-void access_show_change(struct cli *cli, json_t *object, struct access_change change);
+void access_show_change(struct cli *cli, json_t *object, const void *response);

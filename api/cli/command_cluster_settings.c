@@ -2,7 +2,8 @@
 // Lists and changes the settings of the cluster. The nodes hold the table, so this file knows none.
 #include "api/cli/access_show.h"
 #include "api/cli/commands.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "dataplane/base/units.h"
 
 #include <string.h>
@@ -19,8 +20,7 @@ static char *convert(const char *name, char *text, bool with_unit, char out[UNIT
     return units_format(value, with_unit ? range.unit : UNITS_NONE, out);
 }
 
-static void print_table(struct cli *cli, const void *message) {
-    const Lightcone__V1__ClusterSettingsResponse *list = message;
+static void print_table(struct cli *cli, const Lightcone__V1__ClusterSettingsResponse *list) {
     static const struct table_column columns[] = {
         {.title = "SETTING"},
         {.title = "VALUE", .right = true},
@@ -38,23 +38,6 @@ static void print_table(struct cli *cli, const void *message) {
         table_cell(&table, "%s", setting->help);
     }
     cli_print_table(cli, &table);
-    json_decref(access_show_behind(cli, list->nodes_behind, list->n_nodes_behind));
-}
-
-static void print_json(struct cli *cli, const void *message) {
-    const Lightcone__V1__ClusterSettingsResponse *list = message;
-    json_t *settings = json_array();
-    for (size_t i = 0; i < list->n_settings; i++) {
-        json_t *object = json_object();
-        cli_json_string(object, "name", list->settings[i]->name);
-        cli_json_string(object, "value", list->settings[i]->value);
-        cli_json_string(object, "default", list->settings[i]->default_value);
-        cli_json_string(object, "help", list->settings[i]->help);
-        (void)json_array_append_new(settings, object);
-    }
-    cli_print_json(cli,
-                   json_pack("{s:o,s:o}", "settings", settings, "nodes_behind",
-                             access_show_behind(cli, list->nodes_behind, list->n_nodes_behind)));
 }
 
 static enum cli_exit run_settings(struct cli *cli) {
@@ -76,8 +59,17 @@ static enum cli_exit run_settings(struct cli *cli) {
     Lightcone__V1__ClusterSettingsRequest request = LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
     request.set = set;
     request.n_set = cli->args.operand_count;
-    const struct lc_admin_call call = {"ClusterSettings", .request = &request.base};
-    return session_show(cli, &call, cli->format == CLI_JSON ? print_json : print_table);
+    const Lightcone__V1__ClusterSettingsResponse *list =
+        ASK(cli, ClusterSettings, &request, NULL, .direct = true);
+    if (list == NULL) { return cli->failure; }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(
+            cli, json_of(list, "settings{name value default=default_value help} nodes_behind"));
+    } else {
+        print_table(cli, list);
+    }
+    access_show_behind(cli, list->nodes_behind, list->n_nodes_behind);
+    return CLI_OK;
 }
 
 const struct cli_command commands_cluster_settings = {

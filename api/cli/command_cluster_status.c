@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Speaks to one address directly, so that it answers for a node that belongs to no cluster, too.
-#include "api/cli/base/progress.h"
+#include "api/cli/base/parallel.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/findings.h"
 #include "api/cli/session/admin_json.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
 // "1 (spoken: node 1: 2, node 2: 1)"; "?" = not heard since the answering node started.
 static void print_versions(struct table *table,
@@ -32,7 +33,7 @@ static void print_versions(struct table *table,
                 list);
 }
 
-enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_NS = 200000000 };
+enum { NODE_TIMEOUT_MS = 1000, NAMED_MAX = 10, WAIT_CALL_MS = 3000, WAIT_PAUSE_MS = 200 };
 
 // --- Some faults are known only to one node, or to a shard's leader, so all nodes are asked.
 
@@ -44,10 +45,7 @@ static void add_answer(json_t *object, const Lightcone__V1__ClusterStatusRespons
     }
     json_t *list = json_object_get(object, "incomplete");
     for (size_t i = 0; i < status->n_incomplete; i++) {
-        json_t *item = json_object();
-        cli_json_u64(item, "shard", status->incomplete[i]->shard);
-        cli_json_u64(item, "node", status->incomplete[i]->node);
-        (void)json_array_append_new(list, item);
+        (void)json_array_append_new(list, json_of(status->incomplete[i], "shard node"));
     }
 }
 
@@ -69,26 +67,32 @@ static void add_leaderless(json_t *object, const Lightcone__V1__ClusterStatusRes
         is_reported |= strcmp(status->findings[i]->check, "leaders") == 0;
     }
     if (!is_reported || json_array_size(list) > 0) { return; }
-    cli_json_u64(object, "shard_leaderless_count", status->shard_leaderless_count);
-    for (size_t i = 0; i < status->n_leaderless; i++) {
-        (void)json_array_append_new(list, json_integer((json_int_t)status->leaderless[i]));
-    }
+    (void)json_fields(object, status, "shard_leaderless_count leaderless");
 }
 
-static void ask_node(const Lightcone__V1__Node *node, const char *certs, json_t *object) {
+static void ask_nodes(const struct session *session, const Lightcone__V1__NodeListResponse *nodes,
+                      uint32_t except, json_t *object) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE;
-    struct lc_admin_call call = {"ClusterStatus", &request.base, .timeout_ms = NODE_TIMEOUT_MS,
-                                 .certs = certs};
-    ProtobufCMessage *message = NULL;
-    struct err err = {0};
-    if (lc_admin_direct(node->rpc_address, &call, &message, &err) != STATUS_OK) {
-        add_failure(object, node->id, &err);
-        return;
+    struct call_reply *replies = arena_alloc(nodes->n_nodes, sizeof(*replies));
+    size_t count = 0;
+    for (size_t i = 0; i < nodes->n_nodes; i++) {
+        const Lightcone__V1__Node *node = nodes->nodes[i];
+        if (node->id != except && node->silent_ms == 0 &&
+            node->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT) {
+            replies[count++] = (struct call_reply){node->id, .address = node->rpc_address};
+        }
     }
-    add_answer(object, (const void *)message);
-    add_leaderless(object, (const void *)message);
-    protobuf_c_message_free_unpacked(message, NULL);
+    call_each(session, CALL_OF(ClusterStatus, &request, .timeout_ms = NODE_TIMEOUT_MS), replies,
+              count);
+    for (struct call_reply *it = replies; it < replies + count; it++) {
+        if (it->response == NULL) {
+            add_failure(object, it->node, &it->err);
+        } else {
+            add_answer(object, it->response);
+            add_leaderless(object, it->response);
+        }
+    }
 }
 
 // Returns false for a user that is no operator, whose status has no figures.
@@ -97,26 +101,12 @@ static bool ask_all_nodes(struct cli *cli, const Lightcone__V1__ClusterStatusRes
     (void)json_object_set_new(object, "incomplete", json_array());
     (void)json_object_set_new(object, "findings", json_array());
     add_answer(object, status);
-    Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    struct lc_admin_call call = {"NodeList", &request.base, .timeout_ms = cli->timeout_ms};
-    ProtobufCMessage *message = NULL;
-    struct session_addresses addresses;
-    struct err err = {0};
-    if (status->initialized == 0 || session_addresses(cli, &addresses) != CLI_OK) { return true; }
-    if (session_try(&addresses, &call, &message, &err) != STATUS_OK) {
-        (void)session_try_failed(cli, &err);
-        return err.status != STATUS_PERMISSION_DENIED;
-    }
-    const Lightcone__V1__NodeListResponse *nodes = (const void *)message;
-    for (size_t i = 0; i < nodes->n_nodes; i++) {
-        const Lightcone__V1__Node *node = nodes->nodes[i];
-        if (node->id != status->served_by && node->silent_ms == 0 &&
-            node->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_SUSPECT) {
-            ask_node(node, addresses.certs, object);
-        }
-    }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return true;
+    if (status->initialized == 0) { return true; }
+    struct err err;
+    const Lightcone__V1__NodeListResponse *nodes =
+        ASK(cli, NodeList, NULL, NULL, .err = &err, .direct = true);
+    if (nodes != NULL) { ask_nodes(cli->session, nodes, status->served_by, object); }
+    return err.status != STATUS_PERMISSION_DENIED;
 }
 
 // Adds a row "2: shard 16, 18". The list holds numbers, or objects with the member `noun`.
@@ -192,36 +182,12 @@ static void print_status(struct cli *cli, const Lightcone__V1__ClusterStatusResp
 static json_t *status_json(const Lightcone__V1__ClusterStatusResponse *status) {
     json_t *object = json_object();
     admin_json_cluster_id(object, status->cluster_id);
-    cli_json_bool(object, "initialized", status->initialized != 0);
-    cli_json_u64(object, "catalog_version", status->catalog_version);
-    cli_json_u64(object, "catalog_leader", status->catalog_leader);
-    cli_json_u64(object, "node_count", status->node_count);
-    cli_json_u64(object, "node_live_count", status->node_live_count);
-    cli_json_u64(object, "keyspace_count", status->keyspace_count);
-    cli_json_u64(object, "shard_count", status->shard_count);
-    cli_json_u64(object, "shard_leaderless_count", status->shard_leaderless_count);
-    cli_json_timestamp(object, "hlc", status->hlc);
-    cli_json_u64(object, "served_by", status->served_by);
-    cli_json_string(object, "version", status->version);
-    cli_json_u64(object, "cluster_version", status->cluster_version);
-    json_t *away = cli_json_array(object, "away");
-    json_t *leaderless = cli_json_array(object, "leaderless");
-    for (size_t i = 0; i < status->n_away; i++) {
-        (void)json_array_append_new(away, json_integer(status->away[i]));
-    }
-    for (size_t i = 0; i < status->n_leaderless; i++) {
-        (void)json_array_append_new(leaderless, json_integer((json_int_t)status->leaderless[i]));
-    }
-    (void)json_object_set_new(object, "remarks",
-                              admin_json_strings(status->remarks, status->n_remarks));
-    json_t *spoken = cli_json_array(object, "spoken_versions");
-    for (size_t i = 0; i < status->n_spoken_versions; i++) {
-        json_t *item = json_object();
-        cli_json_u64(item, "node", status->spoken_versions[i]->node);
-        cli_json_u64(item, "cluster_version", status->spoken_versions[i]->cluster_version);
-        (void)json_array_append_new(spoken, item);
-    }
-    return object;
+    return json_fields(
+        object, status,
+        "initialized catalog_version catalog_leader node_count node_live_count "
+        "keyspace_count shard_count shard_leaderless_count hlc:time served_by version "
+        "cluster_version away leaderless remarks spoken_versions{node "
+        "cluster_version}");
 }
 
 static const char *fault_of(const Lightcone__V1__ClusterStatusResponse *status,
@@ -264,34 +230,36 @@ static bool is_redundant(const Lightcone__V1__Shard *shard) {
     return voters >= REDUNDANT_VOTERS;
 }
 
+// One node's view of the cluster.
+struct check {
+    const struct session *session;
+    const char *address;  // NULL = the first of the given addresses that answers
+    struct err err;
+};
+
 // Returns false also if the shards cannot be listed.
-static bool all_redundant(const struct session_addresses *addresses) {
+static bool all_redundant(const struct check *self) {
     Lightcone__V1__ShardListRequest request = LIGHTCONE__V1__SHARD_LIST_REQUEST__INIT;
-    const struct lc_admin_call call = {"ShardList", &request.base, .timeout_ms = WAIT_CALL_MS};
-    Lightcone__V1__ShardListResponse *page = NULL;
-    bool redundant = true;
-    do {
-        ProtobufCMessage *message = NULL;
-        struct err err = {0};
-        const enum status st = session_try(addresses, &call, &message, &err);
-        lightcone__v1__shard_list_response__free_unpacked(page, NULL);
-        if (st != STATUS_OK) { return false; }
-        page = (void *)message;
-        for (size_t i = 0; redundant && i < page->n_shards; i++) {
-            redundant = is_redundant(page->shards[i]);
+    for (const size_t mark = arena_mark();;) {
+        const Lightcone__V1__ShardListResponse *page =
+            CALL(self->session, ShardList, &request, NULL, .direct = true, .address = self->address,
+                 .timeout_ms = WAIT_CALL_MS);
+        if (page == NULL) { return false; }
+        for (size_t i = 0; i < page->n_shards; i++) {
+            if (!is_redundant(page->shards[i])) { return false; }
         }
+        if (!page->more) { return true; }
         request.resume = page->resume;
-    } while (redundant && page->more);
-    lightcone__v1__shard_list_response__free_unpacked(page, NULL);
-    return redundant;
+        arena_release(mark, page);
+    }
 }
 
 // A keyspace may want more replicas than there are nodes, so this finding can last forever. Voters
 // that are down or impaired have findings of their own.
-static bool is_tolerable_shortage(const struct session_addresses *addresses, uint32_t node_count,
+static bool is_tolerable_shortage(const struct check *self, uint32_t node_count,
                                   const Lightcone__V1__HealthFinding *finding) {
     return strcmp(finding->check, "replication") == 0 &&
-           (node_count < REDUNDANT_VOTERS || all_redundant(addresses));
+           (node_count < REDUNDANT_VOTERS || all_redundant(self));
 }
 
 // The exceptions do not affect whether a quorum survives a restart, and a restart may be their fix.
@@ -304,45 +272,42 @@ static bool blocks_restart(const Lightcone__V1__HealthFinding *finding) {
     return strcmp(finding->severity, "notice") != 0;
 }
 
-static enum status check_node(const struct session_addresses *addresses, struct err *err) {
+static void check_node(void *checks, size_t index) {
+    struct check *self = (struct check *)checks + index;
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER;
-    const struct lc_admin_call call = {"ClusterStatus", &request.base, .timeout_ms = WAIT_CALL_MS};
-    ProtobufCMessage *message = NULL;
-    enum status st = session_try(addresses, &call, &message, err);
-    if (st != STATUS_OK) { return st; }
-    const Lightcone__V1__ClusterStatusResponse *status = (const void *)message;
+    const Lightcone__V1__ClusterStatusResponse *status =
+        CALL(self->session, ClusterStatus, &request, &self->err, .direct = true,
+             .address = self->address, .timeout_ms = WAIT_CALL_MS);
+    if (status == NULL) { return; }
     const char *fault = fault_of(status, status->n_incomplete);
     for (size_t i = 0; i < status->n_findings && fault == NULL; i++) {
         const Lightcone__V1__HealthFinding *finding = status->findings[i];
-        if (blocks_restart(finding) &&
-            !is_tolerable_shortage(addresses, status->node_count, finding)) {
+        if (blocks_restart(finding) && !is_tolerable_shortage(self, status->node_count, finding)) {
             fault = finding->text;
         }
     }
-    if (fault != NULL) { st = err_set(err, STATUS_UNAVAILABLE, "%s", fault); }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return st;
+    if (fault != NULL) { (void)err_set(&self->err, STATUS_UNAVAILABLE, "%s", fault); }
 }
 
-static enum status check_all_nodes(const struct session_addresses *addresses, struct err *err) {
-    Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    const struct lc_admin_call call = {"NodeList", &request.base, .timeout_ms = WAIT_CALL_MS};
-    ProtobufCMessage *message = NULL;
-    enum status st = check_node(addresses, err);
-    if (st == STATUS_OK) { st = session_try(addresses, &call, &message, err); }
-    if (st != STATUS_OK) { return st; }
-    const Lightcone__V1__NodeListResponse *list = (const void *)message;
-    for (size_t i = 0; st == STATUS_OK && i < list->n_nodes; i++) {
-        const Lightcone__V1__Node *node = list->nodes[i];
-        st = check_node(&(struct session_addresses){.items = {node->rpc_address},
-                                                    .count = 1,
-                                                    .certs = addresses->certs},
-                        err);
-        if (st != STATUS_OK) { err_wrap(err, "node %" PRIu32, node->id); }
+static struct err check_all_nodes(const struct session *session) {
+    struct check first = {.session = session};
+    check_node(&first, 0);
+    if (first.err.status != STATUS_OK) { return first.err; }
+    const Lightcone__V1__NodeListResponse *list =
+        CALL(session, NodeList, NULL, &first.err, .direct = true, .timeout_ms = WAIT_CALL_MS);
+    if (list == NULL) { return first.err; }
+    struct check *checks = arena_alloc(list->n_nodes, sizeof(*checks));
+    for (size_t i = 0; i < list->n_nodes; i++) {
+        checks[i] = (struct check){session, .address = list->nodes[i]->rpc_address};
     }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return st;
+    parallel_for(list->n_nodes, check_node, checks);
+    for (size_t i = 0; i < list->n_nodes; i++) {
+        if (checks[i].err.status == STATUS_OK) { continue; }
+        err_wrap(&checks[i].err, "node %" PRIu32, list->nodes[i]->id);
+        return checks[i].err;
+    }
+    return first.err;
 }
 
 // Waiting mends neither a refusal nor a folder of certificates that cannot be used.
@@ -352,39 +317,30 @@ static bool may_pass(enum status st) {
 }
 
 static enum cli_exit wait_healthy(struct cli *cli) {
-    struct session_addresses addresses;
-    const enum cli_exit exit = session_addresses(cli, &addresses);
+    const enum cli_exit exit = session_locate(cli);
     if (exit != CLI_OK) { return exit; }
-    const uint64_t end_ns = args_has(&cli->args, "timeout")
-                                ? progress_now_ns() + cli->timeout_ms * UINT64_C(1000000)
-                                : UINT64_MAX;
-    struct err told = {0};
-    struct err err = {0};
-    while (check_all_nodes(&addresses, &err) != STATUS_OK) {
-        if (progress_now_ns() >= end_ns || !may_pass(err.status)) {
-            if (may_pass(err.status)) { err_wrap(&err, "timed out"); }
-            return cli_fail_err(cli, &err, NULL);
-        }
-        if (strcmp(err.message, told.message) != 0) { cli_warn(cli, "waiting: %s", err.message); }
-        told = err;
-        (void)nanosleep(&(struct timespec){.tv_nsec = WAIT_PAUSE_NS}, NULL);
-    }
-    return CLI_OK;
+    struct wait wait =
+        wait_start(args_has(&cli->args, "timeout") ? cli->timeout_ms : WAIT_FOREVER, WAIT_PAUSE_MS);
+    struct err err;
+    do {
+        err = check_all_nodes(cli->session);
+        if (err.status == STATUS_OK) { return CLI_OK; }
+    } while (may_pass(err.status) && wait_again_because(&wait, cli, err.message));
+    if (may_pass(err.status)) { err_wrap(&err, "timed out"); }
+    return cli_fail_err(cli, &err, NULL);
 }
 
 static enum cli_exit run_status(struct cli *cli) {
     Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
     request.health = LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_CLUSTER;
-    struct lc_admin_call call = {"ClusterStatus", .request = &request.base};
-    ProtobufCMessage *message = NULL;
     enum cli_exit exit = args_flag(&cli->args, "wait-healthy") ? wait_healthy(cli) : CLI_OK;
-    if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
     if (exit != CLI_OK) { return exit; }
-    Lightcone__V1__ClusterStatusResponse *status = (void *)message;
+    const Lightcone__V1__ClusterStatusResponse *status =
+        ASK(cli, ClusterStatus, &request, NULL, .direct = true);
+    if (status == NULL) { return cli->failure; }
     json_t *object = status_json(status);
     if (!ask_all_nodes(cli, status, object)) {
         json_decref(object);
-        lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
         return CLI_FAILED;
     }
     const char *fault = add_verdict(status, object);
@@ -401,7 +357,6 @@ static enum cli_exit run_status(struct cli *cli) {
         exit = cli_fail_text(cli, STATUS_UNAVAILABLE, fault, NULL);
     }
     json_decref(object);
-    lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
     return exit;
 }
 

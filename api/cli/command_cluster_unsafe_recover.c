@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rebuilds a cluster from its survivors. The nodes plan and do the work, so the CLI may be
 // interrupted at any time.
-#include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/remains.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/session/operation.h"
 
 #include <inttypes.h>
@@ -20,20 +22,12 @@ static struct remains remains_of(const Lightcone__V1__ClusterUnsafeRecoverRespon
 }
 
 static void print_json(struct cli *cli, const Lightcone__V1__ClusterUnsafeRecoverResponse *answer) {
-    json_t *survivors = json_array();
-    for (size_t i = 0; i < answer->n_survivors; i++) {
-        (void)json_array_append_new(survivors, json_integer(answer->survivors[i]));
-    }
-    json_t *object = json_pack("{s:b,s:o,s:o,s:o}", "finished", answer->finished, "token",
-                               json_sprintf("%016" PRIx64, answer->token), "keyspaces",
-                               remains_json(remains_of(answer)), "survivors", survivors);
-    cli_json_u64(object, "survivor", answer->survivor);
-    if (answer->clock != 0) {
-        cli_json_timestamp(object, "catalog_complete_until", answer->catalog_complete_until);
-        cli_json_timestamp(object, "clock", answer->clock);
-        cli_json_u64(object, "upgrades_to", answer->upgrades_to);
-    }
-    cli_print_json(cli, object);
+    json_t *object = json_of(answer, "finished token:hex");
+    cli_json_set(object, "keyspaces", remains_json(remains_of(answer)));
+    cli_print_json(
+        cli, json_fields(
+                 object, answer,
+                 "survivors survivor clock(catalog_complete_until:time clock:time upgrades_to)"));
 }
 
 static const char *time_text(uint64_t timestamp, char out[TEXT_SIZE]) {
@@ -136,29 +130,22 @@ static enum cli_exit run(struct cli *cli) {
     request.by = by;
     enum cli_exit exit = parse(cli, &request);
     if (exit != CLI_OK) { return exit; }
-    const struct lc_admin_call call = {"ClusterUnsafeRecover", .request = &request.base};
-    const uint64_t end_ns =
-        progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000);
+    struct wait wait = wait_start(args_number(&cli->args, "wait-seconds"), 0);
+    const size_t mark = arena_mark();
     // Only the first response to a confirmation has the plan, which says what is lost.
     Lightcone__V1__ClusterUnsafeRecoverResponse *plan = NULL;
-    bool done = false;
     do {
-        ProtobufCMessage *message = NULL;
-        exit = session_direct(cli, &call, &message);
-        if (exit != CLI_OK) { break; }
-        Lightcone__V1__ClusterUnsafeRecoverResponse *answer = (void *)message;
-        done = request.confirm == 0 || answer->finished;
-        if (plan != NULL && plan->clock != 0) {
-            plan->finished = answer->finished;
-            protobuf_c_message_free_unpacked(message, NULL);
-        } else {
-            lightcone__v1__cluster_unsafe_recover_response__free_unpacked(plan, NULL);
-            plan = answer;
+        Lightcone__V1__ClusterUnsafeRecoverResponse *answer =
+            ASK(cli, ClusterUnsafeRecover, &request, NULL, .direct = true);
+        if (answer == NULL) { return cli->failure; }
+        if (plan == NULL || plan->clock == 0) { plan = answer; }
+        plan->finished = answer->finished;
+        if (request.confirm == 0 || plan->finished) {
+            print(cli, plan);
+            return CLI_OK;
         }
-    } while (!done && progress_now_ns() < end_ns);
-    if (done) { print(cli, plan); }
-    lightcone__v1__cluster_unsafe_recover_response__free_unpacked(plan, NULL);
-    if (done || exit != CLI_OK) { return exit; }
+        arena_release(mark, plan);
+    } while (!wait_is_over(&wait));
     return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, "the node is still recovering",
                          "check its log; run the same command to keep waiting");
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Raises the cluster's version; any node will do.
 #include "api/cli/commands.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/session/shard_order.h"
 
 #include <inttypes.h>
@@ -24,22 +25,16 @@ static enum cli_exit run_upgrade(struct cli *cli) {
     Lightcone__V1__ClusterUpgradeRequest request = LIGHTCONE__V1__CLUSTER_UPGRADE_REQUEST__INIT;
     request.without = without.nodes;
     request.n_without = without.count;
-    struct lc_admin_call call = {"ClusterUpgrade", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const uint32_t version =
-        ((Lightcone__V1__ClusterUpgradeResponse *)(void *)message)->cluster_version;
-    protobuf_c_message_free_unpacked(message, NULL);
+    const Lightcone__V1__ClusterUpgradeResponse *response =
+        ASK(cli, ClusterUpgrade, &request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
     if (cli->format == CLI_JSON) {
-        json_t *object = json_object();
-        cli_json_u64(object, "cluster_version", version);
-        cli_print_json(cli, object);
+        cli_print_json(cli, json_of(response, "cluster_version"));
     } else {
         (void)fprintf(cli->out,
                       "the cluster is at version %" PRIu32
                       "; binaries that do not support it cannot join\n",
-                      version);
+                      response->cluster_version);
     }
     return CLI_OK;
 }

@@ -2,15 +2,14 @@
 // Each source of the page is a command of this program, run as a process of its own: so it shows
 // what the user would see, reads renewed certificates, and can be ended while it waits for a node.
 #include "api/cli/base/interrupt.h"
-#include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/session.h"
 #include "api/console/console.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <string.h>
@@ -89,11 +88,11 @@ static int spawn(const struct asking *self, const char *const *command, uint64_t
 }
 
 static enum status wait_for(const struct asking *self, pid_t pid, struct err *err) {
-    const uint64_t limit_ns = UINT64_C(1000000) * self->timeout_ms * REQUESTS_OF_COMMAND;
-    const uint64_t end_ns = progress_now_ns() + limit_ns;
+    const uint64_t limit_ms = (uint64_t)self->timeout_ms * REQUESTS_OF_COMMAND;
+    struct wait wait = wait_start(limit_ms, LOOK_MS);
     int how = -1;
     while (waitpid(pid, &how, WNOHANG) == 0) {
-        if (interrupt_came() || progress_now_ns() >= end_ns) {
+        if (interrupt_came() || !wait_again(&wait)) {
             char text[TEXT_SIZE];
             (void)kill(pid, SIGKILL);
             (void)waitpid(pid, NULL, 0);
@@ -101,9 +100,8 @@ static enum status wait_for(const struct asking *self, pid_t pid, struct err *er
                 return err_set(err, STATUS_UNAVAILABLE, "the console is shutting down");
             }
             return err_set(err, STATUS_DEADLINE_EXCEEDED, "no result within %s",
-                           units_format_duration(limit_ns, text));
+                           units_format_duration(limit_ms * 1000000, text));
         }
-        (void)poll(NULL, 0, LOOK_MS);
     }
     if (!WIFEXITED(how)) {
         return err_set(err, STATUS_IO, "the command was terminated by signal %d", WTERMSIG(how));
@@ -197,7 +195,7 @@ static enum cli_exit serve(struct cli *cli, struct asking *asking) {
     const enum cli_exit exit = cli_written(cli);
     cli_note(cli, "open this URL in a browser and keep it secret; press Ctrl-C to stop");
     while (exit == CLI_OK && !interrupt_came()) {
-        (void)poll(NULL, 0, INTERRUPT_LOOK_MS);
+        wait_pause(INTERRUPT_LOOK_MS);
     }
     console_stop(console);
     return exit;

@@ -29,10 +29,9 @@ static enum cli_exit add_cluster(struct cli *cli, struct bundle *bundle) {
         bundle_add_missing(bundle, "cluster", "--offline was given", NULL);
         return CLI_OK;
     }
-    struct session_addresses addresses;
     struct err err = {0};
-    const enum cli_exit exit = session_addresses(cli, &addresses);
-    if (exit != CLI_OK || debug_collect(bundle, &addresses, &err) == STATUS_OK) { return exit; }
+    const enum cli_exit exit = session_locate(cli);
+    if (exit != CLI_OK || debug_collect(bundle, &err) == STATUS_OK) { return exit; }
     if (bundle->event_count == 0) {
         return cli_fail_err(cli, &err,
                             "to bundle saved logs: lightcone debug bundle DATA_DIR/events");

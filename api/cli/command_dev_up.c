@@ -4,17 +4,15 @@
 // order, later ones in the order in which the catalogue registers them. A step that fails leaves
 // what runs running: `dev up` again goes on from there, `dev down` ends it.
 #include "api/cert/cert.h"
-#include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/dev/dev_ports.h"
 #include "api/cli/dev/dev_relay.h"
 #include "api/cli/dev_ask.h"
 #include "api/cli/formats/lines.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -216,17 +214,15 @@ struct missing {
 // here: nodes without a common shard do not watch each other.)
 static struct missing find_missing_node(struct dev_cluster *cluster, uint64_t *out_shards) {
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        struct dev_answer answer = {0};
-        struct err ignored = {0};
-        enum status st =
-            dev_ask_status(cluster, &cluster->nodes[i], DEV_STATUS_MS, &answer, &ignored);
-        if (st != STATUS_OK) { return (struct missing){i, "is not responding"}; }
-        if (answer.node_id == 0) { return (struct missing){i, "has not joined the cluster"}; }
-        cluster->nodes[i].id = answer.node_id;
-        if (answer.node_count < cluster->node_count) {
+        const Lightcone__V1__ClusterStatusResponse *status =
+            dev_ask_status(cluster, &cluster->nodes[i]);
+        if (status == NULL) { return (struct missing){i, "is not responding"}; }
+        if (status->served_by == 0) { return (struct missing){i, "has not joined the cluster"}; }
+        cluster->nodes[i].id = status->served_by;
+        if (status->node_count < cluster->node_count) {
             return (struct missing){i, "has not discovered all nodes"};
         }
-        *out_shards = answer.shard_count;
+        *out_shards = status->shard_count;
     }
     return (struct missing){0, NULL};
 }
@@ -235,13 +231,10 @@ static struct missing find_missing_node(struct dev_cluster *cluster, uint64_t *o
 static struct missing find_missing_leader(const struct dev_cluster *cluster, uint64_t shards) {
     uint64_t led = 0;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        Lightcone__V1__NodeShowResponse *show = NULL;
-        struct err ignored = {0};
-        if (dev_ask_show(cluster, &cluster->nodes[i], UP_ASK_MS, &show, &ignored) != STATUS_OK) {
-            return (struct missing){i, "is not responding"};
-        }
+        const Lightcone__V1__NodeShowResponse *show =
+            dev_ask_show(cluster, &cluster->nodes[i], UP_ASK_MS);
+        if (show == NULL) { return (struct missing){i, "is not responding"}; }
         led += show->leader_count;
-        lightcone__v1__node_show_response__free_unpacked(show, NULL);
     }
     return (struct missing){0, led < shards ? "is running, but some shards have no leader" : NULL};
 }
@@ -259,10 +252,9 @@ static int by_id(const void *a, const void *b) {
 }
 
 static enum cli_exit wait_complete(struct cli *cli, struct dev_cluster *cluster) {
-    uint64_t end = progress_now_ns() + UP_LIVE_MS * UINT64_C(1000000);
+    struct wait wait = wait_start(UP_LIVE_MS, UP_PAUSE_MS);
     struct missing missing = find_missing(cluster);
-    while (missing.what != NULL && progress_now_ns() < end) {
-        (void)nanosleep(&(struct timespec){.tv_nsec = UP_PAUSE_MS * 1000000L}, NULL);
+    while (missing.what != NULL && wait_again(&wait)) {
         missing = find_missing(cluster);
     }
     struct err err = {0};

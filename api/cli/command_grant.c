@@ -3,6 +3,8 @@
 #include "api/cli/access_show.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/session/range.h"
 
@@ -36,19 +38,16 @@ static enum cli_exit take_role(struct cli *cli, Lightcone__V1__GrantAddRequest *
 }
 
 static enum cli_exit send_add(struct cli *cli, const Lightcone__V1__GrantAddRequest *request) {
-    const struct lc_admin_call call = {"GrantAdd", .request = &request->base};
-    ProtobufCMessage *message = NULL;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__GrantAddResponse *response = (const void *)message;
+    const Lightcone__V1__GrantAddResponse *response =
+        ASK(cli, GrantAdd, request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
     if (response->grant != NULL) {
         json_t *object = access_show_grant_json(response->grant);
         cli_json_bool(object, "existed", response->existed);
         if (cli->format == CLI_TABLE) { access_show_grants(cli, &response->grant, 1); }
         if (response->existed) { cli_warn(cli, "%s already has this grant", request->user); }
-        access_show_change(cli, object, ACCESS_CHANGE(response));
+        access_show_change(cli, object, response);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
     return CLI_OK;
 }
 
@@ -109,23 +108,19 @@ static enum cli_exit run_remove(struct cli *cli) {
     Lightcone__V1__GrantRemoveRequest request = LIGHTCONE__V1__GRANT_REMOVE_REQUEST__INIT;
     request.user = cli->args.operands[0];
     request.id = args_number(&cli->args, "id");
-    const struct lc_admin_call call = {"GrantRemove", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__GrantRemoveResponse *response = (const void *)message;
+    const Lightcone__V1__GrantRemoveResponse *response =
+        ASK(cli, GrantRemove, &request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
     json_t *object = json_object();
     cli_json_string(object, "user", request.user);
-    cli_json_u64(object, "grants_removed", response->grants_removed);
-    cli_json_u64(object, "tokens_removed", response->tokens_removed);
+    (void)json_fields(object, response, "grants_removed tokens_removed");
     if (cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "removed %" PRIu32 " grant%s and %" PRIu32 " token%s of %s\n",
                       response->grants_removed, response->grants_removed == 1 ? "" : "s",
                       response->tokens_removed, response->tokens_removed == 1 ? "" : "s",
                       request.user);
     }
-    access_show_change(cli, object, ACCESS_CHANGE(response));
-    protobuf_c_message_free_unpacked(message, NULL);
+    access_show_change(cli, object, response);
     return CLI_OK;
 }
 
@@ -159,11 +154,9 @@ const struct cli_command commands_grant_remove = {
 static enum cli_exit run_list(struct cli *cli) {
     Lightcone__V1__GrantListRequest request = LIGHTCONE__V1__GRANT_LIST_REQUEST__INIT;
     if (cli->args.operand_count > 0) { request.user = cli->args.operands[0]; }
-    const struct lc_admin_call call = {"GrantList", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__GrantListResponse *list = (const void *)message;
+    const Lightcone__V1__GrantListResponse *list =
+        ASK(cli, GrantList, &request, NULL, .direct = true);
+    if (list == NULL) { return cli->failure; }
     if (cli->format == CLI_JSON) {
         json_t *object =
             json_pack("{s:o}", "grants", access_show_grants_json(list->grants, list->n_grants));
@@ -172,7 +165,6 @@ static enum cli_exit run_list(struct cli *cli) {
     } else {
         access_show_grants(cli, list->grants, list->n_grants);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
     return CLI_OK;
 }
 

@@ -2,9 +2,9 @@
 // How a key came to its value: its versions from the leader of its shard, newest first.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/home.h"
-#include "api/cli/session/lifetime.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/json_fields.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 
@@ -104,18 +104,11 @@ static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse
 static json_t *version_json(const Lightcone__V1__KeyVersion *version) {
     json_t *object = json_object();
     cli_json_string(object, "kind", kind_name(version->kind));
-    cli_json_timestamp(object, "timestamp", version->timestamp);
-    cli_json_timestamp(object, "prepared", version->prepared);
-    lifetime_json(object, version->expires_at);
-    cli_json_u64(object, "size", version->size);
+    (void)json_fields(object, version, "timestamp:time prepared:time expires_at?:time size");
     if (version->kind != LIGHTCONE__V1__VERSION_KIND__VERSION_KIND_DELETE) {
         cli_json_bytes(object, "value", slice_make(version->value.data, version->value.len));
     }
-    json_t *homes = version->n_homes > 0 ? cli_json_array(object, "homes") : NULL;
-    for (size_t i = 0; i < version->n_homes; i++) {
-        (void)json_array_append_new(homes, json_string(version->homes[i]));
-    }
-    return object;
+    return json_fields(object, version, "homes?");
 }
 
 static json_t *header_json(const Lightcone__V1__ResponseHeader *header) {
@@ -161,29 +154,22 @@ static enum cli_exit show(struct cli *cli, const Lightcone__V1__KeyHistoryRespon
 }
 
 static enum cli_exit ask(struct cli *cli, struct slice key) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__KeyHistoryRequest request = LIGHTCONE__V1__KEY_HISTORY_REQUEST__INIT;
-    Lightcone__V1__KeyHistoryResponse *history = NULL;
     struct err err = {0};
     const char *name = args_operand(&cli->args, 0);
-    (void)!home_resolve(&session, name, &err);  // if this fails, the call reports why
-    request.keyspace = (char *)(uintptr_t)home_full_name(&session, name);
+    (void)!home_resolve(cli->session, name, &err);  // if this fails, the call reports why
+    request.keyspace = (char *)(uintptr_t)home_full_name(cli->session, name);
     request.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
     request.limit = (uint32_t)args_number(&cli->args, "limit");
-    if (lc_admin_key_history(session.client, 0, &request, &history, &err) == STATUS_OK) {
-        exit = show(cli, history, session.home != NULL);
-        lightcone__v1__key_history_response__free_unpacked(history, NULL);
-    } else {
-        const bool waited =
-            err.status == STATUS_DEADLINE_EXCEEDED || err.status == STATUS_UNAVAILABLE;
-        exit = cli_fail_err(
-            cli, &err,
-            waited ? "a prepared transaction may be blocking the read: lightcone txn list" : NULL);
-    }
-    session_close(&session);
-    return exit;
+    const Lightcone__V1__KeyHistoryResponse *history =
+        CALL(cli->session, KeyHistory, &request, &err);
+    if (history != NULL) { return show(cli, history, cli->session->home != NULL); }
+    const bool waited = err.status == STATUS_DEADLINE_EXCEEDED || err.status == STATUS_UNAVAILABLE;
+    return cli_fail_err(
+        cli, &err,
+        waited ? "a prepared transaction may be blocking the read: lightcone txn list" : NULL);
 }
 
 static enum cli_exit run(struct cli *cli) {

@@ -5,6 +5,7 @@
 #include "api/cli/homes.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/operation.h"
 
@@ -75,22 +76,20 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *now) {
 }
 
 static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRequest *request) {
-    const struct lc_admin_call call = {"KeyspaceAlter", .request = &request->base};
-    ProtobufCMessage *message = NULL;
-    enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__KeyspaceAlterResponse *response = (const void *)message;
+    const Lightcone__V1__KeyspaceAlterResponse *response =
+        ASK(cli, KeyspaceAlter, request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
     if (response->n_homes > 0) {
-        exit = homes_report(cli, response->homes, response->n_homes, response->warnings,
+        return homes_report(cli, response->homes, response->n_homes, response->warnings,
                             response->n_warnings);
-    } else if (!is_as_asked(request, response->keyspace)) {
-        exit =
-            cli_fail_text(cli, STATUS_NOT_SUPPORTED, "the node is running an older release", NULL);
-    } else {
-        exit = policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
-        if (exit == CLI_OK) { report(cli, response->keyspace); }
     }
-    protobuf_c_message_free_unpacked(message, NULL);
+    if (!is_as_asked(request, response->keyspace)) {
+        return cli_fail_text(cli, STATUS_NOT_SUPPORTED, "the node is running an older release",
+                             NULL);
+    }
+    const enum cli_exit exit =
+        policy_follow(cli, response->keyspace, response->warnings, response->n_warnings);
+    if (exit == CLI_OK) { report(cli, response->keyspace); }
     return exit;
 }
 

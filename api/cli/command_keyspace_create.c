@@ -8,8 +8,8 @@
 #include "api/cli/homes.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
-#include "api/cli/session/session.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
@@ -17,7 +17,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum { KEYSPACE_SHARDS_MAX = 4096, REPLICAS_WANTED = 3, CUTS_SHOWN = 16 };
 
@@ -207,11 +206,9 @@ static enum cli_exit follow_policy(struct cli *cli, const Lightcone__V1__Policy 
 }
 
 static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t ttl_ms) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
-    Lightcone__V1__KeyspaceCreateResponse *response = NULL;
     struct err err = {0};
     ProtobufCBinaryData *splits = mem_alloc_array(cuts->count + 1, sizeof(*splits));
     for (size_t i = 0; i < cuts->count; i++) {
@@ -228,8 +225,11 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     if (args_has(&cli->args, "homes")) { request.homes = (char *)args_text(&cli->args, "homes"); }
     Lightcone__V1__Policy policy;
     request.policy = policy_from_options(cli, &policy);
-    if (check_version(&session, &request, &err) != STATUS_OK ||
-        lc_admin_keyspace_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
+    const Lightcone__V1__KeyspaceCreateResponse *response =
+        check_version(cli->session, &request, &err) == STATUS_OK
+            ? CALL(cli->session, KeyspaceCreate, &request, &err)
+            : NULL;
+    if (response == NULL) {
         exit = cli_fail_err(cli, &err,
                             err.status == STATUS_ALREADY_EXISTS ? "lightcone keyspace list" : NULL);
     } else if (response->n_homes > 0) {
@@ -240,9 +240,7 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
         if (exit != CLI_OK) { cli_warn(cli, "keyspace %s was created", request.name); }
         if (exit == CLI_OK) { report(cli, response->keyspace, cuts, request.policy != NULL); }
     }
-    lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);
     mem_free(splits);
-    session_close(&session);
     return exit;
 }
 

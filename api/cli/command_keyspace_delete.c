@@ -3,6 +3,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/operation.h"
 
 #include <inttypes.h>
@@ -61,18 +62,15 @@ static enum cli_exit run(struct cli *cli, const struct step *step) {
     request.new_name = step->new_name != NULL ? (char *)step->new_name : request.new_name;
     request.by = by;
     request.force = step->deletes && args_flag(&cli->args, "force");
-    const struct lc_admin_call call = {step->method, .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__KeyspaceRetireResponse *response = (const void *)message;
+    const Lightcone__V1__KeyspaceRetireResponse *response =
+        call_ask(cli, &(struct call){step->method, &request.base, .direct = true});
+    if (response == NULL) { return cli->failure; }
     for (size_t i = 0; i < response->n_warnings; i++) {
         cli_warn(cli, "%s", response->warnings[i]);
     }
     if (response->keyspace != NULL) {
         print(cli, response->keyspace, step->outcome, step->deletes);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
     return CLI_OK;
 }
 

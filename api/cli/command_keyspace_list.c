@@ -4,8 +4,8 @@
 #include "api/cli/commands.h"
 #include "api/cli/homes.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
-#include "api/cli/session/session.h"
 #include "api/cli/shard_walk.h"
 
 #include <inttypes.h>
@@ -18,12 +18,7 @@ static bool has_ttl(const Lightcone__V1__KeyspaceListResponse *list) {
 }
 
 static enum cli_exit run_list(struct cli *cli) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    Lightcone__V1__KeyspaceListResponse *list = NULL;
-    struct err err = {0};
     static const struct table_column columns[] = {{.title = "ID", .right = true},
                                                   {.title = "NAME", .elastic = true},
                                                   {.title = "REPLICAS", .right = true},
@@ -35,15 +30,14 @@ static enum cli_exit run_list(struct cli *cli) {
                                                    {.title = "REPLICAS", .right = true},
                                                    {.title = "TTL", .right = true}};
     request.deleted = args_flag(&cli->args, "deleted");
+    const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, &request, NULL);
+    if (list == NULL) { return cli->failure; }
     json_t *keyspaces = json_array();
-    if (lc_admin_keyspace_list(session.client, 0, &request, &list, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    }
-    const bool ttls = list != NULL && !request.deleted && !cli->quiet && has_ttl(list);
+    const bool ttls = !request.deleted && !cli->quiet && has_ttl(list);
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, ttls ? with_ttl : columns, request.deleted ? 6 : ttls ? 4 : 3);
-    for (size_t i = 0; list != NULL && i < list->n_keyspaces; i++) {
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
         // A node of a former release lists the others.
         if (request.deleted && keyspace->deletion == NULL) { continue; }
@@ -59,16 +53,14 @@ static enum cli_exit run_list(struct cli *cli) {
         table_cell(&table, "%s",
                    units_format_duration(keyspace->deletion->left_ms * 1000000, text));
     }
-    if (exit == CLI_OK && cli->format == CLI_JSON) {
+    if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:O}", "keyspaces", keyspaces));
-    } else if (exit == CLI_OK) {
+    } else {
         table_print(&table, cli->out, cli_style(cli));
     }
     json_decref(keyspaces);
     table_deinit(&table);
-    lightcone__v1__keyspace_list_response__free_unpacked(list, NULL);
-    session_close(&session);
-    return exit;
+    return CLI_OK;
 }
 
 static enum cli_exit run_sizes(struct cli *cli) {
@@ -76,20 +68,18 @@ static enum cli_exit run_sizes(struct cli *cli) {
                                                   {.title = "NAME", .elastic = true},
                                                   {.title = "SHARDS", .right = true},
                                                   {.title = "SIZE", .right = true}};
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    Lightcone__V1__KeyspaceListResponse *list = NULL;
+    const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, NULL, NULL);
+    if (list == NULL) { return cli->failure; }
+    enum cli_exit exit = CLI_OK;
     struct err err = {0};
     json_t *keyspaces = json_array();
     struct table table;
     table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    enum status st = lc_admin_keyspace_list(session.client, 0, &request, &list, &err);
+    enum status st = STATUS_OK;
     for (size_t i = 0; st == STATUS_OK && i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
         struct shard_walk_totals totals;
-        st = shard_walk_sum(session.client, keyspace->name, &totals, &err);
+        st = shard_walk_sum(cli->session, keyspace->name, &totals, &err);
         json_t *object = admin_json_keyspace(keyspace);
         shard_walk_totals_json(object, &totals);
         (void)json_array_append_new(keyspaces, object);
@@ -109,8 +99,6 @@ static enum cli_exit run_sizes(struct cli *cli) {
     }
     json_decref(keyspaces);
     table_deinit(&table);
-    lightcone__v1__keyspace_list_response__free_unpacked(list, NULL);
-    session_close(&session);
     return exit;
 }
 

@@ -5,6 +5,7 @@
 #include "api/cli/homes.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/shard_walk.h"
 #include "dataplane/base/plural.h"
@@ -15,54 +16,49 @@
 struct overview {
     const Lightcone__V1__Keyspace *keyspace;
     struct shard_walk_totals totals;
-    json_t *topics;    // names
+    json_t *topics;    // names; the arena owns both arrays
     json_t *problems;  // sentences
 };
 
-static enum status add_topics(struct overview *self, struct lc_client *client, struct err *err) {
+static enum status add_topics(struct overview *self, const struct session *session,
+                              struct err *err) {
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
-    Lightcone__V1__TopicListResponse *list = NULL;
     request.keyspace = self->keyspace->name;
-    const enum status st = lc_admin_topic_list(client, 0, &request, &list, err);
-    for (size_t i = 0; st == STATUS_OK && i < list->n_topics; i++) {
+    const Lightcone__V1__TopicListResponse *list = CALL(session, TopicList, &request, err);
+    for (size_t i = 0; list != NULL && i < list->n_topics; i++) {
         (void)json_array_append_new(self->topics, json_string(list->topics[i]->name));
     }
-    lightcone__v1__topic_list_response__free_unpacked(list, NULL);
-    return st;
+    return err->status;
 }
 
-static enum status add_problems(struct overview *self, struct lc_client *client, struct err *err) {
+static enum status add_problems(struct overview *self, const struct session *session,
+                                struct err *err) {
     Lightcone__V1__OpListRequest request = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
     char subject[] = "keyspace";
     request.subject = subject;
     request.name = self->keyspace->name;
-    const struct lc_admin_call call = {"OpList", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    const enum status st = lc_admin(client, &call, &message, err);
-    if (st != STATUS_OK) { return st; }
-    const Lightcone__V1__OpListResponse *list = (const void *)message;
+    const Lightcone__V1__OpListResponse *list = CALL(session, OpList, &request, err);
+    if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_operations; i++) {
         (void)json_array_append_new(self->problems, json_string(list->operations[i]->why));
     }
     for (size_t i = 0; i < list->n_facts; i++) {
         (void)json_array_append_new(self->problems, json_string(list->facts[i]));
     }
-    protobuf_c_message_free_unpacked(message, NULL);
     return STATUS_OK;
 }
 
-// overview_deinit is due in every case.
-static enum status overview_init(struct overview *self, struct lc_client *client,
-                                 const Lightcone__V1__Keyspace *keyspace, struct err *err) {
-    *self = (struct overview){keyspace, .topics = json_array(), .problems = json_array()};
-    enum status st = shard_walk_sum(client, keyspace->name, &self->totals, err);
-    if (st == STATUS_OK) { st = add_topics(self, client, err); }
-    return st != STATUS_OK ? st : add_problems(self, client, err);
+static void drop_json(void *json) {
+    json_decref(json);
 }
 
-static void overview_deinit(struct overview *self) {
-    json_decref(self->topics);
-    json_decref(self->problems);
+static enum status overview_init(struct overview *self, const struct session *session,
+                                 const Lightcone__V1__Keyspace *keyspace, struct err *err) {
+    *self = (struct overview){keyspace, .topics = arena_own(json_array(), drop_json),
+                              .problems = arena_own(json_array(), drop_json)};
+    enum status st = shard_walk_sum(session, keyspace->name, &self->totals, err);
+    if (st == STATUS_OK) { st = add_topics(self, session, err); }
+    return st != STATUS_OK ? st : add_problems(self, session, err);
 }
 
 static void print_lines(struct cli *cli, const char *label, const json_t *lines, const char *none) {
@@ -96,16 +92,15 @@ static json_t *overview_json(const struct overview *self) {
     return object;
 }
 
-static enum status show_ordinary(struct cli *cli, struct lc_client *client,
-                                 const Lightcone__V1__Keyspace *keyspace, struct err *err) {
+static enum status show_ordinary(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
+                                 struct err *err) {
     struct overview self;
-    const enum status st = overview_init(&self, client, keyspace, err);
+    const enum status st = overview_init(&self, cli->session, keyspace, err);
     if (st == STATUS_OK && cli->format == CLI_JSON) {
         cli_print_json(cli, overview_json(&self));
     } else if (st == STATUS_OK) {
         print_text(cli, &self);
     }
-    overview_deinit(&self);
     return st;
 }
 
@@ -125,19 +120,20 @@ static void print_home(struct cli *cli, const struct overview *self, bool first)
     if (json_array_size(self->problems) > 0) { print_lines(cli, "", self->problems, ""); }
 }
 
-static enum status show_homes(struct cli *cli, struct lc_client *client, const char *name,
-                              struct err *err) {
-    Lightcone__V1__KeyspaceHomesResponse *list = NULL;
+static enum status show_homes(struct cli *cli, const char *name, struct err *err) {
+    Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
+    request.keyspace = (char *)name;
+    const Lightcone__V1__KeyspaceHomesResponse *list =
+        CALL(cli->session, KeyspaceHomes, &request, err);
     json_t *homes = json_array();
-    enum status st = homes_ask(client, name, &list, err);
+    enum status st = err->status;
     for (size_t i = 0; st == STATUS_OK && i < list->n_homes; i++) {
         struct overview self;
-        st = overview_init(&self, client, list->homes[i]->keyspace, err);
+        st = overview_init(&self, cli->session, list->homes[i]->keyspace, err);
         if (st == STATUS_OK && cli->format != CLI_JSON) { print_home(cli, &self, i == 0); }
         json_t *object = overview_json(&self);
         homes_add_json(object, list->homes[i]);
         (void)json_array_append_new(homes, object);
-        overview_deinit(&self);
     }
     if (st == STATUS_OK && cli->format == CLI_JSON) {
         const bool one = strchr(name, '@') != NULL && list->n_homes == 1;
@@ -148,37 +144,28 @@ static enum status show_homes(struct cli *cli, struct lc_client *client, const c
         homes_print_lag(cli, list);
     }
     json_decref(homes);
-    lightcone__v1__keyspace_homes_response__free_unpacked(list, NULL);
     return st;
 }
 
-static enum status show(struct cli *cli, const struct session *session,
-                        const Lightcone__V1__KeyspaceListResponse *list, struct err *err) {
+static enum status show(struct cli *cli, const Lightcone__V1__KeyspaceListResponse *list,
+                        struct err *err) {
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
-        if (keyspace->id != session->keyspace) { continue; }
-        return keyspace->home != NULL
-                   ? show_homes(cli, session->client, args_operand(&cli->args, 0), err)
-                   : show_ordinary(cli, session->client, keyspace, err);
+        if (keyspace->id != cli->session->keyspace) { continue; }
+        return keyspace->home != NULL ? show_homes(cli, args_operand(&cli->args, 0), err)
+                                      : show_ordinary(cli, keyspace, err);
     }
     return err_set(err, STATUS_NOT_FOUND, "no such keyspace");
 }
 
 static enum cli_exit run(struct cli *cli) {
     const char *name = args_operand(&cli->args, 0);
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){.keyspace = name}, &session);
+    const enum cli_exit exit = session_connect(cli, &(struct session_options){.keyspace = name});
     if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    Lightcone__V1__KeyspaceListResponse *list = NULL;
+    const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, NULL, NULL);
+    if (list == NULL) { return cli->failure; }
     struct err err = {0};
-    if (lc_admin_keyspace_list(session.client, 0, &request, &list, &err) != STATUS_OK ||
-        show(cli, &session, list, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    }
-    lightcone__v1__keyspace_list_response__free_unpacked(list, NULL);
-    session_close(&session);
-    return exit;
+    return show(cli, list, &err) == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 
 const struct cli_command commands_keyspace_show = {

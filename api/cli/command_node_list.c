@@ -3,7 +3,8 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/admin_json.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 
@@ -46,27 +47,13 @@ static void print_list(struct cli *cli, const Lightcone__V1__NodeListResponse *l
     cli_print_table(cli, &table);
 }
 
+static json_t *list_json(const Lightcone__V1__NodeListResponse *list) {
+    return json_of(list, "nodes");
+}
+
 static enum cli_exit run_list(struct cli *cli) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    Lightcone__V1__NodeListResponse *list = NULL;
-    struct err err = {0};
-    if (lc_admin_node_list(session.client, 0, &request, &list, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    } else if (cli->format == CLI_JSON) {
-        json_t *nodes = json_array();
-        for (size_t i = 0; i < list->n_nodes; i++) {
-            (void)json_array_append_new(nodes, admin_json_node(list->nodes[i]));
-        }
-        cli_print_json(cli, json_pack("{s:o}", "nodes", nodes));
-    } else {
-        print_list(cli, list);
-    }
-    lightcone__v1__node_list_response__free_unpacked(list, NULL);
-    session_close(&session);
-    return exit;
+    const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL);
+    return SHOW(cli, list, print_list, list_json);
 }
 
 const struct cli_command commands_node_list = {

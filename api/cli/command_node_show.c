@@ -3,7 +3,8 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/admin_json.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -84,88 +85,26 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     }
 }
 
-static json_t *counts_json(const uint64_t *counts, size_t size) {
-    json_t *list = json_array();
-    for (size_t i = 0; i < size; i++) {
-        (void)json_array_append_new(list, json_integer((json_int_t)counts[i]));
-    }
-    return list;
-}
-
-static json_t *traffic_json(const Lightcone__V1__NodeTraffic *traffic) {
-    json_t *object = json_pack(
-        "{s:o,s:o}", "read_buckets", counts_json(traffic->read_buckets, traffic->n_read_buckets),
-        "commit_buckets", counts_json(traffic->commit_buckets, traffic->n_commit_buckets));
-    cli_json_u64(object, "failed", traffic->failed);
-    cli_json_u64(object, "refused", traffic->refused);
-    cli_json_u64(object, "aborted", traffic->aborted);
-    return object;
-}
-
 static json_t *show_json(const Lightcone__V1__NodeShowResponse *show) {
-    json_t *object = json_object();
-    json_t *peers = json_array();
-    (void)json_object_set_new(object, "node", admin_json_node(show->node));
-    cli_json_string(object, "version", show->version);
-    cli_json_u64(object, "uptime_ms", show->uptime_ms);
-    cli_json_u64(object, "replica_count", show->replica_count);
-    cli_json_u64(object, "leader_count", show->leader_count);
-    cli_json_u64(object, "calls_in_flight", show->calls_in_flight);
-    cli_json_u64(object, "calls_total", show->calls_total);
-    cli_json_u64(object, "overloaded_total", show->overloaded_total);
-    cli_json_bool(object, "disk_healthy", show->disk_healthy != 0);
-    cli_json_string(object, "disk_state", show->disk_state);
-    cli_json_u64(object, "disk_last_sync_us", show->disk_last_sync_us);
-    cli_json_u64(object, "disk_worst_sync_us", show->disk_worst_sync_us);
-    cli_json_u64(object, "disk_pending_sync_us", show->disk_pending_sync_us);
-    cli_json_u64(object, "disk_free_bytes", show->disk_free_bytes);
-    cli_json_u64(object, "disk_reserve_bytes", show->disk_reserve_bytes);
-    cli_json_u64(object, "store_bytes", show->store_bytes);
-    cli_json_string(object, "write_state", show->write_state);
-    cli_json_u64(object, "debt_percent", show->debt_percent);
-    cli_json_string(object, "skew_state", admin_json_skew_state(show->skew_state));
-    cli_json_timestamp(object, "hlc", show->hlc);
-    if (show->traffic != NULL) {
-        (void)json_object_set_new(object, "traffic", traffic_json(show->traffic));
-    }
-    for (size_t i = 0; i < show->n_peers; i++) {
-        const Lightcone__V1__PeerLink *link = show->peers[i];
-        json_t *peer = json_object();
-        cli_json_u64(peer, "node", link->node);
-        cli_json_bool(peer, "connected", link->connected != 0);
-        cli_json_bool(peer, "blocked", link->blocked != 0);
-        cli_json_u64(peer, "support_remaining_ms", link->support_remaining_ms);
-        cli_json_u64(peer, "support_duration_ms", link->support_duration_ms);
-        cli_json_u64(peer, "round_trip_us", link->round_trip_us);
-        cli_json_u64(peer, "distance_us", link->distance_us);
-        (void)json_object_set_new(peer, "wall_offset_us", json_integer(link->wall_offset_us));
-        (void)json_array_append_new(peers, peer);
-    }
-    (void)json_object_set_new(object, "peers", peers);
-    return object;
+    return json_of(show,
+                   "node version uptime_ms replica_count leader_count calls_in_flight "
+                   "calls_total overloaded_total disk_healthy disk_state disk_last_sync_us "
+                   "disk_worst_sync_us disk_pending_sync_us disk_free_bytes disk_reserve_bytes "
+                   "store_bytes write_state debt_percent skew_state hlc:time "
+                   "traffic?{read_buckets commit_buckets failed refused aborted} peers{node "
+                   "connected blocked support_remaining_ms support_duration_ms round_trip_us "
+                   "distance_us wall_offset_us}");
 }
 
 static enum cli_exit run_show(struct cli *cli) {
     uint64_t node = 0;
     enum cli_exit exit = session_number(cli, 0, "NODE", UINT32_MAX, &node);
     if (exit != CLI_OK) { return exit; }
-    struct session session;
-    exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
     Lightcone__V1__NodeShowRequest request = LIGHTCONE__V1__NODE_SHOW_REQUEST__INIT;
-    Lightcone__V1__NodeShowResponse *show = NULL;
-    struct err err = {0};
     request.node = (uint32_t)node;
-    if (lc_admin_node_show(session.client, (uint32_t)node, &request, &show, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, "lightcone node list; lightcone dev status");
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli, show_json(show));
-    } else {
-        print_show(cli, show);
-    }
-    lightcone__v1__node_show_response__free_unpacked(show, NULL);
-    session_close(&session);
-    return exit;
+    const Lightcone__V1__NodeShowResponse *show = ASK(
+        cli, NodeShow, &request, "lightcone node list; lightcone dev status", .node = request.node);
+    return SHOW(cli, show, print_show, show_json);
 }
 
 const struct cli_command commands_node_show = {

@@ -3,8 +3,10 @@
 // asked, a line each.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/gather.h"
 #include "api/cli/session/admin_json.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 
@@ -94,89 +96,36 @@ static void print_peers(struct cli *cli, const Lightcone__V1__NodeSkewResponse *
     cli_print_table(cli, &table);
 }
 
-static json_t *peer_json(const Lightcone__V1__SkewPeer *peer) {
-    json_t *object = json_object();
-    cli_json_u64(object, "node", peer->node);
-    cli_json_bool(object, "measured", peer->measured != 0);
-    if (peer->measured != 0) {
-        (void)json_object_set_new(object, "offset_us", json_integer(peer->offset_us));
-        cli_json_u64(object, "error_us", peer->error_us);
-        cli_json_u64(object, "round_trip_us", peer->round_trip_us);
-        cli_json_u64(object, "age_us", peer->age_us);
-        cli_json_bool(object, "agrees", peer->agrees != 0);
-    }
-    cli_json_u64(object, "physics_violations", peer->physics_violations);
-    return object;
-}
-
-static json_t *kernel_json(const Lightcone__V1__NodeSkewResponse *skew) {
-    if (skew->kernel_known == 0) { return json_null(); }
-    json_t *object = json_object();
-    cli_json_bool(object, "synchronized", skew->kernel_synchronized != 0);
-    (void)json_object_set_new(object, "offset_us", json_integer(skew->kernel_offset_us));
-    cli_json_u64(object, "error_us", skew->kernel_error_us);
-    cli_json_u64(object, "error_max_us", skew->kernel_error_max_us);
-    return object;
-}
-
 static json_t *skew_json(const Lightcone__V1__NodeSkewResponse *skew) {
-    json_t *object = json_object();
-    cli_json_u64(object, "node", skew->node);
-    cli_json_string(object, "state", admin_json_skew_state(skew->state));
-    cli_json_string(object, "reason", skew->reason);
-    cli_json_u64(object, "node_count", skew->node_count);
-    cli_json_u64(object, "agreeing_count", skew->agreeing_count);
-    cli_json_bool(object, "majority", skew->majority != 0);
-    (void)json_object_set_new(object, "majority_low_us", json_integer(skew->majority_low_us));
-    (void)json_object_set_new(object, "majority_high_us", json_integer(skew->majority_high_us));
-    cli_json_u64(object, "outside_us", skew->outside_us);
-    cli_json_u64(object, "error_us", skew->error_us);
-    cli_json_bool(object, "may_coordinate", skew->may_coordinate != 0);
-    cli_json_bool(object, "unconfirmed", skew->unconfirmed != 0);
-    cli_json_bool(object, "in_doubt", skew->in_doubt != 0);
-    cli_json_timestamp(object, "clock_mark", skew->clock_mark);
-    (void)json_object_set_new(object, "dev_offset_ms", json_integer(skew->dev_offset_ms));
-    (void)json_object_set_new(object, "kernel", kernel_json(skew));
-    json_t *peers = cli_json_array(object, "peers");
-    for (size_t i = 0; i < skew->n_peers; i++) {
-        (void)json_array_append_new(peers, peer_json(skew->peers[i]));
-    }
-    return object;
+    json_t *object =
+        json_of(skew, "node state reason node_count agreeing_count majority majority_low_us "
+                      "majority_high_us outside_us error_us may_coordinate unconfirmed in_doubt "
+                      "clock_mark:time dev_offset_ms");
+    cli_json_string(object, "kernel", NULL);  // replaced below, if it is known
+    return json_fields(object, skew,
+                       "kernel_known(kernel={synchronized=kernel_synchronized "
+                       "offset_us=kernel_offset_us error_us=kernel_error_us "
+                       "error_max_us=kernel_error_max_us}) peers{node measured measured(offset_us "
+                       "error_us round_trip_us age_us agrees) physics_violations}");
 }
 
-static enum status ask(struct session *session, uint32_t node,
-                       Lightcone__V1__NodeSkewResponse **out, struct err *err) {
+static void print_one(struct cli *cli, const Lightcone__V1__NodeSkewResponse *skew) {
+    print_verdict(cli, skew);
+    if (skew->n_peers > 0) {
+        (void)fputc('\n', cli->out);
+        print_peers(cli, skew);
+    }
+}
+
+static enum cli_exit show_one(struct cli *cli, uint32_t node) {
     Lightcone__V1__NodeSkewRequest request = LIGHTCONE__V1__NODE_SKEW_REQUEST__INIT;
     request.node = node;
-    return lc_admin_node_skew(session->client, node, &request, out, err);
-}
-
-static enum cli_exit show_one(struct cli *cli, struct session *session, uint32_t node) {
-    Lightcone__V1__NodeSkewResponse *skew = NULL;
-    struct err err = {0};
-    if (ask(session, node, &skew, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, "lightcone node list; lightcone dev status");
-    }
-    if (cli->format == CLI_JSON) {
-        cli_print_json(cli, skew_json(skew));
-    } else {
-        print_verdict(cli, skew);
-        if (skew->n_peers > 0) {
-            (void)fputc('\n', cli->out);
-            print_peers(cli, skew);
-        }
-    }
-    lightcone__v1__node_skew_response__free_unpacked(skew, NULL);
-    return CLI_OK;
+    const Lightcone__V1__NodeSkewResponse *skew =
+        ASK(cli, NodeSkew, &request, "lightcone node list; lightcone dev status", .node = node);
+    return SHOW(cli, skew, print_one, skew_json);
 }
 
 // --- All nodes
-
-struct overview {
-    struct cli *cli;
-    struct table table;
-    json_t *nodes;
-};
 
 static uint64_t violations_of(const Lightcone__V1__NodeSkewResponse *skew) {
     uint64_t count = 0;
@@ -206,38 +155,16 @@ static void add_row(struct table *table, const Lightcone__V1__NodeSkewResponse *
     table_cell(table, "%s%s", skew->in_doubt != 0 ? "in doubt: " : "", skew->reason);
 }
 
-static void add_silent(struct overview *all, uint32_t node, const struct err *err) {
-    if (all->nodes != NULL) {
-        json_t *object = json_object();
-        cli_json_u64(object, "node", node);
-        cli_json_string(object, "error", err->message);
-        (void)json_array_append_new(all->nodes, object);
-        return;
-    }
-    table_cell(&all->table, "%" PRIu32, node);
-    table_cell(&all->table, "no response");
+static void add_silent(struct table *table, const struct call_reply *reply) {
+    table_cell(table, "%" PRIu32, reply->node);
+    table_cell(table, "no response");
     for (int column = 0; column < 4; column++) {
-        table_cell(&all->table, "-");
+        table_cell(table, "-");
     }
-    table_cell(&all->table, "%s", err->message);
+    table_cell(table, "%s", reply->err.message);
 }
 
-static void add_node(struct overview *all, struct session *session, uint32_t node) {
-    Lightcone__V1__NodeSkewResponse *skew = NULL;
-    struct err err = {0};
-    if (ask(session, node, &skew, &err) != STATUS_OK) {
-        add_silent(all, node, &err);
-        return;
-    }
-    if (all->nodes != NULL) {
-        (void)json_array_append_new(all->nodes, skew_json(skew));
-    } else {
-        add_row(&all->table, skew);
-    }
-    lightcone__v1__node_skew_response__free_unpacked(skew, NULL);
-}
-
-static enum cli_exit show_all(struct cli *cli, struct session *session) {
+static void print_all(struct cli *cli, const struct gather *all) {
     static const struct table_column columns[] = {
         {.title = "NODE", .right = true},
         {.title = "CLOCK"},
@@ -247,41 +174,56 @@ static enum cli_exit show_all(struct cli *cli, struct session *session) {
         {.title = "TOO FAST", .right = true},
         {.title = "REASON", .elastic = true},
     };
-    Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    Lightcone__V1__NodeListResponse *list = NULL;
-    struct err err = {0};
-    if (lc_admin_node_list(session->client, 0, &request, &list, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, NULL);
+    struct table table;
+    table_init(&table, columns, 7);
+    for (const struct call_reply *it = all->answers; it < all->answers + all->count; it++) {
+        if (it->response != NULL) {
+            add_row(&table, it->response);
+        } else {
+            add_silent(&table, it);
+        }
     }
-    struct overview all = {.cli = cli};
-    if (cli->format == CLI_JSON) { all.nodes = json_array(); }
-    table_init(&all.table, columns, 7);
-    for (size_t i = 0; i < list->n_nodes; i++) {
-        add_node(&all, session, list->nodes[i]->id);
+    cli_print_table(cli, &table);
+}
+
+static json_t *all_json(const struct gather *all) {
+    json_t *nodes = gather_nodes_json(all);
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->answers[i].response == NULL) { continue; }
+        (void)json_array_set_new(nodes, i, skew_json(all->answers[i].response));
     }
-    if (all.nodes != NULL) {
-        cli_print_json(cli, json_pack("{s:o}", "nodes", all.nodes));
+    return json_pack("{s:o}", "nodes", nodes);
+}
+
+static enum cli_exit show_all(struct cli *cli) {
+    const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL);
+    if (list == NULL) { return cli->failure; }
+    const struct gather all = {call_replies(list), list->n_nodes};
+    Lightcone__V1__NodeSkewRequest *requests = arena_alloc(all.count, sizeof(*requests));
+    for (size_t i = 0; i < all.count; i++) {
+        lightcone__v1__node_skew_request__init(&requests[i]);
+        requests[i].node = all.answers[i].node;
+        all.answers[i].request = &requests[i].base;
+    }
+    call_each(cli->session, CALL_OF(NodeSkew, NULL, NULL), all.answers, all.count);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, all_json(&all));
     } else {
-        table_print(&all.table, cli->out, cli_style(cli));
+        print_all(cli, &all);
     }
-    table_deinit(&all.table);
-    lightcone__v1__node_list_response__free_unpacked(list, NULL);
     return CLI_OK;
 }
 
-static enum cli_exit trust(struct cli *cli, struct session *session, uint32_t node) {
+static enum cli_exit trust(struct cli *cli, uint32_t node) {
     Lightcone__V1__NodeTrustClockRequest request = LIGHTCONE__V1__NODE_TRUST_CLOCK_REQUEST__INIT;
-    Lightcone__V1__NodeTrustClockResponse *response = NULL;
-    struct err err = {0};
     request.node = node;
-    if (lc_admin_node_trust_clock(session->client, node, &request, &response, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, "lightcone node skew");
+    if (ASK(cli, NodeTrustClock, &request, "lightcone node skew", .node = node) == NULL) {
+        return cli->failure;
     }
-    lightcone__v1__node_trust_clock_response__free_unpacked(response, NULL);
     if (cli->format != CLI_JSON) {
         (void)fprintf(cli->out, "node %" PRIu32 " now trusts its clock\n\n", node);
     }
-    return show_one(cli, session, node);
+    return show_one(cli, node);
 }
 
 static enum cli_exit run_skew(struct cli *cli) {
@@ -292,16 +234,8 @@ static enum cli_exit run_skew(struct cli *cli) {
     }
     const bool trusts = args_flag(&cli->args, "trust");
     if (trusts && node == 0) { return cli_usage(cli, "--trust requires a NODE"); }
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    if (trusts) {
-        exit = trust(cli, &session, (uint32_t)node);
-    } else {
-        exit = node != 0 ? show_one(cli, &session, (uint32_t)node) : show_all(cli, &session);
-    }
-    session_close(&session);
-    return exit;
+    if (trusts) { return trust(cli, (uint32_t)node); }
+    return node != 0 ? show_one(cli, (uint32_t)node) : show_all(cli);
 }
 
 static const struct args_option options[] = {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows what the cluster has still to do and what that waits for, and takes orders back.
 #include "api/cli/commands.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/operation.h"
 
 #include <string.h>
 
 static enum cli_exit run_list(struct cli *cli) {
-    const Lightcone__V1__OpListRequest all = LIGHTCONE__V1__OP_LIST_REQUEST__INIT;
-    return operation_show(cli, &all);
+    return operation_show(cli, NULL);
 }
 
 static enum cli_exit run_why(struct cli *cli) {
@@ -35,17 +35,16 @@ static enum cli_exit run_shard_why(struct cli *cli) {
 
 static enum cli_exit cancel_shard(struct cli *cli) {
     Lightcone__V1__ShardCancelRequest request = LIGHTCONE__V1__SHARD_CANCEL_REQUEST__INIT;
-    const struct lc_admin_call call = {"ShardCancel", .request = &request.base};
-    ProtobufCMessage *message = NULL;
     enum cli_exit exit = session_number(cli, 1, "ID", UINT64_MAX - 1, &request.shard);
-    if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
     if (exit != CLI_OK) { return exit; }
+    const Lightcone__V1__ShardCancelResponse *response =
+        ASK(cli, ShardCancel, &request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:b}", "ordered", 1));
     } else {
-        shard_order_print_canceled(cli, request.shard, (const void *)message);
+        shard_order_print_canceled(cli, request.shard, response);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
     return CLI_OK;
 }
 

@@ -87,20 +87,18 @@ static enum cli_exit release(struct cli *cli, const struct session *session,
 
 // Lists the pins, or releases the one with that id.
 static enum cli_exit run_with(struct cli *cli, uint64_t id) {
-    struct session session;
-    enum cli_exit exit = session_open(
-        cli,
-        &(struct session_options){.keyspace = args_operand(&cli->args, 0), .needs_full_name = true},
-        &session);
+    enum cli_exit exit =
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
+                                                       .needs_full_name = true});
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     struct pins pins = {0};
     struct err err = {0};
-    request.keyspace_id = session.keyspace;
-    if (retain_walk(&session, request, gather, &pins, &err) != STATUS_OK) {
+    request.keyspace_id = cli->session->keyspace;
+    if (retain_walk(cli->session, request, gather, &pins, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else if (id != 0) {
-        exit = release(cli, &session, &pins, id);
+        exit = release(cli, cli->session, &pins, id);
     } else {
         (cli->format == CLI_JSON ? print_json : print_table)(cli, &pins);
     }
@@ -108,7 +106,6 @@ static enum cli_exit run_with(struct cli *cli, uint64_t id) {
         mem_free(pins.items[i].pin.owner);
     }
     mem_free(pins.items);
-    session_close(&session);
     return exit;
 }
 

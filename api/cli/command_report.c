@@ -45,12 +45,11 @@ static void read_nodes(const struct node_targets *targets, struct report *report
 }
 
 static enum cli_exit read_cluster(struct cli *cli, struct report *report) {
-    struct session_addresses addresses;
-    enum cli_exit exit = session_addresses(cli, &addresses);
+    enum cli_exit exit = session_locate(cli);
     if (exit != CLI_OK) { return exit; }
-    struct node_targets targets = {&addresses, .timeout_ms = cli->timeout_ms};
+    struct node_targets targets;
     struct err err = {0};
-    if (node_targets_open(&targets, &err) == STATUS_OK || targets.count > 0) {
+    if (node_targets_find(cli, &targets, &err) == STATUS_OK || targets.count > 0) {
         if (targets.is_list_stale) { cli_warn(cli, NODE_TARGETS_STALE); }
         read_nodes(&targets, report);
     } else if (cli->args.operand_count > 0) {
@@ -58,7 +57,6 @@ static enum cli_exit read_cluster(struct cli *cli, struct report *report) {
     } else {
         exit = cli_fail_err(cli, &err, "to use saved logs: lightcone report DATA_DIR...");
     }
-    node_targets_close(&targets);
     return exit;
 }
 

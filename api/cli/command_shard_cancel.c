@@ -1,41 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/commands.h"
-#include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/shard_order.h"
 
-static enum cli_exit cancel(struct cli *cli, struct lc_client *client, uint64_t shard) {
-    Lightcone__V1__ShardCancelRequest request = LIGHTCONE__V1__SHARD_CANCEL_REQUEST__INIT;
-    Lightcone__V1__ShardCancelResponse *answer = NULL;
-    struct err err = {0};
-    request.shard = shard;
-    if (lc_admin_shard_cancel(client, 0, &request, &answer, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, "use lightcone shard show to see the operation in progress");
-    }
-    enum cli_exit exit = CLI_OK;
-    if (args_flag(&cli->args, "wait")) {
-        exit = shard_order_wait(cli, client, answer->shard, NULL);
-    } else if (cli->format == CLI_JSON) {
-        json_t *object = json_object();
-        (void)json_object_set_new(object, "shard", admin_json_shard(answer->shard, NULL));
-        (void)json_object_del(json_object_get(object, "shard"), "keyspace");
-        cli_print_json(cli, object);
-    } else {
-        shard_order_print_canceled(cli, shard, answer);
-    }
-    lightcone__v1__shard_cancel_response__free_unpacked(answer, NULL);
-    return exit;
-}
-
 static enum cli_exit run(struct cli *cli) {
-    uint64_t shard = 0;
-    enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &shard);
+    Lightcone__V1__ShardCancelRequest request = LIGHTCONE__V1__SHARD_CANCEL_REQUEST__INIT;
+    const enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &request.shard);
     if (exit != CLI_OK) { return exit; }
-    struct session session;
-    exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    exit = cancel(cli, session.client, shard);
-    session_close(&session);
-    return exit;
+    const Lightcone__V1__ShardCancelResponse *answer = ASK(
+        cli, ShardCancel, &request, "use lightcone shard show to see the operation in progress");
+    if (answer == NULL) { return cli->failure; }
+    if (args_flag(&cli->args, "wait")) { return shard_order_wait(cli, answer->shard, NULL); }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, shard_order_json(answer->shard));
+    } else {
+        shard_order_print_canceled(cli, request.shard, answer);
+    }
+    return CLI_OK;
 }
 
 static const struct args_option options[] = {

@@ -3,6 +3,8 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/shard_history.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
@@ -155,8 +157,7 @@ static json_t *hot_shard_json(uint32_t node, const Lightcone__V1__HotShard *hot,
     cli_json_u64(object, "shard", hot->shard);
     cli_json_string(object, "keyspace", txn_show_keyspace(names, hot->keyspace_id));
     cli_json_u64(object, "node", node);
-    cli_json_u64(object, "load_percent", hot->load_percent);
-    cli_json_string(object, "reason", hot->reason);
+    (void)json_fields(object, hot, "load_percent reason");
     if (hot->key.len > 0) { cli_json_bytes(object, "key", txn_show_user_key(hot->key)); }
     cli_json_string(object, "advice", advice_for(hot->reason));
     return object;
@@ -224,8 +225,7 @@ static enum cli_exit run(struct cli *cli) {
     if (keyspace != NULL) { request.keyspace = (char *)keyspace; }
     request.history = args_flag(&cli->args, "history");
     if (request.history) { return shard_history_run(cli, &request); }
-    return txn_show_gathered(cli, &(struct gather_question){"ShardHeat", .request = &request.base},
-                             show);
+    return txn_show_gathered(cli, CALL_OF(ShardHeat, &request, NULL), show);
 }
 
 static const struct args_option options[] = {

@@ -3,18 +3,15 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/admin_json.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
 #include "api/cli/shard_walk.h"
 #include "api/cli/shard_worst.h"
 #include "api/cli/txn_show.h"
-#include "dataplane/base/mem.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 struct listing {
     struct cli *cli;
-    struct lc_client *client;
     struct txn_show_names names;
     struct table table;
     json_t *shards;
@@ -95,11 +92,6 @@ static void add_shard(void *ctx, const Lightcone__V1__Shard *shard) {
     (void)json_array_append_new(self->shards, object);
 }
 
-static enum status list_keyspaces(struct listing *self, struct err *err) {
-    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    return lc_admin_keyspace_list(self->client, 0, &request, &self->names.list, err);
-}
-
 static enum cli_exit run(struct cli *cli) {
     static const struct table_column columns[] = {
         {.title = "SHARD", .right = true},
@@ -115,16 +107,16 @@ static enum cli_exit run(struct cli *cli) {
     };
     if (args_flag(&cli->args, "worst")) { return shard_worst_run(cli); }
     if (args_has(&cli->args, "limit")) { return cli_usage(cli, "--limit requires --worst"); }
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
-    struct listing listing = {.cli = cli, .client = session.client, .shards = json_array()};
+    struct listing listing = {.cli = cli, .shards = json_array()};
     struct err err = {0};
     table_init(&listing.table, columns,
                sizeof(columns) / sizeof(columns[0]) - (cli->quiet ? 1 : 0));
-    enum status st = list_keyspaces(&listing, &err);
+    listing.names.list = CALL(cli->session, KeyspaceList, NULL, &err);
+    enum status st = err.status;
     if (st == STATUS_OK) {
-        st = shard_walk(session.client, args_operand(&cli->args, 0), add_shard, &listing, &err);
+        st = shard_walk(cli->session, args_operand(&cli->args, 0), add_shard, &listing, &err);
     }
     if (st != STATUS_OK) {
         exit = cli_fail_err(cli, &err, st == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
@@ -135,8 +127,6 @@ static enum cli_exit run(struct cli *cli) {
     }
     json_decref(listing.shards);
     table_deinit(&listing.table);
-    txn_show_names_deinit(&listing.names);
-    session_close(&session);
     return exit;
 }
 

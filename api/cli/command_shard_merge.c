@@ -1,21 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 // The request names both shards, so that a retry cannot merge a second neighbor. Waiting only
 // reads, so it does not restart a merge that was canceled.
-#include "api/cli/base/progress.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/shard_walk.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <string.h>
 
-#define QUIET_NS UINT64_C(2000000000)  // a quick merge prints no progress
-enum { POLL_MS = 100, WHY_SIZE = 300 };
+enum {
+    POLL_MS = 100,
+    WHY_SIZE = 300,
+    QUIET_MS = 2000,  // a quick merge prints no progress
+};
 
 struct merge {
     struct cli *cli;
-    struct lc_client *client;
     Lightcone__V1__ShardMergeRequest request;
     uint64_t previous;  // in the walk over all shards
     uint64_t version;   // of a catalog that has the plan
@@ -30,15 +32,13 @@ static void find_neighbor(void *ctx, const Lightcone__V1__Shard *shard) {
 }
 
 static enum status start(struct merge *self, struct err *err) {
-    const struct lc_admin_call call = {"ShardMerge", .request = &self->request.base};
-    ProtobufCMessage *message = NULL;
-    enum status st = shard_walk(self->client, NULL, find_neighbor, self, err);
-    if (st == STATUS_OK) { st = lc_admin(self->client, &call, &message, err); }
-    if (st != STATUS_OK) { return st; }
-    const Lightcone__V1__ShardMergeResponse *response = (const void *)message;
+    const struct session *session = self->cli->session;
+    if (shard_walk(session, NULL, find_neighbor, self, err) != STATUS_OK) { return err->status; }
+    const Lightcone__V1__ShardMergeResponse *response =
+        CALL(session, ShardMerge, &self->request, err);
+    if (response == NULL) { return err->status; }
     self->version = response->catalog_version;
     self->done = response->done;
-    protobuf_c_message_free_unpacked(message, NULL);
     return STATUS_OK;
 }
 
@@ -48,38 +48,31 @@ static bool refresh(struct merge *self) {
     char subject[] = "shard";
     request.subject = subject;
     request.id = self->request.right;
-    const struct lc_admin_call call = {"OpList", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    struct err err = {0};
-    const enum status st = lc_admin(self->client, &call, &message, &err);
-    if (st != STATUS_OK) {
+    struct err err;
+    const Lightcone__V1__OpListResponse *list = CALL(self->cli->session, OpList, &request, &err);
+    if (list == NULL) {
         (void)snprintf(self->why, sizeof(self->why), "%s", err.message);
-        return st != STATUS_NOT_FOUND;
+        return err.status != STATUS_NOT_FOUND;
     }
-    const Lightcone__V1__OpListResponse *list = (const void *)message;
     const char *cause = list->n_operations > 0 ? list->operations[0]->cause : "";
     const bool running = strcmp(cause, "merging") == 0 || strcmp(cause, "recovering") == 0;
     const bool stale = list->catalog_version < self->version;
     self->done = strcmp(cause, "merged") == 0;
     if (running) { (void)snprintf(self->why, sizeof(self->why), "%s", list->operations[0]->why); }
-    protobuf_c_message_free_unpacked(message, NULL);
     return running || stale || self->done;
 }
 
 static enum cli_exit await(struct merge *self) {
-    const uint64_t began_ns = progress_now_ns();
-    const uint64_t deadline_ns = operation_deadline_ns(self->cli);
-    char text[2 * WHY_SIZE] = "";
-    for (; refresh(self); (void)poll(NULL, 0, POLL_MS)) {
+    const struct wait quiet = wait_start(QUIET_MS, 0);
+    struct wait wait = wait_start(args_number(&self->cli->args, "wait-seconds"), POLL_MS);
+    char text[2 * WHY_SIZE];
+    while (refresh(self)) {
         if (self->done) { return CLI_OK; }
-        if (progress_now_ns() >= deadline_ns) {
+        if (!(wait_is_over(&quiet) ? wait_again_because(&wait, self->cli, self->why)
+                                   : wait_again(&wait))) {
             (void)snprintf(text, sizeof(text), "timed out: %s", self->why);
             return cli_fail_text(self->cli, STATUS_DEADLINE_EXCEEDED, text,
                                  "the merge continues in the background: lightcone op list");
-        }
-        if (progress_now_ns() - began_ns >= QUIET_NS && strcmp(text, self->why) != 0) {
-            cli_warn(self->cli, "waiting: %s", self->why);
-            memcpy(text, self->why, sizeof(self->why));
         }
     }
     (void)snprintf(text, sizeof(text), "the merge was canceled; last status: %s", self->why);
@@ -105,12 +98,10 @@ static void print(const struct merge *self) {
 static enum cli_exit run(struct cli *cli) {
     struct merge self = {cli, .request = LIGHTCONE__V1__SHARD_MERGE_REQUEST__INIT,
                          .why = "planned"};
-    struct session session;
     enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &self.request.shard);
     if (exit != CLI_OK) { return exit; }
-    exit = session_open(cli, &(struct session_options){0}, &session);
+    exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
-    self.client = session.client;
     struct err err = {0};
     if (start(&self, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, "lightcone shard list shows the ranges");
@@ -118,7 +109,6 @@ static enum cli_exit run(struct cli *cli) {
         exit = await(&self);
     }
     if (exit == CLI_OK) { print(&self); }
-    session_close(&session);
     return exit;
 }
 

@@ -16,20 +16,18 @@ static bool replace(struct shard_order_nodes *list, uint32_t from, uint32_t to) 
     return false;
 }
 
-static enum cli_exit move(struct cli *cli, struct lc_client *client, struct shard_order *order) {
+static enum cli_exit move(struct cli *cli, struct shard_order *order) {
     uint32_t from = (uint32_t)args_number(&cli->args, "from");
     uint32_t to = (uint32_t)args_number(&cli->args, "to");
-    Lightcone__V1__ShardShowResponse *show = NULL;
-    struct err err = {0};
-    if (shard_order_show(client, order->shard, &show, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, "lightcone shard list");
-    }
+    struct err err;
+    const Lightcone__V1__ShardShowResponse *show =
+        shard_order_show(cli->session, order->shard, &err);
+    if (show == NULL) { return cli_fail_err(cli, &err, "lightcone shard list"); }
     shard_order_members(show->shard, LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER,
                         &order->voters);
     shard_order_members(show->shard, LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_LEARNER,
                         &order->learners);
     order->config_epoch = show->shard->config_epoch;
-    lightcone__v1__shard_show_response__free_unpacked(show, NULL);
     if (shard_order_has(&order->voters, to) || shard_order_has(&order->learners, to)) {
         (void)err_set(&err, STATUS_INVALID_ARGUMENT,
                       "--to: node %" PRIu32 " already has a replica of the shard", to);
@@ -40,7 +38,7 @@ static enum cli_exit move(struct cli *cli, struct lc_client *client, struct shar
                       "--from: node %" PRIu32 " has no replica of the shard", from);
         return cli_fail_err(cli, &err, "lightcone shard show");
     }
-    return shard_order_run(cli, client, order);
+    return shard_order_run(cli, order);
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -50,12 +48,8 @@ static enum cli_exit run(struct cli *cli) {
     if (!args_has(&cli->args, "from") || !args_has(&cli->args, "to")) {
         return cli_usage(cli, "--from and --to are required");
     }
-    struct session session;
-    exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    exit = move(cli, session.client, &order);
-    session_close(&session);
-    return exit;
+    exit = session_connect(cli, NULL);
+    return exit == CLI_OK ? move(cli, &order) : exit;
 }
 
 static const struct args_option options[] = {

@@ -17,12 +17,7 @@ static enum cli_exit run(struct cli *cli) {
         return exit;
     }
     order.config_epoch = args_number(&cli->args, "config-epoch");
-    struct session session;
-    exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    exit = shard_order_run(cli, session.client, &order);
-    session_close(&session);
-    return exit;
+    return shard_order_run(cli, &order);
 }
 
 static const struct args_option options[] = {

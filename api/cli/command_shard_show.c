@@ -4,8 +4,10 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/session/retain.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/shard_order.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
@@ -13,7 +15,6 @@
 struct showing {
     Lightcone__V1__ShardShowResponse *show;
     uint64_t hlc;
-    bool wants_space;
     Lightcone__V1__ShardRetainResponse *space;  // NULL = no leader has told it
 };
 
@@ -33,54 +34,30 @@ static const char *hold_text(Lightcone__V1__ClosedHold hold) {
 // --- JSON
 
 static json_t *replica_json(const Lightcone__V1__ReplicaStatus *replica, uint64_t hlc) {
-    json_t *object = json_object();
-    cli_json_u64(object, "node", replica->node);
-    cli_json_bool(object, "reachable", replica->reachable != 0);
+    json_t *object = json_of(replica, "node reachable");
     if (replica->reachable == 0) { return object; }
-    cli_json_string(object, "role", admin_json_raft_role(replica->role));
-    cli_json_u64(object, "term", replica->term);
-    cli_json_u64(object, "leader", replica->leader);
-    cli_json_u64(object, "last", replica->last);
-    cli_json_u64(object, "durable", replica->durable);
-    cli_json_u64(object, "commit", replica->commit);
-    cli_json_u64(object, "applied", replica->applied);
-    cli_json_u64(object, "trim", replica->trim);
-    cli_json_timestamp(object, "closed", replica->closed);
+    (void)json_fields(object, replica,
+                      "role term leader last durable commit applied trim closed:time");
     cli_json_u64(object, "closed_age_us", replica->closed == 0 ? 0 : age_us(hlc, replica->closed));
     cli_json_string(object, "closed_held_by", hold_text(replica->closed_hold));
-    cli_json_timestamp(object, "ceiling", replica->ceiling);
-    cli_json_u64(object, "lease_remaining_us", replica->lease_remaining_us);
-    cli_json_u64(object, "pending", replica->pending);
-    cli_json_u64(object, "incarnation", replica->incarnation);
-    cli_json_u64(object, "config_epoch", replica->config_epoch);
+    (void)json_fields(object, replica,
+                      "ceiling:time lease_remaining_us pending incarnation config_epoch");
     cli_json_string(object, "health", admin_json_health(replica->health));
-    cli_json_bool(object, "snapshot_in", replica->snapshot_in != 0);
-    cli_json_u64(object, "snapshot_in_bytes", replica->snapshot_in_bytes);
-    cli_json_u64(object, "snapshot_in_total", replica->snapshot_in_total);
-    cli_json_u64(object, "snapshots_out", replica->snapshots_out);
-    cli_json_u64(object, "digest_index", replica->digest_index);
-    cli_json_u64(object, "digest", replica->digest);
-    return object;
+    return json_fields(
+        object, replica,
+        "snapshot_in snapshot_in_bytes snapshot_in_total snapshots_out digest_index digest");
 }
 
 // null when no leader answered.
 static json_t *members_json(const Lightcone__V1__ShardMembers *members) {
     if (members == NULL) { return json_null(); }
-    json_t *object = json_object();
-    cli_json_u64(object, "leader", members->leader);
-    cli_json_u64(object, "config_epoch", members->config_epoch);
-    cli_json_u64(object, "committed_epoch", members->committed_epoch);
+    json_t *object = json_of(members, "leader config_epoch committed_epoch");
     json_t *list = cli_json_array(object, "members");
     for (size_t i = 0; i < members->n_members; i++) {
         json_t *member = admin_json_replica(members->members[i]->replica);
-        cli_json_u64(member, "match", members->members[i]->match);
-        cli_json_u64(member, "lag", members->members[i]->lag);
-        (void)json_array_append_new(list, member);
+        (void)json_array_append_new(list, json_fields(member, members->members[i], "match lag"));
     }
-    cli_json_string(object, "step", members->step);
-    cli_json_string(object, "text", members->text);
-    cli_json_u64(object, "waited_ms", members->waited_ms);
-    return object;
+    return json_fields(object, members, "step text waited_ms");
 }
 
 static void print_json(struct cli *cli, const struct showing *self) {
@@ -88,18 +65,14 @@ static void print_json(struct cli *cli, const struct showing *self) {
     for (size_t i = 0; i < self->show->n_replicas; i++) {
         (void)json_array_append_new(replicas, replica_json(self->show->replicas[i], self->hlc));
     }
-    json_t *object = json_object();
-    (void)json_object_set_new(object, "shard", admin_json_shard(self->show->shard, NULL));
+    json_t *object = shard_order_json(self->show->shard);
     (void)json_object_set_new(object, "replicas", replicas);
     (void)json_object_set_new(object, "members", members_json(self->show->members));
-    if (self->show->recovery != NULL) {
-        (void)json_object_set_new(object, "recovery", admin_json_recovery(self->show->recovery));
-    }
+    (void)json_fields(object, self->show, "recovery?");
     if (self->space != NULL) {
         (void)json_object_set_new(object, "space", retain_json(self->space));
     }
     cli_json_timestamp(object, "hlc", self->hlc);
-    (void)json_object_del(json_object_get(object, "shard"), "keyspace");
     cli_print_json(cli, object);
 }
 
@@ -306,57 +279,33 @@ static void print_tables(struct cli *cli, const struct showing *self) {
 // --- Asking
 
 // A shard without a leader is shown all the same, and at once.
-static void ask_space(struct lc_client *client, struct showing *out) {
+static void ask_space(const struct session *session, struct showing *out) {
     enum { PATIENCE_MS = 1000 };
     const struct admin_json_range range = admin_json_range_of(out->show->shard);
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    struct err err;
     request.keyspace_id = range.keyspace;
     request.key = (ProtobufCBinaryData){range.start.size, (uint8_t *)range.start.data};
     for (size_t i = 0; i < out->show->n_replicas && range.keyspace != 0; i++) {
         if (out->show->replicas[i]->role == LIGHTCONE__V1__RAFT_ROLE__RAFT_ROLE_LEADER) {
-            (void)!retain_ask(client, &request, PATIENCE_MS, &out->space, &err);
+            out->space = CALL(session, ShardRetain, &request, NULL, .timeout_ms = PATIENCE_MS);
             return;
         }
     }
 }
 
-static enum status ask(struct lc_client *client, uint64_t shard, struct showing *out,
-                       struct err *err) {
-    Lightcone__V1__ShardShowRequest request = LIGHTCONE__V1__SHARD_SHOW_REQUEST__INIT;
-    request.shard = shard;
-    enum status st = lc_admin_shard_show(client, 0, &request, &out->show, err);
-    if (st != STATUS_OK) { return st; }
-    if (out->wants_space) { ask_space(client, out); }
-    Lightcone__V1__ClusterStatusRequest status_request =
-        LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    Lightcone__V1__ClusterStatusResponse *status = NULL;
-    st = lc_admin_cluster_status(client, 0, &status_request, &status, err);
-    out->hlc = status == NULL ? 0 : status->hlc;
-    lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
-    return st;
-}
-
 static enum cli_exit run(struct cli *cli) {
-    uint64_t shard = 0;
-    enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &shard);
+    static const char hint[] = "lightcone shard list";
+    Lightcone__V1__ShardShowRequest request = LIGHTCONE__V1__SHARD_SHOW_REQUEST__INIT;
+    const enum cli_exit exit = session_number(cli, 0, "SHARD", UINT64_MAX - 1, &request.shard);
     if (exit != CLI_OK) { return exit; }
-    struct session session;
-    exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    struct showing showing = {.wants_space = !args_flag(&cli->args, "frontiers")};
-    struct err err = {0};
-    if (ask(session.client, shard, &showing, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, "lightcone shard list");
-    } else if (cli->format == CLI_JSON) {
-        print_json(cli, &showing);
-    } else {
-        print_tables(cli, &showing);
-    }
-    lightcone__v1__shard_show_response__free_unpacked(showing.show, NULL);
-    lightcone__v1__shard_retain_response__free_unpacked(showing.space, NULL);
-    session_close(&session);
-    return exit;
+    struct showing showing = {.show = ASK(cli, ShardShow, &request, hint)};
+    if (showing.show == NULL) { return cli->failure; }
+    if (!args_flag(&cli->args, "frontiers")) { ask_space(cli->session, &showing); }
+    const Lightcone__V1__ClusterStatusResponse *status = ASK(cli, ClusterStatus, NULL, hint);
+    if (status == NULL) { return cli->failure; }
+    showing.hlc = status->hlc;
+    (cli->format == CLI_JSON ? print_json : print_tables)(cli, &showing);
+    return CLI_OK;
 }
 
 static const struct args_option options[] = {

@@ -2,11 +2,12 @@
 // Keys are cut from the right, so that the shard that was named holds all that are still to come.
 #include "api/cli/base/table.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdlib.h>
 
 enum { KEYS_MAX = 64, TRIES_MAX = 5, PAUSE_MS = 300 };
@@ -37,14 +38,16 @@ static enum cli_exit read_keys(struct cli *cli, struct splits *self) {
     return exit;
 }
 
-static enum status split(struct lc_client *client, struct splits *self, size_t i, struct err *err) {
+static enum status split(const struct session *session, struct splits *self, size_t i,
+                         struct err *err) {
     Lightcone__V1__ShardSplitRequest request = LIGHTCONE__V1__SHARD_SPLIT_REQUEST__INIT;
     request.shard = self->shard;
     request.key = (ProtobufCBinaryData){self->keys[i].size, self->keys[i].data};
     enum status st = STATUS_ABORTED_RETRY;
-    for (int tries = 0; st == STATUS_ABORTED_RETRY && tries < TRIES_MAX; tries++) {
-        (void)poll(NULL, 0, tries * PAUSE_MS);
-        st = lc_admin_shard_split(client, 0, &request, &self->answers[i], err);
+    for (uint64_t tries = 0; st == STATUS_ABORTED_RETRY && tries < TRIES_MAX; tries++) {
+        wait_pause(tries * PAUSE_MS);
+        self->answers[i] = CALL(session, ShardSplit, &request, err);
+        st = err->status;
     }
     return st;
 }
@@ -72,26 +75,20 @@ static void print_json(struct cli *cli, const struct splits *self) {
     for (size_t i = 0; i < self->count; i++) {
         const Lightcone__V1__ShardSplitResponse *it = self->answers[i];
         if (it == NULL) { continue; }
-        json_t *object = json_object();
-        cli_json_u64(object, "shard", it->right);
-        cli_json_bytes(object, "start", slice_make(it->key.data, it->key.len));
-        cli_json_bool(object, "was_border", it->was_border);
-        cli_json_u64(object, "paused_us", it->paused_us);
-        (void)json_array_append_new(list, object);
+        (void)json_array_append_new(list,
+                                    json_of(it, "shard=right start=key was_border paused_us"));
     }
     cli_print_json(cli, json_pack("{s:o}", "splits", list));
 }
 
 static enum cli_exit split_all(struct cli *cli, struct splits *self) {
-    struct session session;
-    const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    const enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
     enum status st = STATUS_OK;
     for (size_t i = self->count; i-- > 0 && st == STATUS_OK;) {
-        st = split(session.client, self, i, &err);
+        st = split(cli->session, self, i, &err);
     }
-    session_close(&session);
     if (self->answers[self->count - 1] != NULL && (st == STATUS_OK || cli->format != CLI_JSON)) {
         (cli->format == CLI_JSON ? print_json : print_table)(cli, self);
     }
@@ -105,7 +102,6 @@ static enum cli_exit run(struct cli *cli) {
     if (exit == CLI_OK) { exit = split_all(cli, &self); }
     for (size_t i = 0; i < self.count; i++) {
         buf_deinit(&self.keys[i]);
-        lightcone__v1__shard_split_response__free_unpacked(self.answers[i], NULL);
     }
     return exit;
 }

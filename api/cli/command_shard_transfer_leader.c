@@ -1,22 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // Only the leader can hand over, so the call goes to the node that `shard show` names; whoever
 // leads by then corrects us once.
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/fitness.h"
 #include "api/cli/session/shard_order.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 enum { TRANSFER_TRIES = 5, TRANSFER_PAUSE_MS = 200 };
 
-static enum status leader_of(struct lc_client *client, uint64_t shard, uint32_t *out_leader,
+static enum status leader_of(const struct session *session, uint64_t shard, uint32_t *out_leader,
                              struct err *err) {
-    Lightcone__V1__ShardShowRequest request = LIGHTCONE__V1__SHARD_SHOW_REQUEST__INIT;
-    Lightcone__V1__ShardShowResponse *show = NULL;
-    request.shard = shard;
-    enum status st = lc_admin_shard_show(client, 0, &request, &show, err);
-    if (st != STATUS_OK) { return st; }
+    const Lightcone__V1__ShardShowResponse *show = shard_order_show(session, shard, err);
+    if (show == NULL) { return err->status; }
     *out_leader = show->shard->leader;
     // The replica that says so itself, in the highest term, knows better than a hint.
     uint64_t term = 0;
@@ -29,40 +27,41 @@ static enum status leader_of(struct lc_client *client, uint64_t shard, uint32_t 
             *out_leader = replica->node;
         }
     }
-    lightcone__v1__shard_show_response__free_unpacked(show, NULL);
     return STATUS_OK;
 }
 
-static enum status transfer(struct lc_client *client, uint64_t shard, uint32_t target,
+static enum status transfer(const struct session *session, uint64_t shard, uint32_t target,
                             struct err *err) {
     enum status st = STATUS_OK;
     for (int i = 0; i < TRANSFER_TRIES; i++) {
         Lightcone__V1__ShardTransferLeaderRequest request =
             LIGHTCONE__V1__SHARD_TRANSFER_LEADER_REQUEST__INIT;
-        Lightcone__V1__ShardTransferLeaderResponse *response = NULL;
         uint32_t leader = 0;
-        st = leader_of(client, shard, &leader, err);
+        st = leader_of(session, shard, &leader, err);
         if (st != STATUS_OK || leader == target) { return st; }
         request.shard = shard;
         request.target_node = target;
-        st = leader == 0 ? err_set(err, STATUS_NOT_LEADER, "no leader is known")
-                         : lc_admin_shard_transfer_leader(client, leader, &request, &response, err);
-        lightcone__v1__shard_transfer_leader_response__free_unpacked(response, NULL);
+        (void)err_set(err, STATUS_NOT_LEADER, "no leader is known");
+        if (leader != 0) {
+            (void)CALL(session, ShardTransferLeader, &request, err, .node = leader);
+        }
+        st = err->status;
         if (st == STATUS_OK || !status_is_retryable(st)) { return st; }
-        (void)nanosleep(&(struct timespec){.tv_nsec = TRANSFER_PAUSE_MS * 1000000L}, NULL);
+        wait_pause(TRANSFER_PAUSE_MS);
     }
     return st;
 }
 
 // The order is taken before it is carried out; waits until the target leads.
-static bool wait_for(struct cli *cli, struct lc_client *client, uint64_t shard, uint32_t target) {
-    for (uint32_t waited = 0; waited <= cli->timeout_ms; waited += TRANSFER_PAUSE_MS) {
+static bool wait_for(struct cli *cli, uint64_t shard, uint32_t target) {
+    struct wait wait = wait_start(cli->timeout_ms, TRANSFER_PAUSE_MS);
+    do {
         uint32_t leader = 0;
-        if (leader_of(client, shard, &leader, NULL) == STATUS_OK && leader == target) {
+        struct err err;
+        if (leader_of(cli->session, shard, &leader, &err) == STATUS_OK && leader == target) {
             return true;
         }
-        (void)nanosleep(&(struct timespec){.tv_nsec = TRANSFER_PAUSE_MS * 1000000L}, NULL);
-    }
+    } while (wait_again(&wait));
     return false;
 }
 
@@ -77,22 +76,19 @@ static enum cli_exit report(struct cli *cli, uint64_t shard, uint32_t target) {
 }
 
 enum cli_exit shard_order_transfer(struct cli *cli, uint64_t shard, uint32_t target) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
     struct err err = {0};
-    fitness_warn(cli, session.client, &target, 1,
-                 "it will transfer its leaderships to healthy voters");
-    if (transfer(session.client, shard, target, &err) != STATUS_OK) {
+    fitness_warn(cli, &target, 1, "it will transfer its leaderships to healthy voters");
+    if (transfer(cli->session, shard, target, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, "lightcone shard list; lightcone node list");
-    } else if (!wait_for(cli, session.client, shard, target)) {
+    } else if (!wait_for(cli, shard, target)) {
         exit = cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED,
                              "the transfer was requested but did not complete in time",
                              "check the leader with lightcone shard show, then try again");
     } else {
         exit = report(cli, shard, target);
     }
-    session_close(&session);
     return exit;
 }
 

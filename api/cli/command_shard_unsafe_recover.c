@@ -1,31 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovers shards whose majority is lost. A run plans for each shard; one token stands for all the
 // plans, and only a run that is given this token orders anything.
-#include "api/cli/base/progress.h"
+#include "api/cli/base/reason.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/remains.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/session/operation.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
-enum { SHARDS_MAX = 4096, TOKEN_SIZE = 17, PAUSE_NS = 50000000 };
+enum { SHARDS_MAX = 4096, TOKEN_SIZE = 17, PAUSE_MS = 50 };
 
 struct item {
     uint64_t shard;
     Lightcone__V1__ShardUnsafeRecoverResponse *plan;  // NULL: refused, or part of another
     const struct item *part_of;                       // whose plan replaces this shard too
     struct err refusal;
+    char reason[REASON_SIZE];  // of the refusal
     const char *deleted;  // the name of its keyspace, if that is deleted and no SHARD was given
 };
 
 struct recovering {
     struct cli *cli;
-    struct lc_client *client;
     Lightcone__V1__MapGetResponse *map;
     Lightcone__V1__KeyspaceListResponse *deleted;
     struct shard_order_nodes gone;
@@ -95,36 +96,30 @@ static const char *deleted_name(const struct recovering *self, const Lightcone__
 static enum cli_exit find_all_shards(struct recovering *self) {
     const Lightcone__V1__MapGetResponse *map = self->map;
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    struct err err = {0};
     request.deleted = true;
-    if (lc_admin_keyspace_list(self->client, 0, &request, &self->deleted, &err) != STATUS_OK) {
-        return cli_fail_err(self->cli, &err, NULL);
-    }
-    bool *skips = mem_alloc_array(map->n_shards + 1, sizeof(*skips));
+    self->deleted = ASK(self->cli, KeyspaceList, &request, NULL);
+    if (self->deleted == NULL) { return self->cli->failure; }
+    bool *skips = arena_alloc(map->n_shards, sizeof(*skips));
     for (size_t i = 0; i < self->deleted->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = self->deleted->keyspaces[i];
         if (it->home != NULL && it->home->removed) { skip_removed_home(self, it, skips); }
     }
-    self->items = mem_alloc_array(map->n_shards + 1, sizeof(*self->items));
+    self->items = arena_alloc(map->n_shards, sizeof(*self->items));
     for (size_t i = 0; i < map->n_shards; i++) {
         if (!skips[i] && lacks_majority(self, map, map->shards[i])) {
             self->items[self->count++] =
                 (struct item){map->shards[i]->id, .deleted = deleted_name(self, map->shards[i])};
         }
     }
-    mem_free(skips);
     return CLI_OK;
 }
 
 static enum cli_exit find_shards(struct recovering *self) {
     struct cli *cli = self->cli;
-    Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    struct err err = {0};
-    if (lc_admin_map_get(self->client, 0, &request, &self->map, &err) != STATUS_OK) {
-        return cli_fail_err(cli, &err, NULL);
-    }
+    self->map = ASK(cli, MapGet, NULL, NULL);
+    if (self->map == NULL) { return cli->failure; }
     if (cli->args.operand_count == 0) { return find_all_shards(self); }
-    self->items = mem_alloc_array(cli->args.operand_count, sizeof(*self->items));
+    self->items = arena_alloc(cli->args.operand_count, sizeof(*self->items));
     enum cli_exit exit = CLI_OK;
     for (; self->count < cli->args.operand_count && exit == CLI_OK; self->count++) {
         exit = session_number(cli, self->count, "SHARD", UINT64_MAX - 1,
@@ -138,7 +133,7 @@ static enum cli_exit find_shards(struct recovering *self) {
 // Other refusals share this status, and the operator can resolve them.
 static bool is_dispensable(const struct item *item) {
     return item->deleted != NULL && item->plan == NULL &&
-           strstr(item->refusal.message, "no live node has a complete replica") != NULL;
+           reason_is(REASON_NO_COMPLETE_REPLICA, item->reason, item->refusal.message);
 }
 
 // Plans for the shard, or confirms the plan that it has.
@@ -155,12 +150,9 @@ static void ask(struct recovering *self, struct item *item) {
         request.by = by;
         request.reason = (char *)args_text(&self->cli->args, "reason");
     }
-    const struct lc_admin_call call = {"ShardUnsafeRecover", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    const enum status st = lc_admin(self->client, &call, &message, &item->refusal);
-    lightcone__v1__shard_unsafe_recover_response__free_unpacked(item->plan, NULL);
-    item->plan = st == STATUS_OK ? (void *)message : NULL;
-    if (st == STATUS_OK) { return; }
+    item->plan = CALL(self->cli->session, ShardUnsafeRecover, &request, &item->refusal,
+                      .reason = item->reason);
+    if (item->plan != NULL) { return; }
     err_wrap(&item->refusal, "shard %" PRIu64, item->shard);
     if (self->refused == NULL && !is_dispensable(item)) { self->refused = item; }
 }
@@ -199,12 +191,9 @@ static void plan(struct recovering *self) {
 }
 
 static bool has_reported(const struct recovering *self, uint64_t shard, uint64_t config_epoch) {
-    Lightcone__V1__ShardShowResponse *show = NULL;
-    struct err err = {0};
-    const bool has = shard_order_show(self->client, shard, &show, &err) == STATUS_OK &&
-                     show->shard->config_epoch >= config_epoch;
-    lightcone__v1__shard_show_response__free_unpacked(show, NULL);
-    return has;
+    const Lightcone__V1__ShardShowResponse *show =
+        shard_order_show(self->cli->session, shard, NULL);
+    return show != NULL && show->shard->config_epoch >= config_epoch;
 }
 
 static bool has_recovered(const struct recovering *self, const struct item *item) {
@@ -230,16 +219,14 @@ static enum cli_exit confirm(struct recovering *self) {
     for (size_t i = 0; i < self->count; i++) {
         if (self->items[i].plan != NULL) { ask(self, &self->items[i]); }
     }
-    const uint64_t end_ns =
-        progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000);
+    struct wait wait = wait_start(args_number(&cli->args, "wait-seconds"), PAUSE_MS);
     for (size_t i = 0; i < self->count; i++) {
         while (self->items[i].plan != NULL && !has_recovered(self, &self->items[i])) {
-            if (progress_now_ns() >= end_ns) {
+            if (!wait_again(&wait)) {
                 return cli_fail_text(
                     cli, STATUS_DEADLINE_EXCEEDED, "a surviving replica has not reported yet",
                     "the operation continues in the background: lightcone op list");
             }
-            (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
         }
     }
     return CLI_OK;
@@ -261,13 +248,10 @@ static json_t *item_json(const struct item *item) {
     json_t *list = json_array();
     for (size_t i = 0; i < item->plan->n_remains; i++) {
         const Lightcone__V1__ShardRemains *remains = item->plan->remains[i];
-        json_t *replica = json_object();
-        cli_json_u64(replica, "node", remains->node);
+        json_t *replica = json_of(remains, "node");
         cli_json_string(replica, "health", admin_json_health(remains->health));
-        cli_json_u64(replica, "last_term", remains->last_term);
-        cli_json_u64(replica, "last_index", remains->last_index);
-        cli_json_u64(replica, "commit", remains->commit);
-        (void)json_array_append_new(list, replica);
+        (void)json_array_append_new(list,
+                                    json_fields(replica, remains, "last_term last_index commit"));
     }
     (void)json_object_set_new(object, "recovery", admin_json_recovery(item->plan->recovery));
     (void)json_object_set_new(object, "replicas", list);
@@ -389,19 +373,7 @@ static enum cli_exit run(struct cli *cli) {
     if (!shard_order_parse(cli, "--gone", args_text(&cli->args, "gone"), &self.gone, &exit)) {
         return exit;
     }
-    struct session session;
-    exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    self.client = session.client;
-    exit = recover(&self);
-    for (size_t i = 0; i < self.count; i++) {
-        lightcone__v1__shard_unsafe_recover_response__free_unpacked(self.items[i].plan, NULL);
-    }
-    mem_free(self.items);
-    lightcone__v1__map_get_response__free_unpacked(self.map, NULL);
-    lightcone__v1__keyspace_list_response__free_unpacked(self.deleted, NULL);
-    session_close(&session);
-    return exit;
+    return recover(&self);
 }
 
 static const struct args_option options[] = {

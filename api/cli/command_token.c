@@ -3,6 +3,8 @@
 #include "api/cli/access_show.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/session/operation.h"
 
 #include <inttypes.h>
@@ -17,7 +19,7 @@ static const char *expiry_of(const Lightcone__V1__Token *token, char text[TEXT_S
 static void print_created(struct cli *cli, const Lightcone__V1__TokenCreateResponse *response) {
     const Lightcone__V1__Token *token = response->token;
     char text[TEXT_SIZE];
-    json_t *object = access_show_token_json(token);
+    json_t *object = json_of(token, ACCESS_TOKEN_FIELDS);
     cli_json_string(object, "token", response->secret);
     if (cli->format == CLI_TABLE) { (void)fprintf(cli->out, "%s\n", response->secret); }
     cli_note(cli, "token %" PRIu64 " of %s will not be shown again; it expires: %s", token->id,
@@ -25,7 +27,7 @@ static void print_created(struct cli *cli, const Lightcone__V1__TokenCreateRespo
     if (response->user_grants == 0) {
         cli_warn(cli, "%s has no grants yet: see `lightcone grant add --help`", token->user);
     }
-    access_show_change(cli, object, ACCESS_CHANGE(response));
+    access_show_change(cli, object, response);
 }
 
 static enum cli_exit run_create(struct cli *cli) {
@@ -34,15 +36,12 @@ static enum cli_exit run_create(struct cli *cli) {
     operation_name_operator(by);
     request.user = cli->args.operands[0];
     request.by = by;
-    const struct lc_admin_call call = {"TokenCreate", .request = &request.base};
-    ProtobufCMessage *message = NULL;
     request.ttl_ms = args_number(&cli->args, "ttl") / 1000;
     request.never_expires = request.ttl_ms == 0;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__TokenCreateResponse *response = (const void *)message;
+    const Lightcone__V1__TokenCreateResponse *response =
+        ASK(cli, TokenCreate, &request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
     if (response->token != NULL) { print_created(cli, response); }
-    protobuf_c_message_free_unpacked(message, NULL);
     return CLI_OK;
 }
 
@@ -84,21 +83,19 @@ static enum cli_exit run_revoke(struct cli *cli) {
     if (strncmp(cli->args.operands[0], "lc_", 3) == 0) {
         return cli_usage(cli, "ID: expected only the token's number, such as 7 for lc_7_...");
     }
-    const struct lc_admin_call call = {"TokenRevoke", .request = &request.base};
-    ProtobufCMessage *message = NULL;
     enum cli_exit exit = session_number(cli, 0, "ID", UINT32_MAX, &request.id);
-    if (exit == CLI_OK) { exit = session_direct(cli, &call, &message); }
     if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__TokenRevokeResponse *response = (const void *)message;
+    const Lightcone__V1__TokenRevokeResponse *response =
+        ASK(cli, TokenRevoke, &request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
     if (response->token != NULL) {
         const char *user = response->token->user;
         if (cli->format == CLI_TABLE) {
             (void)fprintf(cli->out, "token %" PRIu64 "%s%s was revoked\n", request.id,
                           user[0] != '\0' ? " of " : "", user);
         }
-        access_show_change(cli, access_show_token_json(response->token), ACCESS_CHANGE(response));
+        access_show_change(cli, json_of(response->token, ACCESS_TOKEN_FIELDS), response);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
     return CLI_OK;
 }
 
@@ -118,8 +115,7 @@ const struct cli_command commands_token_revoke = {
 
 // --- token list ---
 
-static void print_table(struct cli *cli, const void *message) {
-    const Lightcone__V1__TokenListResponse *list = message;
+static void print_table(struct cli *cli, const Lightcone__V1__TokenListResponse *list) {
     static const struct table_column columns[] = {
         {.title = "ID", .right = true},
         {.title = "USER"},
@@ -143,22 +139,16 @@ static void print_table(struct cli *cli, const void *message) {
     cli_print_table(cli, &table);
 }
 
-static void print_json(struct cli *cli, const void *message) {
-    const Lightcone__V1__TokenListResponse *list = message;
-    json_t *tokens = json_array();
-    for (size_t i = 0; i < list->n_tokens; i++) {
-        (void)json_array_append_new(tokens, access_show_token_json(list->tokens[i]));
-    }
-    json_t *object = json_pack("{s:o}", "tokens", tokens);
-    cli_json_u64(object, "auth_version", list->auth_version);
-    cli_print_json(cli, object);
+static json_t *list_json(const Lightcone__V1__TokenListResponse *list) {
+    return json_of(list, "tokens{" ACCESS_TOKEN_FIELDS "} auth_version");
 }
 
 static enum cli_exit run_list(struct cli *cli) {
     Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
     if (cli->args.operand_count > 0) { request.user = cli->args.operands[0]; }
-    const struct lc_admin_call call = {"TokenList", .request = &request.base};
-    return session_show(cli, &call, cli->format == CLI_JSON ? print_json : print_table);
+    const Lightcone__V1__TokenListResponse *list =
+        ASK(cli, TokenList, &request, NULL, .direct = true);
+    return SHOW(cli, list, print_table, list_json);
 }
 
 const struct cli_command commands_token_list = {

@@ -7,13 +7,14 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum {
     TRACE_WIDTH = 80,       // of a terminal that does not say
@@ -89,13 +90,6 @@ static void take_events(struct tracing *self) {
 
 static uint64_t first_us(const struct tracing *self) {
     return hlc_wall_us((struct hlc_ts){self->entries[0].event->at});
-}
-
-static const char *kind_name(Lightcone__V1__TraceKind kind) {
-    static const char *const names[] = {"unknown",    "begun", "sent",     "answered",
-                                        "decided",    "told",  "ended",    "left",
-                                        "recovering", "waits", "proposed", "applied"};
-    return (size_t)kind < sizeof(names) / sizeof(names[0]) ? names[kind] : "?";
 }
 
 static const char *what_name(Lightcone__V1__TraceWhat what) {
@@ -290,21 +284,17 @@ static json_t *entry_json(const struct tracing *self, const struct entry *entry)
     const Lightcone__V1__TraceEvent *event = entry->event;
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
-    json_t *object = json_object();
-    cli_json_timestamp(object, "at", event->at);
+    json_t *object = json_of(event, "at:time");
     cli_json_u64(object, "offset_us", hlc_wall_us((struct hlc_ts){event->at}) - first_us(self));
     cli_json_u64(object, "node", entry->node);
-    cli_json_string(object, "event", kind_name(event->kind));
+    (void)json_fields(object, event, "event=kind");
     cli_json_string(object, "what", event->what == 0 ? NULL : what_name(event->what));
     cli_json_string(object, "state", has_state(event) ? trace_state(event->state) : NULL);
-    cli_json_string(object, "reason", event->reason[0] == '\0' ? NULL : event->reason);
-    cli_json_string(object, "status", event->status[0] == '\0' ? NULL : event->status);
-    cli_json_u64(object, "shard", event->shard);
+    (void)json_fields(object, event, "reason:null status:null shard");
     cli_json_bool(object, "follower",
                   event->kind == LIGHTCONE__V1__TRACE_KIND__TRACE_KIND_APPLIED &&
                       is_follower(self, entry));
-    cli_json_timestamp(object, "timestamp", event->timestamp);
-    cli_json_u64(object, "attempt_tag", event->attempt_tag);
+    (void)json_fields(object, event, "timestamp:time attempt_tag");
     if (event->holder.len > 0) { add_holder(event, &text); }
     text_add(&text, slice_make("", 1));
     cli_json_string(object, "holder", event->holder.len == 0 ? NULL : (const char *)text.data);
@@ -322,8 +312,7 @@ static json_t *memory_json(const struct tracing *self) {
         if (answer == NULL) { continue; }
         json_t *node = json_array_get(nodes, i);
         cli_json_u64(node, "event_count", answer->n_events);
-        cli_json_bool(node, "more", answer->more != 0);
-        cli_json_timestamp(node, "oldest", answer->oldest);
+        (void)json_fields(node, answer, "more oldest:time");
     }
     return nodes;
 }
@@ -380,26 +369,15 @@ static enum cli_exit show(struct tracing *self) {
     return exit;
 }
 
-static enum cli_exit ask(struct cli *cli, struct tracing *self) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    Lightcone__V1__TxnTraceRequest request = LIGHTCONE__V1__TXN_TRACE_REQUEST__INIT;
-    request.txn_id = (ProtobufCBinaryData){sizeof(self->txn), self->txn};
-    const struct gather_question question = {"TxnTrace", .request = &request.base};
-    exit = gather_ask(cli, &session, &question, &self->gather);
-    if (exit == CLI_OK) {
-        exit = show(self);
-        gather_deinit(&self->gather);
-    }
-    session_close(&session);
-    return exit;
-}
-
 static enum cli_exit run(struct cli *cli) {
     struct tracing tracing = {.cli = cli};
-    const enum cli_exit exit = session_txn_id(cli, args_operand(&cli->args, 0), tracing.txn);
-    return exit == CLI_OK ? ask(cli, &tracing) : exit;
+    Lightcone__V1__TxnTraceRequest request = LIGHTCONE__V1__TXN_TRACE_REQUEST__INIT;
+    request.txn_id = (ProtobufCBinaryData){sizeof(tracing.txn), tracing.txn};
+    enum cli_exit exit = session_txn_id(cli, args_operand(&cli->args, 0), tracing.txn);
+    if (exit == CLI_OK) {
+        exit = gather_ask(cli, CALL_OF(TxnTrace, &request, NULL), &tracing.gather);
+    }
+    return exit == CLI_OK ? show(&tracing) : exit;
 }
 
 const struct cli_command commands_trace = {

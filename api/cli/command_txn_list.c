@@ -4,12 +4,12 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
+#include "api/cli/session/call.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 struct row {
     uint32_t node;
@@ -209,23 +209,16 @@ static void show(struct listing *self) {
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct session session;
     struct listing listing = {.cli = cli};
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
     Lightcone__V1__TxnListRequest request = LIGHTCONE__V1__TXN_LIST_REQUEST__INIT;
     request.limit = (uint32_t)args_number(&cli->args, "limit");
-    const struct gather_question question = {"TxnList", &request.base,
-                                             .node = (uint32_t)args_number(&cli->args, "node")};
-    exit = gather_ask(cli, &session, &question, &listing.gather);
-    if (exit == CLI_OK) {
-        txn_show_names_init(&listing.names, &session);
-        show(&listing);
-        txn_show_names_deinit(&listing.names);
-        gather_deinit(&listing.gather);
-    }
-    session_close(&session);
-    return exit;
+    const uint32_t node = (uint32_t)args_number(&cli->args, "node");
+    const enum cli_exit exit =
+        gather_ask(cli, CALL_OF(TxnList, &request, .node = node), &listing.gather);
+    if (exit != CLI_OK) { return exit; }
+    listing.names = txn_show_ask_names(cli->session);
+    show(&listing);
+    return CLI_OK;
 }
 
 static const struct args_option options[] = {

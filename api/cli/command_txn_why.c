@@ -5,6 +5,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
+#include "api/cli/session/call.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
@@ -134,7 +135,7 @@ static bool is_known(const struct why *self) {
            self->held_count > 0;
 }
 
-static const struct gather_answer *answer_of(const struct why *self, uint32_t node) {
+static const struct call_reply *answer_of(const struct why *self, uint32_t node) {
     for (size_t i = 0; i < self->gather.count; i++) {
         if (self->gather.answers[i].node == node) { return &self->gather.answers[i]; }
     }
@@ -142,7 +143,7 @@ static const struct gather_answer *answer_of(const struct why *self, uint32_t no
 }
 
 static bool is_silent(const struct why *self, uint32_t node) {
-    const struct gather_answer *answer = answer_of(self, node);
+    const struct call_reply *answer = answer_of(self, node);
     return answer == NULL || answer->response == NULL;
 }
 
@@ -480,29 +481,17 @@ static enum cli_exit show(struct why *self) {
     return CLI_OK;
 }
 
-static enum cli_exit ask(struct cli *cli, struct why *self) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    Lightcone__V1__TxnWhyRequest request = LIGHTCONE__V1__TXN_WHY_REQUEST__INIT;
-    request.txn_id = (ProtobufCBinaryData){sizeof(self->txn), self->txn};
-    const struct gather_question question = {"TxnWhy", .request = &request.base};
-    exit = gather_ask(cli, &session, &question, &self->gather);
-    if (exit == CLI_OK) {
-        txn_show_names_init(&self->names, &session);
-        exit = show(self);
-        txn_show_names_deinit(&self->names);
-        gather_deinit(&self->gather);
-    }
-    mem_free(self->parts);
-    session_close(&session);
-    return exit;
-}
-
 static enum cli_exit run(struct cli *cli) {
     struct why why = {.cli = cli};
-    const enum cli_exit exit = session_txn_id(cli, args_operand(&cli->args, 0), why.txn);
-    return exit == CLI_OK ? ask(cli, &why) : exit;
+    Lightcone__V1__TxnWhyRequest request = LIGHTCONE__V1__TXN_WHY_REQUEST__INIT;
+    request.txn_id = (ProtobufCBinaryData){sizeof(why.txn), why.txn};
+    enum cli_exit exit = session_txn_id(cli, args_operand(&cli->args, 0), why.txn);
+    if (exit == CLI_OK) { exit = gather_ask(cli, CALL_OF(TxnWhy, &request, NULL), &why.gather); }
+    if (exit != CLI_OK) { return exit; }
+    why.names = txn_show_ask_names(cli->session);
+    exit = show(&why);
+    mem_free(why.parts);
+    return exit;
 }
 
 const struct cli_command commands_txn_why = {

@@ -3,27 +3,20 @@
 #include "api/cli/access_show.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-static void print_json(struct cli *cli, const void *message) {
-    const Lightcone__V1__WhoAmIResponse *me = message;
-    json_t *object = json_object();
-    cli_json_string(object, "user", me->user[0] != '\0' ? me->user : NULL);
-    cli_json_string(object, "proof", me->proof);
-    (void)json_object_set_new(object, "token",
-                              me->token != NULL ? access_show_token_json(me->token) : json_null());
+static json_t *me_json(const Lightcone__V1__WhoAmIResponse *me) {
+    json_t *object = json_of(me, "user:null proof token{" ACCESS_TOKEN_FIELDS "}");
     cli_json_string(object, "role", access_show_role(me->role));
-    (void)json_object_set_new(object, "grants", access_show_grants_json(me->grants, me->n_grants));
-    cli_json_string(object, "auth", me->auth);
-    cli_json_u64(object, "auth_version", me->auth_version);
-    cli_print_json(cli, object);
+    cli_json_set(object, "grants", access_show_grants_json(me->grants, me->n_grants));
+    return json_fields(object, me, "auth auth_version");
 }
 
-static void print_table(struct cli *cli, const void *message) {
-    const Lightcone__V1__WhoAmIResponse *me = message;
+static void print_table(struct cli *cli, const Lightcone__V1__WhoAmIResponse *me) {
     static const struct table_column columns[] = {{.title = ""}, {.title = ""}};
     const char *role = access_show_role(me->role);
     const bool plain = strcmp(me->proof, "plain") == 0;
@@ -54,9 +47,8 @@ static void print_table(struct cli *cli, const void *message) {
 }
 
 static enum cli_exit run(struct cli *cli) {
-    Lightcone__V1__WhoAmIRequest request = LIGHTCONE__V1__WHO_AM_IREQUEST__INIT;
-    const struct lc_admin_call call = {"WhoAmI", .request = &request.base};
-    return session_show(cli, &call, cli->format == CLI_JSON ? print_json : print_table);
+    const Lightcone__V1__WhoAmIResponse *me = ASK(cli, WhoAmI, NULL, NULL, .direct = true);
+    return SHOW(cli, me, print_table, me_json);
 }
 
 const struct cli_command commands_whoami = {

@@ -55,7 +55,6 @@ static void add_metrics(struct bundle *bundle, const char *name, const void *res
 
 // --- Requests
 
-static const Lightcone__V1__NodeListRequest NO_FIELDS = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
 static const Lightcone__V1__ClusterSettingsRequest SETTINGS =
     LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
 static const Lightcone__V1__ClusterStatusRequest CLUSTER_HEALTH = {
@@ -77,20 +76,20 @@ struct query {
 static const struct query CLUSTER_QUERIES[] = {
     {"status.json", "ClusterStatus", &CLUSTER_HEALTH.base, add_message},
     {"settings.json", "ClusterSettings", &SETTINGS.base, add_settings},
-    {"keyspaces.json", "KeyspaceList", &NO_FIELDS.base, add_message},
+    {"keyspaces.json", "KeyspaceList", NULL, add_message},
     {"deleted-keyspaces.json", "KeyspaceList", &DELETED.base, add_message},
-    {"topics.json", "TopicList", &NO_FIELDS.base, add_message},
-    {"operations.json", "OpList", &NO_FIELDS.base, add_message},
+    {"topics.json", "TopicList", NULL, add_message},
+    {"operations.json", "OpList", NULL, add_message},
 };
 
 // NodeInspect comes first because it responds even if the shard loop is stuck.
 static const struct query NODE_QUERIES[] = {
-    {"config.json", "NodeInspect", &NO_FIELDS.base, add_config},
-    {"metrics.txt", "NodeInspect", &NO_FIELDS.base, add_metrics},
-    {"status.json", "NodeShow", &NO_FIELDS.base, add_message},
+    {"config.json", "NodeInspect", NULL, add_config},
+    {"metrics.txt", "NodeInspect", NULL, add_metrics},
+    {"status.json", "NodeShow", NULL, add_message},
     {"health.json", "ClusterStatus", &NODE_HEALTH.base, add_message},
-    {"clock.json", "NodeSkew", &NO_FIELDS.base, add_message},
-    {"shards.json", "ShardTroubles", &NO_FIELDS.base, add_message},
+    {"clock.json", "NodeSkew", NULL, add_message},
+    {"shards.json", "ShardTroubles", NULL, add_message},
 };
 
 enum {
@@ -121,8 +120,8 @@ const char *debug_collect_reason(enum status st) {
 
 static struct result ask(const struct node_target *node, const struct query *query) {
     struct result result = {0};
-    result.err.status =
-        node_target_call(node, query->method, query->request, &result.response, &result.err);
+    result.response =
+        node_target_call(node, &(struct call){query->method, query->request, .err = &result.err});
     return result;
 }
 
@@ -153,7 +152,6 @@ static void take_result(struct bundle *bundle, const char *directory, const stru
         return;
     }
     query->add(bundle, name, result.response);
-    protobuf_c_message_free_unpacked(result.response, NULL);
 }
 
 static void add_absent_log(struct bundle *bundle, const char *name, const struct node_log *log) {
@@ -215,11 +213,12 @@ static void append_shard(void *shards, const Lightcone__V1__Shard *shard) {
     (void)json_array_append_new(shards, object);
 }
 
-static void add_shards(struct bundle *bundle, struct lc_client *client) {
+static void add_shards(struct bundle *bundle, const struct session *session) {
     static const char name[] = "cluster/shards.json";
     json_t *list = json_object();
     struct err err = {0};
-    if (shard_walk(client, NULL, append_shard, cli_json_array(list, "shards"), &err) == STATUS_OK) {
+    if (shard_walk(session, NULL, append_shard, cli_json_array(list, "shards"), &err) ==
+        STATUS_OK) {
         bundle_take_json(bundle, name, list);
     } else {
         add_failure(bundle, name, &err);
@@ -228,20 +227,19 @@ static void add_shards(struct bundle *bundle, struct lc_client *client) {
 }
 
 static void add_cluster(struct bundle *bundle, const struct node_targets *targets) {
-    const struct node_target any_node = {.owner = targets};
+    const struct node_target any_node = {.session = bundle->cli->session};
     if (targets->is_list_stale) { bundle_add_missing(bundle, "cluster", NODE_TARGETS_STALE, NULL); }
     add_message(bundle, "cluster/nodes.json", targets->list);
     for (size_t i = 0; i < CLUSTER_QUERY_COUNT; i++) {
         take_result(bundle, "cluster", &CLUSTER_QUERIES[i], ask(&any_node, &CLUSTER_QUERIES[i]));
     }
-    add_shards(bundle, targets->client);
+    add_shards(bundle, any_node.session);
 }
 
 // Unlike session_open, this reports nothing, since saved logs can still make a bundle.
-enum status debug_collect(struct bundle *bundle, const struct session_addresses *addresses,
-                          struct err *err) {
-    struct node_targets targets = {addresses, .timeout_ms = bundle->cli->timeout_ms};
-    enum status st = node_targets_open(&targets, err);
+enum status debug_collect(struct bundle *bundle, struct err *err) {
+    struct node_targets targets;
+    enum status st = node_targets_find(bundle->cli, &targets, err);
     if (st == STATUS_OK) {
         add_cluster(bundle, &targets);
     } else if (targets.count > 0) {
@@ -249,6 +247,5 @@ enum status debug_collect(struct bundle *bundle, const struct session_addresses 
         st = STATUS_OK;
     }
     add_nodes(bundle, &targets);
-    node_targets_close(&targets);
     return st;
 }

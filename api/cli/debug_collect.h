@@ -11,7 +11,6 @@
 #include "api/cli/session/session.h"
 
 // Fails if nothing can be collected. Other failures are recorded in the manifest.
-NODISCARD enum status debug_collect(struct bundle *bundle,
-                                    const struct session_addresses *addresses, struct err *err);
+NODISCARD enum status debug_collect(struct bundle *bundle, struct err *err);
 // Describes a failed request for the manifest.
 const char *debug_collect_reason(enum status st);

@@ -2,118 +2,82 @@
 // A stopped process (SIGSTOP) keeps its port open and never answers: it is not asked at all.
 #include "api/cli/dev_ask.h"
 
-#include "api/cli/base/progress.h"
+#include "api/cli/base/parallel.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/dev/dev_relay.h"
 #include "api/cli/dev_trips.h"
-#include "dataplane/base/assert.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
-#include <string.h>
 #include <time.h>
 
+// A node waits for its peers before it tells the cluster's status, and longer for distant ones.
+enum { DEV_STATUS_MS = 3000 };
 enum { DEV_ASK_MS = 1000, DEV_PAUSE_MS = 50, DEV_INIT_MS = 10000 };
 
-static enum status ask(const struct dev_cluster *cluster, const struct dev_node *node,
-                       const struct lc_admin_call *call, ProtobufCMessage **out, struct err *err) {
+static void *ask(const struct dev_cluster *cluster, const struct dev_node *node,
+                 struct call *call) {
     char address[DEV_ADDRESS_SIZE];
     dev_cluster_rpc_address(node, address);
     char certs[DEV_FILE_SIZE] = "";
     if (cluster->secure) { dev_cluster_certs(cluster, DEV_ROOT, certs); }
-    struct lc_admin_call own = *call;
-    own.certs = certs;
-    return lc_admin_direct(address, &own, out, err);
+    call->address = address;
+    return call_try(&(struct session){.addresses = &(struct session_addresses){.certs = certs}},
+                    call);
 }
 
-enum status dev_ask_status(const struct dev_cluster *cluster, const struct dev_node *node,
-                           uint32_t timeout_ms, struct dev_answer *out, struct err *err) {
-    Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    struct lc_admin_call call = {"ClusterStatus", &request.base, .timeout_ms = timeout_ms};
-    ProtobufCMessage *message = NULL;
-    enum status st = ask(cluster, node, &call, &message, err);
-    if (st != STATUS_OK) { return st; }
-    Lightcone__V1__ClusterStatusResponse *status = (void *)message;
-    *out = (struct dev_answer){.initialized = status->initialized != 0,
-                               .node_id = status->served_by,
-                               .node_count = status->node_count,
-                               .shard_count = status->shard_count};
-    lightcone__v1__cluster_status_response__free_unpacked(status, NULL);
-    return STATUS_OK;
+Lightcone__V1__ClusterStatusResponse *dev_ask_status(const struct dev_cluster *cluster,
+                                                     const struct dev_node *node) {
+    return ask(cluster, node, CALL_OF(ClusterStatus, NULL, .timeout_ms = DEV_STATUS_MS));
 }
 
-enum status dev_ask_show(const struct dev_cluster *cluster, const struct dev_node *node,
-                         uint32_t timeout_ms, Lightcone__V1__NodeShowResponse **out,
-                         struct err *err) {
-    Lightcone__V1__NodeShowRequest request = LIGHTCONE__V1__NODE_SHOW_REQUEST__INIT;
-    struct lc_admin_call call = {"NodeShow", &request.base, .timeout_ms = timeout_ms};
-    ProtobufCMessage *message = NULL;
-    enum status st = ask(cluster, node, &call, &message, err);
-    if (st == STATUS_OK) { *out = (void *)message; }
-    return st;
+Lightcone__V1__NodeShowResponse *dev_ask_show(const struct dev_cluster *cluster,
+                                              const struct dev_node *node, uint32_t timeout_ms) {
+    return ask(cluster, node, CALL_OF(NodeShow, NULL, .timeout_ms = timeout_ms));
 }
 
 enum status dev_ask_block(const struct dev_cluster *cluster, const struct dev_node *node,
                           const uint32_t *ids, uint32_t count, struct err *err) {
     Lightcone__V1__DevBlockRequest request = LIGHTCONE__V1__DEV_BLOCK_REQUEST__INIT;
-    struct lc_admin_call call = {"DevBlock", &request.base, .timeout_ms = DEV_ASK_MS};
     request.nodes = (uint32_t *)ids;
     request.n_nodes = count;
-    ProtobufCMessage *message = NULL;
-    enum status st = ask(cluster, node, &call, &message, err);
-    if (st == STATUS_OK) { protobuf_c_message_free_unpacked(message, NULL); }
-    return st;
+    (void)ask(cluster, node, CALL_OF(DevBlock, &request, err, .timeout_ms = DEV_ASK_MS));
+    return err->status;
 }
 
 enum status dev_ask_clock(const struct dev_cluster *cluster, const struct dev_node *node,
                           int64_t offset_ms, struct err *err) {
     Lightcone__V1__DevClockRequest request = LIGHTCONE__V1__DEV_CLOCK_REQUEST__INIT;
-    struct lc_admin_call call = {"DevClock", &request.base, .timeout_ms = DEV_ASK_MS};
     request.offset_ms = offset_ms;
-    ProtobufCMessage *message = NULL;
-    enum status st = ask(cluster, node, &call, &message, err);
-    if (st == STATUS_OK) { protobuf_c_message_free_unpacked(message, NULL); }
-    return st;
+    (void)ask(cluster, node, CALL_OF(DevClock, &request, err, .timeout_ms = DEV_ASK_MS));
+    return err->status;
 }
 
 // --- Waiting
 
-static void pause_a_little(void) {
-    (void)nanosleep(&(struct timespec){.tv_nsec = DEV_PAUSE_MS * 1000000L}, NULL);
-}
-
 // FAILED_PRECONDITION: the others have not asked to join yet; they try again all the time.
 enum status dev_ask_init(const struct dev_cluster *cluster, const struct dev_node *node,
                          uint32_t replicas, struct err *err) {
-    uint64_t end = progress_now_ns() + DEV_INIT_MS * UINT64_C(1000000);
-    enum status st = STATUS_OK;
+    Lightcone__V1__ClusterInitRequest request = LIGHTCONE__V1__CLUSTER_INIT_REQUEST__INIT;
+    request.replicas = replicas;
+    struct wait wait = wait_start(DEV_INIT_MS, DEV_PAUSE_MS);
     do {
-        Lightcone__V1__ClusterInitRequest request = LIGHTCONE__V1__CLUSTER_INIT_REQUEST__INIT;
-        struct lc_admin_call call = {"ClusterInit", &request.base, .timeout_ms = DEV_INIT_MS};
-        ProtobufCMessage *message = NULL;
-        request.replicas = replicas;
-        *err = (struct err){0};
-        st = ask(cluster, node, &call, &message, err);
-        if (st == STATUS_OK) { protobuf_c_message_free_unpacked(message, NULL); }
-        if (st == STATUS_OK || st == STATUS_ALREADY_EXISTS) { return STATUS_OK; }
-        pause_a_little();
-    } while (st == STATUS_FAILED_PRECONDITION && progress_now_ns() < end);
-    return st;
+        (void)ask(cluster, node, CALL_OF(ClusterInit, &request, err, .timeout_ms = DEV_INIT_MS));
+    } while (err->status == STATUS_FAILED_PRECONDITION && wait_again(&wait));
+    return err->status == STATUS_ALREADY_EXISTS ? STATUS_OK : err->status;
 }
 
 enum status dev_ask_wait_up(const struct dev_cluster *cluster, const struct dev_node *node,
                             uint32_t timeout_ms, struct err *err) {
-    uint64_t end = progress_now_ns() + timeout_ms * UINT64_C(1000000);
+    struct wait wait = wait_start(timeout_ms, DEV_PAUSE_MS);
     do {
-        struct dev_answer answer;
-        struct err ignored = {0};
-        if (dev_ask_status(cluster, node, DEV_STATUS_MS, &answer, &ignored) == STATUS_OK) {
-            return STATUS_OK;
-        }
+        if (dev_ask_status(cluster, node) != NULL) { return STATUS_OK; }
         if (dev_cluster_state(cluster, node, NULL) == DEV_DOWN) {
             return err_set(err, STATUS_NOT_FOUND, "node %u exited", dev_cluster_name(node));
         }
-        pause_a_little();
-    } while (progress_now_ns() < end);
+    } while (wait_again(&wait));
     return err_set(err, STATUS_DEADLINE_EXCEEDED, "node %u is not responding",
                    dev_cluster_name(node));
 }
@@ -167,6 +131,7 @@ enum cli_exit dev_ask_start(struct cli *cli, const struct dev_cluster *cluster,
 
 // What is known of a node; show is NULL when it did not answer.
 struct sight {
+    const struct dev_cluster *cluster;
     enum dev_state state;
     struct dev_process process;
     Lightcone__V1__NodeShowResponse *show;
@@ -213,14 +178,11 @@ static json_t *blocked_json(const struct sight *sight) {
     return blocked;
 }
 
-static void look(const struct dev_cluster *cluster, const struct dev_node *node,
-                 struct sight *out) {
-    *out = (struct sight){.state = DEV_DOWN};
-    out->state = dev_cluster_state(cluster, node, &out->process);
-    struct err ignored = {0};
-    if (out->state == DEV_RUNNING) {
-        (void)!dev_ask_show(cluster, node, DEV_ASK_MS, &out->show, &ignored);
-    }
+static void look(void *sights, size_t index) {
+    struct sight *self = (struct sight *)sights + index;
+    const struct dev_node *node = &self->cluster->nodes[index];
+    self->state = dev_cluster_state(self->cluster, node, &self->process);
+    if (self->state == DEV_RUNNING) { self->show = dev_ask_show(self->cluster, node, DEV_ASK_MS); }
 }
 
 static void add_row(struct table *table, const struct dev_node *node, const struct sight *sight) {
@@ -273,9 +235,7 @@ static json_t *node_json(const struct dev_cluster *cluster, const struct dev_nod
     }
     cli_json_string(object, "log", log);
     if (sight->show != NULL) {
-        cli_json_u64(object, "replica_count", sight->show->replica_count);
-        cli_json_u64(object, "leader_count", sight->show->leader_count);
-        cli_json_u64(object, "uptime_ms", sight->show->uptime_ms);
+        (void)json_fields(object, sight->show, "replica_count leader_count uptime_ms");
         (void)json_object_set_new(object, "blocked", blocked_json(sight));
     }
     return object;
@@ -318,7 +278,10 @@ void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster) {
     struct sight sights[DEV_NODES_MAX];
     struct dev_shows shows = {{NULL}};
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        look(cluster, &cluster->nodes[i], &sights[i]);
+        sights[i] = (struct sight){.cluster = cluster};
+    }
+    parallel_for(cluster->node_count, look, sights);
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
         shows.of[i] = sights[i].show;
     }
     if (cli->format == CLI_JSON) {
@@ -326,8 +289,5 @@ void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster) {
     } else {
         print_table(cli, cluster, sights);
         dev_trips_print(cli, cluster, &shows);
-    }
-    for (uint32_t i = 0; i < cluster->node_count; i++) {
-        lightcone__v1__node_show_response__free_unpacked(sights[i].show, NULL);
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // dev_ask.h - questions to the nodes of a development cluster, each at its own address.
 // Invariants: no question waits longer than its timeout, whatever state the node's process is in.
-// Ownership:  values; a NodeShowResponse is the caller's.
+// Ownership:  responses belong to the arena.
 // Thread:     one.
 // See:        api/cli/command_dev_up.c
 #pragma once
@@ -9,21 +9,11 @@
 #include "api/cli/dev/dev_cluster.h"
 #include "api/cli/session/session.h"
 
-// A node waits for its peers before it tells the cluster's status, and longer for distant ones.
-enum { DEV_STATUS_MS = 3000 };
-
-// Says that it serves, and what it knows.
-struct dev_answer {
-    bool initialized;
-    uint32_t node_id;      // 0 = it has none yet
-    uint32_t node_count;   // nodes that it knows of
-    uint64_t shard_count;  // of the cluster, as it knows it
-};
-NODISCARD enum status dev_ask_status(const struct dev_cluster *cluster, const struct dev_node *node,
-                                     uint32_t timeout_ms, struct dev_answer *out, struct err *err);
-NODISCARD enum status dev_ask_show(const struct dev_cluster *cluster, const struct dev_node *node,
-                                   uint32_t timeout_ms, Lightcone__V1__NodeShowResponse **out,
-                                   struct err *err);
+// Both return NULL if the node does not respond.
+Lightcone__V1__ClusterStatusResponse *dev_ask_status(const struct dev_cluster *cluster,
+                                                     const struct dev_node *node);
+Lightcone__V1__NodeShowResponse *dev_ask_show(const struct dev_cluster *cluster,
+                                              const struct dev_node *node, uint32_t timeout_ms);
 // Founds the cluster at this node. OK, too, when it was founded before.
 NODISCARD enum status dev_ask_init(const struct dev_cluster *cluster, const struct dev_node *node,
                                    uint32_t replicas, struct err *err);

@@ -3,37 +3,20 @@
 // Invariants: every node of the catalogue has an answer or says why it has none; a node that is
 //             silent costs a bounded time; whatever returns an exit code other than CLI_OK has
 //             reported why.
-// Ownership:  answers are the gather's until gather_deinit.
+// Ownership:  answers belong to the arena.
 // Thread:     one.
 // See:        api/cli/README.md
 #pragma once
 
-#include "api/cli/session/session.h"
-
-struct gather_answer {
-    uint32_t node;
-    ProtobufCMessage *response;  // NULL = none, `error` says why
-    enum status status;
-    char error[256];
-};
+#include "api/cli/session/call.h"
 
 struct gather {
-    struct gather_answer *answers;  // in order of node
+    struct call_reply *answers;  // in order of node
     size_t count;
-    size_t answered;
 };
 
-struct gather_question {
-    const char *method;
-    const ProtobufCMessage *request;
-    uint32_t node;  // this one alone; 0 = all
-};
-
-// CLI_FAILED, reported, when the nodes are not known, when none answers, or when a node that was
-// asked alone does not.
-NODISCARD enum cli_exit gather_ask(struct cli *cli, struct session *session,
-                                   const struct gather_question *question, struct gather *out);
-void gather_deinit(struct gather *self);
+// Asks all nodes at once, or only call->node. Fails if the nodes are unknown, or if none answers.
+NODISCARD enum cli_exit gather_ask(struct cli *cli, const struct call *call, struct gather *out);
 // A remark for each node that did not answer.
 void gather_note_silent(struct cli *cli, const struct gather *self);
 // [{"node", "error"}], a member of those that answered without "error".

@@ -4,6 +4,8 @@
 #include "api/cli/base/text.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -40,13 +42,6 @@ enum cli_exit homes_report(struct cli *cli, Lightcone__V1__Keyspace *const *home
 
 // --- Replication lag
 
-enum status homes_ask(struct lc_client *client, const char *keyspace,
-                      Lightcone__V1__KeyspaceHomesResponse **out, struct err *err) {
-    Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
-    request.keyspace = (char *)keyspace;
-    return lc_admin_keyspace_homes(client, 0, &request, out, err);
-}
-
 static const char *home_state(const Lightcone__V1__HomeStatus *home) {
     if (!home->reachable) { return "unreachable"; }
     if (home->keyspace->home->detached) { return "detached"; }
@@ -64,11 +59,8 @@ void homes_add_json(json_t *object, const Lightcone__V1__HomeStatus *home) {
     for (size_t i = 0; i < home->n_sources; i++) {
         const Lightcone__V1__HomeSource *source = home->sources[i];
         json_t *item = json_pack("{s:s,s:s}", "region", source->region, "link", link_state(source));
-        if (source->position != 0) {
-            cli_json_timestamp(item, "position", source->position);
-            cli_json_u64(item, "lag_ms", source->lag_ms);
-        }
-        (void)json_array_append_new(sources, item);
+        (void)json_array_append_new(sources,
+                                    json_fields(item, source, "position(position:time lag_ms)"));
     }
     cli_json_string(object, "state", home_state(home));
     (void)json_object_set_new(object, "sources", sources);
@@ -106,26 +98,17 @@ void homes_print_lag(struct cli *cli, const Lightcone__V1__KeyspaceHomesResponse
     table_deinit(&table);
 }
 
-enum cli_exit homes_list_lag(struct cli *cli) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
-    Lightcone__V1__KeyspaceHomesResponse *list = NULL;
-    struct err err = {0};
-    if (homes_ask(session.client, "", &list, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    } else if (cli->format == CLI_JSON) {
-        json_t *homes = json_array();
-        for (size_t i = 0; i < list->n_homes; i++) {
-            json_t *object = admin_json_keyspace(list->homes[i]->keyspace);
-            homes_add_json(object, list->homes[i]);
-            (void)json_array_append_new(homes, object);
-        }
-        cli_print_json(cli, json_pack("{s:o}", "homes", homes));
-    } else {
-        homes_print_lag(cli, list);
+static json_t *lag_json(const Lightcone__V1__KeyspaceHomesResponse *list) {
+    json_t *homes = json_array();
+    for (size_t i = 0; i < list->n_homes; i++) {
+        json_t *object = admin_json_keyspace(list->homes[i]->keyspace);
+        homes_add_json(object, list->homes[i]);
+        (void)json_array_append_new(homes, object);
     }
-    lightcone__v1__keyspace_homes_response__free_unpacked(list, NULL);
-    session_close(&session);
-    return exit;
+    return json_pack("{s:o}", "homes", homes);
+}
+
+enum cli_exit homes_list_lag(struct cli *cli) {
+    const Lightcone__V1__KeyspaceHomesResponse *list = ASK(cli, KeyspaceHomes, NULL, NULL);
+    return SHOW(cli, list, homes_print_lag, lag_json);
 }

@@ -12,9 +12,6 @@
 enum cli_exit homes_report(struct cli *cli, Lightcone__V1__Keyspace *const *homes, size_t count,
                            char *const *warnings, size_t warning_count);
 
-// Asks for the replication state of one home, of a keyspace's homes or, with "", of all.
-NODISCARD enum status homes_ask(struct lc_client *client, const char *keyspace,
-                                Lightcone__V1__KeyspaceHomesResponse **out, struct err *err);
 // Adds `state` and `sources` to a home's JSON object.
 void homes_add_json(json_t *object, const Lightcone__V1__HomeStatus *home);
 // Prints one row for each home and source.

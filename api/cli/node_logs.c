@@ -3,6 +3,7 @@
 
 #include "api/cli/base/parallel.h"
 #include "api/cli/base/temp_file.h"
+#include "api/cli/session/call.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -34,17 +35,18 @@ static enum status add_page(struct node_log *self, const Lightcone__V1__NodeLogR
 static enum status download(struct node_log *self, const struct node_target *node,
                             struct err *err) {
     Lightcone__V1__NodeLogRequest request = LIGHTCONE__V1__NODE_LOG_REQUEST__INIT;
+    const size_t mark = arena_mark();
     do {
-        ProtobufCMessage *response = NULL;
-        enum status st = node_target_call(node, "NodeLog", &request.base, &response, err);
+        const Lightcone__V1__NodeLogResponse *page =
+            node_target_call(node, CALL_OF(NodeLog, &request, err));
+        enum status st = err->status;
         if (st == STATUS_NOT_SUPPORTED) {
             return err_set(err, st, "the node runs an older release, which retains no log");
         }
-        if (st != STATUS_OK) { return st; }
-        const Lightcone__V1__NodeLogResponse *page = (const void *)response;
+        if (page == NULL) { return st; }
         st = add_page(self, page, err);
         request.cursor = page->next_cursor;
-        protobuf_c_message_free_unpacked(response, NULL);
+        arena_release(mark, NULL);
         if (st != STATUS_OK) { return st; }
     } while (request.cursor != 0);
     return temp_file_rewind(self->file, err);

@@ -3,39 +3,23 @@
 // the node itself. NodeInspect identifies a node without the catalog or the shard loop.
 #include "api/cli/node_targets.h"
 
-#include "api/cli/base/parallel.h"
-#include "dataplane/base/mem.h"
+#include "api/cli/session/call.h"
 
 #include <string.h>
 
 enum { PROBE_TIMEOUT_DIVISOR = 4 };
 
-struct probes {
-    struct node_targets owner;  // with a shorter timeout
-    const Lightcone__V1__NodeListResponse *list;
-    ProtobufCMessage *responses[LC_ADDRESSES_MAX];
-};
-
-enum status node_target_call(const struct node_target *self, const char *method,
-                             const ProtobufCMessage *request, ProtobufCMessage **out_response,
-                             struct err *err) {
-    const struct node_targets *owner = self->owner;
-    const struct lc_admin_call call = {method, request, .node = self->id,
-                                       .timeout_ms = owner->timeout_ms,
-                                       .certs = owner->addresses->certs};
-    return self->address != NULL ? lc_admin_direct(self->address, &call, out_response, err)
-                                 : lc_admin(owner->client, &call, out_response, err);
+void *node_target_call(const struct node_target *self, struct call *call) {
+    call->node = self->id;
+    call->address = self->address;
+    return call_try(self->session, call);
 }
 
-static void probe(void *probes, size_t index) {
-    struct probes *self = probes;
-    const struct node_target target = {0, self->owner.addresses->items[index], &self->owner};
-    for (size_t i = 0; self->list != NULL && i < self->list->n_nodes; i++) {
-        if (strcmp(self->list->nodes[i]->rpc_address, target.address) == 0) { return; }
+static bool is_listed(const Lightcone__V1__NodeListResponse *list, const char *address) {
+    for (size_t i = 0; list != NULL && i < list->n_nodes; i++) {
+        if (strcmp(list->nodes[i]->rpc_address, address) == 0) { return true; }
     }
-    const Lightcone__V1__NodeInspectRequest request = LIGHTCONE__V1__NODE_INSPECT_REQUEST__INIT;
-    (void)!node_target_call(&target, "NodeInspect", &request.base, &self->responses[index],
-                            &(struct err){0});
+    return false;
 }
 
 static bool has_target(const struct node_targets *self, uint32_t id) {
@@ -45,47 +29,48 @@ static bool has_target(const struct node_targets *self, uint32_t id) {
     return false;
 }
 
-static void find_targets(struct node_targets *self, const Lightcone__V1__NodeListResponse *list) {
+static void find_targets(struct node_targets *self, const struct session *session) {
+    const Lightcone__V1__NodeListResponse *list = self->list;
+    const struct session_addresses *addresses = session->addresses;
     const size_t listed = list != NULL ? list->n_nodes : 0;
-    self->items = mem_alloc_array(listed + LC_ADDRESSES_MAX, sizeof(*self->items));
-    self->count = 0;
+    self->items = arena_alloc(listed + LC_ADDRESSES_MAX, sizeof(*self->items));
     self->is_list_stale = listed == 0;
     for (size_t i = 0; i < listed; i++) {
         if (list->nodes[i]->state != LIGHTCONE__V1__NODE_STATE__NODE_STATE_DECOMMISSIONED) {
-            self->items[self->count++] = (struct node_target){list->nodes[i]->id, NULL, self};
+            self->items[self->count++] = (struct node_target){list->nodes[i]->id, NULL, session};
         }
     }
-    struct probes probes = {.owner = *self, .list = list};
-    probes.owner.timeout_ms = self->timeout_ms / PROBE_TIMEOUT_DIVISOR + 1;
-    parallel_for(self->addresses->count, probe, &probes);
-    for (size_t i = 0; i < self->addresses->count; i++) {
-        const Lightcone__V1__NodeInspectResponse *found = (const void *)probes.responses[i];
+    struct call_reply *probes = arena_alloc(addresses->count, sizeof(*probes));
+    size_t count = 0;
+    for (size_t i = 0; i < addresses->count; i++) {
+        if (!is_listed(list, addresses->items[i])) {
+            probes[count++].address = addresses->items[i];
+        }
+    }
+    const uint32_t timeout_ms = addresses->timeout_ms / PROBE_TIMEOUT_DIVISOR + 1;
+    call_each(session, CALL_OF(NodeInspect, NULL, .timeout_ms = timeout_ms), probes, count);
+    for (size_t i = 0; i < count; i++) {
+        const Lightcone__V1__NodeInspectResponse *found = probes[i].response;
         if (found != NULL && (found->node != 0 || list == NULL) && !has_target(self, found->node)) {
             self->items[self->count++] =
-                (struct node_target){found->node, self->addresses->items[i], self};
+                (struct node_target){found->node, probes[i].address, session};
             self->is_list_stale = true;
         }
-        protobuf_c_message_free_unpacked(probes.responses[i], NULL);
     }
 }
 
-enum status node_targets_open(struct node_targets *self, struct err *err) {
-    const struct session_addresses *addresses = self->addresses;
-    const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    const struct lc_admin_call call = {"NodeList", &request.base, .timeout_ms = self->timeout_ms};
+enum status node_targets_find(struct cli *cli, struct node_targets *out, struct err *err) {
+    struct session *session = cli->session;
+    const struct session_addresses *addresses = session->addresses;
     const struct lc_config config = {.addresses = addresses->items,
                                      .address_count = addresses->count,
-                                     .timeout_ms = self->timeout_ms};
-    enum status st = session_try(addresses, &call, &self->list, err);
-    if (st == STATUS_OK) {
-        st = lc_connect_tls(&config, addresses->certs, NULL, &self->client, err);
-    }
-    find_targets(self, st == STATUS_OK ? (const void *)self->list : NULL);
+                                     .timeout_ms = cli->timeout_ms};
+    const Lightcone__V1__NodeListResponse *list =
+        CALL(session, NodeList, NULL, err, .direct = true);
+    const enum status st =
+        list == NULL ? err->status
+                     : lc_connect_tls(&config, addresses->certs, NULL, &session->client, err);
+    *out = (struct node_targets){.list = st == STATUS_OK ? list : NULL};
+    find_targets(out, session);
     return st;
-}
-
-void node_targets_close(struct node_targets *self) {
-    mem_free(self->items);
-    if (self->client != NULL) { lc_close(self->client); }
-    protobuf_c_message_free_unpacked(self->list, NULL);
 }

@@ -1,26 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_targets.h - the nodes to ask for diagnostics: those in the catalog, and those at --address.
 // Invariants: each node appears once, and decommissioned nodes are omitted.
-// Ownership:  owns the client and the targets; borrows the addresses.
+// Ownership:  the targets belong to the arena.
 // Thread:     one; node_target_call may run on several.
 // See:        api/cli/README.md; tests/e2e/debug_bundle_test.py
 #pragma once
 
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
 
 struct node_target {
     uint32_t id;          // 0 = not in a cluster; without an address, any node
     const char *address;  // NULL if the catalog lists the node
-    const struct node_targets *owner;
+    const struct session *session;
 };
 
 struct node_targets {
-    // Set by the caller.
-    const struct session_addresses *addresses;
-    uint32_t timeout_ms;
-    // Read-only.
-    struct lc_client *client;
-    ProtobufCMessage *list;  // a NodeListResponse
+    const Lightcone__V1__NodeListResponse *list;
     struct node_target *items;
     size_t count;
     bool is_list_stale;  // more nodes may exist
@@ -30,10 +25,8 @@ struct node_targets {
     "the node's copy of the catalog is out of date; list every node in --address"
 
 // Finds the catalog's nodes, except decommissioned ones, and any others at the given addresses.
-// Fails if there is no catalog to read, but may still find some. Close it in either case.
-NODISCARD enum status node_targets_open(struct node_targets *self, struct err *err);
-void node_targets_close(struct node_targets *self);
-// Makes a read-only Admin call.
-NODISCARD enum status node_target_call(const struct node_target *self, const char *method,
-                                       const ProtobufCMessage *request,
-                                       ProtobufCMessage **out_response, struct err *err);
+// Fails if there is no catalog to read, but may still find some. Connects cli->session,
+// which must be located, but reports nothing.
+NODISCARD enum status node_targets_find(struct cli *cli, struct node_targets *out, struct err *err);
+// Like call_try, on this node.
+void *node_target_call(const struct node_target *self, struct call *call);

@@ -3,6 +3,7 @@
 #include "api/cli/policy.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -52,13 +53,13 @@ enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keys
     char subject[] = "keyspace";
     request.subject = subject;
     request.name = keyspace->name;
-    const uint64_t deadline_ns = operation_deadline_ns(cli);
+    const struct wait limit = wait_start(args_number(&cli->args, "wait-seconds"), 0);
     const enum cli_exit exit = operation_wait(cli, &request, keyspace->version);
     if (exit != CLI_OK || !args_has(&cli->args, "leaders") || keyspace->policy == NULL ||
         strcmp(keyspace->policy->leaders, "any") == 0) {
         return exit;
     }
-    return policy_wait_for_leaders(cli, keyspace, deadline_ns);
+    return policy_wait_for_leaders(cli, keyspace, &limit);
 }
 
 void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy) {

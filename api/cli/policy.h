@@ -6,6 +6,7 @@
 // See:        docs/how-to/placement.md "Placement"; tests/e2e/keyspace_test.py
 #pragma once
 
+#include "api/cli/base/wait.h"
 #include "api/cli/session/operation.h"
 
 #define POLICY_OPTIONS                                                                             \
@@ -52,6 +53,6 @@ enum cli_exit policy_follow(struct cli *cli, const Lightcone__V1__Keyspace *keys
                             char *const *warnings, size_t warning_count);
 // Waits until each shard is led from the best region for leaders in which it has a fit voter.
 enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
-                                      uint64_t deadline_ns);
+                                      const struct wait *limit);
 // Prints the policy and ends the line.
 void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy);

@@ -1,21 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // The catalogue does not record leaders, and a node's hints may be stale, so each shard is asked.
-#include "api/cli/base/progress.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/policy.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/fitness.h"
 #include "api/cli/shard_walk.h"
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
-enum { POLL_NS = 200000000 };
+enum { POLL_MS = 200 };
 
 struct waiter {
     struct cli *cli;
-    struct lc_client *client;
     const char *regions;
-    uint64_t deadline_ns;
+    const struct wait *limit;
     bool announced;
     bool fell_back;       // a leader stays outside the first region
     uint64_t late_shard;  // at which the deadline passed; 0 = none
@@ -54,59 +53,48 @@ static bool is_led_best(struct waiter *self, const Lightcone__V1__NodeListRespon
 }
 
 static bool poll_shard(struct waiter *self, uint64_t shard) {
-    const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    Lightcone__V1__NodeListResponse *nodes = NULL;
-    Lightcone__V1__ShardShowResponse *show = NULL;
     struct err err;
-    enum status st = lc_admin_node_list(self->client, 0, &request, &nodes, &err);
-    if (st == STATUS_OK) { st = shard_order_show(self->client, shard, &show, &err); }
+    const size_t mark = arena_mark();
+    const Lightcone__V1__NodeListResponse *nodes = CALL(self->cli->session, NodeList, NULL, &err);
+    const Lightcone__V1__ShardShowResponse *show =
+        nodes != NULL ? shard_order_show(self->cli->session, shard, &err) : NULL;
     // A shard that is gone has merged into one that was checked before it.
-    const bool done = st == STATUS_NOT_FOUND || (st == STATUS_OK && is_led_best(self, nodes, show));
-    lightcone__v1__node_list_response__free_unpacked(nodes, NULL);
-    lightcone__v1__shard_show_response__free_unpacked(show, NULL);
+    const bool done =
+        show != NULL ? is_led_best(self, nodes, show) : err.status == STATUS_NOT_FOUND;
+    arena_release(mark, NULL);
     return done;
 }
 
 static void wait_for_shard(void *ctx, const Lightcone__V1__Shard *shard) {
     struct waiter *self = ctx;
+    struct wait wait = wait_start(wait_left_ms(self->limit), POLL_MS);
     while (self->late_shard == 0 && !poll_shard(self, shard->id)) {
-        if (progress_now_ns() >= self->deadline_ns) { self->late_shard = shard->id; }
         if (!self->announced) {
             cli_warn(self->cli, "waiting: leaders are moving to %s", self->regions);
         }
         self->announced = true;
-        (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+        if (!wait_again(&wait)) { self->late_shard = shard->id; }
     }
 }
 
-static bool transfers_are_off(struct lc_client *client) {
-    const Lightcone__V1__ClusterSettingsRequest request =
-        LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
-    const struct lc_admin_call call = {"ClusterSettings", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    struct err err;
-    if (lc_admin(client, &call, &message, &err) != STATUS_OK) { return false; }
-    const Lightcone__V1__ClusterSettingsResponse *list = (const void *)message;
-    bool off = false;
-    for (size_t i = 0; i < list->n_settings; i++) {
+static bool transfers_are_off(const struct session *session) {
+    const Lightcone__V1__ClusterSettingsResponse *list = CALL(session, ClusterSettings, NULL, NULL);
+    for (size_t i = 0; list != NULL && i < list->n_settings; i++) {
         if (strcmp(list->settings[i]->name, "leaders") != 0) { continue; }
-        off = strcmp(list->settings[i]->value, "off") == 0;
+        return strcmp(list->settings[i]->value, "off") == 0;
     }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return off;
+    return false;
 }
 
 enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
-                                      uint64_t deadline_ns) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+                                      const struct wait *limit) {
+    enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
-    struct waiter self = {cli, session.client, keyspace->policy->leaders,
-                          .deadline_ns = deadline_ns};
+    struct waiter self = {cli, keyspace->policy->leaders, .limit = limit};
     struct err err = {0};
-    if (transfers_are_off(self.client)) {
+    if (transfers_are_off(cli->session)) {
         cli_warn(cli, "warning: --leaders has no effect while the `leaders` setting is off");
-    } else if (shard_walk(self.client, keyspace->name, wait_for_shard, &self, &err) != STATUS_OK) {
+    } else if (shard_walk(cli->session, keyspace->name, wait_for_shard, &self, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else if (self.late_shard != 0) {
         (void)err_set(&err, STATUS_DEADLINE_EXCEEDED,
@@ -117,6 +105,5 @@ enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keys
         cli_warn(cli, "warning: leaders stay outside %.*s until it has a healthy voter",
                  (int)strcspn(self.regions, ","), self.regions);
     }
-    session_close(&session);
     return exit;
 }

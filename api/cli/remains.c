@@ -3,6 +3,7 @@
 #include "api/cli/remains.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/session/json_fields.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -21,14 +22,7 @@ static size_t count_of(const Lightcone__V1__KeyspaceRemains *keyspace,
 }
 
 static json_t *range_json(const Lightcone__V1__RangeRemains *range) {
-    json_t *object = json_object();
-    cli_json_u64(object, "shard", range->shard);
-    cli_json_bytes(object, "start", slice_make(range->start.data, range->start.len));
-    if (range->end.len == 0) {
-        cli_json_string(object, "end", NULL);
-    } else {
-        cli_json_bytes(object, "end", slice_make(range->end.data, range->end.len));
-    }
+    json_t *object = json_of(range, "shard start end:null");
     cli_json_string(object, "state",
                     range->fate == RECOVERED ? "recovered"
                     : range->fate == LOST    ? "lost"

@@ -3,33 +3,15 @@
 #include "api/cli/shard_history.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "dataplane/base/minmax.h"
 
 enum { STEPS_MAX = 45, LEVELS = 9 };
 
-static json_t *numbers_json(const uint32_t *numbers, size_t count) {
-    json_t *array = json_array();
-    for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(array, json_integer(numbers[i]));
-    }
-    return array;
-}
-
 static json_t *history_json(const Lightcone__V1__HeatHistory *history) {
-    json_t *ranges = json_array();
-    for (size_t i = 0; i < history->n_ranges; i++) {
-        const Lightcone__V1__HeatRange *range = history->ranges[i];
-        json_t *object = json_object();
-        cli_json_string(object, "keyspace", range->keyspace);
-        cli_json_bytes(object, "start", slice_make(range->start.data, range->start.len));
-        (void)json_object_set_new(object, "rates", numbers_json(range->rates, range->n_rates));
-        (void)json_object_set_new(object, "shards", numbers_json(range->shards, range->n_shards));
-        (void)json_object_set_new(object, "splits", numbers_json(range->splits, range->n_splits));
-        (void)json_object_set_new(object, "merges", numbers_json(range->merges, range->n_merges));
-        (void)json_array_append_new(ranges, object);
-    }
-    return json_pack("{s:I,s:I,s:o}", "interval_ms", (json_int_t)history->interval_ms, "intervals",
-                     (json_int_t)history->intervals, "ranges", ranges);
+    return json_of(history,
+                   "interval_ms intervals ranges{keyspace start rates shards splits merges}");
 }
 
 static uint64_t peak_of(const Lightcone__V1__HeatRange *range) {
@@ -97,26 +79,18 @@ static void print_history(struct cli *cli, const Lightcone__V1__HeatHistory *his
 }
 
 enum cli_exit shard_history_run(struct cli *cli, const Lightcone__V1__ShardHeatRequest *request) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    const enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
-    const struct lc_admin_call call = {"ShardHeat", .request = &request->base};
-    ProtobufCMessage *message = NULL;
-    struct err err = {0};
-    const enum status st = lc_admin(session.client, &call, &message, &err);
-    const Lightcone__V1__ShardHeatResponse *response = (const void *)message;
-    if (st != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, st == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
-    } else if (response->history == NULL) {
-        (void)err_set(&err, STATUS_FAILED_PRECONDITION,
-                      "this node's release keeps no load history: upgrade the cluster");
-        exit = cli_fail_err(cli, &err, NULL);
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli, history_json(response->history));
-    } else {
-        print_history(cli, response->history);
+    struct err err;
+    const Lightcone__V1__ShardHeatResponse *response = CALL(cli->session, ShardHeat, request, &err);
+    if (response == NULL) {
+        return cli_fail_err(cli, &err,
+                            err.status == STATUS_NOT_FOUND ? "lightcone keyspace list" : NULL);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
-    session_close(&session);
-    return exit;
+    if (response->history == NULL) {
+        return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                             "this node's release keeps no load history: upgrade the cluster",
+                             NULL);
+    }
+    return SHOW(cli, response->history, print_history, history_json);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // shard_walk.h - visits the shards that a node lists, in key order.
 // Invariants: it asks no shard, so it also works for shards without a leader.
-// Ownership:  a visit borrows its shard.
+// Ownership:  a visit borrows its shard. The walk releases what visits add to the arena.
 // Thread:     one.
 // See:        api/cli/README.md; tests/e2e/keyspace_test.py
 #pragma once
@@ -10,14 +10,14 @@
 
 typedef void (*shard_walk_fn)(void *ctx, const Lightcone__V1__Shard *shard);
 // A keyspace of NULL stands for all.
-NODISCARD enum status shard_walk(struct lc_client *client, const char *keyspace,
+NODISCARD enum status shard_walk(const struct session *session, const char *keyspace,
                                  shard_walk_fn visit, void *ctx, struct err *err);
 
 struct shard_walk_totals {
     uint64_t shards;
     uint64_t size_mib;  // of one replica of each
 };
-NODISCARD enum status shard_walk_sum(struct lc_client *client, const char *keyspace,
+NODISCARD enum status shard_walk_sum(const struct session *session, const char *keyspace,
                                      struct shard_walk_totals *out, struct err *err);
 // Adds "shards" and "size_mib" to an object.
 void shard_walk_totals_json(json_t *object, const struct shard_walk_totals *totals);

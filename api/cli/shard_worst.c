@@ -5,6 +5,8 @@
 
 #include "api/cli/base/text.h"
 #include "api/cli/gather.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/txn_show.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -60,7 +62,7 @@ static void merge(struct row *self, const struct row *other) {
 static struct row *rank(const struct gather *gather, size_t *out_count) {
     struct row *rows = mem_alloc(sizeof(*rows));
     size_t count = 0;
-    for (const struct gather_answer *it = gather->answers; it < gather->answers + gather->count;
+    for (const struct call_reply *it = gather->answers; it < gather->answers + gather->count;
          it++) {
         const Lightcone__V1__ShardTroublesResponse *said = (const void *)it->response;
         if (said == NULL) { continue; }
@@ -118,13 +120,9 @@ static json_t *row_json(const struct row *row, const struct txn_show_names *name
     cli_json_u64(object, "id", row->is.shard);
     cli_json_string(object, "keyspace", txn_show_keyspace(names, row->is.keyspace_id));
     cli_json_u64(object, "leader", row->leader);
-    cli_json_u64(object, "voters_short", row->is.voters_short);
-    cli_json_u64(object, "lock_age_us", row->is.lock_age_us);
-    cli_json_u64(object, "slowest_us", row->is.slowest_us);
-    cli_json_u64(object, "replication_lag", row->is.replication_lag);
-    cli_json_u64(object, "apply_lag", row->is.apply_lag);
-    cli_json_u64(object, "closed_age_us", row->is.closed_age_us);
-    return object;
+    return json_fields(
+        object, &row->is,
+        "voters_short lock_age_us slowest_us replication_lag apply_lag closed_age_us");
 }
 
 static void print_rows(struct cli *cli, const struct row *rows, size_t count,
@@ -178,6 +176,5 @@ enum cli_exit shard_worst_run(struct cli *cli) {
     Lightcone__V1__ShardTroublesRequest request = LIGHTCONE__V1__SHARD_TROUBLES_REQUEST__INIT;
     const char *keyspace = args_operand(&cli->args, 0);
     if (keyspace != NULL) { request.keyspace = (char *)keyspace; }
-    return txn_show_gathered(
-        cli, &(struct gather_question){"ShardTroubles", .request = &request.base}, show);
+    return txn_show_gathered(cli, CALL_OF(ShardTroubles, &request, NULL), show);
 }

@@ -3,41 +3,26 @@
 #include "api/cli/txn_show.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "dataplane/shard/shard.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-void txn_show_names_init(struct txn_show_names *self, struct session *session) {
-    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    struct err err = {0};
-    self->list = NULL;
-    const enum status st = lc_admin_keyspace_list(session->client, 0, &request, &self->list, &err);
-    if (st != STATUS_OK) { self->list = NULL; }
+struct txn_show_names txn_show_ask_names(const struct session *session) {
+    return (struct txn_show_names){CALL(session, KeyspaceList, NULL, NULL)};
 }
 
-void txn_show_names_deinit(struct txn_show_names *self) {
-    lightcone__v1__keyspace_list_response__free_unpacked(self->list, NULL);
-    self->list = NULL;
-}
-
-enum cli_exit txn_show_gathered(struct cli *cli, const struct gather_question *question,
+enum cli_exit txn_show_gathered(struct cli *cli, const struct call *call,
                                 void (*show)(struct cli *cli, const struct gather *gather,
                                              const struct txn_show_names *names)) {
-    struct session session;
     struct gather gather;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    const enum cli_exit exit = gather_ask(cli, call, &gather);
     if (exit != CLI_OK) { return exit; }
-    exit = gather_ask(cli, &session, question, &gather);
-    if (exit == CLI_OK) {
-        struct txn_show_names names;
-        txn_show_names_init(&names, &session);
-        show(cli, &gather, &names);
-        txn_show_names_deinit(&names);
-        gather_deinit(&gather);
-    }
-    session_close(&session);
-    return exit;
+    const struct txn_show_names names = txn_show_ask_names(cli->session);
+    show(cli, &gather, &names);
+    return CLI_OK;
 }
 
 const char *txn_show_id(ProtobufCBinaryData id, char out[TXN_SHOW_ID_SIZE]) {
@@ -129,38 +114,25 @@ void txn_show_driver(const Lightcone__V1__TxnDriven *driven, struct buf *out) {
     }
 }
 
-void txn_show_attempt_json(json_t *object, uint64_t attempt, uint32_t tag) {
-    cli_json_timestamp(object, "attempt", attempt);
-    cli_json_u64(object, "attempt_tag", tag);
+// Returns a new object with "txn_id".
+static json_t *txn_json(ProtobufCBinaryData txn) {
+    char id[TXN_SHOW_ID_SIZE];
+    return json_pack("{s:s}", "txn_id", txn_show_id(txn, id));
 }
 
 json_t *txn_show_driven_json(const Lightcone__V1__TxnDriven *driven) {
-    char id[TXN_SHOW_ID_SIZE];
-    json_t *object = json_object();
-    cli_json_string(object, "txn_id", txn_show_id(driven->txn_id, id));
-    txn_show_attempt_json(object, driven->attempt, driven->attempt_tag);
-    cli_json_timestamp(object, "begin", driven->begin);
-    cli_json_u64(object, "node", driven->node);
-    cli_json_string(object, "phase", txn_show_phase(driven->phase));
-    cli_json_bool(object, "recovering", driven->recovering != 0);
-    cli_json_bool(object, "told", driven->told != 0);
-    cli_json_u64(object, "participant_count", driven->participant_count);
-    cli_json_u64(object, "attempts", driven->attempts);
-    return object;
+    return json_fields(txn_json(driven->txn_id), driven,
+                       "attempt:time attempt_tag begin:time node phase recovering told "
+                       "participant_count attempts");
 }
 
 json_t *txn_show_held_json(const struct txn_show_names *names, uint32_t node,
                            const Lightcone__V1__TxnHeldKey *held) {
-    char id[TXN_SHOW_ID_SIZE];
-    json_t *object = json_object();
-    cli_json_string(object, "txn_id", txn_show_id(held->txn_id, id));
+    json_t *object = txn_json(held->txn_id);
     cli_json_u64(object, "node", node);
     cli_json_u64(object, "shard", held->shard);
-    (void)json_object_set_new(object, "key", txn_show_key_json(names, held->key));
-    cli_json_timestamp(object, "begin", held->begin);
-    cli_json_u64(object, "held_us", held->held_us);
-    cli_json_u64(object, "remaining_us", held->remaining_us);
-    return object;
+    cli_json_set(object, "key", txn_show_key_json(names, held->key));
+    return json_fields(object, held, "begin:time held_us remaining_us");
 }
 
 // --- Holders
@@ -172,9 +144,7 @@ json_t *txn_show_waiter_json(const struct txn_show_names *names,
     cli_json_string(object, "txn_id",
                     waiter->txn_id.len == 0 ? NULL : txn_show_id(waiter->txn_id, id));
     cli_json_string(object, "holder", txn_show_id(waiter->holder, id));
-    cli_json_u64(object, "shard", waiter->shard);
-    cli_json_timestamp(object, "begin", waiter->begin);
-    cli_json_u64(object, "waited_us", waiter->waited_us);
+    (void)json_fields(object, waiter, "shard begin:time waited_us");
     if (waiter->queued_key.len > 0) {
         (void)json_object_set_new(object, "queued_key",
                                   txn_show_key_json(names, waiter->queued_key));
@@ -184,10 +154,7 @@ json_t *txn_show_waiter_json(const struct txn_show_names *names,
 
 static json_t *lock_json(const struct txn_show_names *names,
                          const Lightcone__V1__LockedSpan *lock) {
-    static const char *const modes[] = {"unknown", "read", "merge", "write", "effect"};
-    const size_t mode = (size_t)lock->mode;
-    json_t *object = json_object();
-    cli_json_string(object, "mode", mode < sizeof(modes) / sizeof(modes[0]) ? modes[mode] : "?");
+    json_t *object = json_of(lock, "mode");
     (void)json_object_set_new(object, "start", txn_show_key_json(names, lock->start));
     (void)json_object_set_new(
         object, "end", lock->end.len == 0 ? json_null() : txn_show_key_json(names, lock->end));
@@ -196,28 +163,20 @@ static json_t *lock_json(const struct txn_show_names *names,
 
 json_t *txn_show_holder_json(const struct txn_show_names *names, uint32_t node,
                              const Lightcone__V1__TxnHolder *holder) {
-    char id[TXN_SHOW_ID_SIZE];
-    json_t *object = json_object();
-    json_t *waiters = json_array();
-    cli_json_string(object, "txn_id", txn_show_id(holder->txn_id, id));
-    txn_show_attempt_json(object, holder->attempt, holder->attempt_tag);
-    cli_json_timestamp(object, "begin", holder->begin);
+    json_t *object =
+        json_fields(txn_json(holder->txn_id), holder, "attempt:time attempt_tag begin:time");
     cli_json_u64(object, "node", node);
     cli_json_u64(object, "shard", holder->shard);
     cli_json_string(object, "state", "prepared");
-    cli_json_timestamp(object, "prepared", holder->prepared);
-    cli_json_u64(object, "age_us", holder->age_us);
-    cli_json_u64(object, "participant_count", holder->participant_count);
-    cli_json_bool(object, "home", holder->home != 0);
-    cli_json_u64(object, "lock_count", holder->lock_count);
+    (void)json_fields(object, holder, "prepared:time age_us participant_count home lock_count");
     json_t *locks = cli_json_array(object, "locks");
     for (size_t i = 0; i < holder->n_locks; i++) {
         (void)json_array_append_new(locks, lock_json(names, holder->locks[i]));
     }
     cli_json_u64(object, "waiter_count", holder->waiter_count);
+    json_t *waiters = cli_json_array(object, "waiters");
     for (size_t i = 0; i < holder->n_waiters; i++) {
         (void)json_array_append_new(waiters, txn_show_waiter_json(names, holder->waiters[i]));
     }
-    (void)json_object_set_new(object, "waiters", waiters);
     return object;
 }

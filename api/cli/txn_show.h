@@ -2,7 +2,7 @@
 // txn_show.h - what the commands about transactions under way have in common: ids, keys, locks and
 // phases as people and programs read them.
 // Invariants: keys are appended as they are: whoever prints the text escapes it, as tables do.
-// Ownership:  buffers are the caller's; names live until txn_show_names_deinit.
+// Ownership:  buffers are the caller's; names belong to the arena.
 // Thread:     one.
 // See:        api/cli/README.md; api/proto/lightcone.proto
 #pragma once
@@ -12,17 +12,16 @@
 
 // Keyspaces by their ids; without an answer, ids stand for them.
 struct txn_show_names {
-    Lightcone__V1__KeyspaceListResponse *list;
+    const Lightcone__V1__KeyspaceListResponse *list;
 };
-void txn_show_names_init(struct txn_show_names *self, struct session *session);
-void txn_show_names_deinit(struct txn_show_names *self);
+struct txn_show_names txn_show_ask_names(const struct session *session);
 // Returns "(catalogue)" for 0, "(deleted)" for an id that is not listed, and "?" without a list.
 const char *txn_show_keyspace(const struct txn_show_names *names, uint32_t id);
 // Returns a full key without its keyspace's prefix.
 struct slice txn_show_user_key(ProtobufCBinaryData key);
 
 // Connects, asks every node, and has `show` print the answers.
-enum cli_exit txn_show_gathered(struct cli *cli, const struct gather_question *question,
+enum cli_exit txn_show_gathered(struct cli *cli, const struct call *call,
                                 void (*show)(struct cli *cli, const struct gather *gather,
                                              const struct txn_show_names *names));
 
@@ -49,4 +48,3 @@ json_t *txn_show_holder_json(const struct txn_show_names *names, uint32_t node,
 json_t *txn_show_driven_json(const Lightcone__V1__TxnDriven *driven);
 json_t *txn_show_held_json(const struct txn_show_names *names, uint32_t node,
                            const Lightcone__V1__TxnHeldKey *held);
-void txn_show_attempt_json(json_t *object, uint64_t attempt, uint32_t tag);

@@ -14,6 +14,7 @@ lightcone_cc_library(
         "moment.c",
         "parallel.c",
         "progress.c",
+        "reason.c",
         "suggest.c",
         "table.c",
         "temp_file.c",
@@ -33,6 +34,7 @@ lightcone_cc_library(
         "moment.h",
         "parallel.h",
         "progress.h",
+        "reason.h",
         "suggest.h",
         "table.h",
         "temp_file.h",
@@ -43,6 +45,7 @@ lightcone_cc_library(
     visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//api/client:tuple",
+        "//api/proto:errors",
         "//dataplane/base",
         "//dataplane/hlc",
         "//deploy/bazel/sys:jansson",

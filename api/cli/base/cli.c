@@ -2,6 +2,7 @@
 #include "api/cli/base/cli.h"
 
 #include "api/cli/base/json_report.h"
+#include "api/cli/base/reason.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 
@@ -53,10 +54,9 @@ static void add_command_name(struct buf *out, const struct cli *cli) {
     }
 }
 
-// The node is probably partitioned from a healthy cluster. No status code identifies this error.
+// The node is probably partitioned from a healthy cluster.
 static bool exceeds_read_age(const struct cli_error *error) {
-    return error->message != NULL &&
-           strstr(error->message, "older than the keyspace's maximum read age") != NULL;
+    return reason_is(REASON_READ_AGE_EXCEEDED, error->reason, error->message);
 }
 
 static void report_text(struct cli *cli, const struct cli_error *error, const char *message) {

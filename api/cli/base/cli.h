@@ -88,6 +88,7 @@ struct cli_error {
     const char *message;       // NULL or empty = the text of status
     const char *hint;          // what to do next; NULL = none
     uint64_t stock_elsewhere;  // 0 = none
+    const char *reason;        // ErrorDetail.reason; NULL or empty = none
 };
 
 // Reports on err (a JSON object with --format json) and returns the exit code that fits.

@@ -20,6 +20,11 @@ bool wait_is_over(const struct wait *self) {
     return progress_now_ns() >= self->end_ns;
 }
 
+uint64_t wait_left_ms(const struct wait *self) {
+    const uint64_t now_ns = progress_now_ns();
+    return now_ns < self->end_ns ? (self->end_ns - now_ns) / 1000000 : 0;
+}
+
 static bool next_round(struct wait *self) {
     arena_release(self->mark, NULL);
     wait_pause(self->pause_ms);

@@ -23,6 +23,7 @@ struct wait {
 
 struct wait wait_start(uint64_t limit_ms, uint32_t pause_ms);
 bool wait_is_over(const struct wait *self);
+uint64_t wait_left_ms(const struct wait *self);
 // Returns false if the time is up. Otherwise releases the arena to where the wait began, and
 // sleeps.
 bool wait_again(struct wait *self);

@@ -64,14 +64,6 @@ void admin_json_cluster_id(json_t *object, ProtobufCBinaryData id) {
     buf_deinit(&text);
 }
 
-json_t *admin_json_strings(char **items, size_t count) {
-    json_t *array = json_array();
-    for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(array, json_string(items[i]));
-    }
-    return array;
-}
-
 // --- Shards
 
 static uint32_t prefix_of(struct slice key) {
@@ -142,12 +134,9 @@ const char *admin_json_health(Lightcone__V1__ReplicaHealth health) {
 }
 
 json_t *admin_json_replica(const Lightcone__V1__ShardReplica *replica) {
-    json_t *object = json_object();
-    cli_json_u64(object, "node", replica->node);
+    json_t *object = json_of(replica, "node");
     cli_json_string(object, "role", admin_json_replica_role(replica->role));
-    cli_json_u64(object, "incarnation", replica->incarnation);
-    cli_json_bool(object, "outgoing", replica->outgoing != 0);
-    return object;
+    return json_fields(object, replica, "incarnation outgoing");
 }
 
 const char *admin_json_merge_state(const Lightcone__V1__Shard *shard) {
@@ -160,28 +149,22 @@ const char *admin_json_merge_state(const Lightcone__V1__Shard *shard) {
 
 json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name) {
     struct admin_json_range range = admin_json_range_of(shard);
-    json_t *object = json_object();
-    json_t *replicas = json_array();
-    cli_json_u64(object, "id", shard->id);
+    json_t *object = json_of(shard, "id");
     cli_json_u64(object, "keyspace_id", range.keyspace);
-    cli_json_string(object, "keyspace", keyspace_name);
+    if (keyspace_name != NULL) { cli_json_string(object, "keyspace", keyspace_name); }
     cli_json_bytes(object, "start", range.start);
     if (range.unbounded) {
         cli_json_string(object, "end", NULL);
     } else {
         cli_json_bytes(object, "end", range.end);
     }
-    cli_json_u64(object, "epoch", shard->epoch);
-    cli_json_u64(object, "config_epoch", shard->config_epoch);
-    cli_json_u64(object, "leader", shard->leader);
-    cli_json_u64(object, "term", shard->term);
-    cli_json_u64(object, "version", shard->version);
+    (void)json_fields(object, shard, "epoch config_epoch leader term version");
     const char *merge = admin_json_merge_state(shard);
     if (merge != NULL) { cli_json_string(object, "merge", merge); }
+    json_t *replicas = cli_json_array(object, "replicas");
     for (size_t i = 0; i < shard->n_replicas; i++) {
         (void)json_array_append_new(replicas, admin_json_replica(shard->replicas[i]));
     }
-    (void)json_object_set_new(object, "replicas", replicas);
     json_t *targets = cli_json_array(object, "targets");
     for (size_t i = 0; i < shard->n_targets; i++) {
         (void)json_array_append_new(

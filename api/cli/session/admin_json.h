@@ -20,7 +20,6 @@ json_t *admin_json_message(const ProtobufCMessage *message);
 json_t *admin_json_node(const Lightcone__V1__Node *node);
 json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace);
 json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery);
-json_t *admin_json_strings(char **items, size_t count);
 // "cluster_id" as hexadecimal digits, null when there is none.
 void admin_json_cluster_id(json_t *object, ProtobufCBinaryData id);
 
@@ -36,6 +35,7 @@ struct admin_json_range admin_json_range_of(const Lightcone__V1__Shard *shard);
 // They point into the map.
 struct slice *admin_json_split_keys(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace,
                                     size_t *out_count);
+// Omits "keyspace" if the name is NULL.
 json_t *admin_json_shard(const Lightcone__V1__Shard *shard, const char *keyspace_name);
 // Returns NULL unless the shard is merging into its left neighbor.
 const char *admin_json_merge_state(const Lightcone__V1__Shard *shard);

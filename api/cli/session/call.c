@@ -91,6 +91,7 @@ static void call_one(void *each, size_t index) {
     if (reply->address != NULL) { call.address = reply->address; }
     if (reply->request != NULL) { call.request = reply->request; }
     call.err = &reply->err;
+    call.reason = reply->reason;
     reply->response = call_try(self->session, &call);
 }
 

@@ -7,12 +7,14 @@
 #pragma once
 
 #include "api/cli/base/arena.h"
+#include "api/cli/base/reason.h"
 #include "api/cli/session/session.h"
 
 struct call {
     const char *method;               // "NodeShow"; for the Outbox service, "OutboxShow"
     const ProtobufCMessage *request;  // NULL = an empty request
     struct err *err;                  // optional; its status is set on success too
+    char *reason;                     // optional: REASON_SIZE bytes for the reason of the error
     const char *hint;                 // for ASK: what to do after a failure
     // The target is any node that the session's client knows, unless one of these is set.
     uint32_t node;
@@ -22,7 +24,8 @@ struct call {
     bool may_repeat;      // resend it after a failure, even if the method table forbids that
 };
 
-// Describes a call, and checks the request's type. Further arguments set fields of struct call.
+// Describes a call, and checks the request's type. Then come `err`, which may be NULL, or
+// designators of other fields.
 #define CALL_OF(Method, message, ...)                                                             \
     (&(struct call){.method = #Method,                                                            \
                     .request = (const void *)(const Lightcone__V1__##Method##Request *){message}, \
@@ -45,10 +48,11 @@ void *call_ask(struct cli *cli, const struct call *call);
 
 // Prints a response of ASK with print(cli, response), or as to_json(response). Returns the exit
 // code.
-#define SHOW(cli, response, print, to_json)                                         \
-    ((response) == NULL          ? (cli)->failure                                   \
-     : (cli)->format == CLI_JSON ? (cli_print_json(cli, to_json(response)), CLI_OK) \
-                                 : (print(cli, response), CLI_OK))
+#define SHOW(cli, response, print, to_json)                                                   \
+    ((response) == NULL ? (cli)->failure                                                      \
+                        : ((cli)->format == CLI_JSON ? cli_print_json(cli, to_json(response)) \
+                                                     : print(cli, response),                  \
+                           (enum cli_exit)CLI_OK))
 
 // --- Many nodes
 
@@ -60,6 +64,7 @@ struct call_reply {
     // The result.
     void *response;
     struct err err;
+    char reason[REASON_SIZE];
 };
 
 // Makes the call once for each reply, concurrently, so that timeouts do not add up.

@@ -2,6 +2,8 @@
 // Manual operations get a warning rather than a refusal: the other nodes may be no better.
 #include "api/cli/session/fitness.h"
 
+#include "api/cli/session/call.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -22,16 +24,12 @@ const char *fitness_problem(const Lightcone__V1__Node *node) {
     return NULL;
 }
 
-void fitness_warn(struct cli *cli, struct lc_client *client, const uint32_t *ids, size_t count,
-                  const char *consequence) {
-    const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    Lightcone__V1__NodeListResponse *list = NULL;
-    struct err err;
-    if (count == 0 || lc_admin_node_list(client, 0, &request, &list, &err) != STATUS_OK) { return; }
-    for (size_t i = 0; i < count; i++) {
+void fitness_warn(struct cli *cli, const uint32_t *ids, size_t count, const char *consequence) {
+    const Lightcone__V1__NodeListResponse *list =
+        count > 0 ? CALL(cli->session, NodeList, NULL, NULL) : NULL;
+    for (size_t i = 0; list != NULL && i < count; i++) {
         const char *problem = fitness_problem(fitness_find(list, ids[i]));
         if (problem == NULL) { continue; }
         cli_warn(cli, "warning: node %" PRIu32 " %s; %s", ids[i], problem, consequence);
     }
-    lightcone__v1__node_list_response__free_unpacked(list, NULL);
 }

@@ -13,5 +13,4 @@ const Lightcone__V1__Node *fitness_find(const Lightcone__V1__NodeListResponse *l
 // Returns a phrase such as "has a full disk", or NULL for a fit node.
 const char *fitness_problem(const Lightcone__V1__Node *node);
 // Prints a warning, which ends with the consequence, for each of the nodes that is unfit.
-void fitness_warn(struct cli *cli, struct lc_client *client, const uint32_t *ids, size_t count,
-                  const char *consequence);
+void fitness_warn(struct cli *cli, const uint32_t *ids, size_t count, const char *consequence);

@@ -2,40 +2,20 @@
 // Any node answers: each works out the differences by itself.
 #include "api/cli/session/operation.h"
 
-#include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
-#include "api/cli/session/admin_json.h"
+#include "api/cli/base/wait.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 #include <pwd.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
-enum { PAUSE_NS = 50000000, PAUSE_NS_MAX = 800000000, WHY_SIZE = 800 };
-
-static struct lc_admin_call list_call(const struct cli *cli,
-                                      const Lightcone__V1__OpListRequest *subject) {
-    return (struct lc_admin_call){"OpList", &subject->base, .timeout_ms = cli->timeout_ms};
-}
+enum { PAUSE_MS = 50, PAUSE_MS_MAX = 800 };
 
 static json_t *list_json(const Lightcone__V1__OpListResponse *list) {
-    json_t *operations = json_array();
-    for (size_t i = 0; i < list->n_operations; i++) {
-        const Lightcone__V1__Operation *operation = list->operations[i];
-        json_t *object = json_object();
-        cli_json_string(object, "subject", operation->subject);
-        cli_json_u64(object, "id", operation->id);
-        cli_json_string(object, "name", operation->name);
-        cli_json_string(object, "cause", operation->cause);
-        cli_json_string(object, "why", operation->why);
-        cli_json_string(object, "by", operation->by);
-        cli_json_bool(object, "done", operation->done != 0);
-        if (operation->since != 0) { cli_json_timestamp(object, "since", operation->since); }
-        (void)json_array_append_new(operations, object);
-    }
-    return json_pack("{s:o,s:b,s:o}", "operations", operations, "more", list->more, "facts",
-                     admin_json_strings(list->facts, list->n_facts));
+    return json_of(list, "operations{subject id name cause why by done since?:time} more facts");
 }
 
 static void print_operation(struct cli *cli, const Lightcone__V1__Operation *operation) {
@@ -50,84 +30,47 @@ static void print_operation(struct cli *cli, const Lightcone__V1__Operation *ope
     (void)fprintf(cli->out, ": %s\n", operation->why);
 }
 
+static void print_list(struct cli *cli, const Lightcone__V1__OpListResponse *list) {
+    if (list->n_operations == 0) { (void)fprintf(cli->out, "no pending operations\n"); }
+    for (size_t i = 0; i < list->n_operations; i++) {
+        print_operation(cli, list->operations[i]);
+    }
+    for (size_t i = 0; i < list->n_facts; i++) {
+        (void)fprintf(cli->out, "  %s\n", list->facts[i]);
+    }
+    if (list->more) { cli_warn(cli, "more operations are not shown"); }
+}
+
 enum cli_exit operation_show(struct cli *cli, const Lightcone__V1__OpListRequest *subject) {
-    const struct lc_admin_call call = list_call(cli, subject);
-    ProtobufCMessage *message = NULL;
-    const enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__OpListResponse *list = (const void *)message;
-    if (cli->format == CLI_JSON) {
-        cli_print_json(cli, list_json(list));
-    } else {
-        if (list->n_operations == 0) { (void)fprintf(cli->out, "no pending operations\n"); }
-        for (size_t i = 0; i < list->n_operations; i++) {
-            print_operation(cli, list->operations[i]);
-        }
-        for (size_t i = 0; i < list->n_facts; i++) {
-            (void)fprintf(cli->out, "  %s\n", list->facts[i]);
-        }
-        if (list->more) { cli_warn(cli, "more operations are not shown"); }
-    }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return CLI_OK;
-}
-
-// Asks once. OK: nothing is left to do; else `why` is set. FAILED_PRECONDITION: waiting will not
-// help.
-static enum status look(const struct session_addresses *addresses, const struct lc_admin_call *call,
-                        uint64_t version, char why[WHY_SIZE]) {
-    ProtobufCMessage *message = NULL;
-    struct err err = {0};
-    if (session_try(addresses, call, &message, &err) != STATUS_OK) {
-        (void)snprintf(why, WHY_SIZE, "%s", err.message);
-        return STATUS_UNAVAILABLE;
-    }
-    const Lightcone__V1__OpListResponse *list = (const void *)message;
-    const bool current = list->catalog_version >= version;
-    const bool done = current && (list->n_operations == 0 || list->operations[0]->done);
-    if (!done) {
-        (void)snprintf(why, WHY_SIZE, "%s",
-                       current ? list->operations[0]->why
-                               : "the node has not learned of the operation yet");
-    }
-    const bool stuck = current && !done && strcmp(list->operations[0]->cause, "region") == 0;
-    protobuf_c_message_free_unpacked(message, NULL);
-    if (stuck) { return STATUS_FAILED_PRECONDITION; }
-    return done ? STATUS_OK : STATUS_UNAVAILABLE;
-}
-
-uint64_t operation_deadline_ns(const struct cli *cli) {
-    return progress_now_ns() + args_number(&cli->args, "wait-seconds") * UINT64_C(1000000);
+    const Lightcone__V1__OpListResponse *list = ASK(cli, OpList, subject, NULL, .direct = true);
+    return SHOW(cli, list, print_list, list_json);
 }
 
 enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest *subject,
                              uint64_t version) {
-    struct session_addresses addresses;
-    const enum cli_exit exit = session_addresses(cli, &addresses);
+    const enum cli_exit exit = session_locate(cli);
     if (exit != CLI_OK) { return exit; }
-    const struct lc_admin_call call = list_call(cli, subject);
-    const uint64_t end_ns = operation_deadline_ns(cli);
-    char told[WHY_SIZE] = "";
-    char why[WHY_SIZE];
-    for (long pause = PAUSE_NS;;) {
-        const enum status st = look(&addresses, &call, version, why);
-        if (st == STATUS_OK) { break; }
-        if (st == STATUS_FAILED_PRECONDITION) {
-            const char *hint =
-                "the new policy remains in effect; change it with lightcone keyspace alter";
-            return cli_fail_text(cli, st, why, hint);
+    struct wait wait = wait_start(args_number(&cli->args, "wait-seconds"), PAUSE_MS);
+    wait.pause_ms_max = PAUSE_MS_MAX;
+    struct err err;
+    const char *why = NULL;
+    do {
+        const Lightcone__V1__OpListResponse *list =
+            CALL(cli->session, OpList, subject, &err, .direct = true);
+        why = list == NULL ? err.message : "the node has not learned of the operation yet";
+        if (list == NULL || list->catalog_version < version) { continue; }
+        if (list->n_operations == 0 || list->operations[0]->done) { return CLI_OK; }
+        why = list->operations[0]->why;
+        if (strcmp(list->operations[0]->cause, "region") == 0) {  // waiting will not help
+            return cli_fail_text(
+                cli, STATUS_FAILED_PRECONDITION, why,
+                "the new policy remains in effect; change it with lightcone keyspace alter");
         }
-        if (progress_now_ns() >= end_ns) {
-            (void)snprintf(told, sizeof(told), "timed out: %.780s", why);
-            return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, told,
-                                 "the operation continues in the background: lightcone op list");
-        }
-        if (strcmp(why, told) != 0) { cli_warn(cli, "waiting: %s", why); }
-        memcpy(told, why, sizeof(told));
-        (void)nanosleep(&(struct timespec){.tv_nsec = pause}, NULL);
-        pause += pause < PAUSE_NS_MAX ? PAUSE_NS : 0;
-    }
-    return CLI_OK;
+    } while (wait_again_because(&wait, cli, why));
+    char message[WAIT_REASON_SIZE];
+    (void)snprintf(message, sizeof(message), "timed out: %.780s", why);
+    return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, message,
+                         "the operation continues in the background: lightcone op list");
 }
 
 // --- Orders about nodes
@@ -145,23 +88,18 @@ void operation_name_operator(char out[OPERATION_BY_SIZE]) {
 
 // Fails when the order was taken back meanwhile: the node is still listed, or no longer drained.
 static enum cli_exit check_end(struct cli *cli, const Lightcone__V1__NodeChangeRequest *order) {
-    Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    const struct lc_admin_call call = {"NodeList", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__NodeListResponse *list = (const void *)message;
+    const Lightcone__V1__NodeListResponse *list = ASK(cli, NodeList, NULL, NULL, .direct = true);
+    if (list == NULL) { return cli->failure; }
     const bool drain = order->action == LIGHTCONE__V1__NODE_ACTION__NODE_ACTION_DRAIN;
-    for (size_t i = 0; i < list->n_nodes * order->n_nodes && exit == CLI_OK; i++) {
+    for (size_t i = 0; i < list->n_nodes * order->n_nodes; i++) {
         const Lightcone__V1__Node *node = list->nodes[i / order->n_nodes];
         if (node->id != order->nodes[i % order->n_nodes] ||
             (drain && node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_DRAINED)) {
             continue;
         }
-        exit = cli_fail_text(cli, STATUS_CANCELLED, "the operation was canceled", NULL);
+        return cli_fail_text(cli, STATUS_CANCELLED, "the operation was canceled", NULL);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return exit;
+    return CLI_OK;
 }
 
 static enum cli_exit wait_for_nodes(struct cli *cli, const Lightcone__V1__NodeChangeRequest *order,
@@ -202,25 +140,21 @@ enum cli_exit operation_order_nodes(struct cli *cli, const struct operation_orde
     request.action = order->action;
     request.plan = order->plan;
     request.by = by;
-    const struct lc_admin_call call = {"NodeChange", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    enum cli_exit exit = session_direct(cli, &call, &message);
-    if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__NodeChangeResponse *response = (const void *)message;
+    const Lightcone__V1__NodeChangeResponse *response =
+        ASK(cli, NodeChange, &request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
+    enum cli_exit exit = CLI_OK;
     if (cli->format != CLI_JSON) { print_plan(cli, response); }
     if (order->wait && !order->plan) {
         exit = wait_for_nodes(cli, &request, response->catalog_version);
     }
     if (exit == CLI_OK && cli->format == CLI_JSON) {
-        cli_print_json(cli,
-                       json_pack("{s:b,s:o,s:o}", "ordered", !order->plan, "steps",
-                                 admin_json_strings(response->steps, response->n_steps), "blockers",
-                                 admin_json_strings(response->blockers, response->n_blockers)));
+        cli_print_json(cli, json_fields(json_pack("{s:b}", "ordered", !order->plan), response,
+                                        "steps blockers"));
     } else if (exit == CLI_OK && !order->plan) {
         for (size_t i = 0; i < request.n_nodes; i++) {
             (void)fprintf(cli->out, "node %" PRIu32 " %s\n", nodes[i], order->outcome);
         }
     }
-    protobuf_c_message_free_unpacked(message, NULL);
     return exit;
 }

@@ -4,6 +4,7 @@
 
 #include "api/cli/base/text.h"
 #include "api/cli/session/fan_out.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 #include <unistd.h>
@@ -97,35 +98,13 @@ enum status retain_floor(const struct session *session, struct err *err) {
 }
 
 json_t *retain_pin_json(const Lightcone__V1__Pin *pin) {
-    char id[TEXT_SIZE];
-    json_t *object = json_object();
-    (void)snprintf(id, sizeof(id), "%016" PRIx64, pin->id);
-    cli_json_string(object, "id", id);
-    cli_json_timestamp(object, "at", pin->at);
-    cli_json_timestamp(object, "until", pin->until);
-    cli_json_string(object, "owner", pin->owner);
-    return object;
+    return json_of(pin, "id:hex at:time until:time owner");
 }
 
 json_t *retain_json(const Lightcone__V1__ShardRetainResponse *shard) {
-    json_t *object = json_object();
-    cli_json_u64(object, "retention_ms", shard->retention_ms);
-    cli_json_timestamp(object, "gc", shard->gc);
-    cli_json_u64(object, "versions_size", shard->versions_size);
-    cli_json_u64(object, "effects_size", shard->effects_size);
-    cli_json_u64(object, "outcomes_size", shard->outcomes_size);
-    json_t *pins = cli_json_array(object, "pins");
-    for (size_t i = 0; i < shard->n_pins; i++) {
-        (void)json_array_append_new(pins, retain_pin_json(shard->pins[i]));
-    }
-    if (shard->swept_gc == 0) { return object; }
-    json_t *sweep = json_object();
-    cli_json_timestamp(sweep, "gc", shard->swept_gc);
-    cli_json_u64(sweep, "alive_size", shard->alive_size);
-    cli_json_u64(sweep, "history_size", shard->history_size);
-    cli_json_u64(sweep, "dead_size", shard->dead_size);
-    (void)json_object_set_new(object, "sweep", sweep);
-    return object;
+    return json_of(shard, "retention_ms gc:time versions_size effects_size outcomes_size "
+                          "pins{id:hex at:time until:time owner} "
+                          "swept_gc(sweep={gc=swept_gc:time alive_size history_size dead_size})");
 }
 
 void retain_print(struct cli *cli, const Lightcone__V1__ShardRetainResponse *shard) {

@@ -3,13 +3,15 @@
 // in the catalogue. An error on the way (a node that restarts) is no reason to stop looking.
 #include "api/cli/session/shard_order.h"
 
+#include "api/cli/base/wait.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/fitness.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 enum { ORDER_POLL_MS = 200, ORDER_TEXT_SIZE = 256 };
 
@@ -66,25 +68,17 @@ void shard_order_members(const Lightcone__V1__Shard *shard, Lightcone__V1__Repli
     }
 }
 
-enum status shard_order_show(struct lc_client *client, uint64_t shard,
-                             Lightcone__V1__ShardShowResponse **out, struct err *err) {
+Lightcone__V1__ShardShowResponse *shard_order_show(const struct session *session, uint64_t shard,
+                                                   struct err *err) {
     Lightcone__V1__ShardShowRequest request = LIGHTCONE__V1__SHARD_SHOW_REQUEST__INIT;
     request.shard = shard;
-    return lc_admin_shard_show(client, 0, &request, out, err);
+    return CALL(session, ShardShow, &request, err);
 }
 
 // --- The outcome
 
-static json_t *plan_json(const Lightcone__V1__ShardPlan *plan) {
-    json_t *object = json_object();
-    (void)json_object_set_new(object, "steps", admin_json_strings(plan->steps, plan->n_steps));
-    cli_json_u64(object, "voters_before", plan->voters_before);
-    cli_json_u64(object, "alive_before", plan->alive_before);
-    cli_json_u64(object, "voters_after", plan->voters_after);
-    cli_json_u64(object, "alive_after", plan->alive_after);
-    (void)json_object_set_new(object, "blockers",
-                              admin_json_strings(plan->blockers, plan->n_blockers));
-    return object;
+json_t *shard_order_json(const Lightcone__V1__Shard *shard) {
+    return json_pack("{s:o}", "shard", admin_json_shard(shard, NULL));
 }
 
 static int64_t spare(uint32_t alive, uint32_t voters) {
@@ -94,11 +88,10 @@ static int64_t spare(uint32_t alive, uint32_t voters) {
 static enum cli_exit print_plan(struct cli *cli, const Lightcone__V1__ShardPlaceResponse *answer) {
     const Lightcone__V1__ShardPlan *plan = answer->plan;
     if (cli->format == CLI_JSON) {
-        json_t *object = json_object();
-        (void)json_object_set_new(object, "shard", admin_json_shard(answer->shard, NULL));
-        (void)json_object_del(json_object_get(object, "shard"), "keyspace");
-        (void)json_object_set_new(object, "plan", plan_json(plan));
-        cli_print_json(cli, object);
+        cli_print_json(
+            cli, json_fields(
+                     shard_order_json(answer->shard), answer,
+                     "plan{steps voters_before alive_before voters_after alive_after blockers}"));
         return plan->n_blockers == 0 ? CLI_OK : CLI_FAILED;
     }
     (void)fprintf(cli->out, "plan for shard %" PRIu64 " (no changes made):\n", answer->shard->id);
@@ -119,9 +112,7 @@ static enum cli_exit print_plan(struct cli *cli, const Lightcone__V1__ShardPlace
 
 static void print_members(struct cli *cli, const Lightcone__V1__Shard *shard, bool done) {
     if (cli->format == CLI_JSON) {
-        json_t *object = json_object();
-        (void)json_object_set_new(object, "shard", admin_json_shard(shard, NULL));
-        (void)json_object_del(json_object_get(object, "shard"), "keyspace");
+        json_t *object = shard_order_json(shard);
         cli_json_bool(object, "done", done);
         cli_print_json(cli, object);
         return;
@@ -160,51 +151,41 @@ static void tell_step(struct cli *cli, const Lightcone__V1__ShardMembers *member
     cli_warn(cli, "%s: %s", members->step, members->text);
 }
 
-static enum cli_exit wait_failed(struct cli *cli, const char *message) {
-    return cli_fail_text(cli, STATUS_DEADLINE_EXCEEDED, message,
-                         "the operation continues in the background; see lightcone shard show "
-                         "for progress");
-}
-
-enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
-                               const Lightcone__V1__Shard *since, const struct shard_order *order) {
+enum cli_exit shard_order_wait(struct cli *cli, const Lightcone__V1__Shard *since,
+                               const struct shard_order *order) {
     char told[ORDER_TEXT_SIZE] = "";
-    uint64_t limit_ms = args_number(&cli->args, "wait-seconds");
-    for (uint64_t waited = 0; waited <= limit_ms; waited += ORDER_POLL_MS) {
-        Lightcone__V1__ShardShowResponse *show = NULL;
-        struct err err = {0};
-        const enum status st = shard_order_show(client, since->id, &show, &err);
-        if (st == STATUS_NOT_FOUND) {
-            return cli_fail_text(cli, st, "the shard has been merged or erased",
+    struct wait wait = wait_start(args_number(&cli->args, "wait-seconds"), ORDER_POLL_MS);
+    do {
+        struct err err;
+        const Lightcone__V1__ShardShowResponse *show =
+            shard_order_show(cli->session, since->id, &err);
+        if (err.status == STATUS_NOT_FOUND) {
+            return cli_fail_text(cli, err.status, "the shard has been merged or erased",
                                  "lightcone shard list");
         }
-        if (st == STATUS_OK) {
-            tell_step(cli, show->members, told, sizeof(told));
-            bool ended = show->shard->n_targets == 0 && show->shard->version >= since->version;
-            bool reached = is_reached(show->shard, order);
-            if (ended && reached) { print_members(cli, show->shard, true); }
-            lightcone__v1__shard_show_response__free_unpacked(show, NULL);
-            if (ended && reached) { return CLI_OK; }
-            if (ended) {
-                return cli_fail_text(
-                    cli, STATUS_FAILED_PRECONDITION,
-                    "the operation finished with different members than requested",
-                    "it was canceled, or reverted to satisfy --survive; see lightcone "
-                    "shard show");
-            }
+        if (show == NULL) { continue; }
+        tell_step(cli, show->members, told, sizeof(told));
+        if (show->shard->n_targets > 0 || show->shard->version < since->version) { continue; }
+        if (!is_reached(show->shard, order)) {
+            return cli_fail_text(
+                cli, STATUS_FAILED_PRECONDITION,
+                "the operation finished with different members than requested",
+                "it was canceled, or reverted to satisfy --survive; see lightcone shard show");
         }
-        (void)nanosleep(&(struct timespec){.tv_nsec = ORDER_POLL_MS * 1000000L}, NULL);
-    }
-    return wait_failed(cli, told[0] == '\0' ? "the operation has not finished yet" : told);
+        print_members(cli, show->shard, true);
+        return CLI_OK;
+    } while (wait_again(&wait));
+    return cli_fail_text(
+        cli, STATUS_DEADLINE_EXCEEDED,
+        told[0] == '\0' ? "the operation has not finished yet" : told,
+        "the operation continues in the background; see lightcone shard show for progress");
 }
 
 // --- Ordering
 
-enum cli_exit shard_order_run(struct cli *cli, struct lc_client *client,
-                              const struct shard_order *order) {
+enum cli_exit shard_order_run(struct cli *cli, const struct shard_order *order) {
     struct shard_order copy = *order;
     Lightcone__V1__ShardPlaceRequest request = LIGHTCONE__V1__SHARD_PLACE_REQUEST__INIT;
-    Lightcone__V1__ShardPlaceResponse *answer = NULL;
     request.shard = order->shard;
     request.config_epoch = order->config_epoch;
     request.voters = copy.voters.nodes;
@@ -212,23 +193,15 @@ enum cli_exit shard_order_run(struct cli *cli, struct lc_client *client,
     request.learners = copy.learners.nodes;
     request.n_learners = copy.learners.count;
     request.plan = args_flag(&cli->args, "plan");
-    struct err err = {0};
-    enum status st = lc_admin_shard_place(client, 0, &request, &answer, &err);
-    if (st != STATUS_OK) {
-        return cli_fail_err(cli, &err, "lightcone shard show; lightcone node list");
-    }
-    fitness_warn(cli, client, request.voters, request.n_voters, "do not rely on its vote");
-    fitness_warn(cli, client, request.learners, request.n_learners, "its replica may fall behind");
-    enum cli_exit exit = CLI_OK;
-    if (request.plan && answer->plan != NULL) {
-        exit = print_plan(cli, answer);
-    } else if (args_flag(&cli->args, "wait")) {
-        exit = shard_order_wait(cli, client, answer->shard, order);
-    } else {
-        print_members(cli, answer->shard, false);
-    }
-    lightcone__v1__shard_place_response__free_unpacked(answer, NULL);
-    return exit;
+    const Lightcone__V1__ShardPlaceResponse *answer =
+        ASK(cli, ShardPlace, &request, "lightcone shard show; lightcone node list");
+    if (answer == NULL) { return cli->failure; }
+    fitness_warn(cli, request.voters, request.n_voters, "do not rely on its vote");
+    fitness_warn(cli, request.learners, request.n_learners, "its replica may fall behind");
+    if (request.plan && answer->plan != NULL) { return print_plan(cli, answer); }
+    if (args_flag(&cli->args, "wait")) { return shard_order_wait(cli, answer->shard, order); }
+    print_members(cli, answer->shard, false);
+    return CLI_OK;
 }
 
 void shard_order_print_canceled(struct cli *cli, uint64_t shard,

@@ -3,7 +3,7 @@
 // and waiting for the end.
 // Invariants: whatever returns an exit code other than CLI_OK has reported why; waiting only looks,
 //             so interrupting it leaves the operation as it is.
-// Ownership:  lists are values; messages are the caller's until freed.
+// Ownership:  lists are values; responses belong to the arena.
 // Thread:     one.
 // See:        api/cli/session/README.md; docs/how-to/placement.md "Moving replicas"
 #pragma once
@@ -44,8 +44,8 @@ void shard_order_text(const struct shard_order_nodes *self, char *out, size_t si
 void shard_order_members(const Lightcone__V1__Shard *shard, Lightcone__V1__ReplicaRole role,
                          struct shard_order_nodes *out);
 
-NODISCARD enum status shard_order_show(struct lc_client *client, uint64_t shard,
-                                       Lightcone__V1__ShardShowResponse **out, struct err *err);
+Lightcone__V1__ShardShowResponse *shard_order_show(const struct session *session, uint64_t shard,
+                                                   struct err *err);
 
 struct shard_order {
     uint64_t shard;
@@ -54,13 +54,14 @@ struct shard_order {
     struct shard_order_nodes learners;
 };
 // Orders, or plans with --plan, waits with --wait, and prints the outcome.
-enum cli_exit shard_order_run(struct cli *cli, struct lc_client *client,
-                              const struct shard_order *order);
+enum cli_exit shard_order_run(struct cli *cli, const struct shard_order *order);
 // Waits until no operation of the shard is under way, then prints its members; those must be the
 // order's when there is one. `since`: the shard as it was answered to the order; a node whose
 // catalogue is older than that is not believed.
-enum cli_exit shard_order_wait(struct cli *cli, struct lc_client *client,
-                               const Lightcone__V1__Shard *since, const struct shard_order *order);
+enum cli_exit shard_order_wait(struct cli *cli, const Lightcone__V1__Shard *since,
+                               const struct shard_order *order);
+// Returns {"shard": {...}}.
+json_t *shard_order_json(const Lightcone__V1__Shard *shard);
 // Prints what a cancellation has achieved, as a sentence.
 void shard_order_print_canceled(struct cli *cli, uint64_t shard,
                                 const Lightcone__V1__ShardCancelResponse *response);
