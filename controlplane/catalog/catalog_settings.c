@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 enum { DIGITS_MAX = 18, ITEM_SIZE_MIN = 2, WEEK_MS = 604800000 };
 
@@ -103,10 +104,10 @@ static enum status parse_value(const struct catalog_key_info *info, const char *
                                struct err *err) {
     const size_t size = strlen(text);
     *out = info->fallback;
-    if (strcmp(text, "default") == 0) { return STATUS_OK; }
+    if (strcasecmp(text, "default") == 0) { return STATUS_OK; }
     if (info->is_switch) {
-        *out = strcmp(text, "on") == 0;
-        if (*out != 0 || strcmp(text, word_for_zero(info)) == 0) { return STATUS_OK; }
+        *out = strcasecmp(text, "on") == 0;
+        if (*out != 0 || strcasecmp(text, word_for_zero(info)) == 0) { return STATUS_OK; }
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s: \"%.40s\" is neither on nor %s",
                        info->name, text, word_for_zero(info));
     }

@@ -25,6 +25,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -104,7 +105,8 @@ const char *log_level_name(enum log_level level) {
 
 enum status log_level_parse(struct slice text, enum log_level *out_level) {
     for (unsigned i = 0; i < LOG_LEVEL_COUNT; i++) {
-        if (slice_equal(text, slice_from_string(level_names[i]))) {
+        if (text.size == strlen(level_names[i]) &&
+            strncasecmp((const char *)text.data, level_names[i], text.size) == 0) {
             *out_level = (enum log_level)i;
             return STATUS_OK;
         }

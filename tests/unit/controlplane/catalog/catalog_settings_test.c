@@ -69,6 +69,16 @@ static void test_catalog_settings_outlast_a_late_delta(void **state) {
     catalog_destroy(catalog);
 }
 
+static void test_catalog_settings_accept_words_in_any_case(void **state) {
+    (void)state;
+    struct catalog_set set = {0};
+    assert_int_equal(catalog_set_add(&set, "auth", "ON", NULL), STATUS_OK);
+    assert_int_equal(catalog_set_add(&set, "detours", "Off", NULL), STATUS_OK);
+    assert_int_equal(catalog_set_add(&set, "ranges.size_max_mb", "DEFAULT", NULL), STATUS_OK);
+    assert_int_equal(set.items[0].value, 1);
+    assert_int_equal(set.items[1].value, 0);
+}
+
 static void test_catalog_settings_refuse_wrong_text(void **state) {
     (void)state;
     static const char *const wrong[][2] = {
@@ -101,6 +111,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_catalog_settings_are_gated_and_taken_as_a_whole),
         cmocka_unit_test(test_catalog_settings_outlast_a_late_delta),
+        cmocka_unit_test(test_catalog_settings_accept_words_in_any_case),
         cmocka_unit_test(test_catalog_settings_refuse_wrong_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

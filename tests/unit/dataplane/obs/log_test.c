@@ -160,7 +160,11 @@ static void test_log_level_names_parse_back(void **state) {
         assert_int_equal(level, i);
     }
     enum log_level level = LOG_LEVEL_COUNT;
-    assert_int_equal(log_level_parse(SLICE_LITERAL("INFO"), &level), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(log_level_parse(SLICE_LITERAL("INFO"), &level), STATUS_OK);
+    assert_int_equal(level, LOG_LEVEL_INFO);
+    level = LOG_LEVEL_COUNT;
+    assert_int_equal(log_level_parse(SLICE_LITERAL("INF"), &level), STATUS_INVALID_ARGUMENT);
+    assert_int_equal(log_level_parse(SLICE_LITERAL("info\0"), &level), STATUS_INVALID_ARGUMENT);
     assert_int_equal(log_level_parse(SLICE_EMPTY, &level), STATUS_INVALID_ARGUMENT);
     assert_int_equal(level, LOG_LEVEL_COUNT);
 }
