@@ -514,7 +514,8 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
     const struct command_outcome outcome = {
         .status = verdict.status,
         .timestamp = entry->timestamp,
-        .failed_condition = verdict.failed_condition,
+        .failed_condition = verdict.status == STATUS_FAILED_PRECONDITION ? verdict.rejection
+                                                                         : verdict.failed_condition,
         .counters = verdict.counters,
         .request_hash = named ? request.name : command_commit_sent_hash(request.commit)};
     const bool committed = verdict.status == STATUS_OK;

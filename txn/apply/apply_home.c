@@ -87,11 +87,7 @@ enum status apply__home_check(struct apply *self, const struct apply_shard *shar
     struct crdt state = state_of(&newest, write.home);
     struct crdt_pending pending = {0};
     lock_table_each_merge(shard->locks, mutation->key, add_pending, &pending);
-    enum command_rejection why = COMMAND_REJECTED_TYPE;
-    const enum status st = crdt_check(&state, &write, &pending, &why);
-    // These report the cause, in an outcome and in the reply to a prepare respectively.
-    commit->failed_condition = why;
-    commit->newer.v = why;
+    const enum status st = crdt_check(&state, &write, &pending, &commit->rejection);
     if (st == STATUS_OK && write.merge.returns) {
         const struct command_counter counter = {.id = command_counter_id(mutation->key),
                                                 .value = crdt_sum_after(&state, &write.merge)};

@@ -313,6 +313,7 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
 struct apply__verdict {
     enum status status;
     uint32_t failed_condition;
+    enum command_rejection rejection;  // FAILED_PRECONDITION
     struct slice key;
     struct hlc_ts newer;
     struct hlc_ts until;  // OK: the first expiry among what was read or required; zero = none

@@ -106,8 +106,7 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     const struct hlc_ts expires = found ? newest.expires : HLC_ZERO;
     if (found && expires.v == 0 && merge.expiry.kind != COMMAND_EXPIRES_NEVER &&
         !MUTANT(INCREMENT_IGNORES_TTL)) {
-        // These report the cause, in an outcome and in the reply to a prepare respectively.
-        commit->failed_condition = COMMAND_REJECTED_TTL;
+        commit->rejection = COMMAND_REJECTED_TTL;
         commit->newer = newest.ts;
         return APPLY_MERGE_IS_PERMANENT;
     }

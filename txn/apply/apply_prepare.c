@@ -138,7 +138,8 @@ static enum status evaluate(struct apply *self, struct apply_shard *shard,
     } else if (verdict.status == STATUS_FAILED_PRECONDITION || is_bound(prepare, &verdict)) {
         out->reason = COMMAND_REASON_TYPE;
         out->key = verdict.key;
-        out->timestamp = verdict.newer;  // encodes the command_rejection
+        out->timestamp = verdict.newer;
+        out->rejection = verdict.rejection;
         if (is_bound(prepare, &verdict)) { out->failed_condition = verdict.failed_condition + 1; }
     } else if (verdict.status == STATUS_CONDITION_FAILED) {
         out->reason = COMMAND_REASON_CONDITION;

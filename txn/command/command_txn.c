@@ -258,10 +258,27 @@ enum status command_resolve_next(struct command_resolve_reader *self,
 
 // --- Answers ---
 
+// A rejection travels in the place of the timestamp, which is never so small. The exception is a
+// counter that rejects a TTL: it has always sent its version.
+static uint64_t timestamp_or_rejection(const struct command_txn_answer *self) {
+    if (self->reason != COMMAND_REASON_TYPE) { return self->timestamp.v; }
+    ASSERT_IF(self->timestamp.v != 0, self->rejection == COMMAND_REJECTED_TTL);
+    return self->timestamp.v != 0 ? self->timestamp.v : self->rejection;
+}
+
+static void take_rejection(struct command_txn_answer *self) {
+    if (self->timestamp.v >= COMMAND_REJECTION_COUNT) {
+        self->rejection = COMMAND_REJECTED_TTL;
+        return;
+    }
+    self->rejection = (enum command_rejection)self->timestamp.v;
+    self->timestamp = HLC_ZERO;
+}
+
 void command_txn_answer_encode(struct codec_writer *w, const struct command_txn_answer *self) {
     codec_put_u8(w, (uint8_t)self->state);
     codec_put_u8(w, (uint8_t)self->reason);
-    codec_put_u64(w, self->timestamp.v);
+    codec_put_u64(w, timestamp_or_rejection(self));
     codec_put_u32(w, self->failed_condition);
     put_id(w, self->holder);
     codec_put_slice(w, self->key);
@@ -278,6 +295,7 @@ enum status command_txn_answer_decode(struct codec_reader *r, struct command_txn
     answer.state = (enum command_txn_state)command__get_enum(r, 0, COMMAND_TXN_STATE_COUNT);
     answer.reason = (enum command_txn_reason)command__get_enum(r, 0, COMMAND_REASON_COUNT);
     answer.timestamp.v = codec_get_u64(r);
+    if (answer.reason == COMMAND_REASON_TYPE) { take_rejection(&answer); }
     answer.failed_condition = codec_get_u32(r);
     if (answer.failed_condition > COMMAND_OPS_MAX) { codec_fail(r); }  // a bound's counts from 1
     answer.holder = get_id(r);

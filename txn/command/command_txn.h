@@ -10,6 +10,7 @@
 #pragma once
 
 #include "txn/command/command.h"
+#include "txn/command/command_merge.h"
 
 enum {
     COMMAND_PARTICIPANTS_MAX = 256,
@@ -153,7 +154,9 @@ enum command_txn_reason {
 struct command_txn_answer {
     enum command_txn_state state;
     enum command_txn_reason reason;
-    struct hlc_ts timestamp;  // p, c, or of the newer version (READ)
+    struct hlc_ts
+        timestamp;  // p, c, or of the newer version (READ), or of a counter that rejects a TTL
+    enum command_rejection rejection;  // TYPE, unless a bound failed
     // PREPARED: the first expiry among what the part has read or required, above p; zero = none.
     struct hlc_ts until;
     uint32_t failed_condition;  // CONDITION, TYPE

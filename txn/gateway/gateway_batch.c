@@ -140,10 +140,7 @@ static void put_outcome(const struct gateway_txn *txn, struct command_resolution
         out->outcome = STATUS_RESOURCE_EXHAUSTED;
     } else if (why->failed_condition == 0) {
         out->outcome = STATUS_FAILED_PRECONDITION;
-        // A permanent counter that rejects a TTL reports its version instead of the code.
-        out->failed_condition = why->timestamp.v < COMMAND_REJECTION_COUNT
-                                    ? (uint32_t)why->timestamp.v
-                                    : COMMAND_REJECTED_TTL;
+        out->failed_condition = why->rejection;
     } else if (txn->why_place != GATEWAY_NO_PLACE) {
         out->outcome = STATUS_CONDITION_FAILED;
         out->failed_condition = txn->why_place;

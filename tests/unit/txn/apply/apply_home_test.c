@@ -124,7 +124,7 @@ static void test_limits_count_prepared_merges(void **state) {
     assert_int_equal(prepare(1, COUNTER(CRDT_AMOUNT_MAX)).state, COMMAND_TXN_PREPARED);
     const struct command_txn_answer refusal = prepare(2, COUNTER(1));
     assert_int_equal(refusal.reason, COMMAND_REASON_TYPE);
-    assert_int_equal(refusal.timestamp.v, COMMAND_REJECTED_HOME_LIMIT);
+    assert_int_equal(refusal.rejection, COMMAND_REJECTED_HOME_LIMIT);
     assert_int_equal(run(3, COUNTER(-1)), STATUS_OK);
 }
 

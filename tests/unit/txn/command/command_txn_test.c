@@ -243,8 +243,40 @@ static void test_resolution_names_a_condition_that_a_commit_can_have(void **stat
     }
 }
 
+// Released nodes send a rejection, or the version of a counter that rejects a TTL, as the timestamp.
+static void test_a_rejection_keeps_its_released_bytes(void **state) {
+    static const struct {
+        enum command_rejection rejection;
+        uint64_t version;
+        uint64_t sent;
+    } cases[] = {{COMMAND_REJECTED_TYPE, 0, 0},
+                 {COMMAND_REJECTED_HOME_LIMIT, 0, 5},
+                 {COMMAND_REJECTED_TTL, 9000, 9000}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct command_txn_answer answer = {.state = COMMAND_TXN_ABORTED,
+                                            .reason = COMMAND_REASON_TYPE,
+                                            .timestamp = {cases[i].version},
+                                            .rejection = cases[i].rejection};
+        struct buf buf;
+        struct codec_writer w;
+        struct codec_reader r;
+        buf_init(&buf, 256);
+        codec_writer_init(&w, &buf);
+        command_txn_answer_encode(&w, &answer);
+        codec_reader_init(&r, slice_make(buf.data + 2, 8));  // after the state and the reason
+        assert_int_equal(codec_get_u64(&r), cases[i].sent);
+        codec_reader_init(&r, buf_slice(&buf));
+        assert_int_equal(command_txn_answer_decode(&r, &answer), STATUS_OK);
+        assert_int_equal(answer.rejection, cases[i].rejection);
+        assert_int_equal(answer.timestamp.v, cases[i].version);
+        buf_deinit(&buf);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_rejection_keeps_its_released_bytes),
         cmocka_unit_test(test_command_prepare_decodes_to_what_was_encoded),
         cmocka_unit_test(test_command_prepare_of_another_id_is_corrupt),
         cmocka_unit_test(test_command_resolutions_decode_to_what_was_encoded),
