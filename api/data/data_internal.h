@@ -154,8 +154,9 @@ NODISCARD enum status data__decode_end(struct slice message, const char *name, u
 // merge goes without it.
 void data__settle_ends(struct data_scratch *scratch, uint32_t keyspace, uint32_t count);
 
-// decode_join.c. Joins the additions to each counter in scratch->mutations, which are those of a
-// commit that has passed command_commit_check_unjoined. The result passes command_commit_check.
+// decode_additions.c. Combines the additions to each counter in scratch->mutations, which are those
+// of a commit that has passed command_commit_check_unjoined. The result passes
+// command_commit_check.
 NODISCARD enum status data__join_additions(struct data_scratch *scratch,
                                            struct command_commit *commit,
                                            struct data_span *out_positions,

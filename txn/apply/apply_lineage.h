@@ -37,7 +37,7 @@ bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, 
 // Clears a space in the batch, unless a shard lists it as closed.
 void apply__space_release(struct apply *self, uint64_t name);
 
-// --- One merge (apply_join.c) ---
+// --- One merge (apply_union.c) ---
 
 struct apply_join {
     struct hlc_ts at;        // of the ABSORB

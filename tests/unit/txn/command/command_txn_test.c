@@ -243,7 +243,7 @@ static void test_resolution_names_a_condition_that_a_commit_can_have(void **stat
     }
 }
 
-// Released nodes send a rejection, or the version of a counter that rejects a TTL, as the timestamp.
+// Released nodes put a rejection, or the version of a counter that rejects a TTL, in the timestamp.
 static void test_a_rejection_keeps_its_released_bytes(void **state) {
     static const struct {
         enum command_rejection rejection;
