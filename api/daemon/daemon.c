@@ -396,9 +396,6 @@ void daemon_show_config(const struct daemon *self, const struct node_config *con
 void daemon_reopen_audit(const struct daemon *self) {
     access_reopen_audit(self->access);
 }
-uint16_t daemon_rpc_port(const struct daemon *self) {
-    return rpc_port(self->server);
-}
 const char *daemon_rpc_address(const struct daemon *self) {
     const char *bound = listeners_address(&self->listeners, LISTENER_RPC);
     return bound != NULL ? bound : node_self(self->node)->rpc_address;

@@ -34,7 +34,6 @@ NODISCARD enum status daemon_start(const struct daemon_options *options, struct 
 bool daemon_wait_usable(struct daemon *self, uint32_t timeout_ms);
 // Ends calls within a second, stops threads, closes stores.
 void daemon_stop(struct daemon *self);
-uint16_t daemon_rpc_port(const struct daemon *self);
 // Returns an address to which the client port is bound.
 const char *daemon_rpc_address(const struct daemon *self);
 // Connections of clients that were closed at once, for want of file descriptors. Any thread.

@@ -157,10 +157,10 @@ void data__settle_ends(struct data_scratch *scratch, uint32_t keyspace, uint32_t
 // decode_additions.c. Combines the additions to each counter in scratch->mutations, which are those
 // of a commit that has passed command_commit_check_unjoined. The result passes
 // command_commit_check.
-NODISCARD enum status data__join_additions(struct data_scratch *scratch,
-                                           struct command_commit *commit,
-                                           struct data_span *out_positions,
-                                           struct data_refusal *refusal);
+NODISCARD enum status data__combine_additions(struct data_scratch *scratch,
+                                              struct command_commit *commit,
+                                              struct data_span *out_positions,
+                                              struct data_refusal *refusal);
 
 // decode_order.c. Writes the first `count` of scratch->mutations; an error names one in `list`.
 NODISCARD enum status data__buffer_mutations(struct interactive *buffer,

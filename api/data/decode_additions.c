@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A shard changes a key once per commit, so additions to one counter are joined into the first.
+// A shard changes a key once per commit, so additions to one counter are combined into the first.
 #include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -16,8 +16,8 @@ static int by_key(const void *left, const void *right) {
 }
 
 // Marks `next` for removal by clearing its key.
-static enum status join_pair(struct data_scratch *scratch, struct command_mutation *first,
-                             struct command_mutation *next, struct data_refusal *refusal) {
+static enum status combine_pair(struct data_scratch *scratch, struct command_mutation *first,
+                                struct command_mutation *next, struct data_refusal *refusal) {
     struct command_merge sum;
     struct command_merge addition;
     const bool decoded = command_merge_of(first, &sum) && command_merge_of(next, &addition);
@@ -56,7 +56,7 @@ static enum status join_all(struct data_scratch *scratch, uint32_t total,
     qsort(merges, count, item_size, by_key);
     for (uint32_t first = 0, i = 1; st == STATUS_OK && i < count; i++) {
         if (slice_equal(merges[first]->key, merges[i]->key)) {
-            st = join_pair(scratch, merges[first], merges[i], refusal);
+            st = combine_pair(scratch, merges[first], merges[i], refusal);
         } else {
             first = i;
         }
@@ -65,8 +65,8 @@ static enum status join_all(struct data_scratch *scratch, uint32_t total,
     return st;
 }
 
-enum status data__join_additions(struct data_scratch *scratch, struct command_commit *commit,
-                                 struct data_span *out_positions, struct data_refusal *refusal) {
+enum status data__combine_additions(struct data_scratch *scratch, struct command_commit *commit,
+                                    struct data_span *out_positions, struct data_refusal *refusal) {
     enum status st = join_all(scratch, commit->mutation_count, refusal);
     if (st != STATUS_OK) { return st; }
     struct codec_writer w;

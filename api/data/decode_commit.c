@@ -556,7 +556,7 @@ static enum status data_commit_admit(struct data_scratch *scratch, struct comman
     refusal->status = st;
     if (st == STATUS_OK) { st = data__permit_commit(scratch, commit, refusal); }
     if (st == STATUS_OK && !is_disjoint) {
-        st = data__join_additions(scratch, commit, &out->positions, refusal);
+        st = data__combine_additions(scratch, commit, &out->positions, refusal);
     }
     return st == STATUS_OK ? data_commit_encode(scratch, commit, out, refusal) : st;
 }

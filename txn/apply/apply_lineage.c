@@ -15,10 +15,10 @@
 enum { LINEAGE_SIZE_MAX = 1 << 27, STEP_SIZE_MIN = 10 };
 
 struct step {
-    bool joins;
+    bool is_union;
     uint64_t inputs[2];
     uint64_t space;
-    struct apply_join join;
+    struct apply_union merge;
 };
 
 struct steps {
@@ -36,13 +36,13 @@ static struct steps steps_of(struct slice lineage) {
 static bool next_step(struct steps *self) {
     struct codec_reader *r = &self->r;
     if (codec_remaining(r) == 0) { return false; }
-    struct step step = {.joins = codec_get_u8(r) != 0};
+    struct step step = {.is_union = codec_get_u8(r) != 0};
     step.inputs[0] = codec_get_varint(r);
-    if (step.joins) {
+    if (step.is_union) {
         step.inputs[1] = codec_get_varint(r);
-        step.join.at.v = codec_get_u64(r);
+        step.merge.at.v = codec_get_u64(r);
         for (int i = 0; i < 3; i++) {
-            step.join.bounds[i] = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
+            step.merge.bounds[i] = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
         }
     } else {
         step.space = codec_get_u64(r);
@@ -63,9 +63,10 @@ static size_t numbers_max(const struct bytes *lineage) {
 // --- Building ---
 
 static bool is_same(const struct step *a, const struct step *b) {
-    return a->joins == b->joins && a->inputs[0] == b->inputs[0] && a->inputs[1] == b->inputs[1] &&
-           a->space == b->space && hlc_equal(a->join.at, b->join.at) &&
-           slice_equal(a->join.bounds[1], b->join.bounds[1]);
+    return a->is_union == b->is_union && a->inputs[0] == b->inputs[0] &&
+           a->inputs[1] == b->inputs[1] && a->space == b->space &&
+           hlc_equal(a->merge.at, b->merge.at) &&
+           slice_equal(a->merge.bounds[1], b->merge.bounds[1]);
 }
 
 // These functions return the number of the step that gives their result.
@@ -76,13 +77,13 @@ static uint64_t add_step(struct buf *out, const struct step *step) {
     }
     struct codec_writer w;
     codec_writer_init(&w, out);
-    codec_put_u8(&w, step->joins);
+    codec_put_u8(&w, step->is_union);
     codec_put_varint(&w, step->inputs[0]);
-    if (step->joins) {
+    if (step->is_union) {
         codec_put_varint(&w, step->inputs[1]);
-        codec_put_u64(&w, step->join.at.v);
+        codec_put_u64(&w, step->merge.at.v);
         for (int i = 0; i < 3; i++) {
-            codec_put_slice(&w, step->join.bounds[i]);
+            codec_put_slice(&w, step->merge.bounds[i]);
         }
     } else {
         codec_put_u64(&w, step->space);
@@ -124,10 +125,10 @@ static struct bytes *finish(struct buf *out, const struct step *last) {
 struct bytes *apply__lineage_join(const struct apply_shard *left, const struct apply_shard *right,
                                   struct hlc_ts at) {
     if (left->closed_count == 0 && right->closed_count == 0) { return NULL; }
-    struct step step = {.joins = true,
-                        .join = {at,
-                                 {bytes_slice(left->range_start), bytes_slice(right->range_start),
-                                  bytes_slice(right->range_end)}}};
+    struct step step = {.is_union = true,
+                        .merge = {at,
+                                  {bytes_slice(left->range_start), bytes_slice(right->range_start),
+                                   bytes_slice(right->range_end)}}};
     struct buf out;
     buf_init(&out, LINEAGE_SIZE_MAX);
     step.inputs[0] = add_shard(&out, left);
@@ -148,7 +149,7 @@ void apply__lineage_push(struct bytes **lineage, uint64_t space) {
 uint32_t apply__lineage_merges(const struct bytes *lineage) {
     uint32_t merges = 0;
     for (struct steps it = steps_of(bytes_slice(lineage)); next_step(&it);) {
-        merges += it.step.joins;
+        merges += it.step.is_union;
     }
     return merges;
 }
@@ -160,9 +161,9 @@ struct bytes *apply__lineage_evaluate(const struct bytes *lineage, uint8_t kind,
     struct steps it = steps_of(bytes_slice(lineage));
     while (next_step(&it)) {
         struct bytes *value = values[it.step.inputs[0]];
-        if (it.step.joins) {
+        if (it.step.is_union) {
             values[it.number] =
-                apply__join(&it.step.join, kind, kept_us, value, values[it.step.inputs[1]]);
+                apply__union(&it.step.merge, kind, kept_us, value, values[it.step.inputs[1]]);
             continue;
         }
         for (uint32_t i = 0; i < count; i++) {

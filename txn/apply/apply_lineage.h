@@ -39,13 +39,13 @@ void apply__space_release(struct apply *self, uint64_t name);
 
 // --- One merge (apply_union.c) ---
 
-struct apply_join {
+struct apply_union {
     struct hlc_ts at;        // of the ABSORB
     struct slice bounds[3];  // of the two ranges
 };
 // Returns what the union has of an id, given the values of the two shards. NULL = nothing.
-struct bytes *apply__join(const struct apply_join *join, uint8_t kind, uint64_t kept_us,
-                          struct bytes *left, struct bytes *right);
+struct bytes *apply__union(const struct apply_union *merge, uint8_t kind, uint64_t kept_us,
+                           struct bytes *left, struct bytes *right);
 
 // --- Getting rid of a lineage (apply_flatten.c) ---
 

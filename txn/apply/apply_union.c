@@ -8,8 +8,8 @@
 #include "txn/apply/apply_internal.h"
 
 // A commit wins over a rejection. Otherwise the one that expires later wins.
-static struct bytes *join_outcomes(const struct apply_join *join, uint64_t kept_us,
-                                   struct bytes *const values[2]) {
+static struct bytes *choose_outcome(const struct apply_union *merge, uint64_t kept_us,
+                                    struct bytes *const values[2]) {
     struct bytes *chosen = NULL;
     struct command_outcome best = {0};
     for (int side = 0; side < 2; side++) {
@@ -18,7 +18,7 @@ static struct bytes *join_outcomes(const struct apply_join *join, uint64_t kept_
         if (apply__outcome_decode(bytes_slice(values[side]), &it) != STATUS_OK) {
             return values[side];
         }
-        if (apply__is_old(kept_us, it.timestamp, join->at) && !MUTANT(JOIN_REVIVES)) { continue; }
+        if (apply__is_old(kept_us, it.timestamp, merge->at) && !MUTANT(JOIN_REVIVES)) { continue; }
         const int by_status = MUTANT(REJECTION_HIDES_COMMIT)
                                   ? 0
                                   : (it.status == STATUS_OK) - (best.status == STATUS_OK);
@@ -96,8 +96,8 @@ static struct bytes *combine(struct apply_record winner, const struct apply_reco
     return value;
 }
 
-static struct bytes *join_records(const struct apply_join *join, uint64_t kept_us,
-                                  struct bytes *const values[2]) {
+static struct bytes *choose_record(const struct apply_union *merge, uint64_t kept_us,
+                                   struct bytes *const values[2]) {
     struct apply_record records[2] = {0};
     for (int side = 0; side < 2; side++) {
         struct apply_record it;
@@ -105,8 +105,8 @@ static struct bytes *join_records(const struct apply_join *join, uint64_t kept_u
         if (apply__record_decode(bytes_slice(values[side]), &it) != STATUS_OK) {
             return bytes_ref(values[side]);
         }
-        freeze_forgotten(&it, join->bounds[side], join->bounds[side + 1]);
-        if (!apply__record_is_dead(kept_us, &it, join->at) || MUTANT(JOIN_REVIVES)) {
+        freeze_forgotten(&it, merge->bounds[side], merge->bounds[side + 1]);
+        if (!apply__record_is_dead(kept_us, &it, merge->at) || MUTANT(JOIN_REVIVES)) {
             records[side] = it;
         }
     }
@@ -114,9 +114,9 @@ static struct bytes *join_records(const struct apply_join *join, uint64_t kept_u
     return records[side].state == COMMAND_TXN_NONE ? NULL : combine(records[side], &records[!side]);
 }
 
-struct bytes *apply__join(const struct apply_join *join, uint8_t kind, uint64_t kept_us,
-                          struct bytes *left, struct bytes *right) {
+struct bytes *apply__union(const struct apply_union *merge, uint8_t kind, uint64_t kept_us,
+                           struct bytes *left, struct bytes *right) {
     struct bytes *const values[] = {left, right};
-    return kind == APPLY_LOCAL_OUTCOME ? bytes_ref(join_outcomes(join, kept_us, values))
-                                       : join_records(join, kept_us, values);
+    return kind == APPLY_LOCAL_OUTCOME ? bytes_ref(choose_outcome(merge, kept_us, values))
+                                       : choose_record(merge, kept_us, values);
 }

@@ -39,11 +39,6 @@ struct lifetime lifetime_ttl(const struct cli *cli) {
                                        : (struct lifetime){LIFETIME_DEFAULT, 0};
 }
 
-enum cli_exit lifetime_take_ttl(struct cli *cli, struct lifetime *out) {
-    *out = lifetime_ttl(cli);
-    return CLI_OK;
-}
-
 struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value) {
     if (self.kind == LIFETIME_FOR) { return lc_mutation_put_for(key, value, self.amount); }
     if (self.kind == LIFETIME_UNTIL) { return lc_mutation_put_until(key, value, self.amount); }

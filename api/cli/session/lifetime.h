@@ -24,8 +24,6 @@ NODISCARD enum status lifetime_parse_ttl(const char *text, struct lifetime *out,
 NODISCARD enum status lifetime_parse_end(const char *text, struct lifetime *out, struct err *err);
 // Reads --ttl; LIFETIME_DEFAULT without it.
 struct lifetime lifetime_ttl(const struct cli *cli);
-// Its released form; always returns CLI_OK.
-NODISCARD enum cli_exit lifetime_take_ttl(struct cli *cli, struct lifetime *out);
 
 struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value);
 
