@@ -39,7 +39,6 @@ enum { DAEMON_DRAIN_MS = 1000, DAEMON_HEALTH_NS = 100000000, DAEMON_DISTANCES_NS
 enum { DAEMON_FRESH_NS = 850000000, DAEMON_RENEW_NS = 50000000 };
 // With TLS a connection takes no new calls after an hour, and its long streams have to leave it.
 enum { DAEMON_STREAM_AGE_MS = 3600000 };
-static const char DAEMON_READS[] = "lightcone.v1.Data.Read";
 
 enum daemon_directory { DIRECTORY_NONE, DIRECTORY_STALE, DIRECTORY_CONFIRMED };
 
@@ -200,7 +199,7 @@ static void publish_health(struct daemon *self) {
     if (health != self->health) {
         LOG_INFO("node.health.changed", LOG_U64("reads", health >= NODE_SERVES_READS),
                  LOG_U64("writes", health == NODE_SERVES_ALL));
-        rpc_health_set(self->server, DAEMON_READS, health >= NODE_SERVES_READS);
+        rpc_health_set(self->server, MONITOR_READ_SERVICE, health >= NODE_SERVES_READS);
         rpc_health_set(self->server, "", health == NODE_SERVES_ALL);
         rpc_health_set(self->server, RPC_DATA_SERVICE, health == NODE_SERVES_ALL);
         rpc_health_set(self->server, "lightcone.v1.Outbox", health == NODE_SERVES_ALL);
@@ -300,7 +299,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     streams_register(&self->streams, self->node, self->data, self->server);
     rpc_hello_register(self->server);
     publish_cluster(self);
-    rpc_health_set(self->server, DAEMON_READS, false);
+    rpc_health_set(self->server, MONITOR_READ_SERVICE, false);
     return STATUS_OK;
 }
 

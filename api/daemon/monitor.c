@@ -11,6 +11,7 @@
 #include "controlplane/node/node_ready.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
@@ -25,6 +26,7 @@
 #endif
 
 #define LOOP_SILENCE_NS_MAX UINT64_C(30000000000)
+static const char PLAIN_TEXT[] = "text/plain; charset=utf-8";
 static const char DEFAULT_ADDRESS[] = "127.0.0.1:7399";
 
 struct monitor {
@@ -87,6 +89,33 @@ static bool write_readiness(void *ctx, struct buf *body) {
     return answer(body, true, "ok\n");
 }
 
+// Gives the verdict of gRPC's health service.
+static bool write_service(const struct monitor *self, const char *service, struct buf *body) {
+    if (self->stopping) { return answer(body, false, "the node is stopping\n"); }
+    if (self->node == NULL) { return answer(body, false, "the node is opening its stores\n"); }
+    if (rpc_health_is_serving(self->server, service) || MUTANT(ISOLATED_NODE_BALANCED)) {
+        return answer(body, true, "ok\n");
+    }
+    return answer(
+        body, false,
+        rpc_health_is_serving(self->server, MONITOR_READ_SERVICE)
+            ? "the node's free disk space is below disk.reserve_mb\n"
+            : "the node has no cluster, quorum, trusted clock or grants: see `cluster status`\n");
+}
+
+static bool write_serving(void *ctx, struct buf *body) {
+    return write_service(ctx, RPC_DATA_SERVICE, body);
+}
+
+// For Kubernetes, where one probe both gates rollouts and routes clients. A full disk must not fail
+// it, because clients need a node to delete data. Earlier releases ignore the parameter, so the
+// manifests also work with their images.
+static bool write_readiness_with_quorum(void *ctx, struct buf *body) {
+    if (!write_readiness(ctx, body)) { return false; }
+    buf_reset(body);
+    return write_service(ctx, MONITOR_READ_SERVICE, body);
+}
+
 static void set_process(void) {
     const struct process_usage usage = process_usage();
     metrics_set(METRIC_process_cpu_seconds_total, NULL, (int64_t)usage.cpu_ns);
@@ -141,9 +170,11 @@ bool monitor_write_metrics(void *ctx, struct buf *body) {
 }
 
 static const struct http_page PAGES[] = {
-    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", monitor_write_metrics},
-    {"/healthz", "text/plain; charset=utf-8", write_health},
-    {"/readyz", "text/plain; charset=utf-8", write_readiness},
+    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", monitor_write_metrics, NULL},
+    {"/healthz", PLAIN_TEXT, write_health, NULL},
+    {"/readyz", PLAIN_TEXT, write_readiness_with_quorum, "quorum"},
+    {"/readyz", PLAIN_TEXT, write_readiness, NULL},
+    {"/servingz", PLAIN_TEXT, write_serving, NULL},
 };
 
 // --- Life

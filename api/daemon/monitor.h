@@ -9,6 +9,9 @@
 #include "api/data/data.h"
 #include "api/node/node.h"
 
+// The health service that only asks whether the node can serve reads.
+#define MONITOR_READ_SERVICE "lightcone.v1.Data.Read"
+
 struct monitor;
 
 // Serves at once, since a node may take long to open its stores. With an address of NULL it tries

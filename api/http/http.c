@@ -64,9 +64,19 @@ static enum MHD_Result respond(struct MHD_Connection *connection, unsigned code,
     return result;
 }
 
-static const struct http_page *find_page(const struct http_server *self, const char *path) {
+static bool has_parameter(struct MHD_Connection *connection, const char *name) {
+    return MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, name, strlen(name),
+                                         NULL, NULL) == MHD_YES;
+}
+
+static const struct http_page *find_page(const struct http_server *self,
+                                         struct MHD_Connection *connection, const char *path) {
     for (uint32_t i = 0; i < self->config.page_count; i++) {
-        if (strcmp(self->config.pages[i].path, path) == 0) { return &self->config.pages[i]; }
+        const struct http_page *page = &self->config.pages[i];
+        if (strcmp(page->path, path) == 0 &&
+            (page->parameter == NULL || has_parameter(connection, page->parameter))) {
+            return page;
+        }
     }
     return NULL;
 }
@@ -74,6 +84,7 @@ static const struct http_page *find_page(const struct http_server *self, const c
 static void list_pages(const struct http_server *self, struct buf *body) {
     enum status st = buf_append(body, SLICE_LITERAL("no such page; this port has"));
     for (uint32_t i = 0; i < self->config.page_count && st == STATUS_OK; i++) {
+        if (self->config.pages[i].parameter != NULL) { continue; }
         st = buf_append(body, SLICE_LITERAL(" "));
         if (st == STATUS_OK) {
             st = buf_append(body, slice_from_string(self->config.pages[i].path));
@@ -93,7 +104,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection, 
         return respond(connection, MHD_HTTP_METHOD_NOT_ALLOWED, PLAIN_TEXT,
                        SLICE_LITERAL("only GET and HEAD\n"));
     }
-    const struct http_page *page = find_page(self, path);
+    const struct http_page *page = find_page(self, connection, path);
     unsigned code = MHD_HTTP_NOT_FOUND;
     struct buf body;
     buf_init(&body, BODY_SIZE_MAX);

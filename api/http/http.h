@@ -19,6 +19,8 @@ struct http_page {
     const char *content_type;
     // Appends the body. Returns true for status 200, false for 503.
     bool (*write)(void *ctx, struct buf *body);
+    // The page needs this query parameter, and must precede one with the same path. NULL = none.
+    const char *parameter;
 };
 
 struct http_config {

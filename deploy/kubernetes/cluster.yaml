@@ -104,8 +104,9 @@ spec:
             httpGet: {path: /healthz, port: metrics}
             timeoutSeconds: 5
             failureThreshold: 6
+          # With `quorum`, a partitioned pod leaves the Service and uses up the disruption budget. It is not restarted.
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            httpGet: {path: "/readyz?quorum", port: metrics}
             timeoutSeconds: 2
             periodSeconds: 2
           # No CPU limit: a throttled node loses its leases.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""/healthz and /readyz, and the port that serves them."""
+"""/healthz, /readyz and /servingz, and the port that serves them."""
 import concurrent.futures
 import http.client
 import json
@@ -61,6 +61,21 @@ class ReadyTest(unittest.TestCase):
                 replicas = late.admin.ShardShow(pb.ShardShowRequest(shard=shard), timeout=10).replicas
                 self.assertGreaterEqual(next(replica.applied for replica in replicas if replica.node == 3), commit)
 
+    def test_the_checks_for_load_balancers_follow_the_quorum(self):
+        def statuses():
+            return [page(node, path)[0] for path in ("/healthz", "/readyz", "/readyz?quorum", "/servingz")]
+        with Cluster(3, http=True) as cluster:
+            node = cluster.nodes[2]
+            wait(lambda: "cluster init" in page(node, "/readyz?quorum")[1], 30, "a node that waits for a cluster")
+            self.assertEqual(statuses(), [200, 503, 503, 503])
+            others = [number for number, it in cluster.found().create("t", 1).node_ids().items() if it is not node]
+            wait(lambda: statuses() == [200] * 4, 30, "a node that serves")
+            node.admin.DevBlock(pb.DevBlockRequest(nodes=others), timeout=10)
+            wait(lambda: not serves(node, "lightcone.v1.Data"), 30, "an isolated node")
+            self.assertEqual(statuses(), [200, 200, 503, 503])
+            node.admin.DevBlock(pb.DevBlockRequest(), timeout=10)
+            wait(lambda: statuses() == [200] * 4, 30, "a node that serves again")
+
     def test_a_node_that_reaches_no_other_is_alive_and_not_ready(self):
         with Cluster(3, http=True) as cluster:
             first, second, third = cluster.nodes
@@ -114,7 +129,7 @@ class PortTest(unittest.TestCase):
     def test_other_pages_and_methods_are_refused_with_a_reason(self):
         with Cluster(1, http=True) as cluster:
             node = cluster.found().nodes[0]
-            self.assertEqual(page(node, "/"), (404, "no such page; this port has /metrics /healthz /readyz\n"))
+            self.assertEqual(page(node, "/"), (404, "no such page; this port has /metrics /healthz /readyz /servingz\n"))
             self.assertEqual(page(node, "/metrics", "POST"), (405, "only GET and HEAD\n"))
             self.assertEqual(page(node, "/healthz?verbose", "HEAD"), (200, ""))
 

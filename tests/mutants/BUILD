@@ -36,6 +36,7 @@ TABLE = [
     "//tests/e2e:homes_admin_test.py",
     "//tests/e2e:homes_restore_test.py",
     "//tests/e2e:partial_test.py",
+    "//tests/e2e:probes_test.py",
     "//tests/e2e:queue_test.py",
     "//tests/e2e:rebuild_test.py",
     "//tests/e2e:regions_test.py",
