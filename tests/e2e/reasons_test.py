@@ -29,7 +29,7 @@ class ReasonsTest(unittest.TestCase):
     def test_a_missing_keyspace(self):
         calls = [(self.data.Read, pb.ReadRequest(keyspace="none", keys=[b"k"])), (self.data.Read, pb.ReadRequest(keyspace_id=999, keys=[b"k"])),
                  (self.data.Scan, pb.ScanRequest(keyspace="none")), (self.data.Watch, pb.WatchRequest(keyspace="none")),
-                 (self.admin.TxnList, pb.TxnListRequest(keyspace="none")), (self.admin.TopicList, pb.TopicListRequest(keyspace="none")),
+                 (self.admin.ShardList, pb.ShardListRequest(keyspace="none")), (self.admin.TopicList, pb.TopicListRequest(keyspace="none")),
                  (self.admin.KeyspaceDelete, pb.KeyspaceRetireRequest(keyspace="none"))]
         self.assertEqual([error_of(*call).reason for call in calls], ["NO_SUCH_KEYSPACE"] * len(calls))
         with self.assertRaises(Failed) as caught:
