@@ -86,6 +86,7 @@ static void fail_start(void *ctx, struct rpc_call *call, struct slice request) {
                               .leader_node = 5,
                               .leader_address = "host:1",
                               .retry_after_ms = 7,
+                              .reason = "WHY",
                               .message = SLICE_LITERAL("try again")};
     rpc_fail(call, &error);
 }
@@ -373,7 +374,10 @@ static void test_rpc_error_carries_its_detail(void **state) {
                                     "\x38\x07"
                                     "\x42\x09"
                                     "try again"
-                                    "\x48\x01";
+                                    "\x48\x01"
+                                    "\x68\x04"  // ACTION_RUN_AGAIN
+                                    "\x7a\x03"
+                                    "WHY";
     assert_true(reply.pushes_back);
     assert_int_equal(reply.detail->size, sizeof(wanted) - 1);
     assert_memory_equal(reply.detail->data, wanted, sizeof(wanted) - 1);
