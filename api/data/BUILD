@@ -47,6 +47,7 @@ lightcone_cc_library(
     deps = [
         "//api/access",
         "//api/homes:home_wire",
+        "//api/proto:errors",
         "//api/proto:wire",
         "//api/rpc",
         "//dataplane/base",

@@ -270,6 +270,8 @@ struct data_answer {
 void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome);
 // encode_commit.c. Adds the key and the remedy to the error of a rejected merge.
 void data__explain_merge(const struct data_answer *answer, struct rpc_error *error);
+// Sets the message and the reason of a command_rejection.
+void data__explain_rejection(uint32_t rejection, struct rpc_error *error);
 // Makes a reused id UNKNOWN_OUTCOME if a topic deletion may be all that changed the request.
 void data__explain_reuse(const struct data_answer *answer, struct rpc_error *error);
 // Whether the result is a message rather than an error.

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The response to a commit. An outcome has positions and hashes; the request supplies their keys.
 #include "api/data/data_internal.h"
+#include "api/proto/errors.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_home.h"
 #include "txn/command/command_topic_use.h"
 
 #include <stdio.h>
@@ -101,6 +103,15 @@ enum status data__encode_commit(struct data *self, struct proto_writer *w,
     return w->status;
 }
 
+void data__explain_rejection(uint32_t rejection, struct rpc_error *error) {
+    static const char *const reasons[COMMAND_REJECTION_COUNT] = {
+        [COMMAND_REJECTED_WRONG_TYPE] = PROTO_REASON_WRONG_TYPE,
+        [COMMAND_REJECTED_OVERFLOW] = PROTO_REASON_COUNTER_OVERFLOW,
+        [COMMAND_REJECTED_SET_FULL] = PROTO_REASON_SET_FULL};
+    error->message = slice_from_string(command_rejection_text(rejection));
+    if (rejection < COMMAND_REJECTION_COUNT) { error->reason = reasons[rejection]; }
+}
+
 void data__explain_merge(const struct data_answer *answer, struct rpc_error *error) {
     struct codec_reader r;
     struct command_outcome outcome;
@@ -114,7 +125,7 @@ void data__explain_merge(const struct data_answer *answer, struct rpc_error *err
     const struct slice key = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);  // empty = it may be any
     if (outcome.failed_condition > COMMAND_REJECTED_TTL) {
         if (key.size > 0) { error->key = shard_user_key(key); }
-        error->message = slice_from_string(command_rejection_text(outcome.failed_condition));
+        data__explain_rejection(outcome.failed_condition, error);
         return;
     }
     struct command_commit_reader reader = command_commit_mutations(answer->commit);
@@ -129,6 +140,7 @@ void data__explain_merge(const struct data_answer *answer, struct rpc_error *err
             error->message = slice_from_string(text_permanent);
             return;
         }
+        if (shard_key_is_in_home(mutation.key)) { error->reason = PROTO_REASON_WRONG_TYPE; }
         if (command_merge_is_counter(&merge)) { error->message = SLICE_LITERAL(DATA_COUNTER_TEXT); }
     }
 }

@@ -41,7 +41,8 @@ static bool data_transact_asks(const struct data_transact *state, struct slice k
 
 // One row: what the transaction did, or what the shard says, or both.
 static enum status data_transact_put_row(struct data_transact *state, struct slice key,
-                                         struct codec_reader *rows) {
+                                         struct codec_reader *rows,
+                                         enum command_rejection *out_why) {
     struct command_row row = {0};
     struct slice value;
     const enum interactive_found found = interactive_find(&state->buffer, key, &value);
@@ -56,7 +57,7 @@ static enum status data_transact_put_row(struct data_transact *state, struct sli
     }
     if (st == STATUS_OK && found == INTERACTIVE_MERGED) {
         buf_reset(&state->fold);
-        st = interactive_fold(value, row.value, row.found, &state->fold);
+        st = interactive_fold(value, row.value, row.found, &state->fold, out_why);
         const struct hlc_ts expires = interactive_expires(&state->buffer, key, &row);
         row = (struct command_row){
             .found = true, .value = buf_slice(&state->fold), .expires = expires};
@@ -65,9 +66,11 @@ static enum status data_transact_put_row(struct data_transact *state, struct sli
     return st;
 }
 
-static void data_transact_fail_rows(struct data_transact *state, enum status st) {
-    data__transact_fail_status(
-        state, st, st == STATUS_FAILED_PRECONDITION ? DATA_COUNTER_TEXT : "cannot decode the rows");
+static void data_transact_fail_rows(struct data_transact *state, enum status st,
+                                    enum command_rejection why) {
+    struct rpc_error error = {.status = st, .message = SLICE_LITERAL("cannot decode the rows")};
+    if (st == STATUS_FAILED_PRECONDITION) { data__explain_rejection(why, &error); }
+    data__transact_fail(state, &error);
 }
 
 void data__transact_put_rows(struct data_transact *state, struct slice payload,
@@ -78,9 +81,10 @@ void data__transact_put_rows(struct data_transact *state, struct slice payload,
     data_transact_open_rows(state);
     for (uint32_t i = 0; i < state->request.key_count; i++) {
         const struct slice key = state->scratch->keys[i];
-        enum status st = data_transact_put_row(state, key, &rows);
+        enum command_rejection rejection = COMMAND_REJECTED_TYPE;
+        enum status st = data_transact_put_row(state, key, &rows, &rejection);
         if (st != STATUS_OK) {
-            data_transact_fail_rows(state, st);
+            data_transact_fail_rows(state, st, rejection);
             return;
         }
         if (!data_transact_asks(state, key)) { continue; }
@@ -197,7 +201,7 @@ void data__transact_scanned(struct data_transact *state, const struct router_res
     struct interactive_scan *scan = &state->scan;
     const enum status st = interactive_scan_page(&state->buffer, scan, result->payload);
     if (st != STATUS_OK) {
-        data_transact_fail_rows(state, st);
+        data_transact_fail_rows(state, st, scan->why);
     } else if (!data__transact_charge(state)) {
         data__transact_refuse(state);
     } else if (scan->more && scan->rows_left > 0 && scan->bytes_left > 0) {

@@ -32,6 +32,9 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
 #define PROTO_REASON_NO_COMPLETE_REPLICA "NO_COMPLETE_REPLICA"
 #define PROTO_REASON_UNKNOWN_MUTATION    "UNKNOWN_MUTATION"
 #define PROTO_REASON_STREAM_STALLED      "STREAM_STALLED"
+#define PROTO_REASON_WRONG_TYPE          "WRONG_TYPE"
+#define PROTO_REASON_COUNTER_OVERFLOW    "COUNTER_OVERFLOW"
+#define PROTO_REASON_SET_FULL            "SET_FULL"
 
 // Returns the reason that follows from a node's status and unmodified message, or NULL. Clients can
 // use it where an error has no reason: on releases up to 0.3, and for STREAM_STALLED.

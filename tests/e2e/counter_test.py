@@ -135,7 +135,10 @@ class IncrementTest(CounterCase):
                         with self.assertRaises(grpc.RpcError) as caught:
                             self.commit(add(first), increment(key, ttl_ms=HOUR_MS), txn_id=txn_id)
                         message = caught.exception.details()
-                        self.assertEqual(("without a TTL" in message, "another type" in message), (key == b"a", key != b"a"), message)
+                        # The stored outcome of a single shard does not tell an overflow from a wrong type.
+                        overflow = "another type" if retry and first == b"d" else "overflow"
+                        cause = {b"a": "without a TTL", b"b": "another type", b"c": overflow}[key]
+                        self.assertEqual([it for it in ("without a TTL", "another type", "overflow") if it in message], [cause], message)
 
     # Regression: a commit with two additions to one counter was rejected.
     def test_additions_to_one_key_add_up(self):

@@ -101,6 +101,15 @@ class FaultTest(PartialCase):
         self.assertEqual(outline(self.scan(at=at, partial_token=token)), "abch[i,j)jpqr")
         self.assertEqual(outline(self.scan(at=at, partial_token=token, reverse=True)), "rqpj[i,j)hcba")
 
+    def test_a_cursor_keeps_the_missing_ranges(self) -> None:
+        self.victim.pause()
+        scans = [(reverse, list(self.scan(reverse=reverse, page_rows=2))) for reverse in (False, True)]
+        self.thaw()
+        for reverse, pages in scans:
+            self.assertIn("[h,p)", outline(pages))
+            for index, page in enumerate(pages[:-1]):
+                self.assertEqual(outline(self.scan(reverse=reverse, cursor=page.cursor)), outline(pages[index + 1:]))
+
     def test_shards_fail_after_the_snapshot_was_chosen(self) -> None:
         first = list(self.scan())[0]
         cli("shard", "split", str(self.shards[1]), "j", address=self.gateway.rpc)

@@ -260,6 +260,25 @@ class CommitTest(NodeCase):
         self.assertEqual((failed.result, failed.failed_condition, failed.failed_key), (pb.COMMIT_RESULT_CONDITION_FAILED, 4, b"q"))
         self.assert_invalid("mutations[2]", lambda: self.commit(write(b"a"), write(b"b"), add(b"a"), in_order=True))
 
+    def test_a_rejected_merge_names_its_cause(self) -> None:
+        def element(number: int) -> bytes:
+            return b"%04d" % number + bytes(4092)
+
+        elements = b"".join(b"\x80\x20" + element(number) for number in range(255))
+        self.commit(add(b"max", (1 << 63) - 1), pb.Mutation(assign=pb.Assign(key=b"long", type=pb.MERGE_TYPE_SET, value=elements)))
+        one_more = pb.Mutation(merge=pb.Merge(key=b"long", type=pb.MERGE_TYPE_SET, element=element(255)))
+        for key, merge, reason, text in [(b"i", add(b"i"), "WRONG_TYPE", "another type"), (b"max", add(b"max"), "COUNTER_OVERFLOW", "overflow"),
+                                         (b"long", one_more, "SET_FULL", "1 MiB")]:
+            txns = [self.begin() for _ in range(3)]
+            for txn in txns:
+                txn.write(merge)
+            errors = [self.error(lambda: self.commit(merge)), self.error(lambda: self.commit(write(b"a"), merge)),
+                      self.batch(self.request(merge)).error, self.error(txns[0].commit)]
+            self.assertEqual([error.key for error in errors], [key] * 4)
+            for error in *errors, self.error(lambda: txns[1].get(key)), self.error(txns[2].scan):
+                self.assertEqual((error.status, error.reason, error.action), ("FAILED_PRECONDITION", reason, pb.ACTION_GIVE_UP))
+                self.assertIn(text, error.message)
+
     def test_a_counter_without_the_default_ttl_gets_a_warning(self) -> None:
         self.assertEqual(self.commit(add(b"n")).header.warning, "")
         self.name = self.create(ttl_ms=600000)

@@ -46,6 +46,7 @@ lightcone_cc_library(
         "//txn/command",
         "//txn/crdt",
         "//txn/homes",
+        "//txn/interactive",
         "//txn/router",
     ],
 )

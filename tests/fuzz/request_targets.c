@@ -2,11 +2,14 @@
 // Requests of clients from their protobuf bytes on. What the Data service lets through must be a
 // command that every replica takes.
 #include "api/data/data_internal.h"
+#include "api/data/scan_cursor.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "api/stream/effect_wire.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "tests/fuzz/fuzz.h"
 #include "txn/command/command_txn.h"
+#include "txn/interactive/interactive_retry.h"
 
 enum { KEYSPACE = 7, BUF_MAX = 32 << 20 };
 
@@ -57,10 +60,28 @@ static void decode_scan(struct data_scratch *scratch, struct slice in) {
     data__refusal_init(&refusal);
     if (data__decode_scan(scratch, in, &scan, &refusal) == STATUS_OK) {
         ASSERT(command_scan_check(&scan.scan, &err) == STATUS_OK);
+        (void)!data__cursor_open(&scan, &refusal);
     }
     struct data_prepared count;
     data__refusal_init(&refusal);
     (void)!data__decode_count(scratch, in, &count, &refusal);
+}
+
+// The transaction has scanned its whole keyspace twice, in both directions.
+static void decode_uses(const struct data_transact_request *request) {
+    const struct command_span all = {SLICE_LITERAL("\0\0\0\7\0"), SLICE_LITERAL("\0\0\0\10")};
+    struct interactive buffer;
+    struct interactive_refusal why;
+    struct data_refusal refusal;
+    interactive_init(&buffer, SHARD_COMMIT_SIZE_MAX);
+    for (int i = 0; i < 2; i++) {
+        interactive_note_row(&buffer, SLICE_LITERAL("\0\0\0\7key"));
+        ASSERT(interactive_note_scan(&buffer, all, i == 1, &why) == STATUS_OK);
+    }
+    data__refusal_init(&refusal);
+    (void)!data__decode_uses(request->body, 0, &buffer, &refusal);
+    interactive_check(&buffer);
+    interactive_deinit(&buffer);
 }
 
 static void run_data(struct slice in) {
@@ -74,7 +95,10 @@ static void run_data(struct slice in) {
         struct data_transact_request request;
         data__refusal_init(&refusal);
         buf_reset(&scratch->full_keys);
-        (void)!data__decode_transact(scratch, keyspace, in, &request, &refusal);
+        if (data__decode_transact(scratch, keyspace, in, &request, &refusal) == STATUS_OK &&
+            request.kind == DATA_TRANSACT_COMMIT) {
+            decode_uses(&request);
+        }
     }
     data__scratch_give(data, scratch);
 }
@@ -111,6 +135,21 @@ static void seed_counters(const struct fuzz_seeds *seeds, Lightcone__V1__CommitR
     seed_message(seeds, &commit.base);
 }
 
+static void seed_in_order(const struct fuzz_seeds *seeds, Lightcone__V1__CommitRequest commit) {
+    static uint8_t bounds[] = "az";
+    Lightcone__V1__DeleteRange range = LIGHTCONE__V1__DELETE_RANGE__INIT;
+    Lightcone__V1__Mutation clear = LIGHTCONE__V1__MUTATION__INIT;
+    range.start = (ProtobufCBinaryData){1, bounds};
+    range.end = (ProtobufCBinaryData){1, bounds + 1};
+    clear.kind_case = LIGHTCONE__V1__MUTATION__KIND_DELETE_RANGE;
+    clear.delete_range = &range;
+    Lightcone__V1__Mutation *mutations[] = {commit.mutations[0], &clear, commit.mutations[0]};
+    commit.n_mutations = 3;
+    commit.mutations = mutations;
+    commit.in_order = commit.settle = true;
+    seed_message(seeds, &commit.base);
+}
+
 static void seed_data(const struct fuzz_seeds *seeds) {
     static uint8_t id[16] = {1, 2, 3};
     static uint8_t key[] = "key";
@@ -134,6 +173,7 @@ static void seed_data(const struct fuzz_seeds *seeds) {
     commit.mutations = mutations;
     seed_message(seeds, &commit.base);
     seed_counters(seeds, commit);
+    seed_in_order(seeds, commit);
     Lightcone__V1__PutExpiring expiring = LIGHTCONE__V1__PUT_EXPIRING__INIT;
     expiring.key = keys[0];
     expiring.end_case = LIGHTCONE__V1__PUT_EXPIRING__END_TTL_MS;
@@ -170,6 +210,67 @@ static void seed_data(const struct fuzz_seeds *seeds) {
     transact.request_case = LIGHTCONE__V1__TRANSACT_REQUEST__REQUEST_GET;
     transact.get = &get;
     seed_message(seeds, &transact.base);
+    fuzz_seed(seeds, SLICE_LITERAL("\052\012\022\002\020\001\022\004\010\001\020\001"));  // ScanUse
+}
+
+// --- Cursors and retry tokens. The input gets a valid checksum, as a forged one would.
+
+// First byte: the request's direction, and whether it is partial.
+static void run_cursor(struct slice in) {
+    if (in.size == 0) { return; }
+    const struct data_scan_request sent = {.scan = {.start = SLICE_LITERAL("\0\0\0\7b"),
+                                                    .end = SLICE_LITERAL("\0\0\0\7y"),
+                                                    .row_limit = 1,
+                                                    .reverse = (in.data[0] & 1) != 0},
+                                           .limit = 100,
+                                           .partial_ms = in.data[0] & 2};
+    struct data_scan_request request = sent;
+    struct data_refusal refusal;
+    data__refusal_init(&refusal);
+    ASSERT(data__cursor_open(&request, &refusal) == STATUS_OK);
+    const struct slice body = slice_make(in.data + 1, in.size - 1);
+    struct buf cursor;
+    buf_init(&cursor, BUF_MAX);
+    struct codec_writer w = codec_rewrite(&cursor);
+    codec_put_raw(&w, body);
+    codec_put_u64(&w, hash64(body, request.hash));
+    request.cursor = buf_slice(&cursor);
+    if (data__cursor_open(&request, &refusal) == STATUS_OK) {
+        ASSERT(command_scan_check(&request.scan, NULL) == STATUS_OK);
+        ASSERT(slice_compare(sent.scan.start, request.scan.start) <= 0);
+        ASSERT(request.scan.end.size > 0 && slice_compare(request.scan.end, sent.scan.end) <= 0);
+        ASSERT(request.limit <= sent.limit);
+    }
+    buf_deinit(&cursor);
+}
+
+static void seed_cursor(const struct fuzz_seeds *seeds) {
+    fuzz_seed(seeds, SLICE_LITERAL("\0\1\7\0\0\0snapshot\5\5\0\0\0\7k\0"));
+    fuzz_seed(seeds, SLICE_LITERAL("\3\1\7\0\0\0snapshot\5\5\0\0\0\7k\1\1"));
+}
+
+static void run_retry(struct slice in) {
+    struct interactive_retry retry;
+    struct buf token;
+    buf_init(&token, BUF_MAX);
+    struct codec_writer w = codec_rewrite(&token);
+    codec_put_raw(&w, in);
+    codec_put_u32(&w, crc32c_extend(0, in));
+    if (interactive_retry_decode(buf_slice(&token), KEYSPACE, &retry) == STATUS_OK) {
+        for (uint32_t i = 0; i < retry.key_count; i++) {
+            ASSERT(command_key_check(bytes_slice(retry.keys[i]), NULL) == STATUS_OK);
+        }
+        w = codec_rewrite(&token);
+        interactive_retry_encode(&w, &retry);
+        interactive_retry_deinit(&retry);
+        ASSERT(interactive_retry_decode(buf_slice(&token), KEYSPACE, &retry) == STATUS_OK);
+        interactive_retry_deinit(&retry);
+    }
+    buf_deinit(&token);
+}
+
+static void seed_retry(const struct fuzz_seeds *seeds) {
+    fuzz_seed(seeds, SLICE_LITERAL("begin ts\4\2\1k\3key"));
 }
 
 // First byte: which method of Admin. A message that was unpacked packs.
@@ -223,8 +324,7 @@ static void seed_answer(const struct fuzz_seeds *seeds) {
 }
 
 const struct fuzz_target fuzz_request_targets[] = {
-    {"data", run_data, seed_data, false},
-    {"admin", run_admin, seed_admin, false},
-    {"answer", run_answer, seed_answer, false},
-    {NULL, NULL, NULL, false},
+    {"data", run_data, seed_data, false},          {"cursor", run_cursor, seed_cursor, false},
+    {"retry_token", run_retry, seed_retry, false}, {"admin", run_admin, seed_admin, false},
+    {"answer", run_answer, seed_answer, false},    {NULL, NULL, NULL, false},
 };

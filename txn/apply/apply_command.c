@@ -511,7 +511,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
         apply__mutate(self, shard, request.commit, entry->timestamp, entry->timestamp);
     }
     const bool named = request.name != 0;
-    const struct command_outcome outcome = {
+    struct command_outcome outcome = {
         .status = verdict.status,
         .timestamp = entry->timestamp,
         .failed_condition = verdict.status == STATUS_FAILED_PRECONDITION ? verdict.rejection
@@ -527,6 +527,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
                  });
     apply__outcome_put(self, shard->id, reader.txn, &outcome);
     apply__journal_outcome(self, shard, reader.txn, &outcome, outcome.timestamp);
+    if (verdict.cause != 0) { outcome.failed_condition = verdict.cause; }
     give_outcome(self, &outcome, verdict.key, out);
 }
 

@@ -314,6 +314,7 @@ struct apply__verdict {
     enum status status;
     uint32_t failed_condition;
     enum command_rejection rejection;  // FAILED_PRECONDITION
+    enum command_rejection cause;      // a more exact one that must not be stored; 0 = none
     struct slice key;
     struct hlc_ts newer;
     struct hlc_ts until;  // OK: the first expiry among what was read or required; zero = none

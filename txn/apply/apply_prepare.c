@@ -139,7 +139,7 @@ static enum status evaluate(struct apply *self, struct apply_shard *shard,
         out->reason = COMMAND_REASON_TYPE;
         out->key = verdict.key;
         out->timestamp = verdict.newer;
-        out->rejection = verdict.rejection;
+        out->rejection = verdict.cause != 0 ? verdict.cause : verdict.rejection;
         if (is_bound(prepare, &verdict)) { out->failed_condition = verdict.failed_condition + 1; }
     } else if (verdict.status == STATUS_CONDITION_FAILED) {
         out->reason = COMMAND_REASON_CONDITION;

@@ -220,9 +220,23 @@ const char *command_rejection_text(uint32_t rejection) {
     case COMMAND_REJECTED_HOME_LIMIT:
         return "in an active-active keyspace, each home can write at most 64000 bytes to a key "
                "(counting 12 more per set element), and add or subtract at most 10^17 in total";
+    case COMMAND_REJECTED_WRONG_TYPE:
+        return "merge: the key holds a value of another type; delete the key first, or replace the "
+               "value with a counter by using set_counter (Assign)";
+    case COMMAND_REJECTED_OVERFLOW:
+        return "merge: the counter would overflow 64 bits; use a smaller amount, or reset it with "
+               "set_counter (Assign)";
+    case COMMAND_REJECTED_SET_FULL:
+        return "merge: the set would exceed 1 MiB; remove elements, or spread them over more keys";
     default:
         return COMMAND_TYPE_TEXT;
     }
+}
+
+enum command_rejection command_merge_rejection(const struct command_merge *self, enum status st) {
+    ASSERT(st != STATUS_OK);
+    if (st == STATUS_CORRUPT) { return COMMAND_REJECTED_WRONG_TYPE; }
+    return is_counter(self->type) ? COMMAND_REJECTED_OVERFLOW : COMMAND_REJECTED_SET_FULL;
 }
 
 // --- Counters ---

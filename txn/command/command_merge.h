@@ -51,12 +51,17 @@ enum command_home_op {
 
 // Why a write was rejected: the `failed_condition` of an outcome with FAILED_PRECONDITION.
 enum command_rejection {
-    COMMAND_REJECTED_TYPE,
+    COMMAND_REJECTED_TYPE,  // outside a home, any of the last three
     COMMAND_REJECTED_TTL,
     COMMAND_REJECTED_IS_STOCK,
     COMMAND_REJECTED_NO_STOCK,
     COMMAND_REJECTED_STOCK_LEFT,
     COMMAND_REJECTED_HOME_LIMIT,
+    // From CLUSTER_VERSION_MERGE_CAUSES on. A shard only answers with these: replicas learn of an
+    // upgrade at different entries, so what they store must not depend on it.
+    COMMAND_REJECTED_WRONG_TYPE,
+    COMMAND_REJECTED_OVERFLOW,
+    COMMAND_REJECTED_SET_FULL,
     COMMAND_REJECTION_COUNT
 };
 const char *command_rejection_text(uint32_t rejection);
@@ -108,5 +113,7 @@ const char *command_merge_join(struct command_merge *self, const struct command_
 // STATUS_RESOURCE_EXHAUSTED: the number or the set would become too large.
 NODISCARD enum status command_merge_apply(const struct command_merge *self, struct slice before,
                                           bool exists, struct buf *out);
+// Returns the cause of such an error.
+enum command_rejection command_merge_rejection(const struct command_merge *self, enum status st);
 // The number that a counter's value stands for; absent = 0. STATUS_CORRUPT.
 NODISCARD enum status command_merge_number(struct slice value, bool exists, int64_t *out);

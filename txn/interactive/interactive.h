@@ -11,7 +11,7 @@
 //             tests/unit/txn/interactive/interactive_test.c
 #pragma once
 
-#include "txn/command/command.h"
+#include "txn/command/command_merge.h"
 
 struct interactive_entry;
 struct interactive_read;
@@ -83,9 +83,9 @@ enum interactive_found interactive_find(const struct interactive *self, struct s
 struct hlc_ts interactive_expires(const struct interactive *self, struct slice key,
                                   const struct command_row *stored);
 // The value that a merge makes of what the shard said, appended. FAILED_PRECONDITION: that is of
-// another type, or full.
+// another type, or full, as *out_why says.
 NODISCARD enum status interactive_fold(struct slice merge, struct slice before, bool exists,
-                                       struct buf *out);
+                                       struct buf *out, enum command_rejection *out_why);
 
 // The transaction depends on what the shard said about a key. RESOURCE_EXHAUSTED. At a limit, a
 // transaction without writes becomes read-only; any other gets INVALID_ARGUMENT.
@@ -117,6 +117,7 @@ struct interactive_scan {
     void *ctx;
     // Whether rows may be left between start and end.
     bool more;
+    enum command_rejection why;         // after FAILED_PRECONDITION
     bool shown;                         // private: there was a row
     uint8_t bound[SHARD_KEY_SIZE_MAX];  // private
 };

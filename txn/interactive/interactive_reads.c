@@ -58,13 +58,15 @@ enum interactive_found interactive_find(const struct interactive *self, struct s
     return INTERACTIVE_UNTOUCHED;
 }
 
-enum status interactive_fold(struct slice merge, struct slice before, bool exists,
-                             struct buf *out) {
+enum status interactive_fold(struct slice merge, struct slice before, bool exists, struct buf *out,
+                             enum command_rejection *out_why) {
     struct command_merge operation;
     enum status st = command_merge_decode(merge, &operation);
     ASSERT(st == STATUS_OK);
     st = command_merge_apply(&operation, exists ? before : SLICE_EMPTY, exists, out);
-    return st == STATUS_OK ? STATUS_OK : STATUS_FAILED_PRECONDITION;
+    if (st == STATUS_OK) { return st; }
+    *out_why = command_merge_rejection(&operation, st);
+    return STATUS_FAILED_PRECONDITION;
 }
 
 // --- What it depends on ---

@@ -119,8 +119,8 @@ static enum status next_shown(struct overlay *o, struct command_row *out) {
         .expires = interactive_expires(o->self, own->key, beneath ? &o->row : NULL)};
     if (own->kind == COMMAND_PUT) { return STATUS_OK; }
     buf_reset(&o->value);
-    const enum status st =
-        interactive_fold(own->value, beneath ? o->row.value : SLICE_EMPTY, beneath, &o->value);
+    const enum status st = interactive_fold(own->value, beneath ? o->row.value : SLICE_EMPTY,
+                                            beneath, &o->value, &o->scan->why);
     out->value = buf_slice(&o->value);
     return st;
 }

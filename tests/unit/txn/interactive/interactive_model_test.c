@@ -114,7 +114,8 @@ static void random_read(void) {
         struct buf out;
         buf_init(&out, sizeof(text));
         (void)snprintf(text, sizeof(text), "%d", store[at]);
-        assert_int_equal(interactive_fold(value, slice_from_string(text), store[at] != NONE, &out),
+        assert_int_equal(interactive_fold(value, slice_from_string(text), store[at] != NONE, &out,
+                                          &(enum command_rejection){0}),
                          STATUS_OK);
         shown = number_of(buf_slice(&out));
         buf_deinit(&out);

@@ -225,13 +225,15 @@ static void test_interactive_counters_add_up(void **state) {
     struct slice shown;
     buf_init(&out, 100);
     (void)find("n", &shown);
-    assert_int_equal(interactive_fold(shown, SLICE_LITERAL("44"), true, &out), STATUS_OK);
+    enum command_rejection cause = COMMAND_REJECTED_TYPE;
+    assert_int_equal(interactive_fold(shown, SLICE_LITERAL("44"), true, &out, &cause), STATUS_OK);
     assert_memory_equal(out.data, "42", 2);
     buf_reset(&out);
-    assert_int_equal(interactive_fold(shown, SLICE_EMPTY, false, &out), STATUS_OK);
+    assert_int_equal(interactive_fold(shown, SLICE_EMPTY, false, &out, &cause), STATUS_OK);
     assert_memory_equal(out.data, "-2", 2);
-    assert_int_equal(interactive_fold(shown, SLICE_LITERAL("x"), true, &out),
+    assert_int_equal(interactive_fold(shown, SLICE_LITERAL("x"), true, &out, &cause),
                      STATUS_FAILED_PRECONDITION);
+    assert_int_equal(cause, COMMAND_REJECTED_WRONG_TYPE);
     buf_deinit(&out);
     assert_int_equal(add("n", INT64_MIN), STATUS_INVALID_ARGUMENT);  // with -2: beyond 64 bits
     assert_int_equal(why.limit, 0);
