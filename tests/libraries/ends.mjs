@@ -25,10 +25,11 @@ test('each row says when it ends', async () => {
   assert.deepEqual(rows.map((row) => timeOf(row.expiresAt)), [timeOf(at + 2n * HOUR), LATER, undefined, undefined, timeOf(at + HOUR)]);
   const changes = (await take(watch, keys.length)).sort((a, b) => a.key.compare(b.key));
   const scanned = await take(db.scan('k'));
+  const shared = ({ key, value, expiresAt }) => ({ key, value, expiresAt });
   for (const others of [scanned, changes, ...await db.transact(async (txn) => [await txn.getRows(keys), await take(txn.scan('k'))])]) {
-    assert.deepEqual(others.map(({ key, value, expiresAt }) => ({ key, value, expiresAt })), rows);
+    assert.deepEqual(others.map(shared), rows.map(shared));
   }
-  assert.deepEqual(scanned[0], [Buffer.from('k0'), Buffer.from('v')]);
+  assert.deepEqual([...scanned[0]], [Buffer.from('k0'), Buffer.from('v')]);
   assert.equal(await db.getRow('none'), undefined);
 });
 

@@ -96,8 +96,8 @@ test('rows survive spreading and JSON.stringify', async () => {
   assert.deepEqual([copy.version, changed.timestamp, Buffer.from(copy.key)], [`${version}`, `${version}`, row.key]);
 });
 
-test('a duration in place of an expiry time warns', async () => {
-  put('k', '', { expiresAt: 3600n });
+test('a bound that has no effect warns', async () => {
+  db.scan(['p', 'ann'], { end: [3] });
   assert.equal((await once(process, 'warning'))[0].code, 'LIGHTCONE_ARGUMENT');
 });
 

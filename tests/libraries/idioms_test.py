@@ -37,7 +37,6 @@ class LocalTest(unittest.TestCase):
                            ("at", lambda time: db.scan(at=time)), ("after", lambda time: db.watch(after=time))):
             self.assertEqual(self.warned(lambda: call(naive)), [(__file__, name)])
             self.assertEqual(self.warned(lambda: call(naive.astimezone())), [])
-        self.assertEqual([len(self.warned(lambda: put("k", "", expires_at=end))) for end in (0, 3600, 1800000000, 2**63)], [0, 1, 1, 0])
         self.assertEqual(self.warned(lambda: db.scan(("p", "ann"), end=(3,))), [(__file__, "end")])
 
     def test_subspaces(self):

@@ -85,11 +85,11 @@ class InstallTest(LibraryCase):
         (self.folder / "wrong.py").write_text("import lightcone\nlightcone.connect().put('a', 5)\nlightcone.connect().get('a').decode()\n"
                                               "db, key = lightcone.connect(), lightcone.Subspace[int]('n').key()\n"
                                               "db.put_json(key, db.get_json(key) or 0)\n"
-                                              "text: str = db.get_json(key)\ndb.put_json(key, 'one')\n")
+                                              "found = db.get_json(key)\ntext: str = found\ndb.put_json(key, 'one')\n")
         checked = subprocess.run([python, "-m", "mypy", "--strict", "--cache-dir", os.devnull, EXAMPLES / "shop.py", "wrong.py"],
                                  cwd=self.folder, env=OUTSIDE, capture_output=True, text=True, check=False).stdout
         self.assertEqual(re.findall(r"(?m)^(\S+): error: .*\[(.*)\]$", checked),
-                         [("wrong.py:2", "arg-type"), ("wrong.py:3", "union-attr"), ("wrong.py:6", "assignment"), ("wrong.py:7", "misc")], checked)
+                         [("wrong.py:2", "arg-type"), ("wrong.py:3", "union-attr"), ("wrong.py:7", "assignment"), ("wrong.py:8", "misc")], checked)
 
     def test_python_out_of_a_clone(self):
         self.assert_sells_once(self.install("--editable", self.clone / "api/clients/python"), EXAMPLES / "shop.py")

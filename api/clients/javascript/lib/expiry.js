@@ -2,10 +2,9 @@
 // The ends of keys as callers give them, and timestamps as times.
 'use strict';
 const { isDate } = require('node:util').types;
-const warn = require('./warn.js');
 const { InvalidArgument } = require('./errors.js');
 const { checkType, kindOf, optionsOf } = require('./options.js');
-const { UNIX_TIME_MIN, toTimestamp } = require('./values.js');
+const { toTimestamp } = require('./values.js');
 
 const TTL_DAYS_MAX = 3660;
 
@@ -25,16 +24,9 @@ function toTime(time, name) {
 
 const toDue = (date = new Date(0)) => toTimestamp(fromDate(date, 'notBefore'));
 
-// Releases accepted a small number, although a duration in place of a timestamp deletes the key.
-function toExpiry(time) {
-  const timestamp = toTime(time, 'expiresAt');
-  if (BigInt(timestamp) > 1n && BigInt(timestamp) < UNIX_TIME_MIN) warn.aboutArgument('expiresAt is before 2001, so the key expires at once; for a duration, pass ttlMs');
-  return timestamp;
-}
-
 // Returns the `end` of a PutExpiring, or undefined for the keyspace's default.
 function endOf({ ttlMs, expiresAt }) {
-  if (ttlMs === undefined) return expiresAt === undefined ? undefined : { expiresAt: toExpiry(expiresAt) };
+  if (ttlMs === undefined) return expiresAt === undefined ? undefined : { expiresAt: toTime(expiresAt, 'expiresAt') };
   if (expiresAt !== undefined) throw new InvalidArgument('a put takes ttlMs or expiresAt, not both');
   if (toMs(ttlMs, 'ttlMs') === Infinity) return { expiresAt: '0' };
   if (!(ttlMs > 0 && ttlMs <= TTL_DAYS_MAX * 86400000)) {

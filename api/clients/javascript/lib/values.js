@@ -44,4 +44,4 @@ function toTimestamp(timestamp = 0n) {
   return String(timestamp);
 }
 
-module.exports = { UNIX_TIME_MIN, toBytes, toKey, toKeys, toInt64, toTimestamp };
+module.exports = { toBytes, toKey, toKeys, toInt64, toTimestamp };

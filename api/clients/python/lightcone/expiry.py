@@ -54,14 +54,6 @@ def to_end(end: Instant, name: str = "expires_at") -> int:
     return end
 
 
-def to_expiry(end: Instant) -> int:
-    """Releases accepted any number, although a Unix time or a duration deletes the key."""
-    if 1 < (timestamp := to_end(end)) < _YEAR_2001:
-        warn.about_argument(f"expires_at={end} is before 2001, so the key expires at once; pass ttl, a datetime, or a timestamp: "
-                            "microseconds since 1970, times 4096")
-    return timestamp
-
-
 def to_timestamp(instant: Instant | None, name: str, sentinel_max: int = 0) -> int:
     """Rejects a number that is too small for a timestamp, unless it has a special meaning."""
     timestamp = 0 if instant is None else to_end(instant, name)

@@ -8,7 +8,7 @@ from . import json_values
 from . import lightcone_pb2 as pb
 from .effects import Effect
 from .errors import InvalidArgument
-from .expiry import Duration, Instant, to_expiry, to_optional_ttl_ms, to_seconds, to_timestamp, to_ttl_ms
+from .expiry import Duration, Instant, to_end, to_optional_ttl_ms, to_seconds, to_timestamp, to_ttl_ms
 from .values import Data, Key, PlainKey, T, TypedKey, expect, prefix_range, to_bytes, to_key
 
 
@@ -29,7 +29,7 @@ def put(key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Insta
     if ttl is None:
         if expires_at is None:
             return pb.Mutation(put=pb.Put(key=key, value=value))
-        return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, expires_at=to_expiry(expires_at)))
+        return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, expires_at=to_end(expires_at)))
     if expires_at is not None:
         raise InvalidArgument("a put takes ttl or expires_at, not both")
     if (seconds := to_seconds(ttl, "ttl")) == math.inf:
