@@ -23,7 +23,8 @@ class Identity:
         self.stored = Keyspace(behind_tunnel)
         stranger, db = self.stranger(), self.connect(behind_tunnel.addresses)
         db("burst", prefix=b"k", count=200, value=b"v")
-        self.assertEqual((db.increment(b"a"), len(db.scan()), len(self.stored.rows())), (1, 201, 201))
+        db.increment(b"a") if self.client in COMMANDS else db.commit(add(b"a"))  # Release 0.2 has no increment.
+        self.assertEqual((db.get(b"a"), len(db.scan()), len(self.stored.rows())), (b"1", 201, 201))
         for keyspace in stranger.node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=120).keyspaces:
             stranger.name = keyspace.name  # Requests may name a keyspace by its number.
             self.assertNotIn(b"k0", stranger.rows())
@@ -103,18 +104,19 @@ class Sessions(Identity):
     def test_calls_do_not_follow_their_address_to_another_cluster(self):
         stranger, tunnel = self.stranger(), self.tunnel(self.relay().address)
         db = self.connect(tunnel, stranger.node.rpc, timeout_ms=SHORT)
-        self.assertEqual(db.increment(b"a"), 1)
+        db.commit(add(b"a"))
         tunnel.lead_to(stranger.node.rpc)
         self.assertIn("cluster", self.fails("UNAVAILABLE", db.get, b"a").message)
         for call in (db.scan, lambda: db.commit(add(b"a")), lambda: db.transact(lambda ask: ask("write", mutations=[add(b"a")]))):
             self.fails("UNAVAILABLE", call)
         tunnel.lead_to(self.stored.node.rpc)
-        self.assertEqual((db.increment(b"a"), stranger.rows()), (2, {}))
+        db.commit(add(b"a"))
+        self.assertEqual((db.get(b"a"), stranger.rows()), (b"2", {}))
 
     def test_the_first_node_is_used_again_once_it_is_back(self):
         def is_served_by(relay):
             before = len(relay.messages)
-            db.increment(b"a")
+            db.commit(add(b"a"))
             return any(message.commits() for message in relay.messages[before:])
         near, far = self.relay(), self.relay()
         db = self.connect(tunnel := self.tunnel(near.address), far)
