@@ -133,7 +133,8 @@ static enum cli_exit find_shards(struct recovering *self) {
 // Other refusals share this status, and the operator can resolve them.
 static bool is_dispensable(const struct item *item) {
     return item->deleted != NULL && item->plan == NULL &&
-           reason_is(REASON_NO_COMPLETE_REPLICA, item->reason, item->refusal.message);
+           reason_is(PROTO_REASON_NO_COMPLETE_REPLICA, item->reason, item->refusal.status,
+                     item->refusal.message);
 }
 
 // Plans for the shard, or confirms the plan that it has.

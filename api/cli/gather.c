@@ -29,7 +29,8 @@ enum cli_exit gather_ask(struct cli *cli, const struct call *call, struct gather
         if (last.response != NULL) { return CLI_OK; }
     }
     // A wrong request fails on every node, so any one error will do.
-    const bool no_keyspace = reason_is(REASON_NO_SUCH_KEYSPACE, last.reason, last.err.message);
+    const bool no_keyspace =
+        reason_is(PROTO_REASON_NO_SUCH_KEYSPACE, last.reason, last.err.status, last.err.message);
     return cli_fail_err(cli, &last.err,
                         no_keyspace ? "lightcone keyspace list"
                                     : "lightcone node list; lightcone dev status");

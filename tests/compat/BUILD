@@ -32,7 +32,6 @@ cluster_test(
     name = "output_test",
     data = [
         "baseline/output.txt",
-        "canned_node.py",
         "output.py",
     ],
 )

@@ -104,6 +104,7 @@ SLOW = {
         "OutageTest",
         "PrivacyTest",
     ],
+    "fan_out_test": ["OtherClusterTest"],
     "found_test": ["PauseTest"],
     "hello_test": ["StartTest.test_an_admin_change_in_doubt_must_not_be_resent"],
     "node_log_test": ["FaultTest"],

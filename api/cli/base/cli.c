@@ -56,7 +56,7 @@ static void add_command_name(struct buf *out, const struct cli *cli) {
 
 // The node is probably partitioned from a healthy cluster.
 static bool exceeds_read_age(const struct cli_error *error) {
-    return reason_is(REASON_READ_AGE_EXCEEDED, error->reason, error->message);
+    return reason_is(PROTO_REASON_READ_AGE_EXCEEDED, error->reason, error->status, error->message);
 }
 
 static void report_text(struct cli *cli, const struct cli_error *error, const char *message) {

@@ -1,22 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/base/reason.h"
 
-#include "api/proto/errors.h"
-
 #include <string.h>
 
-static const struct {
-    const char *name;
-    const char *released_text;
-} REASONS[] = {
-    [REASON_NO_SUCH_KEYSPACE] = {PROTO_REASON_NO_SUCH_KEYSPACE, "no such keyspace"},
-    [REASON_READ_AGE_EXCEEDED] = {PROTO_REASON_READ_AGE_EXCEEDED,
-                                  "older than the keyspace's maximum read age"},
-    [REASON_NO_COMPLETE_REPLICA] = {PROTO_REASON_NO_COMPLETE_REPLICA,
-                                    "no live node has a complete replica"},
-};
-
-bool reason_is(enum reason reason, const char *name, const char *message) {
-    if (name != NULL && name[0] != '\0') { return strcmp(name, REASONS[reason].name) == 0; }
-    return message != NULL && strstr(message, REASONS[reason].released_text) != NULL;
+bool reason_is(const char *wanted, const char *reason, enum status st, const char *message) {
+    if (reason != NULL && reason[0] == '\0') { reason = NULL; }
+    while (reason == NULL && message != NULL) {
+        reason = proto_reason_of(st, slice_from_string(message));
+        const char *separator = strstr(message, ": ");  // as err_wrap writes it
+        message = separator != NULL ? separator + 2 : NULL;
+    }
+    return reason != NULL && strcmp(reason, wanted) == 0;
 }

@@ -4,9 +4,11 @@
 #include "api/cli/base/parallel.h"
 #include "dataplane/base/assert.h"
 
+#include <assert.h>
 #include <string.h>
 
 enum { METHOD_SIZE = 64 };
+static_assert((int)REASON_SIZE == (int)LC_REASON_SIZE, "the library fills the buffer");
 static const char OUTBOX[] = "Outbox";
 
 static void destroy_message(void *message) {
@@ -48,7 +50,8 @@ void *call_try(const struct session *session, const struct call *call) {
                                  .request = empty != NULL ? empty : call->request,
                                  .node = call->node,
                                  .timeout_ms = call->timeout_ms,
-                                 .may_repeat = call->may_repeat};
+                                 .may_repeat = call->may_repeat,
+                                 .out_reason = call->reason};
     ASSERT(sent.request->descriptor == method->input);
     ProtobufCMessage *response = NULL;
     struct err err = {0};

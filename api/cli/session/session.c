@@ -9,6 +9,7 @@
 #include "api/cli/session/call.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/target.h"
+#include "api/client/lightcone_warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -316,16 +317,19 @@ enum cli_exit session_fail(struct cli *cli, const struct lc_result *result, cons
     static const uint8_t nobody[LC_TXN_ID_SIZE];
     char message[512];
     char field[128];
+    char reason[REASON_SIZE];
     const bool is_open = result->outcome == LC_UNKNOWN && result->message.size > 0;
     const size_t used =
         (size_t)snprintf(message, sizeof(message), "%s", is_open ? "the outcome is unknown: " : "");
     copy_text(message + used, sizeof(message) - used, result->message);
     copy_text(field, sizeof(field), result->field);
+    copy_text(reason, sizeof(reason), lc_result_reason(result));
     struct cli_error error = {.status = result->status,
                               .field = field,
                               .limit = result->limit,
                               .message = message,
-                              .hint = hint};
+                              .hint = hint,
+                              .reason = reason};
     if (hint == NULL && status_is_retryable(result->status)) {
         error.hint = "try again; lightcone cluster status";
     }

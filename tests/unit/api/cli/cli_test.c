@@ -3,6 +3,7 @@
 #include "api/cli/base/cli.h"
 
 #include "api/cli/base/json_report.h"
+#include "api/cli/base/reason.h"
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"
 #include "dataplane/base/mem.h"
@@ -320,6 +321,17 @@ static void test_cli_fail_does_not_suggest_recovery_for_a_stale_replica(void **s
     assert_true(suggests_recovery("shard 16 has no known leader"));
     assert_false(
         suggests_recovery("the replica may be older than the keyspace's maximum read age"));
+    assert_false(suggests_recovery(
+        "a:1: shard 16: the replica may be older than the keyspace's maximum read age"));
+}
+
+static void test_reason_is_prefers_the_reason_to_the_message(void **state) {
+    (void)state;
+    static const char wanted[] = PROTO_REASON_NO_SUCH_KEYSPACE;
+    assert_true(reason_is(wanted, wanted, STATUS_NOT_FOUND, "reworded"));
+    assert_true(reason_is(wanted, "", STATUS_NOT_FOUND, "keyspace: no such keyspace"));
+    assert_false(reason_is(wanted, "OTHER", STATUS_NOT_FOUND, "no such keyspace"));
+    assert_false(reason_is(wanted, NULL, STATUS_NOT_FOUND, NULL));
 }
 
 int main(void) {
@@ -336,6 +348,7 @@ int main(void) {
         cmocka_unit_test(test_cli_run_reports_an_unreachable_node),
         cmocka_unit_test(test_cli_run_names_bad_files),
         cmocka_unit_test(test_cli_fail_does_not_suggest_recovery_for_a_stale_replica),
+        cmocka_unit_test(test_reason_is_prefers_the_reason_to_the_message),
         cmocka_unit_test(test_cli_exit_of_tells_unknown_from_failed),
         cmocka_unit_test(test_cli_json_keeps_bytes_and_timestamps),
     };
