@@ -35,7 +35,7 @@ groups:
           summary: "{{ $value }} shards led by {{ $labels.instance }} are under-replicated"
           runbook: docs/OPERATIONS.md#fewvoters
       - alert: Errors
-        expr: sum(rate(lightcone_rpc_requests_total{code=~"UNAVAILABLE|UNKNOWN|INTERNAL|DEADLINE_EXCEEDED"}[5m])) / sum(rate(lightcone_rpc_requests_total{method!="Health.Check"}[5m])) > 0.01
+        expr: sum(rate(lightcone_rpc_requests_total{code=~"UNAVAILABLE|UNKNOWN|INTERNAL|DEADLINE_EXCEEDED"}[5m])) / sum(rate(lightcone_rpc_requests_total{method!~"Health.Check|Data.Hello"}[5m])) > 0.01
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -119,6 +119,20 @@ def subscribe(side: Side) -> str:
         over.set()
 
 
+def acquire(side: Side) -> str:
+    response = side.call("Data", "Acquire", keyspace="notes", key=b"lock%d" % side.node.number, owner=os.urandom(10), ttl_ms=1000,
+                         txn_id=os.urandom(16))
+    return "works" if response.token else str(response)
+
+
+def observe(side: Side) -> str:
+    stream = side.call("Data", "Observe", keyspace="notes", key=b"free")
+    try:
+        return "held" if next(stream).HasField("holder") else "works"
+    finally:
+        stream.cancel()
+
+
 def data_or_outbox(side: Side, method: str, mode: str) -> str:
     if mode.split(",")[0].isupper():
         return read(side, method, mode)
@@ -130,6 +144,9 @@ def data_or_outbox(side: Side, method: str, mode: str) -> str:
     others: dict[str, Callable[[], str]] = {
         "Transact": lambda: state(row.value for row in transact(side, {"get": {"keys": KEYS}})[1].rows.rows),
         "Watch": lambda: watch(side),
+        "Hello": lambda: "works" if side.call("Data", "Hello").cluster_id else "no result",
+        "Acquire": lambda: acquire(side),
+        "Observe": lambda: observe(side),
         "Subscribe": lambda: subscribe(side),
         "Show": lambda: state(it.effect.payload for it in side.call("Outbox", "Show", keyspace="shop", topic="mail").effects),
         "Tally": lambda: ("old", "newest")[side.call("Outbox", "Tally", keyspace="shop").topics[0].effects],
