@@ -197,9 +197,7 @@ static uint64_t lc_share_end_ns(uint64_t until_ns) {
 uint32_t lc__first_serving(struct lc_link *const *links, uint32_t count, uint64_t until_ns) {
     ASSERT(count <= LC_TARGETS_MAX);
     const uint32_t first = lc_first_ready(links, count, until_ns);
-    if (first == count || MUTANT(ADMIN_UNCHECKED) || MUTANT(CLIENT_STAYS_ISOLATED)) {
-        return first;
-    }
+    if (first == count || MUTANT(CLIENT_STAYS_ISOLATED)) { return first; }
     for (;;) {
         struct lc_link *silent[LC_TARGETS_MAX];
         uint32_t left = 0;

@@ -298,6 +298,7 @@ enum status lc__encode_commit(struct lc_request *request, const struct lc_commit
     lc_put_commit(&w, commit);
     proto_put_uint(&w, 9, request->restore);
     proto_put_fixed64(&w, 10, request->run);
+    proto_put_uint(&w, 12, commit->mutation_count > 1);  // in_order
     const enum status st = w.status == STATUS_OK ? lc_commit_touches(request, commit) : w.status;
     return st == STATUS_OK ? lc_route(request, commit->keyspace, lc_commit_key(commit)) : st;
 }

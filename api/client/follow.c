@@ -51,6 +51,7 @@ static void await_sent(struct lc_follow *self) {
 
 static grpc_op message_op(struct lc_follow *self, struct slice message) {
     self->out = lc__byte_buffer(message);
+    self->sent_ns = lc__now_ns();
     return LC_OP_SEND(self->out);
 }
 
@@ -71,6 +72,7 @@ struct lc_answers {
     struct lc_answers *prev, *next;
     struct bytes *message;
     uint32_t count;
+    bool is_resent;
     uint64_t end;  // the call's number of answers after these
 };
 
@@ -113,6 +115,28 @@ void lc__follow_send(struct lc_follow *self, struct slice message, uint32_t coun
     self->unconfirmed_size += message.size;
     if (self->call != NULL) { send_answers(self, answers); }
     (void)pthread_mutex_unlock(&self->mu);
+}
+
+bool lc__follow_any_resent(struct lc_follow *self, lc_match_fn matches, const void *ctx) {
+    bool found = false;
+    (void)pthread_mutex_lock(&self->mu);
+    for (const struct lc_answers *it = self->unconfirmed; it != NULL && it->is_resent && !found;
+         it = it->next) {
+        found = matches(ctx, bytes_slice(it->message));
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+    return found;
+}
+
+uint64_t lc__follow_beat(struct lc_follow *self, uint32_t interval_ms) {
+    const uint64_t interval_ns = interval_ms * UINT64_C(1000000);
+    (void)pthread_mutex_lock(&self->mu);
+    if (self->call != NULL && lc__now_ns() >= self->sent_ns + interval_ns) {
+        send_request(self, SLICE_EMPTY);
+    }
+    const uint64_t next_ns = (self->call != NULL ? self->sent_ns : lc__now_ns()) + interval_ns;
+    (void)pthread_mutex_unlock(&self->mu);
+    return next_ns;
 }
 
 void lc__follow_confirm(struct lc_follow *self, uint64_t count) {
@@ -170,6 +194,7 @@ static bool dial(struct lc_follow *self, uint64_t until_ns) {
     start(self, LC_FOLLOW_INITIAL, &LC_OP_HEADERS(&self->ending), 1);
     start(self, LC_FOLLOW_ENDED, &LC_OP_STATUS(&self->ending), 1);
     for (struct lc_answers *it = self->unconfirmed; it != NULL; it = it->next) {
+        it->is_resent = true;
         send_answers(self, it);
     }
     (void)pthread_mutex_unlock(&self->mu);

@@ -25,6 +25,7 @@ struct lc_follow {
     pthread_mutex_t mu;
     struct lc_answers *unconfirmed;  // oldest first; each new call sends them again
     size_t unconfirmed_size;
+    uint64_t sent_ns;           // of the latest request
     uint64_t answered;          // answers sent on this call
     _Atomic uint64_t received;  // deliveries of this call; the owner counts them
     grpc_completion_queue *cq;
@@ -55,6 +56,11 @@ NODISCARD enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns,
                                       struct err *err);
 // Sends a SubscribeRequest with `count` answers, and keeps it until they are confirmed.
 void lc__follow_send(struct lc_follow *self, struct slice message, uint32_t count);
+typedef bool (*lc_match_fn)(const void *ctx, struct slice message);
+// Returns whether an unconfirmed request matches that was sent again when this call began.
+bool lc__follow_any_resent(struct lc_follow *self, lc_match_fn matches, const void *ctx);
+// Sends an empty request if none was sent for interval_ms. Returns when the next is due.
+uint64_t lc__follow_beat(struct lc_follow *self, uint32_t interval_ms);
 // Forgets the first `count` answers of the present call.
 void lc__follow_confirm(struct lc_follow *self, uint64_t count);
 

@@ -290,8 +290,8 @@ struct lc_span {
     struct slice end;  // exclusive; empty = the key `start` alone
 };
 
-// Keys may lie in any shards. With reads, the commit is ABORTED_RETRY when any of them would show
-// something newer than at `snapshot`: it is not sent again then, the caller has to read again.
+// Mutations apply in order, in any shards; nodes up to 0.3 reject a key that is written twice.
+// A commit is ABORTED_RETRY, and not sent again, if one of its reads has changed since `snapshot`.
 struct lc_commit {
     uint32_t keyspace;
     const uint8_t *txn;  // LC_TXN_ID_SIZE bytes, to send a commit again; NULL = a new id

@@ -57,7 +57,8 @@ struct lc_txn_scan {
 NODISCARD enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan,
                                   struct lc_reply *out);
 // Declares that only the first `rows` rows of the latest lc_txn_scan were used, so that changes
-// beyond them cause no conflict. Nodes up to release 0.3 ignore it.
+// beyond them cause no conflict. Do not call it if the end of the range mattered. Nodes up to
+// release 0.3 ignore it.
 void lc_txn_scan_used(struct lc_txn *self, uint32_t rows);
 
 // Keeps the writes until the commit; a later write of a key replaces the one before. OK, or the
@@ -92,10 +93,8 @@ typedef enum status (*lc_txn_fn)(struct lc_txn *txn, void *ctx);
 // Runs the body and commits, again and again with jittered back-off while a retry may succeed,
 // under the same id and with the age of the first try, until it is committed, refused for good, or
 // out of time; then the reason of the last try that was refused is returned, or else the deadline.
-// A try that was refused for a key is followed by tries that have it held (for_update) where the
-// body reads it alone or with up to 7 others, unless the body asks for keys to be held itself.
-// A key that the body does not write is held only after 4 conflicts. After 8, a try first locks the
-// keys that earlier ones read, up to 100. The conflict of a try that took over 100 ms counts as 4.
+// The node locks keys that keep conflicting; for nodes up to release 0.3, use for_update instead.
+// A failed call fails the try even if the body ignores it. `txn` is invalid once the body returns.
 // result.attempts counts the tries; result.outcome is what is known. A status of the body's own is
 // returned as it is, with LC_ABORTED.
 NODISCARD enum status lc_txn_run(struct lc_client *self, const struct lc_txn_options *options,

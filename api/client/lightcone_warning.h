@@ -9,8 +9,8 @@
 
 #include "api/client/lightcone.h"
 
-// Returns a stable name for the cause of an error, such as "NO_SUCH_KEYSPACE". It may be empty, and
-// always is from nodes up to release 0.3. It lives as long as the result.
+// Returns a stable name for the cause of an error, such as "NO_SUCH_KEYSPACE". It may be empty.
+// It lives as long as the result.
 struct slice lc_result_reason(const struct lc_result *result);
 
 typedef void (*lc_warning_fn)(void *ctx, const char *text);

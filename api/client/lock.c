@@ -151,6 +151,10 @@ static enum status take_once(struct taking *self) {
         return STATUS_OK;
     }
     (void)give_back(lock, REQUEST_MS_MIN, NULL);
+    if (lc__observer_read(self->observer, request_ms(self), NULL) == STATUS_OK &&
+        self->observer->holder.found) {
+        return STATUS_CONDITION_FAILED;
+    }
     char ttl[UNITS_TEXT_SIZE];
     return err_set(&self->err, STATUS_DEADLINE_EXCEEDED,
                    "the cluster responds too slowly for a TTL of %s",

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // lock_internal.h - what taking, keeping and observing a lock share.
 // Invariants: times are those of lc__lock_now_ns. The timer of a held lock is set to its deadline.
-// Ownership:  a lock owns its key, its descriptors and its keeper; an observer its key and watch.
+// Ownership:  a lock owns its key, its descriptors and its keeper; an observer its key and stream.
 // Thread:     `mu` guards the timer, `lost` and `cause`; `sent_ns` is the keeper's once that runs.
 // See:        api/client/lightcone_lock.h; docs/how-to/locks.md "How it works"
 #pragma once
 
 #include "api/client/client_internal.h"
 #include "api/client/lightcone_lock.h"
-#include "api/client/lightcone_stream.h"
 
 #define LC_LOCK_MS UINT64_C(1000000)
 enum { LC_LOCK_PAUSE_MS = 100 };
@@ -32,12 +31,12 @@ struct lc_lock {
 struct lc_observer {
     struct lc_client *client;
     uint32_t keyspace;
-    struct slice key;  // a zero byte follows it
+    struct slice key;
     struct lc_holder holder;
-    bool told;         // the caller has had a holder
-    uint64_t read_at;  // timestamp of the last read
-    uint64_t due_ns;   // of the next read
-    struct lc_watch *watch;
+    bool told;                 // the caller has had a holder
+    uint64_t due_ns;           // of the next read
+    struct lc_follow *stream;  // of Data.Observe, or NULL
+    uint64_t polls_until_ns;   // after that has failed
 };
 
 // --- lock_keep.c ---

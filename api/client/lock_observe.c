@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// Only strong reads say which owner a key names. The watch and the timer tell when to read again: a
-// watch is silent when a key expires, and the timer counts by the cluster's own timestamps.
+// Only strong reads say which owner a key names. Data.Observe tells when to read again. Without it,
+// as on releases up to 0.3, the key is polled.
+#include "api/client/follow.h"
 #include "api/client/homes.h"
 #include "api/client/lock_internal.h"
 #include "api/client/lock_value.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/hlc/hlc.h"
 
 #include <poll.h>
 #include <string.h>
 
-// The upper bound covers clocks that jump ahead, and a watch that fails.
-enum { READ_AFTER_MS_MIN = 20, READ_AFTER_MS_MAX = 2000 };
+enum { READ_AFTER_MS = 2000 };  // finds out that no node responds
+enum { POLLING_MS = 10000 };    // until Observe is tried again
 
 bool lc__lock_is_passing(enum status st) {
     return st == STATUS_DEADLINE_EXCEEDED || st == STATUS_UNKNOWN_OUTCOME ||
@@ -34,16 +34,6 @@ static enum status holder_of(const struct lc_row *row, struct lc_holder *out, st
     return STATUS_OK;
 }
 
-// The snapshot of an idle shard may be older than the node's clock.
-static uint64_t read_after_ms(uint64_t expires_at, const struct lc_result *result) {
-    const uint64_t snapshot = result->certificate.timestamp;
-    const uint64_t now = snapshot > result->hlc ? snapshot : result->hlc;
-    if (expires_at == 0) { return READ_AFTER_MS_MAX; }
-    const uint64_t ms = expires_at > now ? ((expires_at - now) >> HLC_LOGICAL_BITS) / 1000 + 1 : 0;
-    if (ms < READ_AFTER_MS_MIN) { return READ_AFTER_MS_MIN; }
-    return ms < READ_AFTER_MS_MAX ? ms : READ_AFTER_MS_MAX;
-}
-
 enum status lc__observer_read(struct lc_observer *self, uint32_t timeout_ms, struct err *err) {
     if (lc__home_check_lock(self->keyspace, err) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     const struct lc_read read = {.keyspace = self->keyspace, .keys = &self->key, .key_count = 1};
@@ -58,34 +48,47 @@ enum status lc__observer_read(struct lc_observer *self, uint32_t timeout_ms, str
         reply.result.row_count == 1
             ? holder_of(&reply.result.rows[0], &self->holder, err)
             : err_set(err, STATUS_CORRUPT, "the response has no row for the key");
-    if (st == STATUS_OK) {
-        self->read_at = reply.result.certificate.timestamp;
-        self->due_ns = lc__lock_after(read_after_ms(self->holder.expires_at, &reply.result));
+    if (st == STATUS_OK && lc__lock_now_ns() >= self->polls_until_ns) {
+        self->due_ns = lc__lock_after(READ_AFTER_MS);
     }
     lc_reply_free(&reply);
     return st;
 }
 
-// Waits up to wait_ms for news of the key, and returns whether it has changed since the last read.
+static void open_stream(struct lc_observer *self) {
+    struct proto_writer w;
+    self->stream = mem_alloc(sizeof(*self->stream));
+    lc__follow_init(self->stream, self->client, "/lightcone.v1.Data/Observe", false);
+    proto_writer_init(&w, &self->stream->request);
+    proto_put_uint(&w, 2, self->keyspace);
+    proto_put_bytes(&w, 3, self->key);
+}
+
+static void close_stream(struct lc_observer *self) {
+    if (self->stream != NULL) { (void)lc__follow_deinit(self->stream); }
+    mem_free(self->stream);
+    self->stream = NULL;
+}
+
+// Waits up to wait_ms for news of the key, and returns whether the last read may be out of date.
 static bool has_changed(struct lc_observer *self, uint32_t wait_ms) {
-    if (self->watch == NULL && self->read_at != 0) {
-        const struct lc_watch_options options = {.keyspace = self->keyspace,
-                                                 .start = self->key,
-                                                 .end =
-                                                     slice_make(self->key.data, self->key.size + 1),
-                                                 .after = self->read_at};
-        self->watch = lc_watch_open(self->client, &options);
+    if (lc__lock_now_ns() < self->polls_until_ns) {
+        (void)poll(NULL, 0, (int)wait_ms);
+        return false;
     }
-    struct lc_changes changes;
-    if (self->watch != NULL && lc_watch_next(self->watch, wait_ms, &changes, NULL) == STATUS_OK) {
-        return changes.count > 0 && changes.items[changes.count - 1].row.version > self->read_at;
+    if (self->stream == NULL) { open_stream(self); }
+    struct slice message;
+    struct proto_fields response;
+    struct proto_fields holder;
+    if (lc__follow_next(self->stream, lc__follow_until(wait_ms), &message, NULL) != STATUS_OK) {
+        close_stream(self);
+        self->polls_until_ns = lc__lock_after(POLLING_MS);
+        return true;
     }
-    // The next read begins another watch.
-    lc_watch_close(self->watch);
-    self->watch = NULL;
-    self->read_at = 0;
-    (void)poll(NULL, 0, (int)(wait_ms < LC_LOCK_PAUSE_MS ? wait_ms : LC_LOCK_PAUSE_MS));
-    return false;
+    if (message.size == 0) { return false; }
+    return !proto_fields_of(message, &response) || !proto_fields_of(response.bytes[2], &holder) ||
+           !slice_equal(holder.bytes[1], slice_from_string(self->holder.owner)) ||
+           !slice_equal(holder.bytes[2], slice_from_string(self->holder.text));
 }
 
 bool lc__observer_sleep(struct lc_observer *self, uint64_t until_ns) {
@@ -107,7 +110,7 @@ enum status lc_leader(struct lc_client *client, uint32_t keyspace, struct slice 
 }
 
 struct lc_observer *lc_observe(struct lc_client *client, uint32_t keyspace, struct slice key) {
-    struct lc_observer *self = mem_alloc(sizeof(*self) + key.size + 1);
+    struct lc_observer *self = mem_alloc(sizeof(*self) + key.size);
     if (key.size > 0) { memcpy(self + 1, key.data, key.size); }
     self->client = client;
     self->keyspace = keyspace;
@@ -139,6 +142,6 @@ enum status lc_observer_next(struct lc_observer *self, uint32_t wait_ms,
 
 void lc_observer_close(struct lc_observer *self) {
     if (self == NULL) { return; }
-    lc_watch_close(self->watch);
+    close_stream(self);
     mem_free(self);
 }

@@ -242,7 +242,10 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error)
     uint64_t now_ns = lc__now_ns();
     uint64_t at_ns = now_ns + lc__retry_delay(self, request->attempts, error->retry_after_ms);
     ASSERT(request->state == LC_SENT && st != STATUS_OK);
-    if (error->action == PROTO_ACTION_NEXT_NODE) { request->declined_by = request->node; }
+    if (error->action == PROTO_ACTION_NEXT_NODE || error->action == PROTO_ACTION_RESOLVE ||
+        st == STATUS_UNAVAILABLE) {
+        request->declined_by = request->node;
+    }
     lc_unlink(request);
     request->unary = NULL;
     request->last_status = st;

@@ -6,12 +6,13 @@
 
 #include <string.h>
 
-enum { ANSWERS_OF_MESSAGE = 1024, ANSWER_OVERHEAD = 32 };
+enum { ANSWERS_OF_MESSAGE = 1024, ANSWER_OVERHEAD = 32, HEARTBEAT_MS = 1000 };
 
 struct lc_subscription {
     struct lc_follow follow;
     struct proto_reader effects;  // those left of the latest message
     uint32_t visibility_ms;
+    uint64_t confirmed;  // by that message; it takes effect after its deliveries
 };
 
 struct lc_subscription *lc_subscribe(struct lc_client *client,
@@ -25,6 +26,7 @@ struct lc_subscription *lc_subscribe(struct lc_client *client,
     proto_put_uint(&w, 4, options->room);
     proto_put_uint(&w, 5, options->room_bytes);
     proto_put_uint(&w, 7, true);
+    proto_put_uint(&w, 9, HEARTBEAT_MS);
     proto_put_bytes(&w, 3,
                     slice_from_string(options->topic));  // last: a node refuses a cut request
     return self;
@@ -80,20 +82,25 @@ static struct lc_delivery *delivery_of(struct slice message) {
     return self;
 }
 
-enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
+static enum status next_delivery(struct lc_subscription *self, uint64_t until_ns,
                                  struct lc_delivery **out, struct err *err) {
-    const uint64_t until_ns = lc__follow_until(wait_ms);
     struct proto_field field = {0};
     *out = NULL;
     while (field.number != 1) {
         if (proto_next(&self->effects, &field)) { continue; }
         struct slice message;
         struct proto_fields fields;
-        const enum status st = lc__follow_next(&self->follow, until_ns, &message, err);
+        if (self->confirmed > 0) { lc__follow_confirm(&self->follow, self->confirmed); }
+        self->confirmed = 0;
+        const uint64_t beat_ns = lc__follow_beat(&self->follow, HEARTBEAT_MS);
+        const enum status st =
+            lc__follow_next(&self->follow, beat_ns < until_ns ? beat_ns : until_ns, &message, err);
+        if (message.size == 0 && st == STATUS_OK && beat_ns < until_ns) { continue; }
         if (message.size == 0) { return st; }
         if (!proto_fields_of(message, &fields)) { break; }
         self->visibility_ms = (uint32_t)fields.values[2];
-        lc__follow_confirm(&self->follow, fields.values[4] != 0 ? fields.values[3] : UINT64_MAX);
+        self->confirmed = fields.values[3];
+        if (fields.values[4] == 0) { lc__follow_confirm(&self->follow, UINT64_MAX); }
         proto_reader_init(&self->effects, message);
     }
     if (field.number == 1) { *out = delivery_of(proto_get_bytes(&self->effects, &field)); }
@@ -101,6 +108,37 @@ enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
     self->follow.received++;
     (*out)->visibility_ms = self->visibility_ms;
     return STATUS_OK;
+}
+
+static bool has_done_for(const void *ctx, struct slice request) {
+    const struct lc_delivery *delivery = ctx;
+    struct proto_reader r;
+    proto_reader_init(&r, request);
+    for (struct proto_field field; proto_next(&r, &field);) {
+        struct proto_fields answer;
+        struct proto_fields effect;
+        if (proto_fields_of(field.bytes, &answer) && answer.values[LC_DONE] != 0 &&
+            proto_fields_of(answer.bytes[1], &effect) &&
+            slice_equal(effect.bytes[2], delivery->key) &&
+            slice_equal(effect.bytes[3], delivery->position)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// After a failover, a message can be delivered again before its resent answer has removed it.
+enum status lc_subscription_next(struct lc_subscription *self, uint32_t wait_ms,
+                                 struct lc_delivery **out, struct err *err) {
+    const uint64_t until_ns = lc__follow_until(wait_ms);
+    for (;;) {
+        const enum status st = next_delivery(self, until_ns, out, err);
+        if (*out == NULL || !lc__follow_any_resent(&self->follow, has_done_for, *out)) {
+            return st;
+        }
+        lc_answer(self, &(struct lc_answer){*out, .kind = LC_DONE}, 1);
+        lc_delivery_free(*out);
+    }
 }
 
 void lc_delivery_free(struct lc_delivery *self) {

@@ -13,8 +13,6 @@
 
 enum { LC_TXN_WRITES_MAX = LC_MESSAGE_SIZE_MAX, LC_TXN_WRITES_SOFT_MAX = 1 << 20 };
 enum { LC_TXN_USE_SIZE_MAX = 64 };
-// With each contended key so many at most: all together stay well below what the server holds.
-enum { LC_TXN_HOLD_KEYS_MAX = 8 };
 
 struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_options *options) {
     ASSERT(!lc__is_own_thread(client));
@@ -57,6 +55,7 @@ void lc_txn_close(struct lc_txn *self) {
     buf_deinit(&self->used);
     buf_deinit(&self->home);
     buf_deinit(&self->message);
+    bytes_unref(self->retry);
     mem_free(self->rows.items);
     lc_reply_free(&self->end);
     mem_free(self);
@@ -139,23 +138,11 @@ static enum status lc_txn_rows(struct lc_txn *self, struct lc_reply *out) {
         return lc_txn_over(self, out);
     }
     lc_txn_note(self, &result);
-    if (self->snapshot_ns == 0) { self->snapshot_ns = lc__now_ns(); }
     lc__reply_fill(out, &result);
     return STATUS_OK;
 }
 
 // --- Reads ---
-
-// Who was refused for a key, and reads it again, gets in line for it.
-static bool lc_txn_is_contended(const struct lc_txn *self, const struct lc_txn_read *read) {
-    const struct lc_contended *contended = self->contended;
-    if (contended == NULL || read->key_count > LC_TXN_HOLD_KEYS_MAX) { return false; }
-    for (uint32_t i = 0; i < contended->count * read->key_count; i++) {
-        const struct slice key = bytes_slice(contended->keys[i / read->key_count]);
-        if (slice_equal(key, read->keys[i % read->key_count])) { return true; }
-    }
-    return false;
-}
 
 enum status lc_txn_read(struct lc_txn *self, const struct lc_txn_read *read, struct lc_reply *out) {
     struct proto_writer w;
@@ -166,10 +153,8 @@ enum status lc_txn_read(struct lc_txn *self, const struct lc_txn_read *read, str
     size_t mark = lc__txn_message(self, LC_TXN_GET, &w);
     for (uint32_t i = 0; i < read->key_count; i++) {
         proto_put_bytes_always(&w, 1, read->keys[i]);
-        if (self->reads != NULL) { lc__lock_set_add(self->reads, read->keys[i]); }
     }
-    if (read->for_update) { self->holds = true; }
-    proto_put_uint(&w, 2, read->for_update || lc_txn_is_contended(self, read) ? 1 : 0);
+    proto_put_uint(&w, 2, read->for_update);
     return lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
 }
 
@@ -213,9 +198,6 @@ enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan, str
     const enum status st =
         lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
     self->scanned = out->result.row_count;
-    for (uint32_t i = 0; self->reads != NULL && i < out->result.row_count; i++) {
-        lc__lock_set_add(self->reads, out->result.rows[i].key);
-    }
     return st;
 }
 

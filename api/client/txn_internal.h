@@ -37,20 +37,6 @@ enum lc_txn_tag {
     LC_TXN_TAG_COUNT
 };
 
-// Keys at which earlier tries of a transaction were refused.
-enum { LC_CONTENDED_MAX = 8 };
-struct lc_contended {
-    struct bytes *keys[LC_CONTENDED_MAX];
-    uint32_t count;
-};
-
-// The keys that a starving transaction locks before it reads anything.
-enum { LC_LOCKS_MAX = 100 };  // the node's limit
-struct lc_lock_set {
-    struct bytes *keys[LC_LOCKS_MAX];
-    uint32_t count;
-};
-
 enum { LC_WRITTEN_BITS = 2048 };
 
 struct lc_txn {
@@ -58,13 +44,10 @@ struct lc_txn {
     uint32_t keyspace;
     uint8_t id[LC_TXN_ID_SIZE];
     uint64_t begin;
-    uint64_t snapshot;                     // as asked for
-    const struct lc_contended *contended;  // the loop's; NULL = first try
-    struct lc_lock_set *reads;             // the loop's; collects the keys read, unless NULL
-    bool holds;                            // the caller has asked for keys to be held
-    struct lc_node *turn_at;               // whose commit queue expects this retry, or NULL
+    uint64_t snapshot;        // as asked for
+    struct bytes *retry;      // the latest token of this try or an earlier one; may be NULL
+    struct lc_node *turn_at;  // whose commit queue expects this retry, or NULL
     uint8_t written[LC_WRITTEN_BITS / 8];  // a Bloom filter of keys
-    uint64_t snapshot_ns;                  // when the first read returned; 0 = none has
     uint64_t deadline_ns;
     struct buf writes;  // mutations that were not sent yet, as they lie in a TransactWrite
     struct buf used;    // ScanUse messages, as they lie in a TransactCommit
@@ -124,15 +107,6 @@ void lc__txn_hang_up(struct lc_txn *self);
 NODISCARD enum status lc__txn_set_home(struct lc_txn *self, struct slice key, bool is_range);
 // Ignores range deletions, and has rare false positives.
 bool lc__txn_has_written(const struct lc_txn *self, struct slice key);
-
-// --- txn_locks.c ---
-// Appends a key, unless the set is full or has it.
-void lc__lock_set_add(struct lc_lock_set *self, struct slice key);
-// Puts a key first. A full set drops its last key for it.
-void lc__lock_set_promote(struct lc_lock_set *self, struct slice key);
-// Reads all keys for update. The set is not empty.
-NODISCARD enum status lc__lock_set_acquire(const struct lc_lock_set *self, struct lc_txn *txn);
-void lc__lock_set_clear(struct lc_lock_set *self);
 
 // --- txn_outcome.c ---
 // What became of a commit that was sent and not answered, until the deadline.

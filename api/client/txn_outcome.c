@@ -18,8 +18,7 @@
 // So often the outcome is only asked for: the commit may be on its way. Then it is settled.
 enum { LC_ASKS_BEFORE_SETTLING = 3, LC_ASK_MS_MAX = 2000 };
 enum { LC_CLOCK_TRIES = 2 };
-enum { LC_LOCKING_AFTER = 4, LC_STARVING_AFTER = 8 };  // conflicts
-enum { LC_SLOW_MS = 100 };                             // from the first read to the commit
+enum { LC_TURNS_MAX = 3 };  // conflicts that are retried without a pause
 static const uint64_t LC_MS = UINT64_C(1000000);
 
 // Jittered; false: it would be longer than there is time.
@@ -75,45 +74,22 @@ struct lc_loop {
     uint32_t tries;
     uint32_t retry_after_ms;  // of the latest try
     bool again;               // the latest try promises luck to another one
-    bool holds;               // the body asks for keys to be held: the loop does not meddle
-    struct lc_contended contended;
+    struct bytes *retry;      // see lc_txn
     uint32_t conflicts;
-    struct lc_lock_set locks;
-    bool locks_rejected;
     struct lc_node *turn_at;  // see lc_txn
     struct lc_node *next_at;  // likewise, but after a pause
 };
 
-static void lc_note_contended(struct lc_contended *contended, struct slice key) {
-    if (contended->count == LC_CONTENDED_MAX) { return; }
-    for (uint32_t i = 0; i < contended->count; i++) {
-        if (slice_equal(bytes_slice(contended->keys[i]), key)) { return; }
-    }
-    contended->keys[contended->count++] = bytes_copy(key);
-}
-
-// Locks are exclusive, whereas readers of a key share their turn in the gateway's commit queue. So
-// a key that the transaction only reads is locked only after several conflicts.
-// A slow attempt would miss its turn, so it counts as that many.
-static void lc_note_conflict(struct lc_loop *self, const struct lc_txn *txn, struct slice key,
-                             bool is_slow) {
-    self->conflicts += is_slow ? LC_LOCKING_AFTER : 1;
-    if (key.size == 0) { return; }
-    lc__lock_set_promote(&self->locks, key);
-    if (self->conflicts >= LC_LOCKING_AFTER || lc__txn_has_written(txn, key)) {
-        lc_note_contended(&self->contended, key);
+// Readers of a key share a turn in the gateway's commit queue, which a pause would hold up.
+static void lc_note_conflict(struct lc_loop *self, const struct lc_txn *txn, struct slice key) {
+    if (++self->conflicts > LC_TURNS_MAX || key.size == 0 || lc__txn_has_written(txn, key)) {
+        self->next_at = txn->node;
         return;
     }
     self->turn_at = txn->node;
     (void)pthread_mutex_lock(&self->client->mu);
     lc__hot_key_conflict(&self->client->hot_key, txn->keyspace, key);
     (void)pthread_mutex_unlock(&self->client->mu);
-}
-
-static void lc_drop_contended(struct lc_contended *self) {
-    while (self->count > 0) {
-        bytes_unref(self->keys[--self->count]);
-    }
 }
 
 // A transaction that ran out of its own time on a silent node has some left for another one.
@@ -126,28 +102,16 @@ static bool lc_is_worth_a_try(const struct lc_loop *self, const struct lc_txn *t
     return lc__error_may_retry(&(struct lc_error){result->status, .action = txn->action});
 }
 
-// Automatic locks can exceed a limit or grant that the body's own calls would not.
-static bool lc_rejects_locks(enum status st) {
-    return st == STATUS_INVALID_ARGUMENT || st == STATUS_PERMISSION_DENIED ||
-           st == STATUS_RESOURCE_EXHAUSTED;
-}
-
 static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct lc_reply *out) {
     struct lc_txn *txn = lc__txn_create(self->client, &self->options);
     self->tries++;
     self->again = false;
     txn->turn_at = self->turn_at != NULL ? self->turn_at : self->next_at;
     self->turn_at = self->next_at = NULL;
-    const bool locks_all = self->conflicts >= LC_STARVING_AFTER && self->locks.count > 0 &&
-                           !self->holds && !self->locks_rejected;
-    if (!self->holds && !locks_all) { txn->contended = &self->contended; }
-    enum status st = locks_all ? lc__lock_set_acquire(&self->locks, txn) : STATUS_OK;
-    if (self->conflicts + LC_LOCKING_AFTER >= LC_STARVING_AFTER) { txn->reads = &self->locks; }
+    txn->retry = self->retry;
     txn->in_body = true;
-    if (st == STATUS_OK) { st = body(txn, ctx); }
+    enum status st = body(txn, ctx);
     txn->in_body = false;
-    const bool is_slow =
-        txn->snapshot_ns != 0 && lc__now_ns() - txn->snapshot_ns > LC_SLOW_MS * LC_MS;
     if (st == STATUS_OK) {
         st = lc_txn_commit(txn, NULL, 0, out);
         ASSERT(st == out->result.status);
@@ -155,9 +119,6 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     } else if (txn->failed) {
         lc__reply_fill(out, &txn->end.result);
         self->again = lc_is_worth_a_try(self, txn, &out->result);
-        if (locks_all && lc_rejects_locks(out->result.status)) {
-            self->again = self->locks_rejected = true;
-        }
     } else {
         struct lc_result own = {
             .outcome = LC_ABORTED, .status = st, .message = slice_from_string(status_text(st))};
@@ -167,9 +128,9 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     }
     self->options.begin = lc_txn_started(txn);
     self->retry_after_ms = txn->retry_after_ms;
-    if (txn->holds) { self->holds = true; }
-    if (self->again && !self->holds && out->result.status == STATUS_ABORTED_RETRY) {
-        lc_note_conflict(self, txn, out->result.conflict_key, is_slow);
+    self->retry = bytes_ref(txn->retry);
+    if (self->again && out->result.status == STATUS_ABORTED_RETRY) {
+        lc_note_conflict(self, txn, out->result.conflict_key);
     }
     if (txn->action == PROTO_ACTION_NEXT_NODE) {
         (void)pthread_mutex_lock(&self->client->mu);
@@ -217,15 +178,14 @@ enum status lc_txn_run(struct lc_client *client, const struct lc_txn_options *op
         if (settled) { lc_txn_id_make(loop.id); }
         if (!loop.again) { break; }
         // Others wait while the gateway keeps the turn.
-        if (loop.turn_at == NULL &&
+        if ((loop.turn_at == NULL || loop.retry_after_ms > 0) &&
             !lc_back_off(client, loop.tries, loop.retry_after_ms, loop.deadline_ns)) {
             break;
         }
         loop.options.timeout_ms = lc_left_ms(loop.deadline_ns);
         if (loop.options.timeout_ms == 0) { break; }
     }
-    lc_drop_contended(&loop.contended);
-    lc__lock_set_clear(&loop.locks);
+    bytes_unref(loop.retry);
     out->result.attempts = loop.tries;
     return out->result.status;
 }

@@ -35,10 +35,17 @@ void lc__txn_fail_status(struct lc_txn *self, enum status st, const char *text) 
     lc__txn_fail(self, &result);
 }
 
+static void lc_txn_keep_retry(struct lc_txn *self, struct slice token) {
+    if (token.size == 0) { return; }
+    bytes_unref(self->retry);
+    self->retry = bytes_copy(token);
+}
+
 static void lc_txn_fail_error(struct lc_txn *self, const struct lc_error *error) {
     const struct lc_result result = lc__result_of(error);
     self->retry_after_ms = error->retry_after_ms;
     self->action = error->action;
+    lc_txn_keep_retry(self, error->retry);
     lc__txn_fail(self, &result);
 }
 
@@ -166,6 +173,7 @@ static enum status lc_txn_on_begun(struct lc_txn *self, struct slice body) {
     proto_reader_init(&r, body);
     while (proto_next(&r, &field)) {
         if (field.number == 2) { self->begin = proto_get_fixed64(&r, &field); }
+        if (field.number == 3) { lc_txn_keep_retry(self, proto_get_bytes(&r, &field)); }
     }
     return r.status;
 }
@@ -241,6 +249,7 @@ static void lc_txn_encode_begin(struct lc_txn *self) {
     proto_put_fixed64(&w, 4, self->begin);
     proto_put_fixed64(&w, 5, self->snapshot);
     proto_put_fixed64(&w, 6, hlc);
+    proto_put_bytes(&w, 7, bytes_slice(self->retry));
     proto_close(&w, mark);
     ASSERT(w.status == STATUS_OK);  // some bytes in a buffer that may hold megabytes
 }

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { OBJECTS_MAX = 256, NAME_SIZE = 128, WAIT_MS = 1000, URL_SIZE = 8192 };
+enum { OBJECTS_MAX = 256, NAME_SIZE = 128, WAIT_MS = 1000 };
 
 // A stream or lock. One of the handles is set.
 struct object {
@@ -27,8 +27,7 @@ struct object {
 
 static struct lc_client *client;
 static uint32_t timeout_ms;
-static char keyspace_name[NAME_SIZE];
-static uint32_t keyspace;  // 0 = not looked up yet
+static uint32_t keyspace;
 static struct object objects[OBJECTS_MAX];
 static json_t *order;
 static json_t *target;  // the latest `connect` order
@@ -318,6 +317,26 @@ static json_t *do_clear(void) {
     return st != STATUS_OK ? failed(st) : json_pack("{sI}", "deleted", (json_int_t)count);
 }
 
+static json_t *do_pack(void) {
+    const json_t *items = json_object_get(order, "items");
+    struct lc_tuple tuple = {0};
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *it = json_array_get(items, i);
+        const json_t *string = json_object_get(it, "string");
+        if (string != NULL) {
+            lc_tuple_add_string(&tuple,
+                                slice_make(json_string_value(string), json_string_length(string)));
+        } else if (has(it, "bytes")) {
+            lc_tuple_add_bytes(&tuple, bytes(it, "bytes"));
+        } else {
+            lc_tuple_add_integer(&tuple, (int64_t)number(it, "integer"));
+        }
+    }
+    struct slice key;
+    const enum status st = lc_tuple_key(&tuple, &key);
+    return st != STATUS_OK ? failed(st) : json_pack("{so}", "key", hex(key));
+}
+
 static struct lc_topic topic(void) {
     return (struct lc_topic){keyspace, text(order, "topic")};
 }
@@ -594,34 +613,39 @@ static json_t *do_disconnect(void) {
     }
     lc_close(client);
     client = NULL;
-    keyspace = 0;
     json_decref(target);
     target = NULL;
     return json_object();
 }
 
-static enum status connect_now(void) {
-    char url[URL_SIZE];
-    const char *addresses[LC_ADDRESSES_MAX];
-    (void)snprintf(url, sizeof(url), "%s", text(target, "url") + strlen("lightcone://"));
-    char *certs = url;
-    char *hosts = strsep(&certs, "/");
-    (void)snprintf(keyspace_name, sizeof(keyspace_name), "%s", strsep(&certs, "?"));
-    (void)strsep(&certs, "=");
+// Creates the keyspace if `out_created` is set.
+static enum status connect_now(bool *out_created) {
     timeout_ms = (uint32_t)number(target, "timeout_ms");
-    struct lc_config config = {addresses, .via_gateway = true, .timeout_ms = timeout_ms};
-    while (hosts != NULL && config.address_count < LC_ADDRESSES_MAX) {
-        addresses[config.address_count++] = strsep(&hosts, ",");
-    }
-    const char *token = has(target, "token") ? text(target, "token") : NULL;
-    return lc_connect_tls(&config, certs, token, &client, &err);
+    // Like the other clients, it keeps to the URL's addresses.
+    const struct lc_url_options options = {
+        .url = text(target, "url"),
+        .token = has(target, "token") ? text(target, "token") : NULL,
+        .config = {.via_gateway = true, .timeout_ms = timeout_ms},
+        .create = out_created != NULL,
+        .shard_count = (uint32_t)number(order, "shards"),
+        .out_created = out_created};
+    return lc_connect_url(&options, &client, &keyspace, &err);
 }
 
-// The other clients connect at their first call, so the cases expect errors there.
+static json_t *do_create_keyspace(void) {
+    bool created = false;
+    lc_close(client);
+    client = NULL;
+    const enum status st = connect_now(&created);
+    return st != STATUS_OK ? failed(st) : json_pack("{sb}", "created", created);
+}
+
+// The other clients connect at their first call, so the cases expect most errors there.
 static json_t *do_connect(void) {
-    json_t *json = do_disconnect();
+    json_decref(do_disconnect());
     target = json_incref(order);
-    return json;
+    const enum status st = connect_now(NULL);
+    return st == STATUS_INVALID_ARGUMENT ? failed(st) : json_object();
 }
 
 static json_t *dispatch(void) {
@@ -636,6 +660,7 @@ static json_t *dispatch(void) {
         {"settle", do_settle},
         {"burst", do_burst},
         {"clear", do_clear},
+        {"pack", do_pack},
         {"backlog", do_backlog},
         {"dead_letters", do_dead_letters},
         {"cancel_messages", do_cancel_messages},
@@ -651,14 +676,12 @@ static json_t *dispatch(void) {
         {"close", do_close},
     };
     if (is(order, "op", "connect")) { return do_connect(); }
+    if (is(order, "op", "create_keyspace")) { return do_create_keyspace(); }
     if (is(order, "op", "disconnect")) { return do_disconnect(); }
     for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]); i++) {
         if (!is(order, "op", calls[i].op)) { continue; }
         if (target == NULL) { return failure("FAILED_PRECONDITION", SLICE_LITERAL("no client")); }
-        enum status st = client != NULL ? STATUS_OK : connect_now();
-        if (st == STATUS_OK && keyspace == 0) {
-            st = lc_keyspace(client, keyspace_name, &keyspace, &err);
-        }
+        const enum status st = client != NULL ? STATUS_OK : connect_now(NULL);
         return st != STATUS_OK ? failed(st) : calls[i].run();
     }
     return json_pack("{sb}", "unsupported", 1);

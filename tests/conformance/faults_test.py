@@ -149,7 +149,7 @@ class Sweeps:
             self.assertEqual([bool(db.get(suffix, at=at)) for at in (token - 1, token)], [False, True])
             db("close", on="lock")
             return lambda: self.assertIsNone(self.stored.get(suffix))
-        self.sweep(scenario, methods=["Acquire", "Commit"])
+        self.sweep(scenario, methods=["Acquire", "Commit", "Batch"])
 
     def test_a_consumer(self):
         def scenario(db, suffix):

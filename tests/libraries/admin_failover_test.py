@@ -6,7 +6,7 @@ import unittest
 from cluster import cli
 from job_case import JobCase
 
-NOT_SERVING = b"\x08\x02"
+NOT_SERVING = b"\x10\x01"  # HelloResponse{node: 1}
 
 
 class AdminTest(JobCase):
@@ -24,7 +24,8 @@ class AdminTest(JobCase):
     def test_a_change_avoids_a_node_that_freezes_after_connecting(self):
         for method, words in self.changes().items():
             first, second = self.relay(), self.relay()
-            first.rules["Check"] = itertools.repeat(first.freezes)
+            # A connection that is made for one call is checked by its greeting.
+            first.rules["Hello" if method == "KeyspaceAlter" else "Check"] = itertools.repeat(first.freezes)
             cli(*words, address=f"{first.address},{second.address}")
             self.assertEqual((first.calls[method], second.calls[method]), (0, 1), method)
 
@@ -42,11 +43,10 @@ class AdminTest(JobCase):
     def test_a_change_prefers_a_node_that_serves_but_needs_none(self):
         first, second = self.relay(), self.relay()
         words, address = self.changes()["KeyspaceAlter"], f"{first.address},{second.address}"
-        first.rules["Check"] = itertools.repeat(lambda forward, context: NOT_SERVING)
-        second.rules["Check"] = iter([lambda forward, context: b"\x08\x01"])
+        first.rules["Hello"] = itertools.repeat(lambda forward, context: NOT_SERVING)
         cli(*words, address=address)
         self.assertEqual(first.calls["KeyspaceAlter"], 0)
-        second.rules["Check"] = first.rules["Check"]
+        second.rules["Hello"] = first.rules["Hello"]
         cli(*words, address=address)
 
 

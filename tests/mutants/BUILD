@@ -71,6 +71,7 @@ TABLE = [
     "//tests/sim:topic_deletion_test",
     "//tests/unit/api/cli:backup_format_test",
     "//tests/unit/api/cli:breaker_test",
+    "//tests/unit/api/client:client_nodes_test",
     "//tests/unit/api/client:liveness_test",
     "//tests/unit/api/diagnostics:retained_log_test",
     "//tests/unit/api/node:identity_test",

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// A client that outlives many nodes. It is handed shard maps directly, since it would fetch only
+// Which nodes a client uses. It is handed shard maps directly, since it would fetch only
 // ten per second.
 #include "api/client/client_internal.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "api/rpc/cluster.h"
 #include "tests/unit/api/client/world.h"
 
 #include <setjmp.h>
@@ -47,9 +48,54 @@ static void test_a_new_address_replaces_one_that_left_the_map(void **state) {
     fake_node_destroy(successor);
 }
 
+static enum status take_map_of(struct lc_client *client, uint8_t cluster) {
+    const uint8_t message[] = {5 << 3 | 2, LC_CLUSTER_ID_SIZE, [1 + LC_CLUSTER_ID_SIZE] = cluster};
+    (void)pthread_mutex_lock(&client->mu);
+    const enum status st = lc__map_take(client, slice_make(message, sizeof(message)));
+    (void)pthread_mutex_unlock(&client->mu);
+    return st;
+}
+
+// The connection stays the same, as behind a proxy, so only the calls' metadata can help.
+static void test_a_client_keeps_to_its_first_cluster(void **state) {
+    struct world *world = *state;
+    assert_int_equal(take_map_of(world->client, 1), STATUS_OK);
+    assert_int_equal(take_map_of(world->client, 2), STATUS_WRONG_CLUSTER);
+    rpc_cluster_set(fake_node_server(world->node), (uint8_t[RPC_CLUSTER_ID_SIZE]){2}, 1);
+    const struct lc_mutation put = {LC_PUT, .key = world_text("k")};
+    const struct lc_commit commit = {FAKE_KEYSPACE, .mutations = &put, .mutation_count = 1};
+    struct lc_reply reply;
+    assert_int_not_equal(lc_commit_wait(world->client, &commit, 300, &reply), STATUS_OK);
+    assert_int_equal(fake_node_applied(world->node), 0);
+    lc_reply_free(&reply);
+}
+
+static bool writes_to(struct lc_client *client, const struct fake_node *node) {
+    const uint32_t applied = fake_node_applied(node);
+    (void)world_put(client, "k", "v");
+    return fake_node_applied(node) > applied;
+}
+
+static void test_the_first_address_is_used_only_while_it_serves(void **state) {
+    struct world *world = *state;
+    struct fake_node *second = fake_node_create(0, 0);
+    rpc_health_set(fake_node_server(second), "", true);
+    const char *addresses[] = {fake_node_address(world->node), fake_node_address(second)};
+    const struct lc_config config = {addresses, 2, world->mode, .via_gateway = true};
+    struct lc_client *client = NULL;
+    assert_int_equal(lc_connect(&config, &client, NULL), STATUS_OK);
+    WAIT_UNTIL(writes_to(client, second));
+    rpc_health_set(fake_node_server(world->node), "", true);
+    WAIT_UNTIL(writes_to(client, world->node));
+    lc_close(client);
+    fake_node_destroy(second);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_BOTH(test_a_new_address_replaces_one_that_left_the_map),
+        WORLD_BOTH(test_a_client_keeps_to_its_first_cluster),
+        WORLD_UNARY(test_the_first_address_is_used_only_while_it_serves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

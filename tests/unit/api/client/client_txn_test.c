@@ -477,8 +477,8 @@ static enum status read_two(struct lc_txn *txn, void *ctx) {
     return STATUS_OK;
 }
 
-// Goal: the key at which a try was refused is held by the next ones, and no other; one that holds
-// keys itself is left alone.
+// Goal: the key at which a try was refused is held by the next ones, beside those that they hold
+// themselves.
 static void test_client_txn_run_gets_in_line(void **state) {
     struct world *world = *state;
     const struct lc_txn_options options = {.keyspace = FAKE_KEYSPACE, .timeout_ms = 5000};
@@ -493,8 +493,8 @@ static void test_client_txn_run_gets_in_line(void **state) {
         lc_reply_free(&reply);
         assert_int_equal(holding.runs, 3);
         assert_int_equal(holding.held[0], own);
-        assert_int_equal(holding.held[1], 1);
-        assert_int_equal(holding.held[2], 1);
+        assert_int_equal(holding.held[1], own + 1);
+        assert_int_equal(holding.held[2], own + 1);
     }
 }
 
@@ -586,7 +586,7 @@ static void test_client_txn_run_meets_at_the_leader_of_a_hot_key(void **state) {
 
 struct starving {
     struct world *world;
-    uint32_t locked;  // before the first read of the latest run
+    uint32_t locked;  // after the first read of the latest run
 };
 
 static enum status read_many(struct lc_txn *txn, void *ctx) {
@@ -599,9 +599,9 @@ static enum status read_many(struct lc_txn *txn, void *ctx) {
         names[i] = (uint8_t)i;
         keys[i] = slice_make(&names[i], 1);
     }
-    self->locked = fake_node_keys_held(self->world->node);
     const enum status st =
         lc_txn_read(txn, &(struct lc_txn_read){.keys = keys, .key_count = KEYS}, &reply);
+    self->locked = fake_node_keys_held(self->world->node);
     lc_reply_free(&reply);
     return st == STATUS_OK ? lc_txn_put(txn, keys[0], keys[0]) : st;
 }

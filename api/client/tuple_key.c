@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// The public face of tuple.h, without its growable buffers.
+#include "api/client/lightcone_tuple.h"
+#include "api/client/tuple.h"
+
+#include <string.h>
+
+static void add(struct lc_tuple *self, struct lc_tuple_item item) {
+    if (self->status != STATUS_OK) { return; }
+    struct buf encoded;
+    buf_init(&encoded, LC_TUPLE_SIZE_MAX);
+    self->status = lc__tuple_write(&(struct lc_tuple_writer){.out = &encoded}, item);
+    if (self->status == STATUS_OK && encoded.size > LC_TUPLE_SIZE_MAX - self->size) {
+        self->status = STATUS_RESOURCE_EXHAUSTED;
+    }
+    if (self->status == STATUS_OK) {
+        memcpy(self->data + self->size, encoded.data, encoded.size);
+        self->size += encoded.size;
+    }
+    buf_deinit(&encoded);
+}
+
+void lc_tuple_add_string(struct lc_tuple *self, struct slice text) {
+    add(self, (struct lc_tuple_item){LC_TUPLE_STRING, .bytes = text});
+}
+
+void lc_tuple_add_bytes(struct lc_tuple *self, struct slice bytes) {
+    add(self, (struct lc_tuple_item){LC_TUPLE_BYTES, .bytes = bytes});
+}
+
+void lc_tuple_add_integer(struct lc_tuple *self, int64_t number) {
+    uint8_t digits[sizeof(number)];
+    size_t first = sizeof(digits);
+    for (uint64_t rest = number < 0 ? 0 - (uint64_t)number : (uint64_t)number; rest > 0;
+         rest >>= 8) {
+        digits[--first] = (uint8_t)rest;
+    }
+    add(self, (struct lc_tuple_item){LC_TUPLE_INTEGER,
+                                     .bytes = slice_make(digits + first, sizeof(digits) - first),
+                                     .negative = number < 0});
+}
+
+enum status lc_tuple_key(const struct lc_tuple *self, struct slice *out_key) {
+    if (self->status == STATUS_OK) { *out_key = slice_make(self->data, self->size); }
+    return self->status;
+}
+
+static enum status element_of(const struct lc_tuple_item *item, struct lc_element *out) {
+    const struct slice bytes = item->bytes;
+    if ((item->type == LC_TUPLE_STRING || item->type == LC_TUPLE_BYTES) &&
+        bytes.size < sizeof(out->data)) {
+        *out = (struct lc_element){item->type == LC_TUPLE_STRING ? LC_ELEMENT_STRING
+                                                                 : LC_ELEMENT_BYTES,
+                                   .size = bytes.size};
+        if (bytes.size > 0) { memcpy(out->data, bytes.data, bytes.size); }
+        return STATUS_OK;
+    }
+    uint64_t magnitude = 0;
+    if (item->type != LC_TUPLE_INTEGER || bytes.size > sizeof(magnitude)) {
+        return STATUS_NOT_SUPPORTED;
+    }
+    for (size_t i = 0; i < bytes.size; i++) {
+        magnitude = magnitude << 8 | bytes.data[i];
+    }
+    if (magnitude > (uint64_t)INT64_MAX + item->negative) { return STATUS_NOT_SUPPORTED; }
+    *out = (struct lc_element){LC_ELEMENT_INTEGER,
+                               .integer = (int64_t)(item->negative ? 0 - magnitude : magnitude)};
+    return STATUS_OK;
+}
+
+enum status lc_tuple_get(struct slice key, uint32_t index, struct lc_element *out) {
+    struct buf scratch;
+    buf_init(&scratch, key.size + 1);
+    struct lc_tuple_reader reader = {key, .scratch = &scratch};
+    struct lc_tuple_item item;
+    enum status st = STATUS_OK;
+    for (uint64_t passed = 0; st == STATUS_OK && passed < index; passed += reader.depth == 0) {
+        st = lc__tuple_read(&reader, &item);
+    }
+    if (st == STATUS_OK) { st = lc__tuple_read(&reader, &item); }
+    if (st == STATUS_OK) { st = element_of(&item, out); }
+    buf_deinit(&scratch);
+    return st;
+}
