@@ -13,7 +13,7 @@ struct tally {
     struct command_tally topics[COMMAND_TOPICS_MAX];
 };
 
-static Lightcone__V1__TopicTally *convert(struct admin_call *call, const char *name,
+static Lightcone__V1__TopicTally *convert(struct admin_call *call, const char *name, bool is_paused,
                                           struct command_tally *from) {
     const uint64_t wall_us = node_core_wall_us(admin__core(call));
     const uint64_t oldest_us = hlc_wall_us(from->oldest);
@@ -27,6 +27,9 @@ static Lightcone__V1__TopicTally *convert(struct admin_call *call, const char *n
     to->keys_parked = from->sums[COMMAND_SUM_PARKED];
     to->keys_not_due = from->sums[COMMAND_SUM_NOT_DUE];
     to->oldest_age_us = oldest_us != 0 && oldest_us < wall_us ? wall_us - oldest_us : 0;
+    if (!is_paused && from->due_us != 0 && from->due_us < wall_us) {
+        to->due_age_us = wall_us - from->due_us;
+    }
     to->consumers = from->consumers;
     to->reason = from->reason;
     return to;
@@ -40,7 +43,8 @@ static void reply(struct admin_call *call, struct command_tally *tallies) {
     for (uint32_t i = 0; i < keyspace->topic_count; i++) {
         const uint32_t id = catalog_topic_at(keyspace, i);
         if (id == 0 || (call->topic_id != 0 && id != call->topic_id)) { continue; }
-        topics[response.n_topics++] = convert(call, keyspace->topics[i], &tallies[i]);
+        topics[response.n_topics++] =
+            convert(call, keyspace->topics[i], keyspace->settings[i].paused, &tallies[i]);
     }
     if (call->topic_id != 0 && response.n_topics == 0) {
         admin__fail(call, STATUS_NOT_FOUND, "topic", "the topic was deleted");

@@ -6,6 +6,7 @@
 #include <string.h>
 
 enum { ROOM = 256, ROOM_SIZE = 4 << 20, ROOM_SIZE_MAX = 16 << 20, ANSWERS_MAX = 10000 };
+enum { HEARTBEAT_MS_MIN = 100 };
 #define LOST_TEXT \
     "some acknowledgments did not reach a leader; their outbox messages may be redelivered"
 
@@ -42,6 +43,7 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
     const struct catalog_keyspace *keyspace;
     struct slice name = SLICE_EMPTY;
     struct slice topic = SLICE_EMPTY;
+    uint32_t heartbeat_ms = 0;
     struct proto_reader r;
     proto_reader_init(&r, request);
     for (struct proto_field field; proto_next(&r, &field);) {
@@ -50,6 +52,7 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
         if (field.number == 3) { topic = proto_get_bytes(&r, &field); }
         if (field.number == 4) { config->room = proto_get_uint32(&r, &field); }
         if (field.number == 5) { config->room_size = proto_get_uint32(&r, &field); }
+        if (field.number == 9) { heartbeat_ms = proto_get_uint32(&r, &field); }
         if (field.number == 7) {
             config->progress = proto_get_bool(&r, &field) ? stream__wake : NULL;
         }
@@ -59,6 +62,10 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "room must be at most %d, and room_bytes at most %d", COMMAND_TAKE_ROOM_MAX,
                        ROOM_SIZE_MAX);
+    }
+    if (heartbeat_ms != 0 && heartbeat_ms < HEARTBEAT_MS_MIN) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "heartbeat_ms must be 0 or at least %d",
+                       HEARTBEAT_MS_MIN);
     }
     enum status st = stream__keyspace(&self->stream, name, config->keyspace, &keyspace, err);
     // A consumer gets the effects of any key, and its answers remove them.
@@ -77,6 +84,7 @@ static enum status subscribe(struct subscriber *self, struct slice request, stru
     if (config->topic == 0) { return node_core_not_found(self->stream.core, "topic", topic, err); }
     memcpy(self->topic, keyspace->topics[command_topic_slot(config->topic)], sizeof(self->topic));
     self->subscription = subscription_open(node_core_subscriptions(self->stream.core), config);
+    subscription_expect_heartbeats(self->subscription, heartbeat_ms * UINT64_C(1000000));
     return STATUS_OK;
 }
 
@@ -85,6 +93,7 @@ static enum status take(struct stream *stream, struct slice request, struct err 
     if (self->subscription == NULL && subscribe(self, request, err) != STATUS_OK) {
         return err->status;
     }
+    subscription_heard(self->subscription);
     uint8_t key[SHARD_KEY_SIZE_MAX];
     uint32_t count = 0;
     struct proto_reader r;

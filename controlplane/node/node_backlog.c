@@ -1,18 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
-// No replica keeps a count of its effects, so their keys are walked. Values are not read.
+// No replica keeps a count of its effects, so their keys are walked. Only the first record of a
+// key is read, and only if it can be its topic's oldest due message.
 #include "controlplane/node/node_backlog.h"
 
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/outbox/outbox.h"
 
 #include <string.h>
 
 enum { STEP_SIZE = 1000, REST_TIMES = 100 };  // a shard costs a step as much as a record
-#define PASS_NS UINT64_C(1000000000)
+enum { READ_UNIT_SIZE = 4096 };               // and so does reading this many bytes
+enum { OVERDUE_US = 1000000 };                // a shorter wait does not claim a series
+#define OTHER_LABEL "(other)"
+#define PASS_NS     UINT64_C(1000000000)
 // A step in which the process was paused must not silence the gauges for a hundred times as long.
 #define REST_NS_MAX UINT64_C(5000000000)
+
+static const struct catalog_keyspace *keyspace_of(const struct node_core *core,
+                                                  const struct shard_descriptor *shard) {
+    return catalog_keyspace_shown(core->catalog, shard_keyspace_of(bytes_slice(shard->start)));
+}
 
 static bool is_counted(const struct node_core *core, const struct shard_descriptor *shard) {
     const struct replica *replica = replica_table_find(core->table, shard->id);
@@ -21,15 +32,77 @@ static bool is_counted(const struct node_core *core, const struct shard_descript
     if (replica == NULL || !replica_is_ready(replica) || start.size < SHARD_KEYSPACE_PREFIX_SIZE) {
         return false;
     }
-    const struct catalog_keyspace *keyspace =
-        catalog_keyspace_shown(core->catalog, shard_keyspace_of(start));
+    const struct catalog_keyspace *keyspace = keyspace_of(core, shard);
     return keyspace != NULL && keyspace->topic_count > 0;
+}
+
+// The name of a home includes its region, which is arbitrary text.
+static bool is_valid_label(const char *text) {
+    const size_t size = strlen(text);
+    return size <= CATALOG_KEYSPACE_NAME_SIZE_MAX && strcspn(text, "\"\\\n") == size;
+}
+
+static void lower(uint64_t *due_us, uint64_t other_us) {
+    if (*due_us == 0 || other_us < *due_us) { *due_us = other_us; }
+}
+
+// Returns the number of bytes read.
+static size_t note_due(struct node_backlog *self, const struct catalog_keyspace *keyspace,
+                       struct outbox_walk *walk) {
+    const uint64_t line = hash64(walk->at.key, walk->at.topic);
+    const bool is_first = line != self->line;
+    const uint32_t slot = command_topic_slot(walk->at.topic);
+    uint64_t *due_us = &self->due_us[slot];
+    struct command_outbox_row row;
+    struct slice record;
+    self->line = line;
+    if (!is_first || catalog_topic_at(keyspace, slot) != walk->at.topic ||
+        keyspace->settings[slot].paused ||
+        (*due_us != 0 && *due_us <= hlc_wall_us(walk->at.position.commit)) ||
+        outbox_walk_read(walk, &record, &row) != STATUS_OK) {
+        return 0;
+    }
+    lower(due_us, outbox_due_us(&walk->at, &row));
+    return record.size;
+}
+
+static struct node_backlog_series *series_of(struct node_backlog *self, const char *keyspace,
+                                             const char *topic) {
+    if (!is_valid_label(keyspace) || !is_valid_label(topic)) {
+        return &self->series[NODE_BACKLOG_SERIES_MAX];
+    }
+    const uint64_t name = hash64(slice_from_string(topic), hash64(slice_from_string(keyspace), 0));
+    uint32_t i = 0;
+    while (i < self->series_count && self->series[i].name != name) {
+        i++;
+    }
+    if (i == self->series_count && i < NODE_BACKLOG_SERIES_MAX) {
+        self->series[self->series_count++] = (struct node_backlog_series){
+            .name = name, .metric = metric_of(METRIC_outbox_due_seconds, keyspace, topic)};
+    }
+    return &self->series[i];
+}
+
+static void end_shard(struct node_backlog *self, struct node_core *core,
+                      const struct catalog_keyspace *keyspace) {
+    const uint64_t wall_us = node_core_wall_us(core);
+    for (uint32_t slot = 0; slot < keyspace->topic_count; slot++) {
+        const uint64_t due_us = self->due_us[slot];
+        if (due_us != 0 && due_us < wall_us - OVERDUE_US && catalog_topic_at(keyspace, slot) != 0) {
+            lower(&series_of(self, keyspace->name, keyspace->topics[slot])->due_us, due_us);
+        }
+    }
 }
 
 // Returns whether the shard is done. An unreadable record ends it; deliveries report that.
 static bool walk_shard(struct node_backlog *self, struct node_core *core,
                        const struct shard_descriptor *shard, uint32_t *room) {
-    if (self->at.key.size == 0) { self->at.key = bytes_slice(shard->start); }
+    const struct catalog_keyspace *keyspace = keyspace_of(core, shard);
+    if (self->at.key.size == 0 || shard_keyspace_of(self->at.key) != keyspace->id) {
+        self->at = (struct command_effect){.key = bytes_slice(shard->start)};
+        self->line = 0;
+        memset(self->due_us, 0, sizeof(self->due_us));
+    }
     struct outbox_walk walk;
     outbox_walk_open(&walk, apply_effects(core->apply, shard->id), self->at);
     enum status st = STATUS_OK;
@@ -42,12 +115,32 @@ static bool walk_shard(struct node_backlog *self, struct node_core *core,
         }
         const struct hlc_ts commit = walk.at.position.commit;
         self->oldest = self->count++ == 0 ? commit : hlc_smaller(self->oldest, commit);
+        *room -= (uint32_t)min_u64(note_due(self, keyspace, &walk) / READ_UNIT_SIZE, *room - 1);
     }
     memmove(self->key, walk.at.key.data, walk.at.key.size);
     self->at = walk.at;
     self->at.key.data = self->key;
     outbox_walk_close(&walk);
-    return *room > 0 && st != STATUS_NOT_CACHED;
+    if (*room == 0 || st == STATUS_NOT_CACHED) { return false; }
+    end_shard(self, core, keyspace);
+    return true;
+}
+
+static void publish_due(struct node_backlog *self, uint64_t wall_us) {
+    struct node_backlog_series *other = &self->series[NODE_BACKLOG_SERIES_MAX];
+    if (other->metric == NULL) {
+        other->metric = metric_of(METRIC_outbox_due_seconds, OTHER_LABEL, OTHER_LABEL);
+    }
+    for (struct node_backlog_series *it = self->series; it <= other; it++) {
+        if (it->due_us != 0 && it->due_us < wall_us) {
+            metric_set(it->metric, (int64_t)(wall_us - it->due_us) * 1000);
+        } else if (it == other) {
+            metric_set(it->metric, 0);
+        } else if (it->metric != NULL) {
+            metric_retire(it->metric);
+        }
+        it->due_us = 0;
+    }
 }
 
 static void publish(const struct node_backlog *self, struct node_core *core) {
@@ -73,6 +166,7 @@ void node_backlog_step(struct node_backlog *self, struct node_core *core, uint64
     self->due_ns = now_ns + (rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX);
     if (self->position < count) { return; }
     publish(self, core);
+    publish_due(self, node_core_wall_us(core));
     self->due_ns += PASS_NS;
     self->position = 0;
     self->count = 0;

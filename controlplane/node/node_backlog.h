@@ -8,6 +8,17 @@
 
 #include "controlplane/node/node_core.h"
 
+struct metric;
+
+// Series are never freed, so topics beyond the first this many with a backlog share one.
+enum { NODE_BACKLOG_SERIES_MAX = 256 };
+
+struct node_backlog_series {
+    uint64_t name;  // a hash of the labels
+    struct metric *metric;
+    uint64_t due_us;  // of its oldest due message in this pass; 0 = none
+};
+
 struct node_backlog {
     uint64_t due_ns;
     uint32_t position;         // of the shard in the catalogue
@@ -16,6 +27,10 @@ struct node_backlog {
     uint64_t count;
     uint64_t dead_count;
     struct hlc_ts oldest;
+    uint64_t line;                        // a hash of the key and topic of `at`
+    uint64_t due_us[COMMAND_TOPICS_MAX];  // in this shard, by slot; 0 = none
+    uint32_t series_count;
+    struct node_backlog_series series[NODE_BACKLOG_SERIES_MAX + 1];  // the last is the shared one
 };
 
 // Goes on counting when it is due, and sets the gauges at the end of a pass.

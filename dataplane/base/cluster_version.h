@@ -94,6 +94,7 @@ enum cluster_version {
     CLUSTER_VERSION_DATA_REPAIR = CLUSTER_VERSION_12,    // a corrupt data store is rebuilt
     CLUSTER_VERSION_LOW_BALLAST = CLUSTER_VERSION_12,    // heartbeats report a low ballast
     CLUSTER_VERSION_STORED_GRANTS = CLUSTER_VERSION_12,  // nodes sync and trust their grants
+    CLUSTER_VERSION_DUE_AGE = CLUSTER_VERSION_12,        // tallies report the oldest due message
     CLUSTER_VERSION_DETOURS = CLUSTER_VERSION_12,        // messages bypass a broken link
     CLUSTER_VERSION_FIRST_QUORUM = CLUSTER_VERSION_12,   // new shards may start on leaving nodes
     CLUSTER_VERSION_HOME_QUORUM = CLUSTER_VERSION_12,    // a new home starts with a live quorum

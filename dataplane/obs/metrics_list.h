@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // metrics_list.h - every metric of a node: X(TYPE, name, help, labels...).
 // Invariants: counters end in _total, histograms in _duration_seconds; a name with "_seconds" is
-//             fed nanoseconds; no label takes a value that a client chooses, or a shard.
+//             fed nanoseconds; no label takes a shard, or an unbounded set of values.
 // Ownership:  constants.
 // Thread:     any.
 // See:        dataplane/obs/README.md; docs/reference/metrics.md "Metrics"
@@ -94,6 +94,8 @@ X(COUNTER, home_sent_bytes_total, "Bytes sent to other homes.", NULL)           
 X(COUNTER, home_stock_transfers_total, "Transfers of stock to other homes.", NULL)                 \
 X(GAUGE, outbox_pending_messages, "Pending messages on shards this node leads.", NULL)             \
 X(GAUGE, outbox_oldest_seconds, "Age of the oldest pending message.", NULL)                        \
+X(GAUGE, outbox_due_seconds,                                                                       \
+  "How long the oldest due message has gone unacknowledged.", "keyspace", "topic")                 \
 X(GAUGE, outbox_dead_letters, "Dead letters on shards this node leads.", NULL)                     \
 X(COUNTER, outbox_deliveries_total, "Message deliveries, by consumer response.", "result")
 // clang-format on

@@ -127,3 +127,10 @@ groups:
         annotations:
           summary: "Nodes have been running different releases for a day"
           runbook: docs/OPERATIONS.md#twoversions
+      - alert: QueueStalled
+        expr: max by (keyspace, topic) (lightcone_outbox_due_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A message of topic {{ $labels.topic }} in keyspace {{ $labels.keyspace }} has been due for {{ $value | humanizeDuration }}"
+          runbook: docs/OPERATIONS.md#queuestalled

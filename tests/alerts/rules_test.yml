@@ -173,3 +173,13 @@ tests:
     promql_expr_test:
       - {expr: &TwoVersions 'count by (instance) (ALERTS{alertname="TwoVersions",alertstate="firing"})', eval_time: 25h, exp_samples: []}
       - {expr: *TwoVersions, eval_time: 26h, exp_samples: [{labels: '{}', value: 1}]}
+  - name: QueueStalled
+    interval: 30s
+    input_series:
+      # The shard's leader changes while the alert is pending.
+      - {series: 'lightcone_outbox_due_seconds{instance="a",keyspace="shop",topic="mail"}', values: '15+30x24 stale'}
+      - {series: 'lightcone_outbox_due_seconds{instance="b",keyspace="shop",topic="mail"}', values: '_x25 765+30x15'}
+      - {series: 'lightcone_outbox_due_seconds{instance="a",keyspace="shop",topic="busy"}', values: '60x40'}
+    promql_expr_test:
+      - {expr: &QueueStalled 'count by (topic) (ALERTS{alertname="QueueStalled",alertstate="firing"})', eval_time: 14m, exp_samples: []}
+      - {expr: *QueueStalled, eval_time: 16m, exp_samples: [{labels: '{topic="mail"}', value: 1}]}

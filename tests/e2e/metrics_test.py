@@ -12,7 +12,7 @@ import grpc
 import procfs
 from cluster import LIGHTCONE, Cluster, cli, get, put, put_request, wait
 from scrape import page, series, total
-from stubs import pb
+from stubs import pb, rpc
 
 PTRACE_SEIZE, PTRACE_INTERRUPT, PTRACE_DETACH, WAIT_FOR_THREADS = 0x4206, 0x4207, 17, 0x40000000
 
@@ -81,6 +81,31 @@ class CountTest(unittest.TestCase):
         self.addCleanup(sender.kill)
         wait(lambda: total(self.nodes, "outbox_pending_messages") == 0 == total(self.nodes, "outbox_oldest_seconds"), 60, "an empty outbox")
         self.assertGreaterEqual(total(self.nodes, 'outbox_deliveries_total{result="done"}'), 2500)
+
+    def test_only_due_messages_age(self):
+        # Regression: a reminder for next week looked like a stuck job, and no gauge named the topic.
+        topics = ("stuck", "later", "paused")
+        for topic in topics:
+            cli("outbox", "topics", "create", "t", topic, address=self.cluster.addresses)
+            self.addCleanup(cli, "outbox", "topics", "delete", "t", topic, "--force", address=self.cluster.addresses)
+        self.node.admin.TopicAlter(pb.TopicAlterRequest(keyspace="t", name="paused", paused=True), timeout=30)
+        scheduled = pb.Effect(topic="later", key=b"a", not_before=put(self.node, "t", b"a", b"1").timestamp + (3600 * 10**6 << 12))
+        effects = [scheduled, *(pb.Effect(topic=topic, key=b"a") for topic in topics)]
+        self.node.data_service.Commit(pb.CommitRequest(keyspace="t", mutations=[pb.Mutation(emit=it) for it in effects]), timeout=30)
+
+        def aged():
+            return {name for node in self.nodes for name, age in series(node).items() if name.startswith("outbox_due") and age and "mail" not in name}
+        wait(aged, 60, "a due message")
+        self.assertEqual(aged(), {'outbox_due_seconds{keyspace="t",topic="stuck"}'})
+        outbox = rpc.OutboxStub(self.node.channel)
+        keyspace_id = next(it.id for it in self.node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=30).keyspaces if it.name == "t")
+        tallies = [outbox.Tally(pb.OutboxTallyRequest(keyspace_id=keyspace_id, topic=topic), timeout=30).topics for topic in topics]
+        self.assertEqual([(it.topic, it.due_age_us > 0) for it, in tallies], [("stuck", True), ("later", False), ("paused", False)])
+        self.assertRaisesRegex(grpc.RpcError, "NOT_FOUND", outbox.Tally, pb.OutboxTallyRequest(keyspace="t", topic="none"), timeout=30)
+        waiting, = outbox.Show(pb.OutboxShowRequest(keyspace="t", topic="stuck"), timeout=30).effects
+        effect = pb.EffectRef(topic="stuck", key=b"a", position=waiting.position)
+        outbox.Amend(pb.OutboxAmendRequest(keyspace_id=keyspace_id, amendment=pb.AMENDMENT_SKIP, effects=[effect]), timeout=30)
+        wait(lambda: not aged(), 60, "no due message")
 
     def test_peers_stores_and_the_process(self):
         put(self.node, "t", b"a", b"1")

@@ -141,6 +141,7 @@ TABLE = [
     "//tests/unit/txn/crdt:crdt_progress_test",
     "//tests/unit/txn/crdt:crdt_test",
     "//tests/unit/txn/dispatch:dispatch_memory_test",
+    "//tests/unit/txn/dispatch:dispatch_stall_test",
     "//tests/unit/txn/dispatch:dispatch_test",
     "//tests/unit/txn/gateway:gateway_claim_test",
     "//tests/unit/txn/gateway:gateway_expiry_test",

@@ -9,6 +9,8 @@
 enum { REFUSALS_MAX = 1000, VISIBILITY_MS_MIN = 100, VISIBILITY_MS_MAX = 12 * 3600 * 1000 };
 enum { DELIVERIES_MAX = 1000 };
 enum { IS_PAUSED = 1, HAS_DELIVERIES_MAX = 2, IS_CLOSED = 4, FLAGS_END = 8 };
+// What follows the tallies of a page: its end, or first the due time of a slot.
+enum { TALLY_END = 0, TALLY_DUE = 2 };
 
 enum status command_topic_check(const struct command_topic *self, struct err *err) {
     if (self->refusals_max > REFUSALS_MAX) {
@@ -82,6 +84,12 @@ void command_tally_encode(struct codec_writer *w, const struct command_tally *ta
         codec_put_slice(w, slice_from_string(it->reason));
     }
     codec_put_u32(w, next->topic);
+    for (uint8_t slot = 0; slot < COMMAND_TOPICS_MAX; slot++) {
+        if (tallies[slot].due_us == 0) { continue; }
+        codec_put_u8(w, TALLY_DUE);
+        codec_put_u8(w, slot);
+        codec_put_varint(w, tallies[slot].due_us);
+    }
     command_outbox_end_encode(w, (struct command_outbox_place){next->key, next->position});
 }
 
@@ -105,6 +113,12 @@ enum status command_tally_add(struct slice page, struct command_tally *tallies,
         }
     }
     request->topic = codec_get_u32(&r);
-    if (command__get_bool(&r)) { codec_fail(&r); }
+    uint8_t tag = codec_get_u8(&r);
+    for (; tag == TALLY_DUE; tag = codec_get_u8(&r)) {
+        struct command_tally *it = &tallies[command__get_enum(&r, 0, COMMAND_TOPICS_MAX)];
+        const uint64_t due_us = codec_get_varint(&r);
+        if (it->due_us == 0 || due_us < it->due_us) { it->due_us = due_us; }
+    }
+    if (tag != TALLY_END) { codec_fail(&r); }
     return command_outbox_end_decode(&r, &request->from);
 }

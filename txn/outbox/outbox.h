@@ -50,6 +50,9 @@ void outbox_walk_skip(struct outbox_walk *self, uint32_t topic);
 // Reads the record found. Views live until the walk moves.
 NODISCARD enum status outbox_walk_read(struct outbox_walk *self, struct slice *out_record,
                                        struct command_outbox_row *out);
+// Returns the wall time from which the first message of a key is due: the latest of its commit, its
+// `not_before` and the end of its backoff. It depends only on the record, so all leaders agree.
+uint64_t outbox_due_us(const struct command_effect *effect, const struct command_outbox_row *row);
 
 // Writes a page, which ends at the shard's `border` (empty = none) at the latest. Effects are due
 // by the clock `now`. STATUS_CORRUPT, STATUS_IO; the writer's status. STATUS_NOT_CACHED: retry.

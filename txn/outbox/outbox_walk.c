@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "txn/outbox/outbox.h"
 
 void outbox_walk_open(struct outbox_walk *self, struct outbox_index *index,
@@ -44,4 +46,10 @@ enum status outbox_walk_read(struct outbox_walk *self, struct slice *out_record,
     const enum status st = outbox_reader_value(&self->reader, out_record);
     if (st != STATUS_OK) { return st; }
     return command_outbox_record_decode(*out_record, self->at.topic >= COMMAND_TOPIC_DEAD, out);
+}
+
+uint64_t outbox_due_us(const struct command_effect *effect, const struct command_outbox_row *row) {
+    const uint64_t commit_us = hlc_wall_us(effect->position.commit);
+    if (MUTANT(SCHEDULED_COUNTS_AS_DUE)) { return commit_us; }
+    return max_u64(commit_us, max_u64(hlc_wall_us(row->emit.not_before), row->retry.due_us));
 }

@@ -12,7 +12,8 @@
 enum {
     OVERDUE_NS = COMMAND_TAKE_HOLD_NS + 600000000,
     MEMORY_RETRY_NS = 20000000,
-    TAKE_SIZE_MAX = 64
+    TAKE_SIZE_MAX = 64,
+    MISSED_HEARTBEATS_MAX = 3
 };
 
 // A node that is asked for effects.
@@ -87,6 +88,26 @@ bool subscription_is_stalled(const struct subscription *self) {
     return 2 * silent > self->source_count;
 }
 
+// --- Heartbeats ---
+
+bool subscription__is_frozen(const struct subscription *self) {
+    return self->silence_ns_max != 0 && !MUTANT(FROZEN_CONSUMER_FED) &&
+           env_now(self->table->env) - self->heard_ns > self->silence_ns_max;
+}
+
+void subscription_expect_heartbeats(struct subscription *self, uint64_t interval_ns) {
+    self->silence_ns_max = MISSED_HEARTBEATS_MAX * interval_ns;
+    self->heard_ns = env_now(self->table->env);
+}
+
+void subscription_heard(struct subscription *self) {
+    if (self->silence_ns_max == 0) { return; }
+    if (subscription__is_frozen(self)) {
+        timer_by(self->table->timers, &self->timer, TIMER_AT_ONCE);
+    }
+    self->heard_ns = env_now(self->table->env);
+}
+
 // --- Takes ---
 
 // A page has at least one message, whatever this returns.
@@ -119,6 +140,7 @@ static void send_take(struct subscription *self, const struct source *source,
 static uint32_t share_of(const struct subscription *self, const struct source *source,
                          uint32_t backlogs) {
     if (source->silent || self->held_size >= self->config.room_size) { return 0; }
+    if (subscription__is_frozen(self)) { return 0; }
     if (self->refused_size > 0 && !MUTANT(TAKES_WITHOUT_MEMORY)) { return 0; }
     if (self->exclusive != NULL || (backlogs > 0 && !source->backlog)) { return 0; }
     if (self->expects_exclusive) { return source->backlog && self->free > 0; }

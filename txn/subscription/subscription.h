@@ -48,6 +48,10 @@ struct subscription_config {
 };
 struct subscription *subscription_open(struct subscriptions *table,
                                        const struct subscription_config *config);
+// Stops deliveries whenever three such intervals pass without subscription_heard.
+void subscription_expect_heartbeats(struct subscription *self, uint64_t interval_ns);
+// Notes that the consumer has sent a request.
+void subscription_heard(struct subscription *self);
 // Takes an answer within the limits of command_act, for any effect of the topic.
 void subscription_answer(struct subscription *self, const struct command_act *act);
 // Returns how many of the first answers have taken effect.

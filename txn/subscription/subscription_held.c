@@ -145,6 +145,11 @@ static struct held *hold(struct subscription *self, const struct command_effect 
 
 // --- Deliveries ---
 
+// A frozen consumer would let each delivery time out, which counts against the message.
+static bool may_deliver(const struct subscription *self) {
+    return self->free > 0 && !subscription__is_frozen(self);
+}
+
 static void deliver(struct subscription *self, struct held *held,
                     const struct command_outbox_row *row) {
     const size_t size =
@@ -166,12 +171,12 @@ void subscription__accept(struct subscription *self, const struct command_outbox
         COMMAND_UNSTARTED, {row->key, self->config.topic, row->position}, .delivery.tries = tries};
     struct held *held = find(self, &back.effect);
     if (held != NULL && is_claimed(held)) {  // a duplicate
-        if (held->active && self->free == 0 && tries > held->tries) {
+        if (held->active && !may_deliver(self) && tries > held->tries) {
             report(self, back);
             return;
         }
         if (tries > held->tries) { held->tries = tries; }
-        if (held->active && self->free > 0) { deliver(self, held, row); }
+        if (held->active && may_deliver(self)) { deliver(self, held, row); }
         return;
     }
     const bool exclusive =
@@ -188,7 +193,7 @@ void subscription__accept(struct subscription *self, const struct command_outbox
         self->refused_size = encoded.size;
     }
     // There is no room if the page was overdue.
-    if (!fits || self->free == 0 || self->exclusive != NULL || back.later_ms != 0) {
+    if (!fits || !may_deliver(self) || self->exclusive != NULL || back.later_ms != 0) {
         report(self, back);
         return;
     }
@@ -206,7 +211,7 @@ void subscription__accept(struct subscription *self, const struct command_outbox
 void subscription__deliver_deferred(struct subscription *self) {
     struct held *held = self->exclusive;
     if (held == NULL || held->deferred == NULL || self->active > 0) { return; }
-    if (self->free == 0 || settings(self).paused) {
+    if (!may_deliver(self) || settings(self).paused) {
         report_held(held, (struct command_act){.kind = COMMAND_UNSTARTED});
         give_up(self, held);
         return;

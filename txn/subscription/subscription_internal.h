@@ -21,6 +21,8 @@ struct subscription {
     struct subscription_answers answers;
     struct buf message;
     struct timer timer;
+    uint64_t silence_ns_max;  // after which the consumer counts as frozen; 0 = it never does
+    uint64_t heard_ns;
     bool closing;
     bool interrupted;
     void (*closed)(void *ctx, bool kept);
@@ -46,6 +48,7 @@ static inline bool subscription__has_memory(const struct subscription *self, siz
            self->config.has_memory(self->config.ctx, size);
 }
 
+bool subscription__is_frozen(const struct subscription *self);
 // Delivers, defers or hands back a row of a page. `encoded` is the row and its tries.
 void subscription__accept(struct subscription *self, const struct command_outbox_row *row,
                           uint32_t tries, struct slice encoded);

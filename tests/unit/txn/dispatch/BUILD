@@ -23,3 +23,13 @@ lightcone_cc_test(
         "//txn/subscription",
     ],
 )
+
+lightcone_cc_test(
+    name = "dispatch_stall_test",
+    srcs = ["dispatch_stall_test.c"],
+    deps = [
+        "//tests/unit/txn/router:router_world",
+        "//txn/dispatch",
+        "//txn/subscription",
+    ],
+)
