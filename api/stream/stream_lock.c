@@ -83,9 +83,12 @@ static void respond(struct waiter *self, struct hlc_ts token) {
 }
 
 static void refuse(struct waiter *self) {
+    uint8_t copy[SHARD_KEY_SIZE_MAX];  // ending the stream frees the key
+    const struct slice key =
+        slice_make(memcpy(copy, self->key.data, self->key.size), self->key.size);
     stream__fail(
         &self->stream,
-        &(struct rpc_error){STATUS_INVALID_ARGUMENT, "key", .key = shard_user_key(key_of(self)),
+        &(struct rpc_error){STATUS_INVALID_ARGUMENT, "key", .key = shard_user_key(key),
                             .message = SLICE_LITERAL("the key holds a value that is not a lock")});
 }
 

@@ -127,7 +127,7 @@ struct stream_rows *stream_rows_open(struct stream *stream, struct slice start, 
         .start = slice_make(memcpy(self->start, start.data, start.size), start.size),
         .end = slice_make(memcpy(self->end, end.data, end.size), is_bounded ? end.size : 0),
         .row_limit = FIRST_PAGE_ROWS,
-        .types = node_core_cluster_version(stream->core) >= CLUSTER_VERSION_5};
+        .types = node_core_cluster_version(stream->core) >= CLUSTER_VERSION_TYPED_VALUES};
     self->timer = (struct timer){.fire = fetch, .ctx = self};
     buf_init(&self->payload, PAYLOAD_SIZE_MAX);
     fetch_in(self, delay_ns);

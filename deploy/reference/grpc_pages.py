@@ -12,12 +12,13 @@ from page_kit import ROOT, Pages, inline, page, prose, table
 SOURCE = "api/proto/lightcone.proto"
 # Each page's title, and patterns for its RPCs and types. Any other type goes on the first page that uses it.
 TOPICS = {
-    "common": ("Headers and errors", "ResponseHeader ErrorDetail"),
+    "common": ("Headers and errors", "Data.Hello ResponseHeader ErrorDetail"),
     "reads": ("Reads and scans", "Data.Read Data.Scan Data.Count"),
     "commits": ("Commits and batches", "Data.Commit Data.TxnStatus Data.Batch"),
     "mutations": ("Conditions and mutations", "Condition Mutation MergeType"),
     "transactions": ("Interactive transactions", "Data.Transact"),
     "watch": ("Change streams and key history", "Data.Watch Admin.KeyHistory"),
+    "locks": ("Locks", "Data.Acquire Data.Observe"),
     "outbox": ("Outbox delivery", "Outbox.*"),
     "topics": ("Outbox topics", "Admin.Topic*"),
     "cluster": ("Cluster management", "Admin.ClusterInit Admin.ClusterStatus Admin.ClusterUpgrade Admin.ClusterSettings Admin.OpList"),

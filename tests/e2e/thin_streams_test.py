@@ -11,9 +11,10 @@ from typing import Any
 import grpc
 
 from cluster import Cluster, Node, detail, get, wait
+from consumer import Consumer
 from secure import SecureCluster
 from stubs import pb, rpc
-from topic_case import TopicCase, put
+from topic_case import TopicCase, emit, put
 
 import lightcone
 
@@ -172,6 +173,7 @@ class StreamTest(Case):
         for fields in ({"key": b""}, {"key": bytes(4097)}, {"owner": bytes(9)}, {"text": bytes(1025)}, {"ttl_ms": 99}, {"ttl_ms": 86400001},
                        {"txn_id": b""}, {"txn_id": bytes(16)}, {"key": b"plain"}, {"key": b"upper", "wait_ms": 600000}):
             self.assertEqual(status_of(lambda: self.acquire(**fields)), "INVALID_ARGUMENT", fields)
+        self.assertEqual(detail(self.waiter(acquisition(self.name, key=b"plain")).exception()).key, b"plain")
         self.assertEqual(status_of(lambda: self.acquire(hlc=2**63 + 2**62)), "CLOCK_AHEAD")
         call = self.observe()
         next(call)
@@ -259,6 +261,21 @@ class StreamTest(Case):
 
 
 class FaultTest(Case):
+    def test_a_frozen_consumer_does_not_dead_letter_a_message(self) -> None:
+        self.assertEqual(status_of(Consumer(self, heartbeat_ms=99).take), "INVALID_ARGUMENT")
+        self.alter(visibility_ms=400, deliveries_max=2)
+        frozen = Consumer(self, heartbeat_ms=100)
+        self.commit(emit(b"a", b"healthy"))
+        for _ in range(5):  # heartbeats of the node, which outlast the visibility timeout and the backoff
+            next(frozen.call)
+        self.assertEqual(self.show(dead=True), [])
+        self.alter(visibility_ms=600000)
+
+        def beat() -> bool:
+            frozen.requests.put(pb.SubscribeRequest())
+            return bool(next(frozen.call).effects)
+        wait(beat, 60)
+
     def test_a_mirror_gets_each_change_once_while_nodes_die(self) -> None:
         db, done = self.client(), threading.Event()
         self.commit(put(b"a", b"0"), put(b"q", b"0"))
@@ -303,11 +320,11 @@ class FaultTest(Case):
 
 class RefusalTest(unittest.TestCase):
     def test_a_lock_needs_ttls(self) -> None:
-        for extra, fields in (("dev_max_cluster_version: 9", {}), ("region: eu", {"everywhere": True})):
+        for extra, fields in (("dev_max_cluster_version: 9", {}), ("", {"everywhere": True})):
             with Cluster(1, extra=extra) as cluster:
                 node = cluster.found().nodes[0]
                 node.admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="t", replicas=1, **fields), timeout=30)
-                name = "t@eu" if fields else "t"
+                name = "t@" + node.admin.NodeList(pb.NodeListRequest(), timeout=30).nodes[0].region if fields else "t"
                 commit = pb.CommitRequest(keyspace=name, mutations=[put(KEY, b"0" * 32)])
                 wait(lambda: status_of(lambda: node.data_service.Commit(commit, timeout=30)) == "OK")
                 commit = pb.CommitRequest(keyspace=name, mutations=[pb.Mutation(put_expiring={"key": KEY, "ttl_ms": 100})])
@@ -321,8 +338,7 @@ class RefusalTest(unittest.TestCase):
         for name in ("t", "next"):
             cluster.create(name, 1, replicas=1)
             node.data_service.Acquire(acquisition(name, text=name.encode()), timeout=30)
-        grant = {"user": "app", "role": pb.ROLE_WRITER, "keyspace": "t", "prefix": b"l"}
-        node.admin.GrantAdd(pb.GrantAddRequest(**grant), timeout=30)
+        node.admin.GrantAdd(pb.GrantAddRequest(user="app", role=pb.ROLE_WRITER, keyspace="t", prefix=b"l"), timeout=30)
         stub = rpc.DataStub(self.enterContext(cluster.channel(cluster.pki.client("app"))))
         wait(lambda: status_of(lambda: stub.Acquire(acquisition("t"), timeout=30)) == "OK")
         self.assertEqual(status_of(lambda: stub.Acquire(acquisition("t", key=b"other"), timeout=30)), "PERMISSION_DENIED")
@@ -336,7 +352,7 @@ class RefusalTest(unittest.TestCase):
         while mirror.resets == 1:
             mirror.batch()
         self.assertEqual(mirror.rows[KEY][33:], b"next")
-        node.admin.GrantRemove(pb.GrantRemoveRequest(**grant), timeout=30)
+        node.admin.GrantRemove(pb.GrantRemoveRequest(user="app"), timeout=30)
         self.assertEqual([status_of(it) for it in (waiter.result, lambda: list(call), lambda: mirror.until(2**64))], ["PERMISSION_DENIED"] * 3)
 
 
