@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary")
+load("//tests/harness:defs.bzl", "cluster_test")
 
 lightcone_cc_binary(
     name = "driver_c",
@@ -20,3 +21,36 @@ filegroup(
     ],
     visibility = ["//tests:__subpackages__"],
 )
+
+FIXTURES = glob(["*.py"]) + [
+    "driver.mjs",
+    ":driver_c",
+    ":go",
+    "//tests/libraries:fixtures",
+]
+
+# Only the full tier installs Go.
+cluster_test(
+    name = "calls_test",
+    data = FIXTURES,
+    slow = [
+        "AsyncioTest",
+        "GoTest",
+    ],
+)
+
+[
+    cluster_test(
+        name = name,
+        data = FIXTURES + ["//tests/upgrade:former_files"],
+        shard_count = shards,
+        tags = ["full"],
+    )
+    for name, shards in [
+        ("connection_test", 2),
+        ("faults_test", 3),
+        ("released_test", 2),
+        ("secure_test", 1),
+        ("together_test", 2),
+    ]
+]

@@ -49,6 +49,7 @@ cluster_test(
 cluster_test(
     name = "owners_test",
     data = [":fixtures"],
+    tags = ["full"],
 )
 
 cluster_test(
@@ -94,21 +95,6 @@ cluster_test(
         "JavaScriptTest.test_an_acknowledgment_is_sent_before_the_next_handler_blocks",
         "JavaScriptTest.test_idioms",
     ],
-)
-
-cluster_test(
-    name = "contention_test",
-    data = [
-        ":fixtures",
-        "//tests/bench:count_load",
-    ],
-    tags = ["full"],
-)
-
-cluster_test(
-    name = "bank_test",
-    data = [":fixtures"],
-    tags = ["full"],
 )
 
 cluster_test(
@@ -166,9 +152,8 @@ cluster_test(
 )
 
 cluster_test(
-    name = "lost_test",
+    name = "traceparent_test",
     data = [":fixtures"],
-    shard_count = 2,
     tags = ["full"],
 )
 

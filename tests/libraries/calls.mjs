@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import test from 'node:test';
 import * as lightcone from 'lightcone-db';
-import { absent, add, connect, consume, delete as remove, emit, equals, exists, put } from 'lightcone-db';
+import { connect, consume, emit, put } from 'lightcone-db';
 
 const MIB = 1 << 20;
 const db = await connect(undefined, { timeoutMs: 120000 });
@@ -54,17 +54,6 @@ test('scans have their prefix and all pages', async () => {
   }
   await db.delete('bb');
   assert.deepEqual(await texts(db.scan('bb', { at: before })), [['bb', 'bb']]);
-});
-
-test('a commit is all or nothing', async () => {
-  const once = [[put('c/a', ''), add('c/x', 1)], { when: [absent('c/a')], txnId: randomBytes(16) }];
-  assert.equal(await db.commit(...once), await db.commit(...once));
-  for (const [key, more, when] of [['c/a', [], [exists('c/x'), absent('c/a')]], ['c/a', [], [equals('c/a', 'other')]], ['c/i', [], [exists('c/i')]],
-    ['c/x', [add('c/x', -2, { min: 0 })], [exists('c/a')]], ['c/x', [add('c/x', 1, { max: 1 })], []]]) {
-    await assert.rejects(db.commit([put('c/b', 'never'), ...more], { when }), { name: 'ConditionFailed', key: bytes(key) });
-  }
-  await db.commit([remove('c/a')], { when: [equals('c/a', '')] });
-  assert.deepEqual(await texts(db.scan('c/')), [['c/x', '1']]);
 });
 
 test('errors name their cause', async () => {

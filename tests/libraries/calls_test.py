@@ -12,7 +12,7 @@ import unittest
 import lightcone
 from cluster import get
 from library_case import HERE, NODE, LibraryCase, node_project, run
-from lightcone import absent, add, delete, emit, equals, exists, put
+from lightcone import emit, put
 from lightcone.url import parse
 
 MIB = 1 << 20
@@ -59,18 +59,6 @@ class CallsTest(LibraryCase):
         self.db.delete("x")
         self.assertEqual(list(self.db.scan("x", at=before)), [(b"x", b"x")])
 
-    def test_a_commit_is_all_or_nothing(self):
-        db, txn_id = self.db, os.urandom(16)
-        first = db.commit(put("a", ""), add("x", 1), when=[absent("a")], txn_id=txn_id)
-        self.assertEqual(db.commit(put("a", ""), add("x", 1), when=[absent("a")], txn_id=txn_id), first)
-        for key, more, when in ((b"a", [], [exists("x"), absent("a")]), (b"a", [], [equals("a", "other")]), (b"i", [], [exists("i")]),
-                                (b"x", [add("x", -2, min=0)], [exists("a")]), (b"x", [add("x", 1, max=1)], [])):
-            with self.assertRaises(lightcone.ConditionFailed) as caught:
-                db.commit(put("b", "never"), emit("mails", "b"), *more, when=when)
-            self.assertEqual(caught.exception.key, key)
-        db.commit(delete("a"), when=[equals("a", "")])
-        self.assertEqual((list(db.scan()), self.waiting()), ([(b"x", b"1")], []))
-
     def test_errors_name_their_cause(self):
         def refused_in_the_middle(txn):
             txn.put("k" * 4097, "v")
@@ -95,21 +83,6 @@ class CallsTest(LibraryCase):
         self.assertTrue([value for _, value in self.db.scan("x")] == list(values.values()))
         for count in (16, 18):
             self.assertRaises(lightcone.InvalidArgument, self.db.commit, *(put(f"i{number}", bytes(MIB)) for number in range(count)))
-
-    def test_a_transaction_sees_its_writes_and_runs_again_after_a_conflict(self):
-        seen = []
-
-        def body(txn):
-            seen.append(txn.get("a"))
-            if len(seen) == 1:
-                self.db.put("a", "theirs")
-            txn.put("i", "mine")
-            txn.delete("x")
-            txn.add("y", 2)
-            return list(txn.scan())
-        self.db.put("x", "old")
-        rows = [(b"a", b"theirs"), (b"i", b"mine"), (b"y", b"2")]
-        self.assertEqual((self.db.transact(body, timeout=math.inf), seen, list(self.db.scan())), (rows, [None, b"theirs"], rows))
 
     def test_a_transaction_tells_its_id_and_timestamp(self):
         txn = self.db.transact(lambda txn: txn.put("a", "1") or txn)

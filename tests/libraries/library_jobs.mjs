@@ -58,10 +58,6 @@ const jobs = {
     say({ timestamps: [await write(), await write()] });
   },
 
-  async settle(db, txnId, key) {
-    say({ committed: await db.settle(Buffer.from(txnId, 'hex'), key) !== undefined });
-  },
-
   async scan(db) {
     const rows = [];
     for await (const row of db.scan('', { traceparent })) rows.push(row.map(String));

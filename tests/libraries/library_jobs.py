@@ -80,10 +80,6 @@ def write_twice(db: Database) -> None:
     say(timestamps=[str(db.transact(body).timestamp) for _ in range(2)])
 
 
-def settle(db: Database, txn_id: str, key: str) -> None:
-    say(committed=db.settle(bytes.fromhex(txn_id), key) is not None)
-
-
 def scan(db: Database) -> None:
     say(rows=[[key.decode(), value.decode()] for key, value in db.scan(traceparent=TRACEPARENT)])
 
