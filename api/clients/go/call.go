@@ -21,6 +21,7 @@ const (
 	patienceMax   = 30 * time.Second
 	heartbeat     = 2 * time.Second // the longest that a node leaves a stream silent
 	backoffMax    = 250 * time.Millisecond
+	slowCall      = 500 * time.Millisecond
 	gateSlots     = 256
 	slotBytes     = 32 << 10
 )
@@ -116,8 +117,12 @@ func (c *call) once(method string, request, response proto.Message) *Error {
 		return err
 	}
 	defer c.db.pool.release(c.conn)
+	began := time.Now()
 	if err := c.db.pool.unary(c.ctx, c.conn, method, data, response, c.limits()); err != nil {
 		return err
+	}
+	if time.Since(began) > slowCall+c.hold+2*c.conn.rtt { // A queue is draining, so the others' turn will come.
+		c.conn.markBusy()
 	}
 	c.db.calls.progress()
 	c.db.note(response)

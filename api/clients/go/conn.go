@@ -78,7 +78,12 @@ func (c *conn) close(reason string) {
 
 func (c *conn) usable() bool { return !c.stale.Load() && !c.socket.broken.Load() }
 
-// busy reports whether the connection is moving bulk data, behind which a response may be queued.
+func (c *conn) markBusy() {
+	now := time.Now()
+	c.busyAt.Store(&now)
+}
+
+// busy reports whether the connection is working off a backlog, behind which a response may be queued.
 func (c *conn) busy() bool {
 	at := c.busyAt.Load()
 	return at != nil && time.Since(*at) < time.Second

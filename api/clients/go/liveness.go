@@ -43,8 +43,8 @@ func (p *pool) supervise(c *conn) {
 // sample notes whether the connection is moving bulk data.
 func (s *supervisor) sample(uploading bool) {
 	moved := s.conn.socket.read.Load() + s.conn.socket.written.Load()
-	if now := time.Now(); uploading || moved-s.moved > bulkBytes {
-		s.conn.busyAt.Store(&now)
+	if uploading || moved-s.moved > bulkBytes {
+		s.conn.markBusy()
 	}
 	s.moved = moved
 }

@@ -19,7 +19,7 @@ import (
 
 const (
 	watchdogTick = 100 * time.Millisecond
-	busyDiscount = 20 // how much slower patience runs out while the connection moves bulk data
+	busyDiscount = 20 // how much slower patience runs out while the connection is busy
 )
 
 type traceparentKey struct{}

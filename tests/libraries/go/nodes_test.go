@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/h2c"
@@ -83,4 +84,25 @@ func TestAHomeIsChosenOnce(t *testing.T) {
 	must(db.Commit(ctx, lightcone.Add("n", 1)))
 	equal(t, []any{must(db.Home(ctx)), string(must(db.Get(ctx, "n"))), keysOf(db)}, []any{"carts@region1", "2", []string{"n"}})
 	fails(t, failure(db.Lock(ctx, "lock", lightcone.LockOptions{})), lightcone.ErrInvalidArgument, "ordinary keyspace")
+}
+
+// Regression: the tail of a burst moves few bytes, so its calls were abandoned while others completed.
+func TestCallsBehindASlowQueueAreNotResent(t *testing.T) {
+	fresh(t)
+	const count = 50
+	var commits atomic.Int32
+	db := open(t, proxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
+		if strings.HasSuffix(r.URL.Path, "/Commit") {
+			time.Sleep(time.Duration(commits.Add(1)) * 100 * time.Millisecond)
+		}
+		return false
+	}))
+	results := make(chan error)
+	for i := 0; i < count; i++ {
+		go func() { results <- failure(db.Commit(ctx, lightcone.Add("n", 1))) }()
+	}
+	for i := 0; i < count; i++ {
+		equal(t, <-results, nil)
+	}
+	equal(t, commits.Load(), int32(count))
 }
