@@ -50,7 +50,7 @@ def signature_facts(name: str, rest: str) -> Iterator[str]:
     if rest.startswith("?"):
         yield f"{name} is optional"
     yield from (f"{name} option {option}" for group in re.findall(r"\{.*?\}", rest) for option in re.findall(r"(\w+)\?:", group))
-    if rest.startswith(("(", "<")):
+    if re.match(r"(<[^<>]*>)?\(", rest):  # a function, not a generic type
         flat = re.sub(r"\([^()]*\)|\{[^{}]*\}", "", rest.split("(", 1)[1]).split(")")[0]
         parameters = re.findall(r"(\w+)(\??):", flat)
         yield f"{name} requires ({', '.join(parameter for parameter, optional in parameters if not optional)})"
