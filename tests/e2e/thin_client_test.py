@@ -106,8 +106,8 @@ class NodeCase(unittest.TestCase):
 
 class CursorTest(NodeCase):
     def test_every_cursor_resumes_at_the_same_snapshot(self) -> None:
-        options = [{}, {"reverse": True}, {"limit": 4}, {"limit": 5, "reverse": True}, {"start": b"b", "end": b"q"}, {"partial": True},
-                   {"partial": True, "reverse": True, "one_snapshot": False}]
+        options: list[dict[str, Any]] = [{}, {"reverse": True}, {"limit": 4}, {"limit": 5, "reverse": True}, {"start": b"b", "end": b"q"},
+                                         {"partial": True}, {"partial": True, "reverse": True, "one_snapshot": False}]
         scans = [(fields, self.scan(**fields)) for fields in options]
         self.commit(write(b"bb"), write(b"ii"), write(b"pp"), delete(b"i"))
         for fields, pages in scans:
@@ -122,7 +122,8 @@ class CursorTest(NodeCase):
 
     def test_a_cursor_fits_only_its_scan(self) -> None:
         cursor = self.scan()[0].cursor
-        for fields in ({"start": b"a"}, {"end": b"z"}, {"reverse": True}, {"limit": 9}, {"partial": True}, {"at": 1 << 62}):
+        others: list[dict[str, Any]] = [{"start": b"a"}, {"end": b"z"}, {"reverse": True}, {"limit": 9}, {"partial": True}, {"at": 1 << 62}]
+        for fields in others:
             self.assert_invalid("cursor", lambda: self.scan(cursor=cursor, **fields))
         for damaged in (b"x", cursor[:-1], cursor + b"\0", cursor[:9] + bytes([cursor[9] ^ 1]) + cursor[10:]):
             self.assert_invalid("cursor", lambda: self.scan(cursor=damaged))
