@@ -32,14 +32,20 @@ bool lc__standby_replaces(const struct lc_node *node) {
 struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns) {
     struct lc_client *client = node->client;
     node->doubted = true;
+    struct lc_node *best = node;
+    uint32_t best_rank = UINT32_MAX;
+    const uint32_t first = client->standby_rotor++;
     for (uint32_t i = 0; i < client->node_count; i++) {
-        struct lc_node *other = client->nodes[client->standby_rotor++ % client->node_count];
+        struct lc_node *other = client->nodes[(first + i) % client->node_count];
         const bool is_same = node->id != 0 && lc__link_node(other->link) == node->id;
-        if (may_stand_in(other, node) && !is_same && lc__node_is_usable(other, now_ns)) {
-            return other;
+        const uint32_t rank = 2U * other->distance + (lc__link_health(other->link) != LC_SERVING);
+        if (rank < best_rank && may_stand_in(other, node) && !is_same &&
+            lc__node_is_usable(other, now_ns)) {
+            best = other;
+            best_rank = rank;
         }
     }
-    return node;
+    return best;
 }
 
 void lc__standby_resolve(struct lc_node *node, uint64_t now_ns) {

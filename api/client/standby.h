@@ -11,7 +11,8 @@
 
 // Returns whether the node is not serving, and another can stand in for it.
 bool lc__standby_replaces(const struct lc_node *node);
-// Returns the node to try after this one has declined a request, which may be the same.
+// Returns the node to try after this one has declined a request: the nearest, preferably one that
+// is known to serve. It is the same node if there is no other.
 struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns);
 // Checks the health of a node in doubt, and connects to others if it is not serving. Only on the
 // client's thread; releases the mutex meanwhile.

@@ -237,13 +237,27 @@ static json_t *do_count(void) {
     return st != STATUS_OK ? failed(st) : json_pack("{sI}", "count", (json_int_t)count);
 }
 
+// Release 0.2 reports only the number of the condition, or of the bounded counter after those.
+static struct slice failed_key(const struct lc_commit *commit, uint32_t index) {
+    if (index < commit->condition_count) { return commit->conditions[index].key; }
+    index -= commit->condition_count;
+    for (uint32_t i = 0; i < commit->mutation_count; i++) {
+        const struct lc_mutation *it = &commit->mutations[i];
+        if ((it->merge.has_min || it->merge.has_max) && index-- == 0) { return it->key; }
+    }
+    return SLICE_EMPTY;
+}
+
 static json_t *do_commit(void) {
     struct lc_commit commit = {.keyspace = keyspace};
     commit.txn = has(order, "txn_id") ? bytes(order, "txn_id").data : NULL;
     commit.mutations = mutations(&commit.mutation_count);
     commit.conditions = conditions(&commit.condition_count);
     struct lc_reply reply;
-    (void)!lc_commit_wait(client, &commit, 0, &reply);
+    if (lc_commit_wait(client, &commit, 0, &reply) == STATUS_CONDITION_FAILED &&
+        reply.result.conflict_key.size == 0) {
+        reply.result.conflict_key = failed_key(&commit, reply.result.failed_condition);
+    }
     return outcome(&reply, json_pack("{so}", "timestamp", decimal(reply.result.timestamp)));
 }
 

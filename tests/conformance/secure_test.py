@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """TLS, tokens and grants."""
-import shutil
 
 from case import SHORT, Keyspace, for_clients, put
 from cluster import cli
@@ -32,8 +31,7 @@ class Secure:
         self.fails("UNAUTHENTICATED", self.connect_with(anonymous).get, b"a")
 
     def test_a_node_of_another_ca_is_rejected(self):
-        folder = self.cluster.pki.client("root")
-        shutil.copy(Pki(self.cluster.path / "other").folder / "ca.crt", folder)
+        folder = Pki(self.cluster.path / "other").client("root")
         self.assertIn("certificate", self.fails("UNAUTHENTICATED", self.connect_with(folder, SHORT).commit, put(b"a")).message)
         self.assertEqual(self.stored.rows(), {})
 

@@ -10,7 +10,7 @@ import unittest
 import grpc
 
 import lightcone
-from cluster import ROOT, Cluster, channel, put_request, serves, wait
+from cluster import ROOT, Cluster, channel, cli, put_request, serves, wait
 from ports import free_ports
 from scrape import series
 from stubs import pb, rpc
@@ -114,6 +114,14 @@ class BalancerTest(unittest.TestCase):
         self.start_nginx(http=NGINX_GRPC)
         self.check_large_messages_and_streams()
         self.check_that_a_plain_client_leaves()
+
+    # Regression: the CLI sent such a commit until its timeout, and then said that the node could not be reached.
+    def test_the_cli_reports_the_size_limit_of_nginx(self):
+        self.start_nginx(http="server { listen 7401 http2; location / { grpc_pass grpc://10.0.0.1:7401; } }")
+        (self.folder / "value").write_bytes(LARGE)
+        done = cli("kv", "put", "t", "refused", "--value-file", self.folder / "value", address=self.address, check=False)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn("HTTP status 413", done.stderr)
 
     def test_nginx_for_tcp(self):
         self.start_nginx(top=NGINX_TCP)

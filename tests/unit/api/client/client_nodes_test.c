@@ -6,6 +6,7 @@
 #include "api/rpc/cluster.h"
 #include "tests/unit/api/client/world.h"
 
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -70,9 +71,12 @@ static void test_a_client_keeps_to_its_first_cluster(void **state) {
     lc_reply_free(&reply);
 }
 
-static bool writes_to(struct lc_client *client, const struct fake_node *node) {
+static bool comes_to_write_to(struct lc_client *client, const struct fake_node *node) {
     const uint32_t applied = fake_node_applied(node);
-    (void)world_put(client, "k", "v");
+    for (uint32_t tries = 0; tries < 200 && fake_node_applied(node) == applied; tries++) {
+        (void)poll(NULL, 0, 50);
+        (void)world_put(client, "k", "v");
+    }
     return fake_node_applied(node) > applied;
 }
 
@@ -84,9 +88,9 @@ static void test_the_first_address_is_used_only_while_it_serves(void **state) {
     const struct lc_config config = {addresses, 2, world->mode, .via_gateway = true};
     struct lc_client *client = NULL;
     assert_int_equal(lc_connect(&config, &client, NULL), STATUS_OK);
-    WAIT_UNTIL(writes_to(client, second));
+    assert_true(comes_to_write_to(client, second));
     rpc_health_set(fake_node_server(world->node), "", true);
-    WAIT_UNTIL(writes_to(client, world->node));
+    assert_true(comes_to_write_to(client, world->node));
     lc_close(client);
     fake_node_destroy(second);
 }
