@@ -12,6 +12,7 @@ enum {
     UNCONFIRMED_SIZE_MAX = 16 << 20,  // beyond it, the oldest answers are not sent again
     PAUSE_NS = 20000000,
     PAUSES_MAX = 25,
+    GOOD_CALL_MS = 3000,
 };
 
 static uint64_t patience_ns(const struct lc_follow *self) {
@@ -153,10 +154,15 @@ void lc__follow_confirm(struct lc_follow *self, uint64_t count) {
 static struct lc_node *next_node(struct lc_follow *self) {
     struct lc_client *client = self->client;
     (void)pthread_mutex_lock(&client->mu);
-    for (uint32_t i = 0; self->calls == 0 && !client->via_gateway && i < client->node_count; i++) {
+    const uint64_t now_ns = lc__now_ns();
+    // Nodes end old streams, which must not push a stream away from the nearest node.
+    const bool was_good = self->failures == 1 && now_ns < self->silent_ns &&
+                          now_ns - self->dialled_ns > GOOD_CALL_MS * UINT64_C(1000000);
+    const bool starts_over = self->calls == 0 || was_good;
+    if (starts_over) { self->place = 0; }
+    for (uint32_t i = 0; starts_over && !client->via_gateway && i < client->node_count; i++) {
         if (client->nodes[i]->distance < client->nodes[self->place]->distance) { self->place = i; }
     }
-    const uint64_t now_ns = lc__now_ns();
     for (uint32_t i = 0; i < client->node_count; i++) {
         if (lc__node_is_usable(client->nodes[self->place % client->node_count], now_ns)) { break; }
         self->place++;

@@ -131,5 +131,19 @@ class Library(Connections, Sessions):
     pass
 
 
+class Recall:
+    # Regression: liblightcone went on to the next address whenever a node ended an old stream.
+    def test_a_stream_that_is_recalled_stays_with_the_first_node(self):
+        near, far = self.relay(), self.relay()
+        db = self.connect(near, far)
+        db("watch", name="watch", prefix=b"")
+        time.sleep(4)  # A stream that ends at once moves on.
+        next(message for message in near.messages if message.method == "Watch").refuse("UNAVAILABLE", "NEXT_NODE")
+        self.stored.write({b"a": b"1"})
+        self.assertEqual(db.next("watch")["value"], b"1")
+        self.assertEqual([len(relay.requests("Watch")) for relay in (near, far)], [2, 0])
+
+
 for_clients(globals(), Library)
 for_clients(globals(), Connections, COMMANDS)
+for_clients(globals(), Recall, ("C",), "Recall")

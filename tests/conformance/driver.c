@@ -237,15 +237,11 @@ static json_t *do_count(void) {
     return st != STATUS_OK ? failed(st) : json_pack("{sI}", "count", (json_int_t)count);
 }
 
-// Release 0.2 reports only the number of the condition, or of the bounded counter after those.
+// Release 0.2 reports only the number of the condition, or of the mutation after those.
 static struct slice failed_key(const struct lc_commit *commit, uint32_t index) {
     if (index < commit->condition_count) { return commit->conditions[index].key; }
     index -= commit->condition_count;
-    for (uint32_t i = 0; i < commit->mutation_count; i++) {
-        const struct lc_mutation *it = &commit->mutations[i];
-        if ((it->merge.has_min || it->merge.has_max) && index-- == 0) { return it->key; }
-    }
-    return SLICE_EMPTY;
+    return index < commit->mutation_count ? commit->mutations[index].key : SLICE_EMPTY;
 }
 
 static json_t *do_commit(void) {
