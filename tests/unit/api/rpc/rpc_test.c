@@ -375,9 +375,7 @@ static void test_rpc_error_carries_its_detail(void **state) {
                                     "\x42\x09"
                                     "try again"
                                     "\x48\x01"
-                                    "\x68\x04"  // ACTION_RUN_AGAIN
-                                    "\x7a\x03"
-                                    "WHY";
+                                    "\x68\x04\x7a\x03WHY";  // ACTION_RUN_AGAIN, the reason
     assert_true(reply.pushes_back);
     assert_int_equal(reply.detail->size, sizeof(wanted) - 1);
     assert_memory_equal(reply.detail->data, wanted, sizeof(wanted) - 1);
