@@ -28,7 +28,12 @@ in `shards_without_leader`, so take its maximum."""),
 The leader of a home's first shard exports the home's gauges. `source` is the region of another home."""),
     "outbox_pending_messages": ("Outbox", """
 Pending messages include those awaiting a retry or not yet due, but not dead letters. Counting is limited to 1% of the
-shard loop's time, so a large backlog is reported with a delay."""),
+shard loop's time, so a large backlog is reported with a delay.
+
+A message is due if it is the first of its key, its topic is not paused, and it is neither scheduled for later nor in a
+retry backoff. The wait counts from its commit, its scheduled time or the end of its backoff, whichever is latest. A
+topic has a series only while a message has been due for over a second. After 256 different topics, further ones share
+the label `(other)` until the node restarts."""),
 }
 
 

@@ -170,6 +170,7 @@ class StreamTest(Case):
 
     def test_bad_requests_are_refused(self) -> None:
         self.commit(put(b"plain"), put(b"upper", b"A" * 32))
+        fields: Any
         for fields in ({"key": b""}, {"key": bytes(4097)}, {"owner": bytes(9)}, {"text": bytes(1025)}, {"ttl_ms": 99}, {"ttl_ms": 86400001},
                        {"txn_id": b""}, {"txn_id": bytes(16)}, {"key": b"plain"}, {"key": b"upper", "wait_ms": 600000}):
             self.assertEqual(status_of(lambda: self.acquire(**fields)), "INVALID_ARGUMENT", fields)
@@ -285,17 +286,19 @@ class FaultTest(Case):
                 db.commit(lightcone.put("a", str(number)), lightcone.put("q", str(number)))
         writer = self.enterContext(concurrent.futures.ThreadPoolExecutor()).submit(write)
         self.addCleanup(done.set)
-        mirror, numbers = self.mirror(), []
+        mirror = self.mirror()
+        numbers: list[int] = []
 
-        def follow(count: int) -> None:
-            goal = len(numbers) + count
+        def follow(node: Node) -> None:
+            mirror.open(node.data_service)
+            goal = len(numbers) + 20
             while len(numbers) < goal:
                 numbers.extend(int(change.value) for change in mirror.batch() if change.key == b"a")
                 self.assertEqual(mirror.rows[b"a"], mirror.rows[b"q"])
         for node in self.cluster.nodes[:2]:
-            wait(lambda: status_of(lambda: mirror.open(node.data_service) and follow(20)) == "OK", 90)
+            wait(lambda: status_of(lambda: follow(node)) == "OK", 90)
             node.kill()
-            wait(lambda: status_of(lambda: mirror.open(self.node().data_service) and follow(20)) == "OK", 90)
+            wait(lambda: status_of(lambda: follow(self.node())) == "OK", 90)
             node.start()
             self.cluster.wait_until_whole()
         done.set()
