@@ -4,7 +4,6 @@ import concurrent.futures
 import datetime
 import itertools
 import json
-import math
 import os
 import threading
 import unittest
