@@ -212,6 +212,12 @@ class TransportTest(JobCase):
             self.assertRaisesRegex(lightcone.ResourceExhausted, "413", db.put, "a", "")
         self.assertEqual((relay.calls["Commit"], relay.calls["TxnStatus"]), (1, 0))
 
+    def test_a_reset_after_a_megabyte_names_the_proxy(self):
+        relay = self.relay()
+        relay.rules["Transact.write"] = itertools.repeat(lambda _, context: context.abort(grpc.StatusCode.INTERNAL, "Received RST_STREAM"))
+        with lightcone.connect(self.url(relay.address), timeout=5) as db:
+            self.assertRaisesRegex(lightcone.LightconeError, "a proxy may limit", db.transact, lambda txn: txn.put("a", bytes(1 << 20)))
+
     def test_creating_a_topic_is_retried_although_the_node_cannot_advise_that(self):
         def in_doubt(forward, context):
             detail = pb.ErrorDetail(status="UNAVAILABLE", action=pb.ACTION_GIVE_UP)

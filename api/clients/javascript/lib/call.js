@@ -40,6 +40,7 @@ class Call {
   serverWaitMs = 0; // how long the request asks the node to wait
   #headers;
   #link;
+  #overtaken; // a timeout while other calls got responses, which is no reason to leave the link
   #failures = 0;
   #reasons = new Map(); // by address, the latest one last
   #patienceMs;
@@ -124,10 +125,13 @@ class Call {
     const wantedMs = SLOW_METHODS.includes(method) ? DAY_MS : this.#patienceMs + this.serverWaitMs + request.length / BYTES_PER_MS;
     const aloneMs = Math.max(1, Math.min(wantedMs, this.left())); // A call on its own needs no more time, and gets the node's verdict sooner.
     const timeoutMs = throttle.calls > 1 ? Math.max(aloneMs, this.limit()) : aloneMs;
-    const silenceMs = Math.max(aloneMs, this.#patienceMs + throttle.bytes / BYTES_PER_MS);
+    // HTTP/2 interleaves requests, so none may finish before those that were sent later.
+    const silenceMs = timeoutMs > aloneMs && (() => Math.max(aloneMs, this.#patienceMs + throttle.bytes / BYTES_PER_MS));
+    const began = performance.now();
     try {
       return await wire.unary(this.nodes, link, method, request, { timeoutMs, silenceMs, headers: this.#headers, signal: this.signal });
     } catch (error) {
+      if (error instanceof DeadlineExceeded && !error.fromNode && link.progressAt > began) this.#overtaken = error;
       const isUnread = isAny(error, ResourceExhausted, NotSupported); // a proxy's 413, or an unknown method
       this.isInDoubt ||= ['Commit', 'Acquire'].includes(method) && leavesDoubt(error) && !isUnread;
       throw error;
@@ -193,8 +197,7 @@ class Call {
     if (!mayRepeat(failure)) throw failure;
     const cause = failure instanceof Unavailable && !failure.fromNode && this.#link && await this.nodes.examine(this.#link, this.patience());
     this.signal?.throwIfAborted();
-    const isCutShort = this.left() <= 0 && performance.now() - this.#link?.progressAt < this.#patienceMs;
-    if (wantsFailover(failure) && !isCutShort) this.leaveNode(); // One call's deadline is no reason to leave a link that serves the others.
+    if (wantsFailover(failure) && failure !== this.#overtaken) this.leaveNode();
     let error = cause ? new Unauthenticated(cause, { address: failure.address }) : failure;
     // The fault may be this node's alone, so it is final only when all have it.
     if (cause && this.nodes.cluster.addresses.every((it) => it === error.address || this.#reasons.get(it) instanceof Unauthenticated)) throw error;

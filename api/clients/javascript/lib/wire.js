@@ -12,6 +12,7 @@ const { Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExha
 const MESSAGE_MAX = 17 << 20; // A node's gRPC refuses more without a detail, which would look like a lost answer.
 const GRACE_MS = 10;
 const OPTIONAL = ['Count', 'Hello', 'Acquire', 'Observe', 'Tally', 'Amend']; // Some releases lack them, and some Admin methods.
+const PROXY_LIMIT = 1 << 20; // nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 const TOO_LARGE = /http.*status\D{0,8}413\b/i;
 const SCHEMA = protobuf.parse(schema).root.resolveAll().lookup('lightcone.v1');
 const same = (bytes) => bytes;
@@ -38,12 +39,12 @@ const isAdmin = (method) => METHODS[method].path.includes('.Admin/');
 
 const silence = ({ address }) => new DeadlineExceeded('the node did not respond in time', { address });
 
-// Calls `giveUp` after `silenceMs` in which the link makes no progress, or after `limitMs` in all. Returns a function that disarms it.
+// Calls `giveUp` after `silenceMs()` in which the link makes no progress, or after `limitMs` in all. Returns a function that disarms it.
 function watchProgress(link, silenceMs, limitMs, giveUp) {
   const began = performance.now();
   let alarm;
   function arm(isGrace) {
-    const leftMs = Math.min(Math.max(began, link.progressAt) + silenceMs, began + limitMs) - performance.now();
+    const leftMs = Math.min(Math.max(began, link.progressAt) + silenceMs(), began + limitMs) - performance.now();
     if (leftMs > 0) alarm = setTimeout(arm, Math.ceil(leftMs), false);
     else if (isGrace) giveUp();
     else alarm = setTimeout(arm, GRACE_MS, true); // After a blocked event loop, timers fire before the messages that arrived meanwhile are read.
@@ -95,7 +96,7 @@ async function unary(nodes, link, method, request, options) {
       call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(nodes, link, options), (error, value) => (error ? reject(error) : resolve(value)));
       link.calls.add(call);
       unsubscribe = onAbort(options.signal, () => call.cancel());
-      disarm = options.silenceMs < options.timeoutMs ? watchProgress(link, options.silenceMs, Infinity, () => {
+      disarm = options.silenceMs ? watchProgress(link, options.silenceMs, Infinity, () => {
         isSilent = true;
         call.cancel();
       }) : undefined;
@@ -124,6 +125,7 @@ class Stream {
   #call;
   #messages;
   #isSilent = false;
+  #sent = 0; // bytes
 
   constructor(nodes, link, method, request, options) {
     const { path: name, responseDeserialize } = METHODS[method];
@@ -145,6 +147,7 @@ class Stream {
   send(request) {
     const data = encode(this.#method, request);
     if (this.#call.writable) this.#call.write(data);
+    this.#sent += data.length;
   }
 
   halfClose() {
@@ -153,17 +156,25 @@ class Stream {
 
   // Returns the next message; the end of the stream is an error. Waits for `patienceMs`, or up to `limitMs` while other requests get responses.
   async receive(patienceMs, limitMs = 0) {
-    const disarm = watchProgress(this.link, patienceMs, Math.max(patienceMs, limitMs), () => {
+    const disarm = watchProgress(this.link, () => patienceMs, Math.max(patienceMs, limitMs), () => {
       this.#isSilent = true;
       this.#call.cancel();
     });
     const { value, done } = await this.#messages.next()
-      .catch((error) => { throw this.#isSilent ? silence(this.link) : translate(this.#nodes, this.link, this.#method, error, this.#signal); })
+      .catch((error) => { throw this.#explain(error); })
       .finally(disarm);
     if (done) throw new Unavailable('the node closed the stream', { address: this.link.address });
     this.link.answers += 1;
     if (limitMs > 0) this.link.progressAt = performance.now();
     return value;
+  }
+
+  #explain(error) {
+    if (this.#isSilent) return silence(this.link);
+    const failure = translate(this.#nodes, this.link, this.#method, error, this.#signal);
+    if (!(this.#sent > PROXY_LIMIT && failure instanceof Unavailable && failure.message.includes('RST_STREAM'))) return failure;
+    const message = `the stream was reset after ${this.#sent} bytes; a proxy may limit its size, as nginx's client_max_body_size does`;
+    return new Unavailable(message, { address: this.link.address });
   }
 
   close() {

@@ -54,6 +54,7 @@ class Call:
         # W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
         self._metadata: Metadata = (("traceparent", traceparent),) if traceparent and _TRACEPARENT.fullmatch(traceparent) else ()
         self._link: Link | None = None
+        self._overtaken: LightconeError | None = None  # a timeout while other calls got responses, which is no reason to leave the link
         self._failures = 0
         self._reasons: dict[str, LightconeError] = {}  # by address, the latest one last
         self._patience = min(_PATIENCE, timeout / 3)
@@ -112,13 +113,18 @@ class Call:
 
     async def _send(self, method: str, request: bytes) -> Any:
         link, throttle = await self._connect(), self.nodes.throttle
-        timeout = max(0.001, min(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, self.left()))
-        silence = max(timeout, self._patience + throttle.bytes / _BYTES_PER_SECOND)
-        if throttle.calls > 1:  # A call on its own needs no more time, and gets the node's verdict sooner.
-            timeout = max(timeout, self.limit())
+        alone = max(0.001, min(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, self.left()))
+        timeout = max(alone, self.limit()) if throttle.calls > 1 else alone  # A call on its own gets the node's verdict sooner.
+
+        def silence() -> float:
+            """HTTP/2 interleaves requests, so none may finish before those that were sent later."""
+            return max(alone, self._patience + throttle.bytes / _BYTES_PER_SECOND)
+        began = time.monotonic()
         try:
-            return await wire.unary(self.nodes, link, method, request, timeout, self._metadata, silence)
+            return await wire.unary(self.nodes, link, method, request, timeout, self._metadata, silence if timeout > alone else None)
         except LightconeError as error:
+            if isinstance(error, DeadlineExceeded) and not error.from_node and link.progress_at > began:
+                self._overtaken = error
             is_unread = isinstance(error, (ResourceExhausted, NotSupported))  # A proxy's 413, or an unknown method.
             self.is_in_doubt |= method in ("Commit", "Acquire") and leaves_doubt(error) and not is_unread
             raise
@@ -172,9 +178,7 @@ class Call:
         cause = ""
         if isinstance(error, Unavailable) and not error.from_node and self._link is not None:
             cause = await self.nodes.examine(self._link, self.patience())
-        # One call's deadline is no reason to leave a link that serves the others.
-        is_cut_short = self.left() <= 0 and self._link is not None and time.monotonic() - self._link.progress_at < self._patience
-        if error._action in (pb.ACTION_NEXT_NODE, pb.ACTION_RESOLVE) and not is_cut_short:
+        if error._action in (pb.ACTION_NEXT_NODE, pb.ACTION_RESOLVE) and error is not self._overtaken:
             self.leave_node()
         if cause:  # The fault may be this node's alone, so it is final only when all have it.
             error = Unauthenticated(cause, address=error.address)

@@ -5,6 +5,7 @@ import re
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
 import grpc
@@ -25,6 +26,7 @@ _METHODS = {method: (f"/lightcone.v1.{service}/{method}",
                      getattr(pb, pb.DESCRIPTOR.services_by_name[service].methods_by_name[method].output_type.name).FromString)
             for service, methods in _SERVICES.items() for method in methods} | {"Check": (HEALTH_CHECK, bytes)}
 _OPTIONAL = {"Count", "Hello", "Acquire", "Observe", "Tally", "Amend", *_SERVICES["Admin"]} - {"MapGet"}  # Some releases lack them.
+_PROXY_LIMIT = 1 << 20  # nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 _TOO_LARGE = re.compile(r"(?i)http.*status\D{0,8}413\b")
 _FAILURES = (grpc.RpcError, ReadTimeout, ConnectionAbortedError, ValueError)  # Blocking gRPC raises ValueError on a closed channel.
 
@@ -70,15 +72,16 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
     return Unavailable(f"the node cannot be reached: {details}", address=link.address)
 
 
-def _patience(link: Link, silence: float, limit: float) -> Patience:
+def _patience(link: Link, silence: Callable[[], float], limit: float) -> Patience:
     """Runs out after `silence` seconds in which the link makes no progress, or after `limit` seconds in all."""
     began = time.monotonic()
-    return lambda: min(max(began, link.progress_at) + silence, began + limit) - time.monotonic()
+    return lambda: min(max(began, link.progress_at) + silence(), began + limit) - time.monotonic()
 
 
-async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata = (), silence: float = math.inf) -> Any:
+async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata = (),
+                silence: Callable[[], float] | None = None) -> Any:
     path, decode = _METHODS[method]
-    began, patience = time.monotonic(), _patience(link, silence, math.inf) if silence < timeout else None
+    began, patience = time.monotonic(), _patience(link, silence, math.inf) if silence else None
     try:
         answer = await link.channel.unary(path, request, decode, timeout, metadata + link.metadata + nodes.cluster.metadata, patience)
     except _FAILURES as error:
@@ -98,6 +101,7 @@ class Stream:
         self.has_finished = False  # the node responded to a half-close with OK
         self._nodes, self._method = nodes, method
         self._is_half_closed = False
+        self._sent = 0  # bytes
         self._closing = threading.Lock()  # never released, so that only the first `close` has an effect
         path, decode = _METHODS[method]
         metadata += link.metadata + nodes.cluster.metadata
@@ -110,7 +114,8 @@ class Stream:
             raise
 
     def send(self, request: Any) -> None:
-        self._call.send(encode(request))
+        self._call.send(data := encode(request))
+        self._sent += len(data)
 
     def half_close(self) -> None:
         self._is_half_closed = True
@@ -123,9 +128,13 @@ class Stream:
         """
         self._nodes.runtime.check()
         try:
-            message = await self._call.receive(_patience(self.link, patience, max(patience, limit)))
+            message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit)))
         except _FAILURES as error:
-            raise _translate(self._nodes, self.link, self._method, error) from None
+            failure = _translate(self._nodes, self.link, self._method, error)
+            if self._sent > _PROXY_LIMIT and isinstance(failure, Unavailable) and "RST_STREAM" in failure.message:
+                failure = Unavailable(f"the stream was reset after {self._sent} bytes; a proxy may limit its size, as nginx's "
+                                      "client_max_body_size does", address=self.link.address)
+            raise failure from None
         if message is None and not self._is_half_closed:
             raise Unavailable("the node closed the stream", address=self.link.address)
         self.has_finished = message is None
