@@ -83,7 +83,8 @@ function withMessage(error, message) {
 
 function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, homes, action, retry, reason }, address) {
   const Kind = BY_STATUS.get(status) ?? LightconeError;
-  const text = message.includes(field) ? message : `${field}: ${message}`;
+  const subject = field === 'key' && key.length > 0 ? `"${key}"` : field;
+  const text = message.includes(subject) ? message : `${subject}: ${message}`;
   // An older node answers an unknown mutation by listing those that it knows.
   const hint = /mutations\[\d+\]$/.test(field) && message.includes('delete_range,') ? '; this write needs a newer release on the cluster' : '';
   const fields = { status, address, key, txnId, field, limit: Number(limit), retryAfterMs, reason, fromNode: true, ...(homes?.length > 0 && { homes }) };

@@ -130,6 +130,8 @@ _CLASSES = {kind.status: kind for kind in LightconeError.__subclasses__()} | {"N
 
 def from_detail(detail: pb.ErrorDetail, address: str) -> LightconeError:
     message = detail.message if detail.field in detail.message else f"{detail.field}: {detail.message}"
+    if detail.field == "key" and detail.key:
+        message = f'"{detail.key.decode(errors="backslashreplace")}": {detail.message}'
     error = _CLASSES.get(detail.status, LightconeError)(message, address=address, key=detail.key, txn_id=detail.txn_id)
     error.status, error.field, error.limit, error.retry_after_ms = detail.status, detail.field, detail.limit, detail.retry_after_ms
     error.from_node, error._homes = True, tuple(detail.homes)
