@@ -6,6 +6,7 @@
 #include "api/cli/bench.h"
 
 #include "api/cli/base/progress.h"
+#include "api/cli/base/wait.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
@@ -164,8 +165,7 @@ static void done(void *ctx, const struct lc_result *result) {
 // --- Around it
 
 static void tick(struct bench *self) {
-    struct timespec pause = {.tv_nsec = BENCH_TICK_MS * 1000000L};
-    (void)nanosleep(&pause, NULL);
+    wait_pause(BENCH_TICK_MS);
     uint64_t now = progress_now_ns();
     uint64_t warmup = self->options.warmup_ms * 1000000;
     uint64_t all = self->end_ns - (self->begin_ns - warmup);

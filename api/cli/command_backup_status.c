@@ -49,7 +49,9 @@ static bool is_named(const Lightcone__V1__Keyspace *keyspace, const char *name) 
 }
 
 static enum status visit_all(struct visit *self, const struct session *session, struct err *err) {
-    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, false, err);
+    ARENA_SCOPE;
+    Lightcone__V1__KeyspaceListResponse *list =
+        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     enum status st = STATUS_OK;
     for (size_t i = 0; i < list->n_keyspaces && st == STATUS_OK; i++) {
@@ -63,7 +65,6 @@ static enum status visit_all(struct visit *self, const struct session *session, 
             st = STATUS_OK;
         }
     }
-    backup_call_free(list);
     return st;
 }
 
@@ -93,13 +94,12 @@ static void print_table(const struct visit *self) {
 
 static enum cli_exit run_with(struct visit self) {
     struct cli *cli = self.cli;
-    struct session session;
     struct err err = {0};
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+    enum cli_exit exit =
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
     self.rows = json_array();
-    if (visit_all(&self, &session, &err) != STATUS_OK) {
+    if (visit_all(&self, cli->session, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else if (self.id != 0 && self.failed == 0 && json_array_size(self.rows) == 0) {
         exit = cli_fail_text(cli, STATUS_NOT_FOUND, "the keyspace has no backup with this id",
@@ -110,7 +110,6 @@ static enum cli_exit run_with(struct visit self) {
         print_table(&self);
     }
     json_decref(self.rows);
-    session_close(&session);
     return exit == CLI_OK && self.failed > 0 ? CLI_PARTIAL : exit;
 }
 

@@ -6,6 +6,7 @@
 #include "api/cli/bulk/bulk.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/journal.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/session.h"
 #include "dataplane/base/assert.h"
@@ -31,11 +32,9 @@ static enum bench_op op_of(const struct cli *cli) {
 
 static enum status create_keyspace(struct session *session, const char *name, struct err *err) {
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
-    Lightcone__V1__KeyspaceCreateResponse *response = NULL;
     request.name = (char *)name;
     request.shard_count = BENCH_SHARDS;
-    enum status st = lc_admin_keyspace_create(session->client, 0, &request, &response, err);
-    lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);
+    const enum status st = CALL_STATUS(session, KeyspaceCreate, &request, err);
     // Two benches that start together: the second finds it.
     return st == STATUS_ALREADY_EXISTS ? STATUS_OK : st;
 }
@@ -247,12 +246,10 @@ static enum cli_exit run(struct cli *cli) {
         .route = args_flag(&cli->args, "gateway") ? SESSION_GATEWAY : SESSION_LEADERS,
         .outstanding_max = BENCH_OUTSTANDING_MAX + BENCH_LOAD_OUTSTANDING,
     };
-    struct session session;
-    enum cli_exit exit = session_open(cli, &options, &session);
+    enum cli_exit exit = session_connect(cli, &options);
     if (exit != CLI_OK) { return exit; }
-    exit = find_keyspace(cli, &session);
-    if (exit == CLI_OK) { exit = run_bench(cli, &session); }
-    session_close(&session);
+    exit = find_keyspace(cli, cli->session);
+    if (exit == CLI_OK) { exit = run_bench(cli, cli->session); }
     return exit;
 }
 

@@ -45,24 +45,20 @@ static void report(struct cli *cli, const struct digest *digest) {
 }
 
 static enum cli_exit sum(struct cli *cli, const struct range *range) {
-    struct session session;
     enum cli_exit exit =
-        session_open(cli,
-                     &(struct session_options){.route = SESSION_GATEWAY,
-                                               .keyspace = args_operand(&cli->args, 0)},
-                     &session);
+        session_connect(cli, &(struct session_options){.route = SESSION_GATEWAY,
+                                                       .keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
     struct summing summing = {.with_metadata = args_flag(&cli->args, "metadata")};
     digest_init(&summing.digest);
     progress_init(&summing.progress, cli, "rows");
     struct range_walk walk = {.row = add_row, .ctx = &summing};
-    exit = range_walk(cli, &session, range, &walk);
+    exit = range_walk(cli, cli->session, range, &walk);
     progress_end(&summing.progress);
     if (exit == CLI_OK) { report(cli, &summing.digest); }
     if (exit == CLI_OK && summing.ignored_metadata) {
         cli_note(cli, "some rows have a type or an expiry time; --metadata includes those");
     }
-    session_close(&session);
     return exit;
 }
 

@@ -36,16 +36,11 @@ static enum cli_exit count(struct cli *cli, const struct session *session,
 static enum cli_exit run(struct cli *cli) {
     struct range range;
     struct lc_snapshot read;
-    struct session session;
     enum cli_exit exit = read_options_take(cli, &read);
     if (exit == CLI_OK) { exit = range_init(cli, &range); }
     if (exit != CLI_OK) { return exit; }
-    exit = session_open(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)},
-                        &session);
-    if (exit == CLI_OK) {
-        exit = count(cli, &session, &range, &read);
-        session_close(&session);
-    }
+    exit = session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
+    if (exit == CLI_OK) { exit = count(cli, cli->session, &range, &read); }
     range_deinit(&range);
     return exit;
 }

@@ -15,16 +15,11 @@ static enum cli_exit delete_key(struct cli *cli) {
 
 static enum cli_exit delete_range(struct cli *cli) {
     struct range range;
-    struct session session;
     uint64_t count = 0;
     enum cli_exit exit = range_init(cli, &range);
     if (exit != CLI_OK) { return exit; }
-    exit = session_open(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)},
-                        &session);
-    if (exit == CLI_OK) {
-        exit = bulk_delete(cli, &session, &range, &count);
-        session_close(&session);
-    }
+    exit = session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
+    if (exit == CLI_OK) { exit = bulk_delete(cli, cli->session, &range, &count); }
     range_deinit(&range);
     if (exit != CLI_OK) { return exit; }
     if (cli->format == CLI_JSON) {

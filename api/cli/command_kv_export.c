@@ -58,14 +58,13 @@ static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit 
 
 static enum cli_exit export_to(struct cli *cli, const struct range *range, uint64_t at,
                                struct writer_options format, FILE *file) {
-    struct session session;
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+    enum cli_exit exit =
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
     struct export export = {.file = file, .tuples = cli->tuples};
     writer_init(&export.writer, file, format);
     progress_init(&export.progress, cli, "rows");
-    struct range_walk walk = {.one_snapshot = session.cluster_version >= CLUSTER_VERSION_3,
+    struct range_walk walk = {.one_snapshot = cli->session->cluster_version >= CLUSTER_VERSION_3,
                               .read = {at != 0 ? LC_AT : LC_STRONG, .at = at},
                               .row = write_row,
                               .ctx = &export};
@@ -75,22 +74,21 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
         walk.one_snapshot = false;
         cli_warn(cli, "this is not a consistent snapshot: commits may be missing or partial");
     }
-    if (session.cluster_version < CLUSTER_VERSION_5) {
+    if (cli->session->cluster_version < CLUSTER_VERSION_5) {
         cli_warn(
             cli,
             "until you run `lightcone cluster upgrade`, counters, sets and registers are exported "
             "as plain values%s",
             walk.one_snapshot || at != 0 ? "" : ", and a consistent snapshot requires --at");
     }
-    home_warn_if_incomplete(cli, session.client, session.home);
-    exit = rescues ? rescue_walk(cli, &session, range, &rescue)
-                   : range_walk(cli, &session, range, &walk);
+    home_warn_if_incomplete(cli, cli->session->client, cli->session->home);
+    exit = rescues ? rescue_walk(cli, cli->session, range, &rescue)
+                   : range_walk(cli, cli->session, range, &walk);
     if (exit == CLI_OK) { export.write_error = writer_finish(&export.writer); }
     progress_end(&export.progress);
     exit = report(cli, &export, exit);
-    if (exit == CLI_OK) { home_warn_of_omitted(cli, session.home, export.rows_with_others); }
+    if (exit == CLI_OK) { home_warn_of_omitted(cli, cli->session->home, export.rows_with_others); }
     writer_deinit(&export.writer);
-    session_close(&session);
     return exit == CLI_OK && rescue.missing > 0 ? CLI_PARTIAL : exit;
 }
 

@@ -126,17 +126,15 @@ static enum cli_exit report(struct cli *cli, const struct session *session,
 }
 
 static enum cli_exit get(struct cli *cli, struct lc_read *read) {
-    struct session session;
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+    enum cli_exit exit =
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
     struct lc_reply reply = {0};
-    read->keyspace = session.keyspace;
-    enum status st = lc_read_wait(session.client, read, cli->timeout_ms, &reply);
-    exit = st == STATUS_OK ? report(cli, &session, read, &reply.result)
+    read->keyspace = cli->session->keyspace;
+    enum status st = lc_read_wait(cli->session->client, read, cli->timeout_ms, &reply);
+    exit = st == STATUS_OK ? report(cli, cli->session, read, &reply.result)
                            : session_fail(cli, &reply.result, NULL);
     lc_reply_free(&reply);
-    session_close(&session);
     return exit;
 }
 

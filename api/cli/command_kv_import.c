@@ -237,9 +237,6 @@ static void warn_of_ends(struct cli *cli, const struct session *session,
                  "affected: %" PRIu64,
                  self->typed_count);
     }
-    if (self->ttl.kind == LIFETIME_DEFAULT && self->typed_count > 0) {
-        lifetime_warn_unused_default(cli, session);
-    }
     if (self->ttl.kind != LIFETIME_DEFAULT || self->unnamed_count == 0) { return; }
     const uint64_t ttl_ms = lifetime_default_ms(session);
     if (ttl_ms != 0) {
@@ -311,17 +308,15 @@ static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit = rows_file_open(cli, "", args_operand(&cli->args, 1),
                                         args_text(&cli->args, "format"), &self.file);
     if (exit != CLI_OK) { return exit; }
-    struct session session;
     const struct session_options options = {.route = SESSION_LEADERS,
                                             .keyspace = args_operand(&cli->args, 0)};
-    exit = session_open(cli, &options, &session);
+    exit = session_connect(cli, &options);
     if (exit == CLI_OK) {
         keyset_init(&self.keys);
         keyset_init(&self.contents);
-        exit = import_rows(cli, &session, &self);
+        exit = import_rows(cli, cli->session, &self);
         keyset_deinit(&self.keys);
         keyset_deinit(&self.contents);
-        session_close(&session);
     }
     rows_file_close(&self.file);
     return exit;

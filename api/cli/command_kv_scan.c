@@ -169,9 +169,8 @@ static void end(struct printing *self, const struct session *session,
 
 static enum cli_exit scan(struct cli *cli, const struct range *range,
                           const struct lc_snapshot *read) {
-    struct session session;
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+    enum cli_exit exit =
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
     bool raw = args_flag(&cli->args, "raw");
     struct printing printing = {
@@ -196,11 +195,10 @@ static enum cli_exit scan(struct cli *cli, const struct range *range,
         walk.shard_timeout_ms = shard_timeout_ms(cli);
     }
     begin(&printing);
-    exit = range_walk(cli, &session, range, &walk);
-    if (exit == CLI_OK) { end(&printing, &session, &walk); }
+    exit = range_walk(cli, cli->session, range, &walk);
+    if (exit == CLI_OK) { end(&printing, cli->session, &walk); }
     if (exit == CLI_OK && json_array_size(printing.missing) > 0) { exit = CLI_PARTIAL; }
     json_decref(printing.missing);
-    session_close(&session);
     return exit;
 }
 

@@ -201,16 +201,10 @@ static enum cli_exit run(struct cli *cli) {
         (void)err_set(&err, STATUS_IO, "%.200s: %s", path, strerrordesc_np(errno));
         return cli_fail_err(cli, &err, NULL);
     }
-    struct session session;
     enum cli_exit exit =
-        session_open(cli,
-                     &(struct session_options){.keyspace = args_operand(&cli->args, 0),
-                                               .outstanding_max = VERIFY_WAVE},
-                     &session);
-    if (exit == CLI_OK) {
-        exit = verify_file(cli, &session, file);
-        session_close(&session);
-    }
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
+                                                       .outstanding_max = VERIFY_WAVE});
+    if (exit == CLI_OK) { exit = verify_file(cli, cli->session, file); }
     if (!is_stdin) { (void)fclose(file); }
     return exit;
 }

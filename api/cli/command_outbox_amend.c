@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Skips an effect, and sends back or drops dead letters: one, those of a key, or all, page by page.
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/keyset.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 enum { PAGE_EFFECTS = 256, PAUSE_MS = 20 };
 
 struct amending {
     struct cli *cli;
-    struct lc_client *client;
     Lightcone__V1__OutboxAmendRequest request;
     Lightcone__V1__EffectRef refs[PAGE_EFFECTS];
     Lightcone__V1__EffectRef *list[PAGE_EFFECTS];
@@ -31,18 +30,14 @@ static void add(struct amending *self, ProtobufCBinaryData key, char *position) 
 
 // Amends what was added, and waits for prepared transactions that are in the way.
 static enum status amend(struct amending *self) {
-    const struct lc_admin_call call = {"Outbox/Amend", .request = &self->request.base};
-    for (uint32_t waited_ms = 0; waited_ms < self->cli->timeout_ms; waited_ms += PAUSE_MS) {
-        ProtobufCMessage *message = NULL;
-        const enum status st = lc_admin(self->client, &call, &message, &self->err);
-        if (st != STATUS_OK) { return st; }
-        const Lightcone__V1__OutboxAmendResponse response =
-            *(Lightcone__V1__OutboxAmendResponse *)message;
-        protobuf_c_message_free_unpacked(message, NULL);
-        self->amended += response.amended;
-        if (response.locked == 0) { return STATUS_OK; }
-        (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS * 1000000}, NULL);
-    }
+    struct wait wait = wait_start(self->cli->timeout_ms, PAUSE_MS);
+    do {
+        const Lightcone__V1__OutboxAmendResponse *response =
+            CALL(self->cli->session, OutboxAmend, &self->request, &self->err);
+        if (response == NULL) { return self->err.status; }
+        self->amended += response->amended;
+        if (response->locked == 0) { return STATUS_OK; }
+    } while (wait_again(&wait));
     return err_set(&self->err, STATUS_ABORTED_RETRY,
                    "a key is locked by a prepared transaction: see `lightcone txn list`");
 }
@@ -50,7 +45,7 @@ static enum status amend(struct amending *self) {
 // Amends the dead letters of a key; of all keys without one.
 static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) {
     Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
-    Lightcone__V1__OutboxShowResponse *page = NULL;
+    const size_t mark = arena_mark();
     struct keyset ids;  // a letter that is buried anew meanwhile is left there
     keyset_init(&ids);
     enum status st = STATUS_OK;
@@ -60,10 +55,11 @@ static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) 
     request.limit = PAGE_EFFECTS;
     request.dead = true;
     do {
-        Lightcone__V1__OutboxShowResponse *before = page;
-        st = lc_outbox_show(self->client, &request, &page, &self->err);
-        if (st != STATUS_OK) { break; }
-        lightcone__v1__outbox_show_response__free_unpacked(before, NULL);
+        const Lightcone__V1__OutboxShowResponse *page =
+            CALL(self->cli->session, OutboxShow, &request, &self->err);
+        st = self->err.status;
+        if (page == NULL) { break; }
+        arena_release(mark, page);
         request.resume = page->resume;
         self->request.n_effects = 0;
         for (size_t i = 0; i < page->n_effects && i < PAGE_EFFECTS; i++) {
@@ -77,7 +73,6 @@ static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) 
         }
         st = amend(self);
     } while (st == STATUS_OK && request.resume.len > 0);
-    lightcone__v1__outbox_show_response__free_unpacked(page, NULL);
     keyset_deinit(&ids);
     return st;
 }
@@ -106,18 +101,15 @@ static enum cli_exit report(struct amending *self, enum status st) {
 
 static enum cli_exit run_with(struct cli *cli, Lightcone__V1__Amendment amendment,
                               ProtobufCBinaryData key) {
-    struct session session;
-    const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    const enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
-    struct amending self = {cli, session.client,
-                            .request = LIGHTCONE__V1__OUTBOX_AMEND_REQUEST__INIT};
+    struct amending self = {cli, .request = LIGHTCONE__V1__OUTBOX_AMEND_REQUEST__INIT};
     const bool one = cli->args.operand_count == 4;
     self.request.keyspace = cli->args.operands[0];
     self.request.amendment = amendment;
     self.request.effects = self.list;
     if (one) { add(&self, key, cli->args.operands[3]); }
     const enum status st = one ? amend(&self) : amend_listed(&self, key);
-    session_close(&session);
     return report(&self, st);
 }
 

@@ -4,7 +4,8 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/admin_json.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -28,17 +29,9 @@ static json_t *topic_json(const Lightcone__V1__Topic *topic, const Lightcone__V1
         cli_json_string(object, "not_counted", err->message);
         return object;
     }
-    cli_json_u64(object, "effects", tally->effects);
-    cli_json_u64(object, "bytes", tally->bytes);
-    cli_json_u64(object, "oldest_age_us", tally->oldest_age_us);
-    cli_json_u64(object, "dead", tally->dead);
-    cli_json_u64(object, "consumers", tally->consumers);
-    cli_json_u64(object, "keys_ready", tally->keys_ready);
-    cli_json_u64(object, "keys_sent", tally->keys_sent);
-    cli_json_u64(object, "keys_not_due", tally->keys_not_due);
-    cli_json_u64(object, "keys_parked", tally->keys_parked);
-    cli_json_string(object, "reason", tally->reason);
-    return object;
+    return json_fields(
+        object, tally,
+        "effects bytes oldest_age_us dead consumers keys_ready keys_sent keys_not_due keys_parked reason");
 }
 
 static void add_keys(struct buf *text, uint64_t count, const char *state) {
@@ -75,19 +68,6 @@ static void add_row(struct table *table, const Lightcone__V1__Topic *topic,
     buf_deinit(&keys);
 }
 
-// NULL: err says why not.
-static Lightcone__V1__OutboxTallyResponse *count(struct cli *cli, struct lc_client *client,
-                                                 char *keyspace, struct err *err) {
-    Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
-    const struct lc_admin_call call = {"Outbox/Tally", .request = &request.base};
-    ProtobufCMessage *response = NULL;
-    request.keyspace = keyspace;
-    if (lc_admin(client, &call, &response, err) != STATUS_OK) {
-        cli_warn(cli, "cannot count the pending messages in %s: %s", keyspace, err->message);
-    }
-    return (void *)response;
-}
-
 static const Lightcone__V1__TopicTally *find_tally(
     const Lightcone__V1__OutboxTallyResponse *tallies, const char *topic) {
     for (size_t i = 0; tallies != NULL && i < tallies->n_topics; i++) {
@@ -96,9 +76,8 @@ static const Lightcone__V1__TopicTally *find_tally(
     return NULL;
 }
 
-static void print(struct cli *cli, struct lc_client *client,
-                  const Lightcone__V1__TopicListResponse *list) {
-    Lightcone__V1__OutboxTallyResponse *tallies = NULL;
+static void print(struct cli *cli, const Lightcone__V1__TopicListResponse *list) {
+    const Lightcone__V1__OutboxTallyResponse *tallies = NULL;
     json_t *topics = json_array();
     struct err err = {0};
     struct table table;
@@ -106,8 +85,13 @@ static void print(struct cli *cli, struct lc_client *client,
     for (size_t i = 0; i < list->n_topics; i++) {
         const Lightcone__V1__Topic *topic = list->topics[i];
         if (i == 0 || strcmp(topic->keyspace, list->topics[i - 1]->keyspace) != 0) {
-            lightcone__v1__outbox_tally_response__free_unpacked(tallies, NULL);
-            tallies = count(cli, client, topic->keyspace, &err);
+            Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
+            request.keyspace = topic->keyspace;
+            tallies = CALL(cli->session, OutboxTally, &request, &err);
+            if (tallies == NULL) {
+                cli_warn(cli, "cannot count the pending messages in %s: %s", topic->keyspace,
+                         err.message);
+            }
         }
         const Lightcone__V1__TopicTally *tally = find_tally(tallies, topic->name);
         (void)json_array_append_new(topics, topic_json(topic, tally, &err));
@@ -118,27 +102,17 @@ static void print(struct cli *cli, struct lc_client *client,
     } else {
         table_print(&table, cli->out, cli_style(cli));
     }
-    lightcone__v1__outbox_tally_response__free_unpacked(tallies, NULL);
     json_decref(topics);
     table_deinit(&table);
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
-    Lightcone__V1__TopicListResponse *list = NULL;
-    struct err err = {0};
     if (cli->args.operand_count > 0) { request.keyspace = cli->args.operands[0]; }
-    if (lc_admin_topic_list(session.client, 0, &request, &list, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    } else {
-        print(cli, session.client, list);
-    }
-    lightcone__v1__topic_list_response__free_unpacked(list, NULL);
-    session_close(&session);
-    return exit;
+    const Lightcone__V1__TopicListResponse *list = ASK(cli, TopicList, &request, NULL);
+    if (list == NULL) { return cli->failure; }
+    print(cli, list);
+    return CLI_OK;
 }
 
 const struct cli_command commands_outbox_topics_list = {

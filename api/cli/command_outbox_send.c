@@ -3,6 +3,7 @@
 // suspends sending, the sender unsubscribes and leaves the topic to others.
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/session.h"
 #include "api/cli/sink/sink.h"
@@ -10,7 +11,6 @@
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
-#include <poll.h>
 
 enum { MS = 1000000, IDLE_MS = 100, HOLDING_MS = 10, NOTE_NS = 1000 * MS };
 // After a reconnect, new deliveries join those of the broken stream.
@@ -18,7 +18,6 @@ enum { HELD_MAX = 2 * SINK_PARCELS_MAX };
 
 struct sender {
     struct cli *cli;
-    struct session session;
     struct sink *sink;
     struct breaker breaker;
     struct lc_subscription *subscription;
@@ -178,9 +177,9 @@ static uint32_t wait_ms_of(const struct sender *self) {
 
 // Runs one subscription, until sending is suspended or the command ends.
 static void serve(struct sender *self) {
-    const struct lc_subscribe_options options = {self->session.keyspace,
+    const struct lc_subscribe_options options = {self->cli->session->keyspace,
                                                  self->cli->args.operands[1], self->concurrency, 0};
-    self->subscription = lc_subscribe(self->session.client, &options);
+    self->subscription = lc_subscribe(self->cli->session->client, &options);
     while (may_send(self) || self->count > 0) {
         take(self, wait_ms_of(self));
         step_all(self);
@@ -202,7 +201,7 @@ static void send_all(struct sender *self) {
         if (may_send(self)) {
             serve(self);
         } else {
-            (void)poll(NULL, 0, IDLE_MS);
+            wait_pause(IDLE_MS);
         }
     }
     breaker_deinit(&self->breaker);
@@ -257,14 +256,13 @@ static enum cli_exit run(struct cli *cli) {
     if (exit == CLI_OK) {
         const struct session_options how = {
             .keyspace = cli->args.operands[0], .patient = true, .needs_full_name = true};
-        exit = session_open(cli, &how, &self->session);
+        exit = session_connect(cli, &how);
     }
     if (exit == CLI_OK) {
         interrupt_catch();
         cli_warn(cli, "delivering messages from %s; press Ctrl-C to stop", cli->args.operands[1]);
         send_all(self);
         interrupt_release();
-        session_close(&self->session);
         exit = report(self);
     }
     if (self->sink != NULL) { self->sink->destroy(self->sink); }

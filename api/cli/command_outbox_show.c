@@ -3,6 +3,8 @@
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
 #include "api/cli/session/range.h"
 
 enum { PAGE_EFFECTS = 1000 };
@@ -28,17 +30,11 @@ static json_t *effect_json(const struct cli *cli, const Lightcone__V1__WaitingEf
         cli_json_string(headers, effect->headers[i]->key, effect->headers[i]->value);
     }
     key_add_json(cli, object, "key", slice_of(effect->key));
-    cli_json_string(object, "position", waiting->position);
-    cli_json_string(object, "id", waiting->id);
-    cli_json_timestamp(object, "timestamp", waiting->timestamp);
-    if (effect->not_before != 0) { cli_json_timestamp(object, "not_before", effect->not_before); }
-    if (waiting->buried != 0) {
-        cli_json_timestamp(object, "buried", waiting->buried);
-        cli_json_string(object, "reason", waiting->reason);
-    }
+    (void)json_fields(object, waiting, "position id timestamp:time");
+    (void)json_fields(object, effect, "not_before?:time");
+    (void)json_fields(object, waiting, "buried(buried:time reason)");
     (void)json_object_set_new(object, "headers", headers);
-    cli_json_bytes(object, "payload", slice_of(effect->payload));
-    return object;
+    return json_fields(object, effect, "payload");
 }
 
 static void add(struct shown *self, const Lightcone__V1__WaitingEffect *waiting) {
@@ -61,13 +57,10 @@ static void add(struct shown *self, const Lightcone__V1__WaitingEffect *waiting)
 }
 
 static enum cli_exit gather(struct cli *cli, const struct range *range, struct shown *shown) {
-    struct session session;
-    const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
+    const enum cli_exit exit = session_connect(cli, NULL);
     if (exit != CLI_OK) { return exit; }
     Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
-    Lightcone__V1__OutboxShowResponse *page = NULL;
-    struct err err = {0};
-    enum status st = STATUS_OK;
+    const size_t mark = arena_mark();
     request.keyspace = (char *)(uintptr_t)args_operand(&cli->args, 0);
     request.topic = (char *)(uintptr_t)args_operand(&cli->args, 1);
     request.start = (ProtobufCBinaryData){range->start.size, range->start.data};
@@ -75,20 +68,21 @@ static enum cli_exit gather(struct cli *cli, const struct range *range, struct s
     request.dead = shown->dead;
     request.ready = !shown->dead && args_flag(&cli->args, "ready");
     do {
-        Lightcone__V1__OutboxShowResponse *before = page;
+        struct err err;
         request.limit = shown->left < PAGE_EFFECTS ? (uint32_t)shown->left + 1 : PAGE_EFFECTS;
-        st = lc_outbox_show(session.client, &request, &page, &err);
-        if (st != STATUS_OK) { break; }
-        lightcone__v1__outbox_show_response__free_unpacked(before, NULL);
+        const Lightcone__V1__OutboxShowResponse *page =
+            CALL(cli->session, OutboxShow, &request, &err);
+        if (page == NULL) {
+            return cli_fail_err(
+                cli, &err, err.status == STATUS_NOT_FOUND ? "lightcone outbox topics list" : NULL);
+        }
+        arena_release(mark, page);
         request.resume = page->resume;
         for (size_t i = 0; i < page->n_effects; i++) {
             add(shown, page->effects[i]);
         }
     } while (request.resume.len > 0 && !shown->more);
-    lightcone__v1__outbox_show_response__free_unpacked(page, NULL);
-    session_close(&session);
-    if (st == STATUS_OK) { return CLI_OK; }
-    return cli_fail_err(cli, &err, st == STATUS_NOT_FOUND ? "lightcone outbox topics list" : NULL);
+    return CLI_OK;
 }
 
 static enum cli_exit run(struct cli *cli) {

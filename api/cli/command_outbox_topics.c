@@ -2,29 +2,25 @@
 // Topics are entries of the catalogue: no shard is asked.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/session/admin_json.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
+
+static json_t *created_json(const Lightcone__V1__TopicCreateResponse *response) {
+    return json_of(response, "topic");
+}
+
+static void print_created(struct cli *cli, const Lightcone__V1__TopicCreateResponse *response) {
+    (void)response;
+    (void)fprintf(cli->out, "transactions in %s can now emit to %s\n", cli->args.operands[0],
+                  cli->args.operands[1]);
+}
 
 static enum cli_exit run_create(struct cli *cli) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
     Lightcone__V1__TopicCreateRequest request = LIGHTCONE__V1__TOPIC_CREATE_REQUEST__INIT;
-    Lightcone__V1__TopicCreateResponse *response = NULL;
-    struct err err = {0};
-    request.keyspace = (char *)(uintptr_t)args_operand(&cli->args, 0);
-    request.name = (char *)(uintptr_t)args_operand(&cli->args, 1);
-    if (lc_admin_topic_create(session.client, 0, &request, &response, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:o}", "topic", admin_json_topic(response->topic)));
-    } else {
-        (void)fprintf(cli->out, "transactions in %s can now emit to %s\n", request.keyspace,
-                      request.name);
-    }
-    lightcone__v1__topic_create_response__free_unpacked(response, NULL);
-    session_close(&session);
-    return exit;
+    request.keyspace = cli->args.operands[0];
+    request.name = cli->args.operands[1];
+    const Lightcone__V1__TopicCreateResponse *response = ASK(cli, TopicCreate, &request, NULL);
+    return SHOW(cli, response, print_created, created_json);
 }
 
 const struct cli_command commands_outbox_topics_create = {
@@ -43,27 +39,17 @@ const struct cli_command commands_outbox_topics_create = {
 };
 
 static enum cli_exit run_delete(struct cli *cli) {
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
     Lightcone__V1__TopicDeleteRequest request = LIGHTCONE__V1__TOPIC_DELETE_REQUEST__INIT;
-    const struct lc_admin_call call = {"TopicDelete", .request = &request.base};
-    ProtobufCMessage *response = NULL;
-    struct err err = {0};
     request.keyspace = cli->args.operands[0];
     request.name = cli->args.operands[1];
     request.force = args_has(&cli->args, "force");
-    if (lc_admin(session.client, &call, &response, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(
-            cli, json_pack("{s:s,s:s}", "keyspace", request.keyspace, "deleted", request.name));
+    if (ASK(cli, TopicDelete, &request, NULL) == NULL) { return cli->failure; }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_of(&request, "keyspace deleted=name"));
     } else {
         (void)fprintf(cli->out, "deleted topic %s from %s\n", request.name, request.keyspace);
     }
-    protobuf_c_message_free_unpacked(response, NULL);
-    session_close(&session);
-    return exit;
+    return CLI_OK;
 }
 
 static const struct args_option delete_options[] = {
@@ -98,27 +84,21 @@ static void print_settings(struct cli *cli, const Lightcone__V1__Topic *topic) {
 }
 
 static enum cli_exit alter(struct cli *cli, Lightcone__V1__TopicAlterRequest *request) {
-    Lightcone__V1__TopicAlterResponse *response = NULL;
-    struct err err = {0};
-    struct session session;
-    enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
-    if (exit != CLI_OK) { return exit; }
     request->keyspace = cli->args.operands[0];
     request->name = cli->args.operands[1];
-    if (lc_admin_topic_alter(session.client, 0, request, &response, &err) != STATUS_OK) {
-        exit = cli_fail_err(cli, &err, NULL);
-    } else if (request->deliveries_max != 0 && response->topic->id == 0) {
-        (void)err_set(&err, STATUS_FAILED_PRECONDITION,
-                      "--deliveries-max was not applied: the node runs an older release");
-        exit = cli_fail_err(cli, &err, NULL);
-    } else if (cli->format == CLI_JSON) {
-        cli_print_json(cli, json_pack("{s:o}", "topic", admin_json_topic(response->topic)));
+    const Lightcone__V1__TopicAlterResponse *response = ASK(cli, TopicAlter, request, NULL);
+    if (response == NULL) { return cli->failure; }
+    if (request->deliveries_max != 0 && response->topic->id == 0) {
+        return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                             "--deliveries-max was not applied: the node runs an older release",
+                             NULL);
+    }
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, json_of(response, "topic"));
     } else {
         print_settings(cli, response->topic);
     }
-    lightcone__v1__topic_alter_response__free_unpacked(response, NULL);
-    session_close(&session);
-    return exit;
+    return CLI_OK;
 }
 
 #define SETS(NAME) LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_##NAME##_##NAME

@@ -35,7 +35,6 @@ struct shell {
     struct lc_txn *txn;    // NULL = none is open
     struct input *script;  // NULL on a terminal
     bool quits;
-    uint32_t ttl_checked;  // the keyspace whose default TTL was last looked up
     char prompt[SHELL_PROMPT_SIZE];
     struct buf other_types;  // of the current transaction, for the sink
 };
@@ -221,11 +220,6 @@ static enum cli_exit run_data(struct shell *self, const struct statement *statem
     const enum cli_exit exit =
         self->txn != NULL ? run_inside(self, statement, &out) : run_alone(self, statement, &out);
     if (exit == CLI_OK && out.size > 0) { (void)fwrite(out.data, 1, out.size, self->cli->out); }
-    if (exit == CLI_OK && statement_skips_default_ttl(statement) &&
-        self->ttl_checked != self->session.keyspace) {
-        self->ttl_checked = self->session.keyspace;
-        lifetime_warn_unused_default(self->cli, &self->session);
-    }
     buf_deinit(&out);
     return exit;
 }

@@ -26,7 +26,6 @@ struct txn_run_step {
 
 struct txn_run {
     struct cli *cli;
-    const struct session *session;
     struct txn_run_step *steps;
     size_t count;
     size_t capacity;
@@ -87,7 +86,7 @@ static bool is_reading(enum statement_kind kind) {
 
 static enum status run_step(struct txn_run *self, struct lc_txn *txn,
                             const struct txn_run_step *step) {
-    const struct statement_sink sink = {keep_row, self, self->session, self->cli->timeout_ms,
+    const struct statement_sink sink = {keep_row, self, self->cli->session, self->cli->timeout_ms,
                                         &self->other_types};
     struct err err = {0};
     self->rows = json_array();
@@ -175,30 +174,21 @@ static enum cli_exit fail(struct txn_run *self, const struct session *session,
 
 static enum cli_exit run_script(struct txn_run *self, const uint8_t *txn) {
     struct cli *cli = self->cli;
-    struct session session;
     struct lc_reply reply = {0};
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+    enum cli_exit exit =
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
     const struct lc_txn_options options = {
-        .keyspace = session.keyspace, .timeout_ms = cli->timeout_ms, .txn = txn};
-    self->session = &session;
-    enum status st = lc_txn_run(session.client, &options, run_steps, self, &reply);
+        .keyspace = cli->session->keyspace, .timeout_ms = cli->timeout_ms, .txn = txn};
+    enum status st = lc_txn_run(cli->session->client, &options, run_steps, self, &reply);
     if (st != STATUS_OK) {
-        exit = fail(self, &session, &reply.result);
+        exit = fail(self, cli->session, &reply.result);
     } else if (cli->format == CLI_JSON) {
-        print_json(self, &session, &reply.result);
+        print_json(self, cli->session, &reply.result);
     } else {
         print_text(self, &reply.result);
     }
-    for (size_t i = 0; st == STATUS_OK && i < self->count; i++) {
-        if (!statement_skips_default_ttl(&self->steps[i].statement)) { continue; }
-        lifetime_warn_unused_default(cli, &session);
-        break;
-    }
     lc_reply_free(&reply);
-    self->session = NULL;
-    session_close(&session);
     return exit;
 }
 

@@ -50,20 +50,18 @@ static enum cli_exit report(struct cli *cli, const struct lc_result *result) {
 }
 
 static enum cli_exit ask(struct cli *cli, const uint8_t *txn, struct slice key) {
-    struct session session;
-    enum cli_exit exit = session_open(
-        cli,
-        &(struct session_options){.keyspace = args_operand(&cli->args, 0), .needs_full_name = true},
-        &session);
+    enum cli_exit exit =
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
+                                                       .needs_full_name = true});
     if (exit != CLI_OK) { return exit; }
     struct lc_reply reply = {0};
-    enum status st = args_flag(&cli->args, "settle")
-                         ? lc_txn_settle_wait(session.client, session.keyspace, txn, key, &reply)
-                         : lc_txn_status_wait(session.client, session.keyspace, txn, key, &reply);
+    enum status st =
+        args_flag(&cli->args, "settle")
+            ? lc_txn_settle_wait(cli->session->client, cli->session->keyspace, txn, key, &reply)
+            : lc_txn_status_wait(cli->session->client, cli->session->keyspace, txn, key, &reply);
     exit = st == STATUS_OK || reply.result.known ? report(cli, &reply.result)
                                                  : session_fail(cli, &reply.result, NULL);
     lc_reply_free(&reply);
-    session_close(&session);
     return exit;
 }
 

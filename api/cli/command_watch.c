@@ -14,7 +14,6 @@ enum { WAIT_MS = 100, UNTIL_INTERVAL_MS = 500 };
 
 struct watching {
     struct cli *cli;
-    struct session session;
     struct range range;
     struct lc_watch_options options;
     uint64_t until;
@@ -90,7 +89,7 @@ static enum cli_exit begin(struct watching *self, uint64_t origin) {
     }
     cli_note(self->cli, "changes after %s", text_format_timestamp(origin, time));
     return args_flag(&self->cli->args, "scan")
-               ? range_walk(self->cli, &self->session, &self->range, &walk)
+               ? range_walk(self->cli, self->cli->session, &self->range, &walk)
                : CLI_OK;
 }
 
@@ -104,7 +103,9 @@ static enum cli_exit take(struct watching *self, const struct lc_changes *change
     }
     if (cli->format == CLI_JSON) {
         json_t *object = event_json("resolved", self->resolved);
-        if (self->session.home != NULL) { cli_json_string(object, "home", self->session.home); }
+        if (self->cli->session->home != NULL) {
+            cli_json_string(object, "home", self->cli->session->home);
+        }
         if (self->lacks_expirations) { json_object_set_new(object, "expirations", json_false()); }
         print_json(cli, object);
     }
@@ -126,7 +127,7 @@ static enum cli_exit follow(struct watching *self) {
     const bool expirations = !args_flag(&self->cli->args, "no-expirations");
     uint32_t flags = expirations ? LC_WATCH_EXPIRATIONS : 0;
     if (args_flag(&self->cli->args, "atomic-restores")) { flags |= LC_WATCH_ATOMIC_RESTORES; }
-    struct lc_watch *watch = lc_watch_open_with(self->session.client, &self->options, flags);
+    struct lc_watch *watch = lc_watch_open_with(self->cli->session->client, &self->options, flags);
     enum cli_exit exit = CLI_OK;
     interrupt_catch();
     while (exit == CLI_OK && self->resolved < self->until && !interrupt_came()) {
@@ -148,8 +149,8 @@ static enum cli_exit follow(struct watching *self) {
     if (exit != CLI_OK) { return exit; }
     cli_hold_reports(self->cli);  // the watch has ended, and an error may follow
     if (self->resolved != 0) {
-        cli_warn(self->cli, "to resume: %s%s--after %s", home_full_name(&self->session, ""),
-                 self->session.home != NULL ? " " : "",
+        cli_warn(self->cli, "to resume: %s%s--after %s", home_full_name(self->cli->session, ""),
+                 self->cli->session->home != NULL ? " " : "",
                  text_format_timestamp(self->resolved, time));
     }
     if (self->until == UINT64_MAX || self->resolved == self->until) { return CLI_OK; }
@@ -168,11 +169,10 @@ static enum cli_exit run(struct cli *cli) {
     }
     if (exit != CLI_OK) { return exit; }
     if (!ends) { self.until = UINT64_MAX; }
-    exit = session_open(cli, &(struct session_options){.keyspace = cli->args.operands[0]},
-                        &self.session);
+    exit = session_connect(cli, &(struct session_options){.keyspace = cli->args.operands[0]});
     if (exit == CLI_OK) {
         self.options = (struct lc_watch_options){
-            .keyspace = self.session.keyspace,
+            .keyspace = cli->session->keyspace,
             .start = buf_slice(&self.range.start),
             .end = buf_slice(&self.range.end),
             .after = after == 0 && args_has(&cli->args, "after") ? 1 : after,
@@ -180,7 +180,6 @@ static enum cli_exit run(struct cli *cli) {
             .resolved_interval_ms = ends ? UNTIL_INTERVAL_MS : 0,
         };
         exit = follow(&self);
-        session_close(&self.session);
     }
     range_deinit(&self.range);
     return exit;

@@ -11,6 +11,7 @@
 #include "api/cli/help.h"
 #include "api/cli/session/session.h"
 #include "api/cli/session/target.h"
+#include "api/client/lightcone_warning.h"
 #include "dataplane/base/assert.h"
 
 #include <inttypes.h>
@@ -140,12 +141,27 @@ static enum cli_exit run_in_cluster(struct cli *cli) {
     return exit;
 }
 
+static void print_warning(void *cli, const char *text) {
+    cli_warn(cli, "warning: %s", text);
+}
+
+// The shell nests commands, and gets the nodes' warnings back when each of them ends.
+static struct cli *route_warnings(struct cli *to) {
+    static struct cli *current;
+    struct cli *previous = current;
+    current = to;
+    lc_set_warning_handler(to != NULL ? print_warning : NULL, to);
+    return previous;
+}
+
 static enum cli_exit run_in_session(struct cli *cli) {
     const size_t mark = arena_mark();  // the shell nests commands
     struct session session = {0};
     cli->session = &session;
+    struct cli *outer = route_warnings(cli);
     const enum cli_exit exit = run_in_cluster(cli);
     session_end(cli);
+    (void)route_warnings(outer);
     arena_release(mark, NULL);
     return exit;
 }

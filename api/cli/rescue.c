@@ -4,6 +4,7 @@
 
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/call.h"
 
 enum { OTHER_NODE_MS = 3000 };  // unless --timeout is given
 
@@ -78,33 +79,27 @@ static enum cli_exit take_page(struct walk *self, const Lightcone__V1__NodeRescu
 enum cli_exit rescue_walk(struct cli *cli, const struct session *session, const struct range *range,
                           struct rescue *rescue) {
     struct walk self = {cli, session, .rescue = rescue};
-    struct session_addresses addresses;
     Lightcone__V1__NodeRescueRequest request = LIGHTCONE__V1__NODE_RESCUE_REQUEST__INIT;
-    Lightcone__V1__NodeRescueResponse *before = NULL;  // holds the request's start
     request.keyspace_id = session->keyspace;
     request.start = (ProtobufCBinaryData){range->start.size, range->start.data};
     request.end = (ProtobufCBinaryData){range->end.size, range->end.data};
-    const struct lc_admin_call call = {"NodeRescue", &request.base, .timeout_ms = cli->timeout_ms};
-    enum cli_exit exit = session_addresses(cli, &addresses);
+    const size_t mark = arena_mark();
+    enum cli_exit exit = CLI_OK;
     for (bool more = true; more && exit == CLI_OK;) {
-        ProtobufCMessage *message = NULL;
-        struct err err = {0};
-        const enum status st = session_try(&addresses, &call, &message, &err);
-        if (st != STATUS_OK) {  // a node of release 0.3 lacks the call
-            exit = st == STATUS_NOT_SUPPORTED
+        struct err err;
+        const Lightcone__V1__NodeRescueResponse *page =
+            CALL(session, NodeRescue, &request, &err, .direct = true);
+        if (page == NULL) {  // a node of release 0.3 lacks the call
+            return err.status == STATUS_NOT_SUPPORTED
                        ? read_elsewhere(&self, slice_of(request.start), slice_of(request.end))
                        : session_try_failed(cli, &err);
-            break;
         }
-        Lightcone__V1__NodeRescueResponse *page = (void *)message;
         more = page->resume.len > 0;
         exit = page->held ? take_page(&self, page)
                           : read_elsewhere(&self, slice_of(request.start),
                                            slice_of(more ? page->resume : request.end));
         request.start = page->resume;
-        lightcone__v1__node_rescue_response__free_unpacked(before, NULL);
-        before = page;
+        arena_release(mark, page);
     }
-    lightcone__v1__node_rescue_response__free_unpacked(before, NULL);
     return exit;
 }

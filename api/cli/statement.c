@@ -210,11 +210,6 @@ bool statement_writes(enum statement_kind kind) {
     return kind >= STATEMENT_PUT && kind <= STATEMENT_CONSUME;
 }
 
-bool statement_skips_default_ttl(const struct statement *self) {
-    return self->kind == STATEMENT_MERGE ||
-           (self->kind == STATEMENT_INCR && self->lifetime.kind == LIFETIME_DEFAULT);
-}
-
 // --- Running
 
 static enum status failed(const struct lc_reply *reply, enum status st, struct err *err) {

@@ -68,8 +68,6 @@ void statement_suggest(struct suggest *suggest);
 // Whether it reads or writes, and so wants a transaction.
 bool statement_is_data(enum statement_kind kind);
 bool statement_writes(enum statement_kind kind);
-// Whether it is a typed write without a TTL, to which the keyspace's default does not apply.
-bool statement_skips_default_ttl(const struct statement *self);
 
 struct session;
 // What was read: one call a key of get, one a row of scan. Views, for the call.

@@ -104,10 +104,6 @@ static void report(struct cli *cli, const struct session *session, const struct 
     if (write->ttl.kind == LIFETIME_UNTIL && counter.expires_at != 0) {
         cli_warn(cli, "--ttl never has no effect: an existing counter keeps its expiry time");
     }
-    if (write->mutation.merge.type != 0 && write->ttl.kind == LIFETIME_DEFAULT &&
-        counter.expires_at == 0) {
-        lifetime_warn_unused_default(cli, session);
-    }
 }
 
 static const char *refusal(const struct write *write) {
@@ -169,14 +165,13 @@ static enum cli_exit refused(struct cli *cli, const struct session *session,
 
 static enum cli_exit commit(struct cli *cli, const struct write *write, const uint8_t *txn) {
     char txn_text[2 * LC_TXN_ID_SIZE + 1];
-    struct session session;
-    enum cli_exit exit = session_open(
-        cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)}, &session);
+    enum cli_exit exit =
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
     session_txn_text(txn, txn_text);
     struct lc_mutation mutation = write->mutation;
     struct lc_commit body = {
-        .keyspace = session.keyspace,
+        .keyspace = cli->session->keyspace,
         .txn = txn,
         .mutations = &mutation,
         .mutation_count = 1,
@@ -184,25 +179,25 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
         .condition_count = write->conditional ? 1 : 0,
     };
     struct lc_reply reply = {0};
-    enum status st = lc_commit_wait(session.client, &body, cli->timeout_ms, &reply);
+    enum status st = lc_commit_wait(cli->session->client, &body, cli->timeout_ms, &reply);
     // An older cluster takes only a merge, and an id that was first used there stands for one.
     if (st == STATUS_INVALID_ARGUMENT && reply.result.outcome == LC_ABORTED &&
-        mutation.kind == LC_INCREMENT && write->ttl.kind != LIFETIME_FOR && session.home == NULL) {
+        mutation.kind == LC_INCREMENT && write->ttl.kind != LIFETIME_FOR &&
+        cli->session->home == NULL) {
         mutation.kind = LC_MERGE;
         lc_reply_free(&reply);
-        st = lc_commit_wait(session.client, &body, cli->timeout_ms, &reply);
+        st = lc_commit_wait(cli->session->client, &body, cli->timeout_ms, &reply);
     }
     if (st == STATUS_OK) {
-        report(cli, &session, write, &reply.result);
+        report(cli, cli->session, write, &reply.result);
     } else if (reply.result.outcome == LC_UNKNOWN) {
-        exit = unknown(cli, &session, write, &reply.result, txn_text);
+        exit = unknown(cli, cli->session, write, &reply.result, txn_text);
     } else if (st == STATUS_CONDITION_FAILED) {
-        exit = refused(cli, &session, write, &reply.result);
+        exit = refused(cli, cli->session, write, &reply.result);
     } else {
         exit = session_fail(cli, &reply.result, NULL);
     }
     lc_reply_free(&reply);
-    session_close(&session);
     return exit;
 }
 

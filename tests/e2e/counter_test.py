@@ -166,7 +166,9 @@ class CommandTest(CounterCase):
     def test_the_user_is_told_where_a_ttl_does_not_apply(self):
         self.sh("lightcone kv incr $KS a; lightcone kv export $KS a.jsonl; lightcone keyspace alter $KS --ttl 2h")
         for line in "kv incr $KS a", "kv add $KS s x", "kv register $KS r x", "kv import $KS a.jsonl", "shell $KS", "txn run $KS -":
-            self.sh(f"lightcone {line}", b"incr a\n", says="TTL of 2h does not apply")
+            self.sh(f"lightcone {line}", b"incr a\n", says=f'TTL of keyspace "{self.keyspace}" does not apply')
+        self.sh("lightcone kv incr $KS a --quiet")
+        self.sh("lightcone kv incr $KS a --format json", says=r'\A\{"warnings":\["the default TTL')
         self.sh("lightcone kv incr $KS a --ttl 1h", code=1, says="exists without a TTL.*key 'a'")
         self.sh("lightcone kv incr $KS g --ttl 1h --grow-only", code=2, says="cannot be used")
         self.sh("lightcone kv incr $KS a --ttl never; lightcone shell $KS", b"incr y ttl 1h\nincr z 5 ttl 1h\n")

@@ -7,7 +7,6 @@ lightcone_cc_library(
         "backup_access.c",
         "backup_advice.c",
         "backup_alert.c",
-        "backup_call.c",
         "backup_cluster.c",
         "backup_cluster_create.c",
         "backup_cluster_restore.c",

@@ -8,9 +8,9 @@
 #include "dataplane/shard/shard_home.h"
 
 enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
+    ARENA_SCOPE;
     if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
-    const Lightcone__V1__GrantListRequest request = LIGHTCONE__V1__GRANT_LIST_REQUEST__INIT;
-    Lightcone__V1__GrantListResponse *list = backup_call(session, "GrantList", &request.base, err);
+    Lightcone__V1__GrantListResponse *list = CALL(session, GrantList, NULL, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_grants; i++) {
         const Lightcone__V1__Grant *it = list->grants[i];
@@ -21,7 +21,6 @@ enum status backup_grants_read(const struct session *session, json_t *grants, st
         (void)json_array_append_new(grants, json_pack("{s:s,s:i,s:o}", "user", it->user, "role",
                                                       (int)it->role, "prefix", prefix));
     }
-    backup_call_free(list);
     return STATUS_OK;
 }
 
@@ -42,16 +41,17 @@ enum status backup_grants_add(const struct session *session, const json_t *grant
         if (request.role <= LIGHTCONE__V1__ROLE__ROLE_WRITER) {
             request.keyspace = (char *)keyspace;
         }
-        st = backup_call_only(session, "GrantAdd", &request.base, err);
+        st = CALL_STATUS(session, GrantAdd, &request, err, BACKUP_RETRY);
         bytes_unref(prefix);
     }
     return st;
 }
 
 enum status backup_tokens_read(const struct session *session, json_t *tokens, struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
     request.hashes = true;
-    Lightcone__V1__TokenListResponse *list = backup_call(session, "TokenList", &request.base, err);
+    Lightcone__V1__TokenListResponse *list = CALL(session, TokenList, &request, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_tokens; i++) {
         const Lightcone__V1__Token *it = list->tokens[i];
@@ -61,7 +61,6 @@ enum status backup_tokens_read(const struct session *session, json_t *tokens, st
             json_pack("{s:o,s:s,s:o,s:o}", "id", backup_json_from_number(it->id), "user", it->user,
                       "expires", backup_json_from_number(it->expires), "sha256", hash));
     }
-    backup_call_free(list);
     return STATUS_OK;
 }
 
@@ -77,7 +76,7 @@ static enum status add_token(const struct session *session, const json_t *saved,
     token.sha256 = (ProtobufCBinaryData){hash->size, hash->data};
     token.by = by;
     request.restore = &token;
-    const enum status st = backup_call_only(session, "TokenCreate", &request.base, err);
+    const enum status st = CALL_STATUS(session, TokenCreate, &request, err, BACKUP_RETRY);
     bytes_unref(hash);
     return st == STATUS_ALREADY_EXISTS ? STATUS_OK : st;
 }

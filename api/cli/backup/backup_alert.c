@@ -20,13 +20,10 @@
 static enum status record(const struct session *session, Lightcone__V1__BackupStatus status,
                           uint64_t ttl_ms, struct err *err) {
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    Lightcone__V1__ShardRetainResponse *response = NULL;
     request.keyspace_id = session->keyspace;
     request.backup = &status;
     request.ttl_ms = ttl_ms;
-    const enum status st = retain_ask(session->client, &request, 0, &response, err);
-    backup_call_free(response);
-    return st;
+    return CALL_STATUS(session, ShardRetain, &request, err);
 }
 
 static Lightcone__V1__BackupStatus status_of(uint64_t id, uint64_t saved) {
@@ -41,13 +38,6 @@ void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t s
 }
 
 // --- After a swap
-
-static enum status ask_first_shard(const struct session *session,
-                                   Lightcone__V1__ShardRetainResponse **out, struct err *err) {
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = session->keyspace;
-    return retain_ask(session->client, &request, 0, out, err);
-}
 
 static enum status release_if_own(const struct session *session, struct backup_store *store,
                                   const char *cluster_id, uint64_t id, struct err *err) {
@@ -65,9 +55,12 @@ static enum status release_if_own(const struct session *session, struct backup_s
 // Listing a log is slow, so it happens only when the inherited statuses have changed.
 void backup_alert_take_over(const struct session *session, struct backup_store *store,
                             const char *cluster_id, uint64_t *foreign) {
-    Lightcone__V1__ShardRetainResponse *shard = NULL;
-    struct err err = {0};
-    if (ask_first_shard(session, &shard, &err) != STATUS_OK) { return; }
+    ARENA_SCOPE;
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    struct err err;
+    const Lightcone__V1__ShardRetainResponse *shard = CALL(session, ShardRetain, &request, &err);
+    if (shard == NULL) { return; }
     uint64_t digest = 0;
     for (size_t i = 0; i < shard->n_backups; i++) {
         const uint64_t id = shard->backups[i]->id;
@@ -81,7 +74,6 @@ void backup_alert_take_over(const struct session *session, struct backup_store *
         }
     }
     if (st == STATUS_OK) { *foreign = digest; }
-    backup_call_free(shard);
 }
 
 // --- Scheduled backups
@@ -103,13 +95,15 @@ static bool is_named(const struct cli *cli, const struct session *session, uint3
 }
 
 enum status backup_alert_expect(struct cli *cli, const struct session *session, struct err *err) {
+    ARENA_SCOPE;
     if (!args_has(&cli->args, "alert-after")) { return STATUS_OK; }
     if (!backup_has_version(session, CLUSTER_VERSION_BACKUP_ALERT)) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
             "--alert-after requires cluster version 12: run `lightcone cluster upgrade`");
     }
-    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, false, err);
+    Lightcone__V1__KeyspaceListResponse *list =
+        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
@@ -119,7 +113,6 @@ enum status backup_alert_expect(struct cli *cli, const struct session *session, 
             record_schedule(cli, &target, it->name, 0);
         }
     }
-    backup_call_free(list);
     return STATUS_OK;
 }
 
@@ -172,8 +165,11 @@ static bool is_follower_pin(const Lightcone__V1__Pin *pin) {
 
 // Below cluster version 12, a continuous backup has only its pin.
 json_t *backup_alert_list(const struct session *session, struct err *err) {
-    Lightcone__V1__ShardRetainResponse *shard = NULL;
-    if (ask_first_shard(session, &shard, err) != STATUS_OK) { return NULL; }
+    ARENA_SCOPE;
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    const Lightcone__V1__ShardRetainResponse *shard = CALL(session, ShardRetain, &request, err);
+    if (shard == NULL) { return NULL; }
     json_t *list = json_array();
     for (size_t i = 0; i < shard->n_backups; i++) {
         add_item(list, shard->backups[i]);
@@ -183,6 +179,5 @@ json_t *backup_alert_list(const struct session *session, struct err *err) {
             status_of(shard->pins[i]->id, shard->pins[i]->at);
         if (is_follower_pin(shard->pins[i])) { add_item(list, &status); }
     }
-    backup_call_free(shard);
     return list;
 }

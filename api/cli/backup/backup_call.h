@@ -1,26 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// backup_call.h - an idempotent admin call that outlasts the loss of a node.
-// Invariants: it is retried for a minute while the cluster is unavailable.
-// Ownership:  the caller frees a response with backup_call_free.
-// Thread:     one.
+// backup_call.h - what the admin calls of backup and restore have in common.
+// Invariants: a call with BACKUP_RETRY is idempotent, or its caller copes with a repetition.
+// Ownership:  as in api/cli/session/call.h. A function that calls starts with ARENA_SCOPE.
+// Thread:     any.
 // See:        docs/how-to/backup.md; tests/e2e/backup_test.py
 #pragma once
 
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
 
 #include <fnmatch.h>
 
-// Returns the response, or NULL and the error.
-void *backup_call(const struct session *session, const char *method,
-                  const ProtobufCMessage *request, struct err *err);
-// Likewise for the keyspaces that are deleted, or for all others.
-Lightcone__V1__KeyspaceListResponse *backup_call_keyspaces(const struct session *session,
-                                                           bool deleted, struct err *err);
-// NULL is allowed.
-void backup_call_free(void *response);
-// Calls, and drops the response.
-NODISCARD enum status backup_call_only(const struct session *session, const char *method,
-                                       const ProtobufCMessage *request, struct err *err);
+// Options of CALL that outlast the loss of a node.
+#define BACKUP_RETRY .may_repeat = true, .retry_ms = 60000
 
 static inline bool backup_is_unavailable(enum status st) {
     return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;

@@ -134,8 +134,9 @@ static void give_up(struct saving *self) {
 // --- The beginning
 
 static enum status list_keyspaces(struct saving *self) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceListResponse *list =
-        backup_call_keyspaces(self->order->session, false, &self->err);
+        CALL(self->order->session, KeyspaceList, NULL, &self->err, BACKUP_RETRY);
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
@@ -153,17 +154,15 @@ static enum status list_keyspaces(struct saving *self) {
         (void)json_array_append_new(
             self->keyspaces, json_pack("{s:I,s:s}", "id", (json_int_t)it->id, "name", it->name));
     }
-    backup_call_free(list);
     if (json_array_size(self->keyspaces) > 0) { return STATUS_OK; }
     return err_set(&self->err, STATUS_NOT_FOUND, "the cluster has no keyspaces");
 }
 
 static enum status read_catalog(struct saving *self) {
+    ARENA_SCOPE;
     const struct session *session = self->order->session;
-    const Lightcone__V1__ClusterSettingsRequest request =
-        LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
     Lightcone__V1__ClusterSettingsResponse *list =
-        backup_call(session, "ClusterSettings", &request.base, &self->err);
+        CALL(session, ClusterSettings, NULL, &self->err, BACKUP_RETRY);
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_settings; i++) {
         const Lightcone__V1__Setting *it = list->settings[i];
@@ -171,7 +170,6 @@ static enum status read_catalog(struct saving *self) {
             cli_json_string(json_object_get(self->cluster, "settings"), it->name, it->value);
         }
     }
-    backup_call_free(list);
     const enum status st =
         backup_grants_read(session, json_object_get(self->cluster, "grants"), &self->err);
     if (st != STATUS_OK) { return st; }

@@ -246,7 +246,7 @@ static enum status restore_settings(struct restoring *self) {
         request.set = (Lightcone__V1__Setting *[]){&setting};
         request.n_set = 1;
         const enum status st =
-            backup_call_only(&self->session, "ClusterSettings", &request.base, &self->err);
+            CALL_STATUS(&self->session, ClusterSettings, &request, &self->err, BACKUP_RETRY);
         if (st != STATUS_OK) { return st; }
         if (self->cli->format == CLI_TABLE) {
             (void)fprintf(self->cli->out, "setting %s: %s\n", setting.name, setting.value);

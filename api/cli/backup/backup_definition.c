@@ -51,7 +51,11 @@ void backup_definition_homes(const json_t *definition, struct backup_homes *out)
 
 // Returns the session's keyspace as `keyspace list` shows it, or NULL and the error.
 static json_t *find_keyspace(const struct session *session, bool deleted, struct err *err) {
-    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, deleted, err);
+    ARENA_SCOPE;
+    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    request.deleted = deleted;
+    Lightcone__V1__KeyspaceListResponse *list =
+        CALL(session, KeyspaceList, &request, err, BACKUP_RETRY);
     if (list == NULL) { return NULL; }
     json_t *found = NULL;
     bool detached = false;
@@ -68,17 +72,17 @@ static json_t *find_keyspace(const struct session *session, bool deleted, struct
             json_pack("{s:o,s:b,s:b}", "homes", list_homes(list, session->keyspace), "stocks",
                       backup_home_saves_state(session), "detached", detached));
     }
-    backup_call_free(list);
     if (found == NULL) { (void)err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
     return found;
 }
 
 static enum status read_topics(const struct session *session, const char *keyspace, json_t *topics,
                                struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
     request.keyspace = (char *)keyspace;  // for older nodes
     request.keyspace_id = session->keyspace;
-    Lightcone__V1__TopicListResponse *list = backup_call(session, "TopicList", &request.base, err);
+    Lightcone__V1__TopicListResponse *list = CALL(session, TopicList, &request, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_topics; i++) {
         json_t *topic = admin_json_topic(list->topics[i]);
@@ -88,7 +92,6 @@ static enum status read_topics(const struct session *session, const char *keyspa
                                   backup_json_from_number(list->topics[i]->bytes_max));
         (void)json_array_append_new(topics, topic);
     }
-    backup_call_free(list);
     return STATUS_OK;
 }
 
@@ -157,6 +160,7 @@ enum status backup_definition_create(struct cli *cli, const struct session *sess
                                      const json_t *definition,
                                      Lightcone__V1__KeyspaceCreateRequest request,
                                      struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__Policy policy = LIGHTCONE__V1__POLICY__INIT;
     const bool has_policy = take_policy(json_object_get(definition, "policy"), &request, &policy);
     const bool at_creation = backup_has_version(session, CLUSTER_VERSION_PLACED_CREATION);
@@ -170,12 +174,12 @@ enum status backup_definition_create(struct cli *cli, const struct session *sess
                      CLUSTER_VERSION_READ_REPLICAS);
     }
     if (st == STATUS_OK) {
-        st = lc_admin_keyspace_create(session->client, 0, &request, &response, err);
+        response = CALL(session, KeyspaceCreate, &request, err);
+        st = err->status;
     }
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn(cli, "warning: %s", response->warnings[i]);
     }
-    backup_call_free(response);
     if (has_policy && !at_creation && (st == STATUS_OK || st == STATUS_ALREADY_EXISTS)) {
         const enum status placed = backup_placement_apply(cli, session, request.name, &policy, err);
         if (placed != STATUS_OK) { st = placed; }
@@ -242,7 +246,7 @@ static enum status add_topic(const struct session *session, const char *keyspace
     Lightcone__V1__TopicAlterRequest alter = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__INIT;
     create.keyspace = alter.keyspace = (char *)keyspace;
     create.name = alter.name = (char *)backup_json_text(saved, "name");
-    const enum status st = backup_call_only(session, "TopicCreate", &create.base, err);
+    const enum status st = CALL_STATUS(session, TopicCreate, &create, err, BACKUP_RETRY);
     if (st != STATUS_OK && st != STATUS_ALREADY_EXISTS) { return st; }
     alter.set_paused_case = LIGHTCONE__V1__TOPIC_ALTER_REQUEST__SET_PAUSED_PAUSED;
     alter.paused = json_is_true(json_object_get(saved, "paused"));
@@ -261,7 +265,7 @@ static enum status add_topic(const struct session *session, const char *keyspace
                        "topic %s has a delivery limit, which requires cluster version 11",
                        alter.name);
     }
-    return backup_call_only(session, "TopicAlter", &alter.base, err);
+    return CALL_STATUS(session, TopicAlter, &alter, err, BACKUP_RETRY);
 }
 
 enum status backup_definition_add_topics(const struct session *session, const json_t *definition,

@@ -31,6 +31,7 @@ static bool is_chosen(const struct backup_effects *effects,
 static enum status amend_page(const struct session *session, struct backup_effects *effects,
                               char *topic, const Lightcone__V1__OutboxShowResponse *page,
                               struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__OutboxAmendRequest request = LIGHTCONE__V1__OUTBOX_AMEND_REQUEST__INIT;
     Lightcone__V1__EffectRef refs[PAGE_EFFECTS];
     Lightcone__V1__EffectRef *list[PAGE_EFFECTS];
@@ -49,11 +50,10 @@ static enum status amend_page(const struct session *session, struct backup_effec
     }
     if (request.n_effects == 0) { return STATUS_OK; }
     Lightcone__V1__OutboxAmendResponse *response =
-        backup_call(session, "Outbox/Amend", &request.base, err);
+        CALL(session, OutboxAmend, &request, err, BACKUP_RETRY);
     if (response == NULL) { return err->status; }
     const bool locked = response->locked > 0;
     effects->amended += response->amended;
-    backup_call_free(response);
     return locked ? err_set(err, STATUS_ABORTED_RETRY,
                             "an outbox message is locked by a prepared transaction")
                   : STATUS_OK;
@@ -61,8 +61,8 @@ static enum status amend_page(const struct session *session, struct backup_effec
 
 static enum status amend_topic(const struct session *session, struct backup_effects *effects,
                                char *topic, const struct fan_range *range, struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
-    Lightcone__V1__OutboxShowResponse *page = NULL;
     enum status st = STATUS_OK;
     request.keyspace_id = session->keyspace;
     request.topic = topic;
@@ -70,15 +70,15 @@ static enum status amend_topic(const struct session *session, struct backup_effe
     request.end = (ProtobufCBinaryData){range->end.size, (uint8_t *)range->end.data};
     request.dead = revives(effects);
     request.limit = PAGE_EFFECTS;
+    const size_t mark = arena_mark();
     do {
-        Lightcone__V1__OutboxShowResponse *before = page;
-        page = backup_call(session, "Outbox/Show", &request.base, err);
-        backup_call_free(before);
+        const Lightcone__V1__OutboxShowResponse *page =
+            CALL(session, OutboxShow, &request, err, BACKUP_RETRY);
         if (page == NULL) { return err->status; }
+        arena_release(mark, page);
         request.resume = page->resume;
         st = amend_page(session, effects, topic, page, err);
     } while (st == STATUS_OK && request.resume.len > 0);
-    backup_call_free(page);
     return st;
 }
 
@@ -93,16 +93,16 @@ static enum status amend_range(void *ctx, const struct fan_range *range, struct 
 
 enum status backup_effects_amend(const struct session *session, struct backup_effects *effects,
                                  struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
     request.keyspace = (char *)effects->keyspace;
-    Lightcone__V1__TopicListResponse *list = backup_call(session, "TopicList", &request.base, err);
+    Lightcone__V1__TopicListResponse *list = CALL(session, TopicList, &request, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     enum status st = STATUS_OK;
     effects->topic_count = list->n_topics;
     if (list->n_topics > 0 && effects->after < effects->until) {
         st = fan_out(session, amend_range, &(struct amending){session, effects, list}, err);
     }
-    backup_call_free(list);
     return st;
 }
 

@@ -11,9 +11,9 @@
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
@@ -21,7 +21,7 @@
 #include <string.h>
 
 enum { SEAL_US = 1000000 };
-enum { PAUSE_S_MAX = 10, PAUSE_STEPS_PER_S = 10, PAUSE_STEP_NS = 100000000 };
+enum { PAUSE_S_MAX = 10, PAUSE_STEPS_PER_S = 10, PAUSE_STEP_MS = 100 };
 
 void backup_follower_init(struct backup_follower *self, struct backup_shared *shared, uint32_t id,
                           const char *name) {
@@ -332,7 +332,7 @@ static bool is_deleted(struct backup_follower *self) {
 
 static void pause_for(const struct backup_follower *self, unsigned seconds) {
     for (unsigned i = 0; i < seconds * PAUSE_STEPS_PER_S && !self->follow.stopping; i++) {
-        system_sleep_ns(PAUSE_STEP_NS);
+        wait_pause(PAUSE_STEP_MS);
     }
 }
 

@@ -10,8 +10,8 @@
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/system_time.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #define SECOND_NS   UINT64_C(1000000000)
-#define TICK_NS     (SECOND_NS / 20)
+#define TICK_MS     50
 #define POLL_NS     SECOND_NS
 #define COMPLAIN_NS (10 * SECOND_NS)
 #define REMIND_NS   (300 * SECOND_NS)
@@ -309,7 +309,7 @@ static enum cli_exit stop(struct followers *self) {
         it->follower.follow.stopping = true;
     }
     for (const uint64_t since_ns = progress_now_ns(); is_worth_waiting(self, since_ns);) {
-        system_sleep_ns(TICK_NS);
+        wait_pause(TICK_MS);
         reap(self);
     }
     reap(self);
@@ -335,7 +335,7 @@ static enum cli_exit supervise(struct followers *self) {
             report_stalls(self);
             poll_ns = progress_now_ns() + POLL_NS;
         }
-        system_sleep_ns(TICK_NS);
+        wait_pause(TICK_MS);
         reap(self);
     }
     return stop(self);

@@ -43,6 +43,7 @@ struct session backup_home_session(const struct session *session, const struct b
 
 enum status backup_home_list(const struct session *session, const char *name,
                              struct backup_homes *out, struct err *err) {
+    ARENA_SCOPE;
     uint32_t id = 0;
     const enum status st = backup_keyspace_id(session, name, &id, err);
     *out = (struct backup_homes){0};
@@ -54,7 +55,7 @@ enum status backup_home_list(const struct session *session, const char *name,
     Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
     request.keyspace = (char *)name;
     Lightcone__V1__KeyspaceHomesResponse *list =
-        backup_call(session, "KeyspaceHomes", &request.base, err);
+        CALL(session, KeyspaceHomes, &request, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     for (; out->count < min_u64(list->n_homes, SHARD_HOME_NUMBERS); out->count++) {
         const Lightcone__V1__HomeStatus *it = list->homes[out->count];
@@ -63,7 +64,6 @@ enum status backup_home_list(const struct session *session, const char *name,
         home->reachable = it->reachable && !it->keyspace->home->initializing;
         home->detached = it->keyspace->home->detached;
     }
-    backup_call_free(list);
     return STATUS_OK;
 }
 

@@ -27,6 +27,7 @@ struct fence {
 // Sends the restore, run and plan of *fence, and replaces it with the response.
 static enum status call_fence(const struct session *home, Lightcone__V1__FenceAction action,
                               struct fence *fence, struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *response = NULL;
     struct buf note;
@@ -44,7 +45,6 @@ static enum status call_fence(const struct session *home, Lightcone__V1__FenceAc
                             .frozen = response->frozen};
     (void)!backup_plan_decode(slice_make(response->note.data, response->note.len), &fence->plan,
                               &(struct err){0});
-    backup_call_free(response);
     return STATUS_OK;
 }
 
@@ -199,7 +199,11 @@ static uint64_t superseded_until(const struct backup_home_handover *self, uint32
 
 // A home is erased once its outbox is empty, or some time after it was removed by force.
 static enum status find_drained(const struct backup_home_handover *self, struct err *err) {
-    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(self->to->session, true, err);
+    ARENA_SCOPE;
+    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    request.deleted = true;
+    Lightcone__V1__KeyspaceListResponse *list =
+        CALL(self->to->session, KeyspaceList, &request, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     uint32_t existing = 0;
     for (size_t i = 0; i < list->n_keyspaces + self->old->count; i++) {
@@ -210,7 +214,6 @@ static enum status find_drained(const struct backup_home_handover *self, struct 
         }
     }
     self->to->drained = ~existing;
-    backup_call_free(list);
     return STATUS_OK;
 }
 

@@ -90,6 +90,7 @@ static bool is_active_active(const struct backup_restore *order, uint32_t target
 enum status backup_home_regions(struct cli *cli, const struct session *session,
                                 const struct backup_restore *order, struct backup_homes *out,
                                 struct err *err) {
+    ARENA_SCOPE;
     const char *given = args_text(&cli->args, "homes");
     struct backup_homes wanted = {0};
     uint32_t target = 0;
@@ -108,11 +109,9 @@ enum status backup_home_regions(struct cli *cli, const struct session *session,
         backup_home_saved(order, &wanted);
     }
     if (st != STATUS_OK) { return st; }
-    const Lightcone__V1__NodeListRequest request = LIGHTCONE__V1__NODE_LIST_REQUEST__INIT;
-    Lightcone__V1__NodeListResponse *nodes = backup_call(session, "NodeList", &request.base, err);
+    Lightcone__V1__NodeListResponse *nodes = CALL(session, NodeList, NULL, err, BACKUP_RETRY);
     if (nodes == NULL) { return err->status; }
     st = keep_live(cli, nodes, order, &wanted, out);
-    backup_call_free(nodes);
     if (st == STATUS_OK) { return st; }
     return err_set(err, st,
                    "no region of keyspace %s has a live node: choose its homes with --homes, or "

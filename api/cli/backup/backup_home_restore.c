@@ -192,6 +192,7 @@ static enum status add_records(struct restoring *self) {
 // --- The whole
 
 static enum status give_name(struct restoring *self) {
+    ARENA_SCOPE;
     char by[OPERATION_BY_SIZE];
     uint32_t copied[SHARD_HOME_NUMBERS];
     for (size_t i = 0; i < self->old.count; i++) {
@@ -208,11 +209,10 @@ static enum status give_name(struct restoring *self) {
     request.retention_ms = self->order->of->retention_ms;
     request.keep_all = request.retention_ms == 0;
     Lightcone__V1__KeyspaceAlterResponse *response =
-        backup_call(&self->session, "KeyspaceAlter", &request.base, &self->err);
+        CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn(self->cli, "warning: %s", response->warnings[i]);
     }
-    backup_call_free(response);
     uint32_t id = 0;  // the response may have been lost
     const bool has_name =
         self->err.status == STATUS_NOT_FOUND &&

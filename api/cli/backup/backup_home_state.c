@@ -15,15 +15,14 @@ bool backup_home_saves_state(const struct session *session) {
 }
 
 enum status backup_home_update_version(struct session *session, struct err *err) {
-    const Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
+    ARENA_SCOPE;
     if (!shard_is_home(session->keyspace) || backup_home_saves_state(session)) { return STATUS_OK; }
     Lightcone__V1__ClusterStatusResponse *status =
-        backup_call(session, "ClusterStatus", &request.base, err);
+        CALL(session, ClusterStatus, NULL, err, BACKUP_RETRY);
     if (status == NULL) { return err->status; }
     if (status->cluster_version >= CLUSTER_VERSION_HOME_RESTORE) {
         session->cluster_version = status->cluster_version;
     }
-    backup_call_free(status);
     return STATUS_OK;
 }
 

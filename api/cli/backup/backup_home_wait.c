@@ -5,22 +5,14 @@
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/system_time.h"
 
-#define BACKUP_WAIT_NS UINT64_C(10000000000)
-#define STALL_NS       UINT64_C(60000000000)
-enum { POLL_NS = 100000000, PIN_TTL_MS = 1000 };
-
-static Lightcone__V1__KeyspaceHomesResponse *ask(const struct session *session, const char *name,
-                                                 struct err *err) {
-    Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
-    request.keyspace = (char *)name;
-    return backup_call(session, "KeyspaceHomes", &request.base, err);
-}
+#define STALL_NS UINT64_C(60000000000)
+enum { BACKUP_WAIT_MS = 10000, POLL_MS = 100, PIN_TTL_MS = 1000 };
 
 // Returns whether a connected source is still below the timestamp.
 static bool note_positions(const Lightcone__V1__HomeStatus *home, uint64_t timestamp, json_t *out) {
@@ -37,19 +29,21 @@ static bool note_positions(const Lightcone__V1__HomeStatus *home, uint64_t times
 }
 
 json_t *backup_home_positions(const struct session *session, const char *name, uint64_t timestamp) {
-    const uint64_t until_ns = progress_now_ns() + BACKUP_WAIT_NS;
+    ARENA_SCOPE;
+    Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
+    request.keyspace = (char *)name;
+    struct wait wait = wait_start(BACKUP_WAIT_MS, POLL_MS);
     json_t *positions = json_object();
     for (;;) {
-        Lightcone__V1__KeyspaceHomesResponse *list = ask(session, name, &(struct err){0});
+        Lightcone__V1__KeyspaceHomesResponse *list =
+            CALL(session, KeyspaceHomes, &request, NULL, BACKUP_RETRY);
         bool waits = false;
         for (size_t i = 0; list != NULL && i < list->n_homes; i++) {
             if (list->homes[i]->reachable) {
                 waits |= note_positions(list->homes[i], timestamp, positions);
             }
         }
-        backup_call_free(list);
-        if (!waits || progress_now_ns() > until_ns) { return positions; }
-        system_sleep_ns(POLL_NS);
+        if (!waits || !wait_again(&wait)) { return positions; }
     }
 }
 
@@ -73,9 +67,14 @@ static void add_lag(const Lightcone__V1__HomeStatus *home, uint64_t timestamp, s
 
 static enum status await(const struct session *session, const char *name, uint64_t timestamp,
                          struct err *err) {
+    ARENA_SCOPE;
     uint64_t progress_ns = progress_now_ns();
-    for (uint64_t sum = 0;; system_sleep_ns(POLL_NS)) {
-        Lightcone__V1__KeyspaceHomesResponse *list = ask(session, name, err);
+    Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
+    request.keyspace = (char *)name;
+    struct wait wait = wait_start(WAIT_FOREVER, POLL_MS);
+    for (uint64_t sum = 0;; (void)wait_again(&wait)) {
+        Lightcone__V1__KeyspaceHomesResponse *list =
+            CALL(session, KeyspaceHomes, &request, err, BACKUP_RETRY);
         if (list == NULL) { return err->status; }
         struct lag lag = {0};
         for (size_t i = 0; i < list->n_homes; i++) {
@@ -90,7 +89,6 @@ static enum status await(const struct session *session, const char *name, uint64
                           "abort, and leave the region out with --homes",
                           lag.home);
         }
-        backup_call_free(list);
         if (lag.home == NULL || is_stalled) { return err->status; }
     }
 }

@@ -8,6 +8,7 @@
 #include "api/cli/backup/backup_home_state.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/operation.h"
@@ -25,7 +26,7 @@ enum {
     PIN_TTL_MS = 24 * 3600 * 1000,
     RENEW_S = 3600,
     PATIENCE_S = 60,  // without a row
-    PAUSE_NS = 200000000,
+    PAUSE_MS = 200,
     PACE_STEPS = 100,  // a second
 };
 
@@ -44,10 +45,9 @@ void backup_pace(struct backup_pace *self, const struct backup_row *row) {
 
 enum status backup_describe(const struct session *session, struct backup_manifest *out,
                             struct err *err) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    Lightcone__V1__MapGetResponse *map = NULL;
-    const enum status st = lc_admin_map_get(session->client, 0, &request, &map, err);
-    if (st != STATUS_OK) { return st; }
+    ARENA_SCOPE;
+    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
+    if (map == NULL) { return err->status; }
     out->keyspace_id = session->keyspace;
     for (size_t i = 0; i < map->n_keyspaces; i++) {
         if (map->keyspaces[i]->id != session->keyspace) { continue; }
@@ -66,7 +66,6 @@ enum status backup_describe(const struct session *session, struct backup_manifes
         out->cuts[out->cut_count++] = bytes_copy(keys[i]);
     }
     mem_free(keys);
-    lightcone__v1__map_get_response__free_unpacked(map, NULL);
     return out->keyspace[0] != '\0' ? backup_definition_read(session, &out->definition, err)
                                     : err_set(err, STATUS_NOT_FOUND, "no such keyspace");
 }
@@ -109,7 +108,7 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
 bool backup_retries(enum status st, uint64_t begin_ns) {
     const bool retries = (status_is_retryable(st) || st == STATUS_DEADLINE_EXCEEDED) &&
                          progress_now_ns() < begin_ns + PATIENCE_S * SECOND;
-    if (retries) { system_sleep_ns(PAUSE_NS); }
+    if (retries) { wait_pause(PAUSE_MS); }
     return retries;
 }
 

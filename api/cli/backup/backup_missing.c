@@ -6,36 +6,33 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/session/fan_out.h"
 #include "api/cli/session/retain.h"
-#include "dataplane/base/system_time.h"
 
 #include <string.h>
 
-enum { PROBE_MS = 5000, PAUSE_NS = 200000000 };
+enum { PROBE_MS = 5000, PAUSE_MS = 200 };
 
 static enum status probe_range(void *ctx, const struct fan_range *range, struct err *err) {
     const struct session *session = ctx;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    Lightcone__V1__ShardRetainResponse *shard = NULL;
     request.keyspace_id = session->keyspace;
     request.key = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
-    enum status st = STATUS_OK;
+    const size_t mark = arena_mark();
     do {
-        Lightcone__V1__ShardRetainResponse *before = shard;
-        shard = NULL;
-        st = retain_ask(session->client, &request, PROBE_MS, &shard, err);
-        backup_call_free(before);
-        if (shard == NULL) { return st; }
+        const Lightcone__V1__ShardRetainResponse *shard =
+            CALL(session, ShardRetain, &request, err, .timeout_ms = PROBE_MS);
+        if (shard == NULL) { return err->status; }
+        arena_release(mark, shard);
         request.key = shard->next;
     } while (fan_range_continues(range, slice_make(request.key.data, request.key.len)));
-    backup_call_free(shard);
-    return st;
+    return STATUS_OK;
 }
 
 enum status backup_missing_probe(const struct session *session, uint64_t until_ns,
                                  struct err *err) {
-    for (;; system_sleep_ns(PAUSE_NS)) {
+    for (;; wait_pause(PAUSE_MS)) {
         const enum status st = fan_out(session, probe_range, (void *)session, err);
         if (!backup_is_unavailable(st) || progress_now_ns() > until_ns) { return st; }
         session_note_retry(session, err);

@@ -3,22 +3,21 @@
 
 #include "api/cli/backup/backup_home.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/call.h"
 #include "dataplane/base/mutant.h"
 
 #include <string.h>
 
 enum status backup_origin_ask(const struct session *session, char out[BACKUP_CLUSTER_ID_SIZE],
                               struct err *err) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    Lightcone__V1__MapGetResponse *map = NULL;
-    const enum status st = lc_admin_map_get(session->client, 0, &request, &map, err);
-    if (st != STATUS_OK) { return st; }
+    ARENA_SCOPE;
+    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
+    if (map == NULL) { return err->status; }
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     text_hex(&text, slice_make(map->cluster_id.data, map->cluster_id.len));
     (void)snprintf(out, BACKUP_CLUSTER_ID_SIZE, "%s", text_string(&text));
     buf_deinit(&text);
-    lightcone__v1__map_get_response__free_unpacked(map, NULL);
     return STATUS_OK;
 }
 

@@ -3,18 +3,13 @@
 
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/session/admin_json.h"
 
-#include <poll.h>
 #include <string.h>
 
 #define STALL_NS UINT64_C(120000000000)
 enum { POLL_MS = 200 };
-
-static Lightcone__V1__MapGetResponse *get_map(const struct session *session, struct err *err) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    return backup_call(session, "MapGet", &request.base, err);
-}
 
 static bool is_listed(const char *regions, const char *region) {
     while (*regions != '\0') {
@@ -27,15 +22,15 @@ static bool is_listed(const char *regions, const char *region) {
 
 enum status backup_placement_fit(const struct session *session, const Lightcone__V1__Policy *policy,
                                  uint32_t *replicas, struct err *err) {
+    ARENA_SCOPE;
     if (policy->regions[0] == '\0') { return STATUS_OK; }
-    Lightcone__V1__MapGetResponse *map = get_map(session, err);
+    Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err, BACKUP_RETRY);
     if (map == NULL) { return err->status; }
     uint32_t count = 0;
     for (size_t i = 0; i < map->n_nodes; i++) {
         count += map->nodes[i]->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE &&
                  is_listed(policy->regions, map->nodes[i]->region);
     }
-    backup_call_free(map);
     if (count < policy->voters) { *replicas = 1; }
     return count > 0
                ? STATUS_OK
@@ -69,20 +64,21 @@ static size_t count_outside(const Lightcone__V1__MapGetResponse *map, uint32_t k
 static enum status wait_until_inside(const struct session *session,
                                      const Lightcone__V1__Keyspace *keyspace, const char *regions,
                                      struct err *err) {
+    ARENA_SCOPE;
     size_t fewest = SIZE_MAX;
-    for (uint64_t moved_ns = progress_now_ns(); progress_now_ns() < moved_ns + STALL_NS;) {
-        Lightcone__V1__MapGetResponse *map = get_map(session, err);
+    uint64_t moved_ns = progress_now_ns();
+    struct wait wait = wait_start(WAIT_FOREVER, POLL_MS);
+    do {
+        Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err, BACKUP_RETRY);
         if (map == NULL) { return err->status; }
         const size_t outside =
             map->version >= keyspace->version ? count_outside(map, keyspace->id, regions) : fewest;
-        backup_call_free(map);
         if (outside == 0) { return STATUS_OK; }
         if (outside < fewest) {
             fewest = outside;
             moved_ns = progress_now_ns();
         }
-        (void)poll(NULL, 0, POLL_MS);
-    }
+    } while (wait_again(&wait) && progress_now_ns() < moved_ns + STALL_NS);
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "some replicas are still outside the regions: see `op why keyspace %.63s`, then "
                    "use --resume",
@@ -92,11 +88,12 @@ static enum status wait_until_inside(const struct session *session,
 enum status backup_placement_apply(struct cli *cli, const struct session *session,
                                    const char *keyspace, Lightcone__V1__Policy *policy,
                                    struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     request.keyspace = (char *)keyspace;
     request.policy = policy;
     Lightcone__V1__KeyspaceAlterResponse *response =
-        backup_call(session, "KeyspaceAlter", &request.base, err);
+        CALL(session, KeyspaceAlter, &request, err, BACKUP_RETRY);
     if (response == NULL) { return err->status; }
     enum status st = STATUS_OK;
     if (response->keyspace == NULL) {
@@ -105,6 +102,5 @@ enum status backup_placement_apply(struct cli *cli, const struct session *sessio
         cli_note(cli, "waiting until keyspace %s is in %s", keyspace, policy->regions);
         st = wait_until_inside(session, response->keyspace, policy->regions, err);
     }
-    backup_call_free(response);
     return st;
 }

@@ -22,15 +22,6 @@ void backup_recorder_deinit(struct backup_recorder *self) {
     json_decref(self->access);
 }
 
-// Unlike backup_call, it does not wait: the callers retry.
-static void *ask(const struct backup_recorder *self, const char *method,
-                 const ProtobufCMessage *request, struct err *err) {
-    const struct lc_admin_call call = {method, .request = request};
-    ProtobufCMessage *response = NULL;
-    err->status = lc_admin(self->session->client, &call, &response, err);
-    return response;
-}
-
 struct moment {
     uint64_t timestamp;
     uint64_t version;
@@ -54,8 +45,8 @@ static enum status check_cluster(struct backup_recorder *self, ProtobufCBinaryDa
 }
 
 static enum status ask_moment(struct backup_recorder *self, struct moment *out, struct err *err) {
-    const Lightcone__V1__ClusterStatusRequest request = LIGHTCONE__V1__CLUSTER_STATUS_REQUEST__INIT;
-    Lightcone__V1__ClusterStatusResponse *status = ask(self, "ClusterStatus", &request.base, err);
+    ARENA_SCOPE;
+    Lightcone__V1__ClusterStatusResponse *status = CALL(self->session, ClusterStatus, NULL, err);
     if (status == NULL) { return err->status; }
     *out = (struct moment){status->hlc, status->catalog_version,
                            status->cluster_version >= CLUSTER_VERSION_NAME_TIMES,
@@ -63,7 +54,6 @@ static enum status ask_moment(struct backup_recorder *self, struct moment *out, 
     const enum status st =
         status->initialized ? check_cluster(self, status->cluster_id, err)
                             : err_set(err, STATUS_UNAVAILABLE, "the node has not joined a cluster");
-    backup_call_free(status);
     return st;
 }
 
@@ -165,13 +155,13 @@ static enum status check_complete(const struct backup_recorder *self,
 static enum status read_keyspaces(const struct backup_recorder *self,
                                   const Lightcone__V1__MapGetResponse *map, json_t *out,
                                   struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
     request.deleted = true;
-    Lightcone__V1__KeyspaceListResponse *deleted = ask(self, "KeyspaceList", &request.base, err);
+    Lightcone__V1__KeyspaceListResponse *deleted = CALL(self->session, KeyspaceList, &request, err);
     if (deleted == NULL) { return err->status; }
     add_keyspaces(out, map->keyspaces, map->n_keyspaces);
     add_keyspaces(out, deleted->keyspaces, deleted->n_keyspaces);
-    backup_call_free(deleted);
     const enum status st = check_complete(self, map, out, err);
     for (size_t i = json_array_size(out); i > 0; i--) {
         if (backup_is_staging(backup_json_text(json_array_get(out, i - 1), "name"))) {
@@ -194,8 +184,8 @@ static bool has_changed(const json_t *last, json_t *now) {
 
 static enum status compare_names(struct backup_recorder *self, struct moment moment,
                                  struct err *err) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    Lightcone__V1__MapGetResponse *map = ask(self, "MapGet", &request.base, err);
+    ARENA_SCOPE;
+    Lightcone__V1__MapGetResponse *map = CALL(self->session, MapGet, NULL, err);
     if (map == NULL) { return err->status; }
     json_t *now = json_pack("{s:[],s:b}", "keyspaces", "unstamped", !moment.has_stamps);
     enum status st = STATUS_OK;
@@ -212,7 +202,6 @@ static enum status compare_names(struct backup_recorder *self, struct moment mom
     }
     if (st == STATUS_OK) { self->version = map->version; }
     json_decref(now);
-    backup_call_free(map);
     return st;
 }
 
@@ -288,9 +277,8 @@ enum status backup_recorder_list(struct backup_recorder *self, json_t **out, str
 // --- Settings, grants and tokens
 
 static enum status read_access(const struct backup_recorder *self, json_t *out, struct err *err) {
-    const Lightcone__V1__ClusterSettingsRequest request =
-        LIGHTCONE__V1__CLUSTER_SETTINGS_REQUEST__INIT;
-    Lightcone__V1__ClusterSettingsResponse *list = ask(self, "ClusterSettings", &request.base, err);
+    ARENA_SCOPE;
+    Lightcone__V1__ClusterSettingsResponse *list = CALL(self->session, ClusterSettings, NULL, err);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_settings; i++) {
         const Lightcone__V1__Setting *it = list->settings[i];
@@ -298,7 +286,6 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
             cli_json_string(json_object_get(out, "settings"), it->name, it->value);
         }
     }
-    backup_call_free(list);
     const enum status st = backup_grants_read(self->session, json_object_get(out, "grants"), err);
     return st == STATUS_OK ? backup_tokens_read(self->session, json_object_get(out, "tokens"), err)
                            : st;

@@ -33,19 +33,19 @@ static void set(struct buf *key, struct slice to) {
 
 // Sends the request, and narrows the range to the shard that took it.
 static enum status send_request(struct importing *self) {
+    ARENA_SCOPE;
     Lightcone__V1__RecordImportRequest request = LIGHTCONE__V1__RECORD_IMPORT_REQUEST__INIT;
     request.keyspace_id = self->session->keyspace;
     request.key = (ProtobufCBinaryData){self->start.size, self->start.data};
     request.at = self->of->timestamp;
     request.records = (ProtobufCBinaryData){self->request.size, self->request.data};
     Lightcone__V1__RecordImportResponse *response =
-        backup_call(self->session, "RecordImport", &request.base, self->err);
+        CALL(self->session, RecordImport, &request, self->err, BACKUP_RETRY);
     if (response == NULL) { return self->err->status; }
     const struct slice next = slice_make(response->next.data, response->next.len);
     if (next.size > 0 && (self->end.size == 0 || slice_compare(next, buf_slice(&self->end)) < 0)) {
         set(&self->end, next);
     }
-    backup_call_free(response);
     buf_reset(&self->request);
     return STATUS_OK;
 }

@@ -38,6 +38,7 @@ static bool has_left_range(const struct live *self) {
 }
 
 static enum status export_page(struct live *self, struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__RecordExportRequest request = LIGHTCONE__V1__RECORD_EXPORT_REQUEST__INIT;
     request.keyspace_id = self->session->keyspace;
     request.after = self->after;
@@ -46,13 +47,12 @@ static enum status export_page(struct live *self, struct err *err) {
     request.outcomes_after = self->backup != NULL ? self->backup->records.outcomes_after : 0;
     request.resume = (ProtobufCBinaryData){self->resume.size, self->resume.data};
     Lightcone__V1__RecordExportResponse *page =
-        backup_call(self->session, "RecordExport", &request.base, err);
+        CALL(self->session, RecordExport, &request, err, BACKUP_RETRY);
     if (page == NULL) { return err->status; }
     const bool inexact = page->inexact;
     text_add(&self->page, slice_make(page->records.data, page->records.len));
     set_resume(self, page->resume);
     self->last = page->resume.len == 0 || has_left_range(self);
-    backup_call_free(page);
     if (!inexact) { return STATUS_OK; }
     if (self->backup == NULL) {
         return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
@@ -115,6 +115,7 @@ static enum status add_shown(struct live *self, const Lightcone__V1__WaitingEffe
 }
 
 static enum status show_page(struct live *self, struct err *err) {
+    ARENA_SCOPE;
     const uint32_t topic = 1 + self->list / 2;
     Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
     request.keyspace_id = self->session->keyspace;
@@ -125,7 +126,7 @@ static enum status show_page(struct live *self, struct err *err) {
     self->last = request.topic == NULL;
     if (self->last) { return STATUS_OK; }
     Lightcone__V1__OutboxShowResponse *page =
-        backup_call(self->session, "Outbox/Show", &request.base, err);
+        CALL(self->session, OutboxShow, &request, err, BACKUP_RETRY);
     if (page == NULL) { return err->status; }
     enum status st = STATUS_OK;
     for (size_t i = 0; i < page->n_effects && st == STATUS_OK; i++) {
@@ -133,7 +134,6 @@ static enum status show_page(struct live *self, struct err *err) {
     }
     set_resume(self, page->resume);
     self->list += page->resume.len == 0;
-    backup_call_free(page);
     return st == STATUS_OK ? st : err_set(err, st, "cannot decode an outbox message");
 }
 

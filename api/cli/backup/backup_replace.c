@@ -73,6 +73,7 @@ static bool is_superseded(const struct run *self) {
 // The first FENCE gives the run its number, and the plan that counts.
 static enum status send_action(struct run *self, struct side *side,
                                Lightcone__V1__FenceAction action) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *answer = NULL;
     struct buf note;
@@ -94,7 +95,6 @@ static enum status send_action(struct run *self, struct side *side,
     }
     side->fence = *answer;
     side->fence.note = (ProtobufCBinaryData){0};
-    backup_call_free(answer);
     return st;
 }
 
@@ -228,7 +228,7 @@ static enum status apply_settings(struct run *self) {
     } else if (request.policy == NULL) {
         return STATUS_OK;
     }
-    return backup_call_only(&self->target.session, "KeyspaceAlter", &request.base, &self->err);
+    return CALL_STATUS(&self->target.session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
 }
 
 static enum status adjust_outbox(struct run *self) {

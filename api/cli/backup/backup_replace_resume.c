@@ -13,6 +13,7 @@ enum state { RESUMABLE, ABORTABLE, FINISHED, ENDED };
 // A restore counts as resumable unless the cluster shows otherwise.
 static enum state state_of(const struct session *target, const char *into,
                            const struct backup_staging *staging) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
     struct err err;
@@ -28,7 +29,6 @@ static enum state state_of(const struct session *target, const char *into,
     const bool ours = fence->restore == staging->id;
     const bool finishes = fence->decision == LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_FINISH;
     const bool fenced = fence->fenced;
-    backup_call_free(fence);
     if (ours && fenced) { return finishes ? RESUMABLE : ABORTABLE; }
     return ours && finishes ? FINISHED : ENDED;
 }

@@ -357,6 +357,7 @@ static bool has_name(struct restoring *self) {
 
 // In place, the keyspace ends as the copy of the replaced rows, so it gets their settings.
 static enum status give_settings_and_name(struct restoring *self) {
+    ARENA_SCOPE;
     const struct backup_manifest *settings = self->in_place ? &self->replaced : self->order->of;
     char by[OPERATION_BY_SIZE];
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
@@ -371,11 +372,10 @@ static enum status give_settings_and_name(struct restoring *self) {
     request.keep_all = request.retention_ms == 0;
     request.ttl_ms = settings->ttl_ms;
     Lightcone__V1__KeyspaceAlterResponse *response =
-        backup_call(&self->session, "KeyspaceAlter", &request.base, &self->err);
+        CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
         cli_warn(self->cli, "warning: %s", response->warnings[i]);
     }
-    backup_call_free(response);
     return self->err.status == STATUS_NOT_FOUND && has_name(self) ? STATUS_OK : self->err.status;
 }
 

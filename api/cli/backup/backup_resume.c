@@ -19,6 +19,7 @@ struct finished {
 
 enum status backup_resume_record(const struct session *staging, struct backup_plan plan,
                                  struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *fenced = NULL;
     Lightcone__V1__KeyspaceFenceResponse *opened = NULL;
@@ -36,8 +37,6 @@ enum status backup_resume_record(const struct session *staging, struct backup_pl
         request.action = LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FINISH;
         st = retain_fence(staging, &request, &opened, err);
     }
-    backup_call_free(fenced);
-    backup_call_free(opened);
     buf_deinit(&note);
     return st;
 }
@@ -45,6 +44,7 @@ enum status backup_resume_record(const struct session *staging, struct backup_pl
 // The target of a swap may have lost a shard, and then still needs its restore.
 static enum status find_finished(const struct session *target, bool swap, struct finished *out,
                                  struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
     struct backup_plan plan;
@@ -61,7 +61,6 @@ static enum status find_finished(const struct session *target, bool swap, struct
         plan.target == target->keyspace) {
         *out = (struct finished){fence->restore, plan};
     }
-    backup_call_free(fence);
     return STATUS_OK;
 }
 

@@ -66,7 +66,9 @@ size_t backup_staging_cuts(const struct backup_manifest *of, size_t copies,
 
 enum status backup_keyspace_id(const struct session *session, const char *name, uint32_t *out,
                                struct err *err) {
-    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, false, err);
+    ARENA_SCOPE;
+    Lightcone__V1__KeyspaceListResponse *list =
+        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     *out = 0;
     for (size_t i = 0; i < list->n_keyspaces && *out == 0; i++) {
@@ -76,7 +78,6 @@ enum status backup_keyspace_id(const struct session *session, const char *name, 
             *out = it->id;
         }
     }
-    backup_call_free(list);
     return STATUS_OK;
 }
 
@@ -96,7 +97,9 @@ uint32_t backup_staging_source(const struct backup_manifest *of) {
 }
 
 json_t *backup_staging_list(const struct session *session, const char *target, struct err *err) {
-    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(session, false, err);
+    ARENA_SCOPE;
+    Lightcone__V1__KeyspaceListResponse *list =
+        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
     if (list == NULL) { return NULL; }
     json_t *found = json_object();
     for (size_t i = 0; i < list->n_keyspaces; i++) {
@@ -107,13 +110,13 @@ json_t *backup_staging_list(const struct session *session, const char *target, s
                                       json_integer(shard_keyspace_serial(it->id)));
         }
     }
-    backup_call_free(list);
     return found;
 }
 
 // Sets *out if the keyspace is fenced by a restore, or is a sealed staging keyspace.
 static enum status look(const struct session *session, uint32_t keyspace,
                         struct backup_staging *out, struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *fence = NULL;
     if (keyspace == 0 || shard_is_home(keyspace) ||
@@ -130,16 +133,16 @@ static enum status look(const struct session *session, uint32_t keyspace,
         // A restore into new homes has only paused this keyspace.
         if (shard_is_home(out->plan.target)) { *out = (struct backup_staging){0}; }
     }
-    backup_call_free(fence);
     return st;
 }
 
 enum status backup_staging_find(const struct session *target, const char *name,
                                 struct backup_staging *out, struct err *err) {
+    ARENA_SCOPE;
     *out = (struct backup_staging){0};
     enum status st = look(target, target->keyspace, out, err);
     if (st != STATUS_OK) { return st; }
-    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(target, false, err);
+    Lightcone__V1__KeyspaceListResponse *list = CALL(target, KeyspaceList, NULL, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
     for (size_t i = list->n_keyspaces; i > 0 && st == STATUS_OK; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
@@ -154,7 +157,6 @@ enum status backup_staging_find(const struct session *target, const char *name,
         }
         if (it->id == out->id) { (void)backup_home_base(it->name, out->name); }
     }
-    backup_call_free(list);
     return st;
 }
 
@@ -180,40 +182,39 @@ static void match_pins(const Lightcone__V1__ShardRetainResponse *shard, uint32_t
 
 enum status backup_staging_find_live(const struct session *source, struct backup_unfinished *out,
                                      struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = source->keyspace;
     Lightcone__V1__ShardRetainResponse *shard =
-        backup_call(source, "ShardRetain", &request.base, err);
+        CALL(source, ShardRetain, &request, err, BACKUP_RETRY);
     if (shard == NULL) { return err->status; }
-    Lightcone__V1__KeyspaceListResponse *list = backup_call_keyspaces(source, false, err);
+    Lightcone__V1__KeyspaceListResponse *list = CALL(source, KeyspaceList, NULL, err, BACKUP_RETRY);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
         if (is_named_for(it->name, out->order.into)) { match_pins(shard, it->id, it->name, out); }
     }
-    backup_call_free(list);
-    backup_call_free(shard);
     return err->status;
 }
 
 static uint64_t find_pin_in(const struct session *session, const Lightcone__V1__Keyspace *source,
                             const char *target, const struct backup_staging *staging) {
+    ARENA_SCOPE;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    Lightcone__V1__ShardRetainResponse *shard = NULL;
     struct backup_unfinished found = {source->name, .order.into = target};
     request.keyspace_id = source->id;
-    if (retain_ask(session->client, &request, PIN_WAIT_MS, &shard, &(struct err){0}) == STATUS_OK) {
-        match_pins(shard, staging->id, staging->name, &found);
-        backup_call_free(shard);
-    }
+    const Lightcone__V1__ShardRetainResponse *shard =
+        CALL(session, ShardRetain, &request, NULL, .timeout_ms = PIN_WAIT_MS);
+    if (shard != NULL) { match_pins(shard, staging->id, staging->name, &found); }
     return found.timestamp;
 }
 
 // The name has only a hash of the source, so every keyspace is tried, beginning with the target.
 struct backup_live_pin backup_staging_find_pin(const struct session *session, const char *target,
                                                const struct backup_staging *staging) {
+    ARENA_SCOPE;
     struct backup_live_pin pin = {0};
     Lightcone__V1__KeyspaceListResponse *list =
-        staging->name[0] != '\0' ? backup_call_keyspaces(session, false, &(struct err){0}) : NULL;
+        staging->name[0] != '\0' ? CALL(session, KeyspaceList, NULL, NULL, BACKUP_RETRY) : NULL;
     const size_t count = list != NULL ? list->n_keyspaces : 0;
     for (size_t i = 0; count > 0 && i < 2 * count && pin.id == 0; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i % count];
@@ -222,7 +223,6 @@ struct backup_live_pin backup_staging_find_pin(const struct session *session, co
         pin.id = find_pin_in(session, it, target, staging);
         pin.keyspace = it->id;
     }
-    backup_call_free(list);
     return pin.id != 0 ? pin : (struct backup_live_pin){0};
 }
 
@@ -267,6 +267,7 @@ enum status backup_staging_delete(const struct session *session,
     request.new_name = (char *)new_name;
     request.force = true;  // no client writes to an unreachable staging home
     request.by = by;
-    const enum status st = backup_call_only(session, "KeyspaceDelete", &request.base, err);
+    const enum status st =
+        call_status(session, &(struct call){"KeyspaceDelete", &request.base, err, BACKUP_RETRY});
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }

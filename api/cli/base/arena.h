@@ -20,6 +20,14 @@ size_t arena_mark(void);
 // Destroys the objects added since `mark`, except `keep`, which may be NULL.
 void arena_release(size_t mark, const void *keep);
 
+// As a function's first statement, releases what the function has added when it returns. For code
+// that may run any number of times, or on its own thread.
+#define ARENA_SCOPE \
+    const size_t arena_scope __attribute__((cleanup(arena_leave), unused)) = arena_mark()
+static inline void arena_leave(const size_t *mark) {
+    arena_release(*mark, NULL);
+}
+
 struct arena {
     struct arena_entry *newest;  // private
     size_t count;                // private

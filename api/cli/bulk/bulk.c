@@ -3,6 +3,7 @@
 
 #include "api/cli/base/progress.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -11,27 +12,24 @@ enum { DELETE_OUTSTANDING = 2048, DELETE_RETRY_MS = 60000, LOOK_TIMEOUT_MS = 100
 
 // A commit across a new border would take two phases.
 static void look(struct pipeline *pipeline, const struct pipeline_options *options) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    struct lc_admin_call call = {"MapGet", &request.base, .timeout_ms = LOOK_TIMEOUT_MS};
-    ProtobufCMessage *message = NULL;
-    struct err err = {0};
-    if (lc_admin(options->client, &call, &message, &err) != STATUS_OK) { return; }
-    Lightcone__V1__MapGetResponse *map = (void *)message;
+    ARENA_SCOPE;
+    const Lightcone__V1__MapGetResponse *map =
+        CALL(&(struct session){.client = options->client}, MapGet, NULL, NULL,
+             .timeout_ms = LOOK_TIMEOUT_MS);
+    if (map == NULL) { return; }
     size_t count = 0;
     struct slice *cuts = admin_json_split_keys(map, options->keyspace, &count);
     for (size_t i = 0; i < count; i++) {
         pipeline_cut(pipeline, cuts[i]);
     }
     mem_free(cuts);
-    lightcone__v1__map_get_response__free_unpacked(map, NULL);
 }
 
 enum status bulk_create(const struct cli *cli, const struct session *session,
                         struct pipeline_options options, struct pipeline **out, struct err *err) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    Lightcone__V1__MapGetResponse *map = NULL;
-    const enum status st = lc_admin_map_get(session->client, 0, &request, &map, err);
-    if (st != STATUS_OK) { return st; }
+    ARENA_SCOPE;
+    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
+    if (map == NULL) { return err->status; }
     struct slice *cuts = admin_json_split_keys(map, session->keyspace, &options.cut_count);
     options.look = look;
     options.cuts = cuts;
@@ -40,7 +38,6 @@ enum status bulk_create(const struct cli *cli, const struct session *session,
     options.timeout_ms = cli->timeout_ms;
     *out = pipeline_create(&options);
     mem_free(cuts);
-    lightcone__v1__map_get_response__free_unpacked(map, NULL);
     return STATUS_OK;
 }
 

@@ -8,6 +8,7 @@
 // is forked from a process with threads, so it allocates nothing and uses no stream.
 #include "api/cli/lock/lock_child.h"
 
+#include "api/cli/base/wait.h"
 #include "dataplane/base/system_time.h"
 
 #include <dirent.h>
@@ -161,7 +162,7 @@ static void stop_family(struct guard *self) {
     while (reap(self)) {
         hear(self);
         if (self->orphaned || now_ms() >= kill_at_ms) { signal_family(self, SIGKILL); }
-        (void)poll(NULL, 0, ROUND_MS);
+        wait_pause(ROUND_MS);
     }
 }
 

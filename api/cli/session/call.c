@@ -2,12 +2,13 @@
 #include "api/cli/session/call.h"
 
 #include "api/cli/base/parallel.h"
+#include "api/cli/base/wait.h"
 #include "dataplane/base/assert.h"
 
 #include <assert.h>
 #include <string.h>
 
-enum { METHOD_SIZE = 64 };
+enum { METHOD_SIZE = 64, RETRY_PAUSE_MS = 200 };
 static_assert((int)REASON_SIZE == (int)LC_REASON_SIZE, "the library fills the buffer");
 static const char OUTBOX[] = "Outbox";
 
@@ -41,6 +42,11 @@ static bool is_direct(const struct call *call) {
     return call->direct || call->address != NULL;
 }
 
+static bool is_transient(enum status st) {
+    return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED || st == STATUS_OVERLOADED ||
+           st == STATUS_UNKNOWN_OUTCOME || st == STATUS_NOT_LEADER || st == STATUS_STALE_SHARD_MAP;
+}
+
 void *call_try(const struct session *session, const struct call *call) {
     char name[METHOD_SIZE];
     const ProtobufCMethodDescriptor *method = find_method(call->method, name);
@@ -55,12 +61,22 @@ void *call_try(const struct session *session, const struct call *call) {
     ASSERT(sent.request->descriptor == method->input);
     ProtobufCMessage *response = NULL;
     struct err err = {0};
-    err.status = is_direct(call)
-                     ? send_direct(session->addresses, call->address, &sent, &response, &err)
-                     : lc_admin(session->client, &sent, &response, &err);
+    struct wait wait = wait_start(call->retry_ms, RETRY_PAUSE_MS);
+    do {
+        err.status = is_direct(call)
+                         ? send_direct(session->addresses, call->address, &sent, &response, &err)
+                         : lc_admin(session->client, &sent, &response, &err);
+        if (!is_transient(err.status) || wait_is_over(&wait)) { break; }
+        session_note_retry(session, &err);
+    } while (wait_again(&wait));
     destroy_message(empty);
     if (call->err != NULL) { *call->err = err.status == STATUS_OK ? (struct err){0} : err; }
     return err.status == STATUS_OK ? arena_own(response, destroy_message) : NULL;
+}
+
+enum status call_status(const struct session *session, const struct call *call) {
+    ARENA_SCOPE;
+    return call_try(session, call) != NULL ? STATUS_OK : call->err->status;
 }
 
 void *call_ask(struct cli *cli, const struct call *call) {

@@ -22,6 +22,7 @@ struct call {
     const char *address;  // this address; needs no catalog
     uint32_t timeout_ms;  // 0 = --timeout
     bool may_repeat;      // resend it after a failure, even if the method table forbids that
+    uint32_t retry_ms;    // how long to keep trying while the cluster is unavailable
 };
 
 // Describes a call, and checks the request's type. Then come `err`, which may be NULL, or
@@ -37,6 +38,11 @@ struct call {
     ((Lightcone__V1__##Method##Response *)call_try(session, \
                                                    CALL_OF(Method, request, .err = __VA_ARGS__)))
 void *call_try(const struct session *session, const struct call *call);
+
+// Like CALL, but returns the status and drops the response. `err` must not be NULL.
+#define CALL_STATUS(session, Method, request, ...) \
+    call_status(session, CALL_OF(Method, request, .err = __VA_ARGS__))
+NODISCARD enum status call_status(const struct session *session, const struct call *call);
 
 // Like CALL on the command's session, but connects it if necessary, and reports a failure with the
 // hint: ASK(cli, NodeShow, &request, "lightcone node list", .node = 3). After NULL, return

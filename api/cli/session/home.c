@@ -3,6 +3,7 @@
 
 #include "api/cli/base/text.h"
 #include "api/cli/formats/rows.h"
+#include "api/cli/session/call.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/plural.h"
 
@@ -95,14 +96,13 @@ void home_warn_of_omitted(struct cli *cli, const char *keyspace, uint64_t rows) 
 }
 
 void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const char *keyspace) {
+    ARENA_SCOPE;
     if (keyspace == NULL || strchr(keyspace, '@') == NULL) { return; }
     Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
     request.keyspace = (char *)keyspace;
-    const struct lc_admin_call call = {"KeyspaceHomes", .request = &request.base};
-    ProtobufCMessage *message = NULL;
-    if (lc_admin(client, &call, &message, &(struct err){0}) != STATUS_OK) { return; }
-    const Lightcone__V1__KeyspaceHomesResponse *response = (void *)message;
-    for (size_t i = 0; i < response->n_homes; i++) {
+    const Lightcone__V1__KeyspaceHomesResponse *response =
+        CALL(&(struct session){.client = client}, KeyspaceHomes, &request, NULL);
+    for (size_t i = 0; response != NULL && i < response->n_homes; i++) {
         const Lightcone__V1__HomeStatus *it = response->homes[i];
         if (it->catching_up && it->keyspace != NULL && strcmp(it->keyspace->name, keyspace) == 0) {
             cli_warn_always(
@@ -112,5 +112,4 @@ void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const ch
                 keyspace);
         }
     }
-    protobuf_c_message_free_unpacked(message, NULL);
 }

@@ -3,6 +3,7 @@
 #include "api/cli/session/lifetime.h"
 
 #include "api/cli/base/moment.h"
+#include "api/cli/session/call.h"
 #include "dataplane/base/system_time.h"
 
 static const struct args_option ttl_option = LIFETIME_TTL_OPTION("");
@@ -50,26 +51,11 @@ const char *lifetime_format_ttl(uint64_t ttl_ms, char out[TEXT_SIZE]) {
 }
 
 uint64_t lifetime_default_ms(const struct session *session) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    Lightcone__V1__MapGetResponse *map = NULL;
-    struct err err = {0};
-    uint64_t ttl_ms = 0;
-    if (lc_admin_map_get(session->client, 0, &request, &map, &err) != STATUS_OK) { return 0; }
-    for (size_t i = 0; i < map->n_keyspaces; i++) {
-        if (map->keyspaces[i]->id == session->keyspace) { ttl_ms = map->keyspaces[i]->ttl_ms; }
+    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, NULL);
+    for (size_t i = 0; map != NULL && i < map->n_keyspaces; i++) {
+        if (map->keyspaces[i]->id == session->keyspace) { return map->keyspaces[i]->ttl_ms; }
     }
-    lightcone__v1__map_get_response__free_unpacked(map, NULL);
-    return ttl_ms;
-}
-
-void lifetime_warn_unused_default(struct cli *cli, const struct session *session) {
-    char text[TEXT_SIZE];
-    const uint64_t ttl_ms = lifetime_default_ms(session);
-    if (ttl_ms == 0) { return; }
-    cli_warn(cli,
-             "the keyspace's TTL of %s does not apply to counters, sets and registers; a counter "
-             "expires only if it is created with its own TTL",
-             lifetime_format_ttl(ttl_ms, text));
+    return 0;
 }
 
 void lifetime_json(json_t *object, uint64_t expires_at) {

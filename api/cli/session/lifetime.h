@@ -29,8 +29,6 @@ struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct s
 
 // Looks up the keyspace's default TTL. Returns 0 also if no node responds.
 uint64_t lifetime_default_ms(const struct session *session);
-// After a typed write without a TTL: warns if the keyspace has a default.
-void lifetime_warn_unused_default(struct cli *cli, const struct session *session);
 // Returns a keyspace's default as --ttl takes it.
 const char *lifetime_format_ttl(uint64_t ttl_ms, char out[TEXT_SIZE]);
 // Adds "expires_at" and "expires_at_text" unless the end is 0.

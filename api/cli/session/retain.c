@@ -3,23 +3,14 @@
 #include "api/cli/session/retain.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/fan_out.h"
 #include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
-#include <unistd.h>
 
-enum { ATTEMPTS = 3, FENCE_ATTEMPTS = 8 };
-
-enum status retain_ask(struct lc_client *client, const Lightcone__V1__ShardRetainRequest *request,
-                       uint32_t timeout_ms, Lightcone__V1__ShardRetainResponse **out,
-                       struct err *err) {
-    const struct lc_admin_call call = {"ShardRetain", &request->base, .timeout_ms = timeout_ms};
-    ProtobufCMessage *response = NULL;
-    const enum status st = lc_admin(client, &call, &response, err);
-    if (st == STATUS_OK) { *out = (Lightcone__V1__ShardRetainResponse *)(void *)response; }
-    return st;
-}
+enum { ATTEMPTS = 3, FENCE_ATTEMPTS = 8, FENCE_PAUSE_MS = 1000 };
 
 struct walk {
     const struct session *session;
@@ -32,24 +23,23 @@ static enum status walk_range(void *ctx, const struct fan_range *range, struct e
     const struct walk *self = ctx;
     Lightcone__V1__ShardRetainRequest request = self->request;
     request.key = (ProtobufCBinaryData){range->start.size, (uint8_t *)range->start.data};
-    Lightcone__V1__ShardRetainResponse *before = NULL;
-    enum status st = STATUS_OK;
+    const size_t mark = arena_mark();
     do {
-        Lightcone__V1__ShardRetainResponse *shard = NULL;
+        const Lightcone__V1__ShardRetainResponse *shard = NULL;
         for (int attempt = 0; attempt < ATTEMPTS && shard == NULL; attempt++) {
             if (attempt > 0) { session_note_retry(self->session, err); }
-            st = retain_ask(self->session->client, &request, 0, &shard, err);
-            if (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED) { break; }
+            shard = CALL(self->session, ShardRetain, &request, err);
+            if (err->status != STATUS_UNAVAILABLE && err->status != STATUS_DEADLINE_EXCEEDED) {
+                break;
+            }
         }
-        lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
-        before = shard;
-        if (shard == NULL) { return st; }
+        if (shard == NULL) { return err->status; }
+        arena_release(mark, shard);
         (void)pthread_mutex_lock(range->lock);
         if (self->visit != NULL) { self->visit(self->ctx, shard); }
         (void)pthread_mutex_unlock(range->lock);
         request.key = shard->next;
     } while (fan_range_continues(range, slice_make(request.key.data, request.key.len)));
-    lightcone__v1__shard_retain_response__free_unpacked(before, NULL);
     return STATUS_OK;
 }
 
@@ -74,27 +64,26 @@ enum status retain_release(const struct session *session, uint64_t id, struct er
 enum status retain_fence(const struct session *session,
                          const Lightcone__V1__KeyspaceFenceRequest *request,
                          Lightcone__V1__KeyspaceFenceResponse **out, struct err *err) {
-    const struct lc_admin_call call = {"KeyspaceFence", .request = &request->base};
-    ProtobufCMessage *response = NULL;
-    enum status st = lc_admin(session->client, &call, &response, err);
-    for (int attempt = 1; attempt < FENCE_ATTEMPTS; attempt++) {
-        if (!status_is_retryable(st) && st != STATUS_DEADLINE_EXCEEDED) { break; }
-        session_note_retry(session, err);
-        (void)sleep(1);
-        st = lc_admin(session->client, &call, &response, err);
+    for (int attempt = 1;; attempt++) {
+        struct err cause;
+        *out = CALL(session, KeyspaceFence, request, &cause);
+        if (*out != NULL) { return STATUS_OK; }
+        if (attempt == FENCE_ATTEMPTS ||
+            (!status_is_retryable(cause.status) && cause.status != STATUS_DEADLINE_EXCEEDED)) {
+            return err_set(err, cause.status, "%s", cause.message);
+        }
+        session_note_retry(session, &cause);
+        wait_pause(FENCE_PAUSE_MS);
     }
-    if (st == STATUS_OK) { *out = (Lightcone__V1__KeyspaceFenceResponse *)(void *)response; }
-    return st;
 }
 
 enum status retain_floor(const struct session *session, struct err *err) {
+    ARENA_SCOPE;
     Lightcone__V1__KeyspaceFenceRequest request = LIGHTCONE__V1__KEYSPACE_FENCE_REQUEST__INIT;
     Lightcone__V1__KeyspaceFenceResponse *response = NULL;
     request.keyspace_id = session->keyspace;
     request.action = LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FLOOR;
-    const enum status st = retain_fence(session, &request, &response, err);
-    lightcone__v1__keyspace_fence_response__free_unpacked(response, NULL);
-    return st;
+    return retain_fence(session, &request, &response, err);
 }
 
 json_t *retain_pin_json(const Lightcone__V1__Pin *pin) {

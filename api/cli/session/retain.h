@@ -1,18 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // retain.h - asks shards what they hold, sets and releases pins, and shows the answers.
 // Invariants: a walk meets every key of the keyspace, also while shards split.
-// Ownership:  the caller frees an answer of retain_ask; a visit borrows it.
+// Ownership:  responses belong to the arena; a visit only borrows its own.
 // Thread:     one.
 // See:        docs/how-to/keyspaces.md; tests/e2e/backup_test.py
 #pragma once
 
 #include "api/cli/session/session.h"
-
-// A time-out of 0 is the client's.
-NODISCARD enum status retain_ask(struct lc_client *client,
-                                 const Lightcone__V1__ShardRetainRequest *request,
-                                 uint32_t timeout_ms, Lightcone__V1__ShardRetainResponse **out,
-                                 struct err *err);
 
 typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
 // Sends the request to each shard of its keyspace. Visits come one at a time, in any order and on
@@ -24,7 +18,7 @@ NODISCARD enum status retain_walk(const struct session *session,
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
 NODISCARD enum status retain_release(const struct session *session, uint64_t id, struct err *err);
 
-// Calls KeyspaceFence, and retries while shards are unavailable. The caller frees the answer.
+// Calls KeyspaceFence, and retries while shards are unavailable.
 NODISCARD enum status retain_fence(const struct session *session,
                                    const Lightcone__V1__KeyspaceFenceRequest *request,
                                    Lightcone__V1__KeyspaceFenceResponse **out, struct err *err);

@@ -5,13 +5,13 @@
 #include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/formats/output.h"
 #include "api/cli/sink/sink.h"
 #include "dataplane/base/mem.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -113,7 +113,7 @@ static void work(struct sink *sink) {
     const int error = append(self);
     const uint64_t waited_ms = (progress_now_ns() - self->parcels[0]->attempt.sent_ns) / 1000000;
     if (error == EWOULDBLOCK && waited_ms < self->options.timeout_ms) {
-        (void)poll(NULL, 0, SINK_WAIT_MS);
+        wait_pause(SINK_WAIT_MS);
         return;
     }
     const char *reason =
