@@ -60,7 +60,7 @@ static int spawn(const struct asking *self, const char *const *command, uint64_t
                  const int outputs[2], pid_t *out) {
     char timeout[TEXT_SIZE];
     char operand[TEXT_SIZE];
-    (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32, self->timeout_ms);
+    (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32 "ms", self->timeout_ms);
     (void)snprintf(operand, sizeof(operand), "%" PRIu64, number);
     const char *words[WORDS_MAX] = {"lightcone", "--format=json", timeout, "--address",
                                     (const char *)self->addresses.data};

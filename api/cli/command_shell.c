@@ -250,7 +250,7 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
     int count = 0;
     words[count++] = program;
     if (cli->tuples) { words[count++] = tuples; }
-    (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32, cli->timeout_ms);
+    (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32 "ms", cli->timeout_ms);
     words[count++] = timeout;
     if (cli->address != NULL) {
         (void)snprintf(address, sizeof(address), "--address=%s", cli->address);

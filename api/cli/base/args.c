@@ -118,6 +118,19 @@ enum status args_parse_value(const struct args_option *option, const char *text,
                    (unsigned long long)option->number_max);
 }
 
+const char *args_doubt(const struct args_value *value) {
+    const enum units_unit unit = value->option->bare_unit;
+    uint64_t number = 0;
+    if (unit == UNITS_NONE || unit >= UNITS_BYTES ||
+        args_parse_number(value->text, &number) != STATUS_OK) {
+        return NULL;
+    }
+    if (strchr(value->text, 'M') != NULL) { return "M is read as million; for minutes, use m"; }
+    return unit == UNITS_MS && number > 0 && number < 1000
+               ? "the number is read as milliseconds; add a unit, such as s or ms"
+               : NULL;
+}
+
 bool args_is_choice(const char *choices, const char *word) {
     size_t size = strlen(word);
     for (const char *at = choices; at != NULL; at = strchr(at, '|')) {

@@ -59,8 +59,8 @@ struct args_value {
 struct args {
     struct args_table tables[ARGS_TABLES_MAX];  // private: the command's, which hides names of the
                                                 // globals, and the globals
-    struct args_value *values;                  // private: in the order given
-    size_t value_count;                         // private
+    struct args_value *values;                  // read-only: in the order given
+    size_t value_count;                         // read-only
     char **operands;                            // read-only: what is no option
     size_t operand_count;                       // read-only
     // Operands behind the first are keys and values: only --word and -h are options there.
@@ -95,6 +95,8 @@ const char *args_operand(const struct args *self, size_t i);
 // Parses the value of a NUMBER option. The error does not include the option's name.
 NODISCARD enum status args_parse_value(const struct args_option *option, const char *text,
                                        uint64_t *out, struct err *err);
+// Returns a warning if the value is a duration that may have been meant differently, or NULL.
+const char *args_doubt(const struct args_value *value);
 // A number with an optional k, M or G (powers of 1000) behind it.
 NODISCARD enum status args_parse_number(const char *text, uint64_t *out);
 // True when `word` is one of "a|b|c".

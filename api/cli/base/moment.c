@@ -101,3 +101,29 @@ enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out, struc
     *out = hlc_from_wall(us).v;
     return STATUS_OK;
 }
+
+static bool is_compact_date(const char *month_day_hour) {
+    int fields[3];
+    for (size_t i = 0; i < 3; i++) {
+        fields[i] = 10 * (month_day_hour[2 * i] - '0') + month_day_hour[2 * i + 1] - '0';
+    }
+    return fields[0] >= 1 && fields[0] <= 12 && fields[1] >= 1 && fields[1] <= 31 && fields[2] < 24;
+}
+
+const char *moment_doubt(const char *text) {
+    // The cluster prints six decimals, and a counter without leading zeros.
+    const char *counter = strstr(text, "Z+");
+    const char *point = strchr(text, '.');
+    if (counter != NULL && strcmp(counter, "Z+0") != 0 && strchr(counter, ':') == NULL &&
+        (counter[2] == '0' || point == NULL || counter - point != 7)) {
+        return "the time is read as UTC, because the number after Z+ is a logical counter; for another time zone, omit the Z";
+    }
+    // YYYYMMDDhh or YYMMDDhhmm. As Unix times, these start in 2033.
+    if (strlen(text) == 10 && strspn(text, DIGITS) == 10 && text[0] == '2' &&
+        ((text[1] == '0' && is_compact_date(text + 4)) ||
+         (is_compact_date(text + 2) && text[8] < '6'))) {
+        return "the number is read as a Unix time, not as a date; write a date like 2030-01-01T00:00Z, or "
+               "append s to a Unix time";
+    }
+    return NULL;
+}

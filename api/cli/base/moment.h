@@ -14,3 +14,5 @@
 // missing.
 NODISCARD enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out,
                                    struct err *err);
+// Returns a warning if moment_parse may read the time differently than it was meant, or NULL.
+const char *moment_doubt(const char *text);

@@ -21,7 +21,8 @@ uint8_t rows__parse_type(struct slice name) {
     return 0;
 }
 
-enum status rows__parse_expiry(struct slice field, struct rows_row *row, struct err *err) {
+enum status rows__parse_expiry(struct rows *self, struct slice field, struct rows_row *row,
+                               struct err *err) {
     char text[TEXT_SIZE];
     (void)snprintf(text, sizeof(text), "%.*s", (int)field.size, (const char *)field.data);
     row->names_end = true;
@@ -32,6 +33,9 @@ enum status rows__parse_expiry(struct slice field, struct rows_row *row, struct 
             err, STATUS_INVALID_ARGUMENT,
             "\"expires_at\" is not a valid time: expected \"2030-01-01T00:00:00Z\", a Unix time,"
             " or \"never\"");
+    }
+    if (moment_doubt(text) != NULL) {
+        warnings_add(&self->warnings, WARNINGS_TIME, row->line, field);
     }
     if (row->type == 0 || (row->type <= TYPE_GROW_COUNTER && row->expires_at != 0)) {
         return STATUS_OK;

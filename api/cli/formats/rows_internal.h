@@ -21,7 +21,8 @@ void rows__free_table(struct rows_table *table);
 // Returns 0 for an unknown name.
 uint8_t rows__parse_type(struct slice name);
 // Accepts only absolute times and "never". Call it after setting row->type.
-enum status rows__parse_expiry(struct slice field, struct rows_row *row, struct err *err);
+enum status rows__parse_expiry(struct rows *self, struct slice field, struct rows_row *row,
+                               struct err *err);
 
 // Returns how many bytes of a name an error message shows.
 static inline int rows__shown(struct slice name) {

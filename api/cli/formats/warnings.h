@@ -19,6 +19,7 @@ enum warnings_kind {
     WARNINGS_RULER,
     WARNINGS_EXPIRY_COLUMN,
     WARNINGS_TUPLE,
+    WARNINGS_TIME,
     WARNINGS_COUNT
 };
 
