@@ -35,6 +35,7 @@ struct shell {
     struct lc_txn *txn;    // NULL = none is open
     struct input *script;  // NULL on a terminal
     bool quits;
+    bool aborted;  // an error has ended the transaction, and the user has not yet
     char prompt[SHELL_PROMPT_SIZE];
     struct buf other_types;  // of the current transaction, for the sink
 };
@@ -80,6 +81,7 @@ static enum cli_exit begin(struct shell *self) {
     const struct lc_txn_options options = {.keyspace = self->session.keyspace,
                                            .timeout_ms = SHELL_TXN_TIMEOUT_MS};
     buf_reset(&self->other_types);
+    self->aborted = false;
     self->txn = lc_txn_begin(self->session.client, &options);
     return CLI_OK;
 }
@@ -120,6 +122,11 @@ static enum cli_exit tell(struct shell *self, const struct lc_result *result, bo
 }
 
 static enum cli_exit commit(struct shell *self) {
+    if (self->aborted) {
+        self->aborted = false;
+        return complain(self, STATUS_FAILED_PRECONDITION,
+                        "nothing was committed: an earlier error rolled the transaction back");
+    }
     if (self->txn == NULL) {
         return complain(self, STATUS_FAILED_PRECONDITION,
                         "no transaction is open; start one with begin");
@@ -211,10 +218,16 @@ static enum cli_exit run_inside(struct shell *self, const struct statement *stat
     if (st == STATUS_CONDITION_FAILED) { return cli_fail_err(self->cli, &err, NULL); }
     const enum cli_exit exit = cli_fail_err(self->cli, &err, "the transaction was rolled back");
     give_up(self);
+    self->aborted = true;
     return exit;
 }
 
 static enum cli_exit run_data(struct shell *self, const struct statement *statement) {
+    // The rest of a pasted transaction must not commit statement by statement.
+    if (self->aborted) {
+        return complain(self, STATUS_FAILED_PRECONDITION,
+                        "statement ignored: the transaction has failed; end it with rollback");
+    }
     struct buf out;
     buf_init(&out, TEXT_BUF_MAX);
     const enum cli_exit exit =
@@ -240,6 +253,9 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
                        suggest.text);
         (void)complain(self, STATUS_INVALID_ARGUMENT, message);
         return CLI_USAGE;
+    }
+    if (self->txn != NULL && args_is_choice("kv|txn|outbox", noun)) {
+        cli_warn(cli, "warning: %s commands run outside the open transaction", noun);
     }
     char address[SESSION_ADDRESSES_SIZE + 3 * PATH_MAX];
     char certs[PATH_MAX + 16];
@@ -295,10 +311,11 @@ static enum cli_exit help(struct shell *self, const struct statement *statement)
 }
 
 static enum cli_exit rollback(struct shell *self) {
-    if (self->txn == NULL) {
+    if (self->txn == NULL && !self->aborted) {
         return complain(self, STATUS_FAILED_PRECONDITION, "no transaction is open");
     }
     give_up(self);
+    self->aborted = false;
     return CLI_OK;
 }
 
@@ -367,7 +384,7 @@ static const char *prompt(void *ctx) {
     struct shell *self = ctx;
     (void)snprintf(self->prompt, sizeof(self->prompt), "%s%s> ",
                    self->keyspace[0] == '\0' ? "lightcone" : self->keyspace,
-                   self->txn != NULL ? "*" : "");
+                   self->txn != NULL ? "*" : (self->aborted ? "!" : ""));
     return self->prompt;
 }
 
@@ -488,9 +505,14 @@ static enum cli_exit run(struct cli *cli) {
         exit = cli->in_terminal && cli->out_terminal ? run_terminal(&self) : run_stream(&self);
     }
     if (self.txn != NULL) {
-        cli_warn(cli, "the open transaction was rolled back");
         give_up(&self);
-        if (exit == CLI_OK && !cli->in_terminal) { exit = CLI_FAILED; }
+        if (exit == CLI_OK && !cli->in_terminal) {
+            exit = cli_fail_text(
+                cli, STATUS_FAILED_PRECONDITION,
+                "the input ended before commit, so the open transaction was rolled back", NULL);
+        } else {
+            cli_warn_always(cli, "the open transaction was rolled back");
+        }
     }
     if (self.connected) { session_close(&self.session); }
     buf_deinit(&self.other_types);

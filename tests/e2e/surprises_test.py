@@ -3,6 +3,7 @@
 import unittest
 
 from command_case import CommandCase
+from terminal import Terminal
 
 
 class TimesTest(CommandCase):
@@ -29,6 +30,47 @@ class TimesTest(CommandCase):
     def test_a_put_that_has_already_expired(self) -> None:
         self.sh("lightcone shell $KS", b"put a 1\nput a 2 expires-at 2020-01-01T00:00Z\n", says="deletes the key")
         self.assertEqual(self.rows(), {})
+
+
+class StatementsTest(CommandCase):
+    def test_input_that_ends_inside_a_transaction_is_an_error(self) -> None:
+        for end in (b"", b"quit\n"):
+            self.sh("lightcone shell $KS --quiet", b"begin\nput a 1\n" + end, code=1, says="ended before commit")
+        self.sh("lightcone shell $KS --format json", b"begin\nput a 1\n", code=1, says='"error"')
+        self.assertEqual(self.rows(), {})
+
+    def test_the_rest_of_a_failed_transaction_is_not_committed(self) -> None:
+        """Regression: the error ended the transaction, so the second put committed on its own."""
+        terminal = Terminal(self.environment, "shell", self.keyspace, "--no-history")
+        self.addCleanup(terminal.close)
+        for line, answer in [(b"begin", b"*> "), (b"put debit 1", b"*> "), (b"get ''", b"rolled back"), (b"put credit 1", b"> "),
+                             (b"commit", b"lightcone shell"), (b"put next 1", b"committed at")]:
+            terminal.type(line + b"\n")
+            terminal.expect(line)
+            terminal.seen = terminal.seen.partition(line)[2]
+            terminal.expect(answer)
+        self.assertEqual(self.rows(), {b"next": b"1"})
+
+    def test_a_command_is_not_part_of_the_transaction(self) -> None:
+        self.sh("lightcone shell $KS", f"begin\nkv put {self.keyspace} a 1\nrollback\n".encode(), says="outside the open transaction")
+
+    def test_a_semicolon_does_not_separate_statements(self) -> None:
+        self.sh("lightcone txn run $KS -", b"delete a; delete b", says="semicolon")
+        self.sh("lightcone txn run $KS -", b"put a 'x;'\nput b x;y")
+
+    def test_a_range_that_cannot_hold_a_key_is_refused(self) -> None:
+        self.sh("lightcone kv scan $KS --prefix p/ --start 3", code=2, says="cannot be used")
+        self.sh("lightcone kv scan $KS --start z --end a", code=2, says="must be greater")
+        self.sh("lightcone shell $KS", b"scan z a\n", code=1, says="start")
+        self.sh("lightcone shell $KS", b"delete-range z a\n", code=1, says="start")
+
+    def test_a_watch_on_one_key(self) -> None:
+        longest = "u" * 4096
+        self.sh("lightcone txn run $KS -", f"put user/1 a\nput user/10 b\nput user/1\\x00 c\nput {longest} d".encode())
+        for key, value in [("user/1", "a"), (longest, "d")]:
+            changes = self.sh(f"lightcone watch $KS {key} --after 0 --until now", says="resume").decode()
+            self.assertEqual([line.split("\t")[1:] for line in changes.splitlines()], [["put", key, value]])
+        self.sh("lightcone watch $KS user/1 --prefix user/", code=2, says="cannot be used")
 
 
 if __name__ == "__main__":
