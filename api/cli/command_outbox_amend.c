@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Skips an effect, and sends back or drops dead letters: one, those of a key, or all, page by page.
+// Discards pending messages, and sends back or drops dead letters: one, those of a key, or all.
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
@@ -42,7 +42,7 @@ static enum status amend(struct amending *self) {
                    "a key is locked by a prepared transaction: see `lightcone txn list`");
 }
 
-// Amends the dead letters of a key; of all keys without one.
+// Amends the messages of a key; of all keys without one.
 static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) {
     Lightcone__V1__OutboxShowRequest request = LIGHTCONE__V1__OUTBOX_SHOW_REQUEST__INIT;
     const size_t mark = arena_mark();
@@ -53,7 +53,7 @@ static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) 
     request.topic = self->cli->args.operands[1];
     request.start = key;
     request.limit = PAGE_EFFECTS;
-    request.dead = true;
+    request.dead = self->request.amendment != LIGHTCONE__V1__AMENDMENT__AMENDMENT_SKIP;
     do {
         const Lightcone__V1__OutboxShowResponse *page =
             CALL(self->cli->session, OutboxShow, &request, &self->err);
@@ -80,10 +80,12 @@ static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) 
 static enum cli_exit report(struct amending *self, enum status st) {
     static const char *const verbs[] = {NULL, "skipped", "requeued", "dropped"};
     struct cli *cli = self->cli;
-    const char *verb = verbs[self->request.amendment];
+    const bool cancels = cli->command == &commands_outbox_cancel;
+    const char *verb = cancels ? "canceled" : verbs[self->request.amendment];
     if (st == STATUS_OK && self->amended == 0 && cli->args.operand_count > 2) {
         st = err_set(&self->err, STATUS_NOT_FOUND, "no such %s",
-                     cli->command == &commands_outbox_skip ? "outbox message" : "dead letter");
+                     cancels || cli->command == &commands_outbox_skip ? "outbox message"
+                                                                      : "dead letter");
     }
     if (st != STATUS_OK) {
         if (self->amended > 0) {
@@ -156,6 +158,21 @@ const struct cli_command commands_outbox_skip = {
     .examples = "  lightcone outbox skip shop mail order/7 6636a0c2b5e410000000\n",
     .operand_min = 4,
     .operand_max = 4,
+    .options = {skip_options, sizeof(skip_options) / sizeof(skip_options[0])},
+    .run = run_skip,
+};
+
+const struct cli_command commands_outbox_cancel = {
+    .noun = "outbox",
+    .verb = "cancel",
+    .operands = "KEYSPACE TOPIC KEY",
+    .summary = "discard the pending and scheduled messages of a key",
+    .details = "Permanently removes the messages, but not dead letters. A consumer that has "
+               "already received one may still process it. Exits with code 1 if the key has no "
+               "messages.",
+    .examples = "  lightcone outbox cancel shop reminders order/7\n",
+    .operand_min = 3,
+    .operand_max = 3,
     .options = {skip_options, sizeof(skip_options) / sizeof(skip_options[0])},
     .run = run_skip,
 };

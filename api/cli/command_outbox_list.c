@@ -29,9 +29,9 @@ static json_t *topic_json(const Lightcone__V1__Topic *topic, const Lightcone__V1
         cli_json_string(object, "not_counted", err->message);
         return object;
     }
-    return json_fields(
-        object, tally,
-        "effects bytes oldest_age_us dead consumers keys_ready keys_sent keys_not_due keys_parked reason");
+    return json_fields(object, tally,
+                       "effects bytes oldest_age_us dead consumers keys_ready keys_sent "
+                       "keys_not_due keys_parked reason");
 }
 
 static void add_keys(struct buf *text, uint64_t count, const char *state) {

@@ -139,6 +139,7 @@ bool commands_stands_alone(const char *noun);
     X(outbox_pause)          \
     X(outbox_resume)         \
     X(outbox_skip)           \
+    X(outbox_cancel)         \
     X(outbox_dead_list)      \
     X(outbox_dead_back)      \
     X(outbox_dead_drop)      \

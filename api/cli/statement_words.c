@@ -106,8 +106,8 @@ static enum status take_text(struct cutting *self, struct err *err) {
             st = take_escape(self, err);
         } else {
             if (ahead(self, 0) == ';' && json_text_is_blank(ahead(self, 1))) {
-                self->out->warning =
-                    "a semicolon does not end a statement, and is part of the word; quote the word if you mean that";
+                self->out->warning = "a semicolon does not end a statement, and is part of the "
+                                     "word; quote the word if you mean that";
             }
             text_add(&self->raw, slice_make(self->line.data + self->at++, 1));
         }

@@ -165,6 +165,15 @@ class QueueTest(TopicCase):
         self.assertEqual(send(), ["UNKNOWN"] * len(commits))
         self.assertEqual(self.show(), [])
 
+    def test_cancel_removes_all_messages_of_one_key(self):
+        later = self.commit(emit(b"a1", b"kept")).timestamp + (3600_000_000 << 12)
+        for _ in range(3):  # more than one page
+            self.commit(*[emit(b"a", b"x", not_before=later) for _ in range(100)])
+        self.assertEqual(self.cli("outbox", "cancel", self.name, "mail", "a").stdout, "300 canceled\n")
+        self.assertEqual(self.payloads(), b"kept")
+        again = self.cli("outbox", "cancel", self.name, "mail", "a", check=False)
+        self.assertEqual((again.returncode, again.stderr), (1, "lightcone outbox cancel: no such outbox message\n"))
+
     def test_the_help_for_dead_letters_names_the_delivery_limit(self):
         self.assertIn("--deliveries-max", self.cli("outbox", "dead", "list", "--help").stdout)
 

@@ -116,14 +116,15 @@ const char *moment_doubt(const char *text) {
     const char *point = strchr(text, '.');
     if (counter != NULL && strcmp(counter, "Z+0") != 0 && strchr(counter, ':') == NULL &&
         (counter[2] == '0' || point == NULL || counter - point != 7)) {
-        return "the time is read as UTC, because the number after Z+ is a logical counter; for another time zone, omit the Z";
+        return "the time is read as UTC, because the number after Z+ is a logical counter; "
+               "for another time zone, omit the Z";
     }
     // YYYYMMDDhh or YYMMDDhhmm. As Unix times, these start in 2033.
     if (strlen(text) == 10 && strspn(text, DIGITS) == 10 && text[0] == '2' &&
         ((text[1] == '0' && is_compact_date(text + 4)) ||
          (is_compact_date(text + 2) && text[8] < '6'))) {
-        return "the number is read as a Unix time, not as a date; write a date like 2030-01-01T00:00Z, or "
-               "append s to a Unix time";
+        return "the number is read as a Unix time, not as a date; write a date like "
+               "2030-01-01T00:00Z, or append s to a Unix time";
     }
     return NULL;
 }

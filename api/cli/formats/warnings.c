@@ -101,8 +101,9 @@ bool warnings_describe(const struct warnings *self, enum warnings_kind kind, str
             "is an ordinary column and sets no expiry time; use --ttl, or the columns that `kv "
             "export` writes",
         [WARNINGS_TUPLE] = "was imported as a text key; add --tuples to import it as a tuple",
-        [WARNINGS_TIME] =
-            "is ambiguous, and was read as UTC or as a Unix time; write an expiry time like 2030-01-01T00:00:00+01:00, or append s to a Unix time",
+        [WARNINGS_TIME] = "is ambiguous, and was read as UTC or as a Unix time; write an "
+                          "expiry time like 2030-01-01T00:00:00+01:00, or append s to a "
+                          "Unix time",
     };
     const struct warnings_entry *entry = &self->entries[kind];
     if (entry->count == 0 ||
