@@ -514,6 +514,22 @@ class ResumeTest(ReplaceCase):
         self.command("backup restore --into KS --resume")
         self.assertEqual((self.values(), self.staging()), ({b"good": 2}, []))
 
+    # Regression: the search for the pin asserted that the staging keyspace still has its name.
+    def test_an_abort_after_the_staging_keyspace_was_renamed(self):
+        def opens_staging(method, message):
+            return method == "KeyspaceFence" and pb.KeyspaceFenceRequest.FromString(message).action == pb.FENCE_ACTION_FINISH
+        line = self.spoil() + " --swap"
+        with Breakpoint(self.node.rpc, opens_staging) as proxy:
+            process = self.start(line, proxy.address)
+            wait(proxy.reached.is_set, 120, "the end of the staging keyspace's fence")
+            process.kill()
+            process.wait()
+        staging, = self.staging()
+        self.command(f"keyspace delete {staging}")
+        self.command(f"keyspace restore {staging} --name KS_copy")
+        self.command("backup restore --into KS_copy --abort")
+        self.assertEqual([name for name in self.keyspaces() if self.name in name], [self.name])
+
     # Regression: an abort looked for the pin only in the target.
     def test_an_abort_releases_the_pin_of_another_source(self):
         self.kill_at(self.spoil().replace("--into KS --replace", "--into KS-copy"), "fill")

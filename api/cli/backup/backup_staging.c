@@ -7,7 +7,6 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/session/retain.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 
@@ -165,7 +164,7 @@ static void match_pins(const Lightcone__V1__ShardRetainResponse *shard, uint32_t
                        const char *staging_name, struct backup_unfinished *out) {
     char name[BACKUP_NAME_SIZE];
     const char *dash = strrchr(backup_home_base(staging_name, name), '-');
-    ASSERT(dash != NULL);
+    if (dash == NULL) { return; }  // it was deleted, and then restored under another name
     const uint32_t number = (uint32_t)strtoul(dash + 1, NULL, 16);
     struct backup_restore *order = &out->order;
     for (size_t i = 0; i < shard->n_pins; i++) {
@@ -208,6 +207,18 @@ static uint64_t find_pin_in(const struct session *session, const Lightcone__V1__
     return found.timestamp;
 }
 
+// An active-active keyspace has an entry for each home.
+static void move_to_front(Lightcone__V1__KeyspaceListResponse *list, const char *name) {
+    for (size_t i = 0, front = 0; i < list->n_keyspaces; i++) {
+        char base[BACKUP_NAME_SIZE];
+        Lightcone__V1__Keyspace *it = list->keyspaces[i];
+        if (strcmp(backup_home_base(it->name, base), name) == 0) {
+            list->keyspaces[i] = list->keyspaces[front];
+            list->keyspaces[front++] = it;
+        }
+    }
+}
+
 // The name has only a hash of the source, so every keyspace is tried, beginning with the target.
 struct backup_live_pin backup_staging_find_pin(const struct session *session, const char *target,
                                                const struct backup_staging *staging) {
@@ -215,13 +226,12 @@ struct backup_live_pin backup_staging_find_pin(const struct session *session, co
     struct backup_live_pin pin = {0};
     Lightcone__V1__KeyspaceListResponse *list =
         staging->name[0] != '\0' ? CALL(session, KeyspaceList, NULL, NULL, BACKUP_RETRY) : NULL;
-    const size_t count = list != NULL ? list->n_keyspaces : 0;
-    for (size_t i = 0; count > 0 && i < 2 * count && pin.id == 0; i++) {
-        const Lightcone__V1__Keyspace *it = list->keyspaces[i % count];
-        const bool is_target = strcmp(backup_home_base(it->name, pin.name), target) == 0;
-        if (is_target != (i < count)) { continue; }
-        pin.id = find_pin_in(session, it, target, staging);
-        pin.keyspace = it->id;
+    if (list == NULL) { return pin; }
+    move_to_front(list, target);
+    for (size_t i = 0; i < list->n_keyspaces && pin.id == 0; i++) {
+        pin.id = find_pin_in(session, list->keyspaces[i], target, staging);
+        pin.keyspace = list->keyspaces[i]->id;
+        (void)backup_home_base(list->keyspaces[i]->name, pin.name);
     }
     return pin.id != 0 ? pin : (struct backup_live_pin){0};
 }
