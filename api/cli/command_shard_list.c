@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists shards as the node that is asked knows them.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/admin_json.h"
@@ -60,12 +61,12 @@ static void add_row(struct listing *self, const Lightcone__V1__Shard *shard) {
     if (range.start.size == 0) {
         table_cell(table, "-");
     } else {
-        table_cell_bytes(table, range.start);
+        key_add_cell(self->cli, table, range.start);
     }
     if (range.unbounded) {
         table_cell(table, "-");
     } else {
-        table_cell_bytes(table, range.end);
+        key_add_cell(self->cli, table, range.end);
     }
     if (shard->leader != 0) {
         table_cell(table, "%" PRIu32, shard->leader);

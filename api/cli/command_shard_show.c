@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Frontiers side by side. The ages of closed timestamps are taken against the cluster's clock, as
 // the node that answers sees it, not against this machine's.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/admin_json.h"
@@ -78,12 +79,13 @@ static void print_json(struct cli *cli, const struct showing *self) {
 
 // --- Tables
 
-static void add_key(struct table *table, const char *name, struct slice key, bool edge) {
+static void add_key(const struct cli *cli, struct table *table, const char *name, struct slice key,
+                    bool edge) {
     table_cell(table, "%s", name);
     if (edge) {
         table_cell(table, "-");
     } else {
-        table_cell_bytes(table, key);
+        key_add_cell(cli, table, key);
     }
 }
 
@@ -122,8 +124,8 @@ static void print_shard(struct cli *cli, const struct showing *self) {
     struct table table;
     table_init(&table, columns, 2);
     TABLE_FIELD(&table, "shard", "%" PRIu64 " of keyspace %" PRIu32, shard->id, range.keyspace);
-    add_key(&table, "start", range.start, range.start.size == 0);
-    add_key(&table, "end", range.end, range.unbounded);
+    add_key(cli, &table, "start", range.start, range.start.size == 0);
+    add_key(cli, &table, "end", range.end, range.unbounded);
     TABLE_FIELD(&table, "epochs", "range %" PRIu64 ", members %" PRIu64, shard->epoch,
                 shard->config_epoch);
     add_leader(&table, self);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keys are cut from the right, so that the shard that was named holds all that are still to come.
+#include "api/cli/base/key.h"
 #include "api/cli/base/table.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
@@ -62,7 +63,7 @@ static void print_table(struct cli *cli, const struct splits *self) {
         const Lightcone__V1__ShardSplitResponse *it = self->answers[i];
         if (it == NULL) { continue; }
         table_cell(&table, "%" PRIu64, it->right);
-        table_cell_bytes(&table, slice_make(it->key.data, it->key.len));
+        key_add_cell(cli, &table, slice_make(it->key.data, it->key.len));
         table_cell(&table, "%s",
                    it->was_border ? "already split"
                                   : units_format_duration(it->paused_us * 1000, text));

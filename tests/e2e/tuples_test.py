@@ -117,7 +117,7 @@ class TuplesTest(CommandCase):
         self.assertRegex(self.sh("lightcone outbox show $KS mail '[\"o\",1]' --tuples"), rb'\n\["o",1\] ')
         self.assertIn(b'["l"]\n', self.sh("lightcone lock $KS '[\"l\"]' --tuples -- lightcone kv scan $KS --tuples --keys-only"))
         self.sh("lightcone keyspace create $KS-split --replicas 1 --quiet --tuples --split-at '[\"m\",5]'")
-        self.assertIn(rb" \x02m\x00\x15\x05 ", self.sh("lightcone shard list $KS-split"))
+        self.assertIn(b' ["m",5] ', self.sh("lightcone shard list $KS-split --tuples"))
 
 
 if __name__ == "__main__":
