@@ -42,7 +42,7 @@ class CliDriver(Calls):
 
     def _connect(self, url, timeout_ms):
         addresses, self._keyspace = url.removeprefix("lightcone://").split("/")
-        self._options = ["--timeout", str(timeout_ms), *(["--address", addresses] if self.client == "Cli" else [])]
+        self._options = ["--timeout", f"{timeout_ms}ms", *(["--address", addresses] if self.client == "Cli" else [])]
         self._environment = {"LIGHTCONE_ADDRESS": addresses}
 
     def _get(self, key):

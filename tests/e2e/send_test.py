@@ -320,7 +320,7 @@ class SendTest(TopicCase):
         self.addCleanup(self.cluster.wait_until_whole)
         for node in self.cluster.nodes:
             node.pause()
-        sender = self.command("outbox", "send", self.name, "mail", "--file", path, "--timeout", 500, stderr=subprocess.PIPE)
+        sender = self.command("outbox", "send", self.name, "mail", "--file", path, "--timeout", "500ms", stderr=subprocess.PIPE)
         said = sender.stderr.readline()
         for node in self.cluster.nodes:
             node.resume()

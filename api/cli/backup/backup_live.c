@@ -18,7 +18,6 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/base/system_time.h"
 
 #define SECOND UINT64_C(1000000000)
 
@@ -38,7 +37,7 @@ void backup_pace(struct backup_pace *self, const struct backup_row *row) {
     if (self->due_ns + SECOND / 10 < now_ns) { self->due_ns = now_ns - SECOND / 10; }
     self->due_ns += (uint64_t)((double)self->owed / (double)self->rate * (double)SECOND);
     self->owed = 0;
-    if (self->due_ns > now_ns) { system_sleep_ns(self->due_ns - now_ns); }
+    if (self->due_ns > now_ns) { wait_pause((self->due_ns - now_ns) / (SECOND / 1000)); }
 }
 
 // --- The keyspace
