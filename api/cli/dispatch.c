@@ -142,7 +142,11 @@ static enum cli_exit run_in_cluster(struct cli *cli) {
     return exit;
 }
 
-static void print_warning(void *cli, const char *text) {
+// A request cannot tell the node that a counter's lack of a TTL is deliberate, as with --ttl never.
+static void print_warning(void *ctx, const char *text) {
+    struct cli *cli = ctx;
+    const bool chose_ttl = args_knows(&cli->args, "ttl") && args_has(&cli->args, "ttl");
+    if (chose_ttl && strstr(text, "default TTL") != NULL) { return; }
     cli_warn(cli, "warning: %s", text);
 }
 
