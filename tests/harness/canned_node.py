@@ -6,7 +6,6 @@ import zlib
 from typing import Any, Optional
 
 import grpc
-from google.protobuf.descriptor import FieldDescriptor
 
 from stubs import pb
 
@@ -49,9 +48,9 @@ class CannedNode:
             if field.name in required:
                 if required[field.name] is not None:
                     setattr(message, field.name, required[field.name])
-            elif field.label != FieldDescriptor.LABEL_REPEATED and field.message_type:
+            elif field.label != field.LABEL_REPEATED and field.message_type:
                 self.fill(getattr(message, field.name), here, index)
-            elif field.label != FieldDescriptor.LABEL_REPEATED:
+            elif field.label != field.LABEL_REPEATED:
                 setattr(message, field.name, self.value(field, here))
             elif field.message_type:
                 for i in range(count):

@@ -94,6 +94,10 @@ BANNED = {
 ALLOCATION = {"malloc", "calloc", "realloc", "free"}
 ALLOCATION_HOME = "dataplane/base/mem.c"
 
+# The CLI has one way to call a node and one to wait. Backup storage talks to S3, not to nodes.
+CLI_PLUMBING = re.compile(r"\b(?:lc_admin\w*|lc_outbox_show|\w+_free_unpacked|(?:nano|u)?sleep)\s*\(|\bpoll\(NULL")
+CLI_PLUMBING_HOMES = ("api/cli/session/call.c", "api/cli/base/wait.c", "api/cli/backup/store/")
+
 # Version 1 is the baseline and gates no feature.
 NUMBERED_VERSION = re.compile(r"\bCLUSTER_VERSION_(?!1\b)\d|(?:_version\s*(?:<=?|>=?)|_(?:has|check)_version\([^,;]+,)\s*(?![01]\b)\d")
 VERSIONS_HOME = "dataplane/base/cluster_version.h"
@@ -421,6 +425,10 @@ class Tidy:
             if name in ALLOCATION and source.path != ALLOCATION_HOME:
                 self.report(source.path, line, "allocation",
                             "%s: all memory comes from dataplane/base/mem.h" % name)
+        if source.path.startswith("api/cli/") and not source.path.startswith(CLI_PLUMBING_HOMES):
+            for match in CLI_PLUMBING.finditer(source.code):
+                self.report(source.path, source.line_of(match.start()), "cli-plumbing",
+                            "use api/cli/session/call.h and api/cli/base/wait.h")
 
     def check_types(self, source):
         for match in re.finditer(r"\btypedef\b([^;{]*)([;{])", source.plain):

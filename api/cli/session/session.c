@@ -79,35 +79,6 @@ enum cli_exit session_try_failed(struct cli *cli, const struct err *err) {
     return cli_fail_err(cli, err, hint);
 }
 
-enum status session_try(const struct session_addresses *addresses, const struct lc_admin_call *call,
-                        ProtobufCMessage **out_response, struct err *err) {
-    struct lc_admin_call own = *call;
-    own.certs = addresses->certs;
-    return lc_admin_first(addresses->items, addresses->count, &own, out_response, err);
-}
-
-enum cli_exit session_direct(struct cli *cli, const struct lc_admin_call *call,
-                             ProtobufCMessage **out_response) {
-    struct session_addresses addresses;
-    struct err err = {0};
-    const enum cli_exit exit = session_addresses(cli, &addresses);
-    if (exit != CLI_OK) { return exit; }
-    struct lc_admin_call timed = *call;
-    if (timed.timeout_ms == 0) { timed.timeout_ms = cli->timeout_ms; }
-    return session_try(&addresses, &timed, out_response, &err) == STATUS_OK
-               ? CLI_OK
-               : session_try_failed(cli, &err);
-}
-
-enum cli_exit session_show(struct cli *cli, const struct lc_admin_call *call,
-                           void (*print)(struct cli *cli, const void *response)) {
-    ProtobufCMessage *response = NULL;
-    const enum cli_exit exit = session_direct(cli, call, &response);
-    if (exit == CLI_OK) { print(cli, response); }
-    protobuf_c_message_free_unpacked(response, NULL);
-    return exit;
-}
-
 // lc_connect waits for nodes that may be on their way, up to the timeout. This call reports at once
 // that no node listens, or that the node has no cluster.
 static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {

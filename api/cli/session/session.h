@@ -77,19 +77,8 @@ void session_close(struct session *self);
 // Prints the session's notice, once. The workers of a fan-out may call it.
 void session_note_retry(const struct session *self, const struct err *cause);
 
-// Asks as session_direct does, and leaves the report to the caller.
-NODISCARD enum status session_try(const struct session_addresses *addresses,
-                                  const struct lc_admin_call *call, ProtobufCMessage **out_response,
-                                  struct err *err);
-// Reports what session_try has returned.
+// Reports a failed direct call, with the hint that fits it.
 enum cli_exit session_try_failed(struct cli *cli, const struct err *err);
-// Without a cluster's map: asks the addresses in turn until one answers.
-// The timeout defaults to --timeout.
-NODISCARD enum cli_exit session_direct(struct cli *cli, const struct lc_admin_call *call,
-                                       ProtobufCMessage **out_response);
-// Calls session_direct, then prints and frees the response.
-NODISCARD enum cli_exit session_show(struct cli *cli, const struct lc_admin_call *call,
-                                     void (*print)(struct cli *cli, const void *response));
 
 // --- Operands
 
