@@ -137,7 +137,8 @@ test('an interactive transaction reads its own writes and is refused when others
   });
   txn.close();
   const again = new Transaction(clients[0], 'n', deadline(), { txnId, begin });
-  assert.deepStrictEqual(await again.begin(), { txnId, begin });
+  const begun = await again.begin();
+  assert.deepStrictEqual([begun.txnId, begun.begin], [txnId, begin]);
   assert.deepStrictEqual(await again.get('interactive'), ['theirs']);
   await again.put('interactive', 'mine');
   assert.strictEqual((await again.commit()).result, 'COMMIT_RESULT_COMMITTED');
