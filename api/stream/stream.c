@@ -118,13 +118,12 @@ static const struct catalog_keyspace *find_by_id(struct stream *self, uint32_t i
     return may_read_deleted(self) && !catalog_home_is_removed(keyspace) ? keyspace : NULL;
 }
 
-// Returns whether the stream is about to reopen. It pauses first, until the grants have followed
-// the catalog.
-static bool awaits_reopening(struct stream *self) {
+// The stream pauses first, until the grants have followed the catalog.
+bool stream__awaits_reopening(struct stream *self, bool needs_name) {
     if (self->name.size == 0) { return false; }
     const struct catalog_keyspace *named =
         catalog_keyspace_or_home(node_core_catalog(self->core), self->name);
-    if (named == NULL || named->id == self->keyspace) { return false; }
+    if (named != NULL ? named->id == self->keyspace : !needs_name) { return false; }
     self->is_replaced = true;
     timer_by(node_core_timers(self->core), &self->beat, loop_monotonic_ns() + FILL_RETRY_NS);
     return true;
@@ -141,7 +140,7 @@ static void beat(void *ctx) {
         }
     }
     self->is_replaced = false;
-    if (awaits_reopening(self)) { return; }
+    if (stream__awaits_reopening(self, false)) { return; }
     if (find_by_id(self, self->keyspace) == NULL) {
         stream__end(self, STATUS_NOT_FOUND,
                     shard_is_home(self->keyspace)
@@ -199,7 +198,7 @@ void stream__call(struct stream *self, struct router_call *call) {
 }
 
 void stream__read_failed(struct stream *self, enum status st, const struct router_result *result) {
-    if (awaits_reopening(self)) { return; }
+    if (stream__awaits_reopening(self, false)) { return; }
     // The deadline was this node's, and the client may have time to try another.
     stream__fail(self, &(struct rpc_error){st == STATUS_DEADLINE_EXCEEDED ? STATUS_UNAVAILABLE : st,
                                            .retry_after_ms = result->retry_after_ms,

@@ -76,6 +76,9 @@ void stream__read_failed(struct stream *self, enum status st, const struct route
 // For a method with one request, before stream__keyspace: when another keyspace takes this name,
 // calls `end` and `take` again instead of failing. An empty name follows nothing.
 void stream__follow(struct stream *self, struct slice name);
+// Returns whether that is about to happen; otherwise the name is checked only once per second. With
+// `needs_name` it also happens if no keyspace has the name, and `take` then fails.
+bool stream__awaits_reopening(struct stream *self, bool needs_name);
 // Finds a keyspace by name, or without one by id. NOT_FOUND, or a refusal of the caller.
 NODISCARD enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id,
                                        const struct catalog_keyspace **out, struct err *err);

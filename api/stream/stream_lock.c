@@ -271,6 +271,8 @@ static void step(void *ctx) {
         break;
     case LOCK_COMMIT:
         close_watch(self);
+        // The client renews, releases and settles by name.
+        if (stream__awaits_reopening(&self->stream, true)) { break; }
         if (access_need_again(rpc_call_of(self), &err) == STATUS_OK) {
             call(self, COMMAND_COMMIT);
         } else {

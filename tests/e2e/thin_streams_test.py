@@ -214,6 +214,32 @@ class StreamTest(Case):
         self.assertEqual(set(mirror.until(waiter.result().token)), {b"new", KEY})
         self.assertEqual(set(self.mirror(cursor=cursor).until(waiter.result().token)), {b"new", KEY})
 
+    def test_a_waiter_takes_no_lock_in_a_renamed_keyspace(self) -> None:
+        node = self.node()
+
+        def rename(old: str, new: str) -> None:
+            node.admin.KeyspaceAlter(pb.KeyspaceAlterRequest(keyspace=old, name=new), timeout=30)
+
+        def unlock(keyspace: str) -> None:
+            node.data_service.Commit(pb.CommitRequest(keyspace=keyspace, mutations=[pb.Mutation(delete={"key": KEY})]), timeout=30)
+        self.cluster.create("successor", shards=1)
+        node.data_service.Acquire(acquisition("successor", text=b"rival"), timeout=30)
+        for retired, has_successor in (("first", True), ("second", False)):
+            self.acquire(node)
+            waiter, call = self.waiter(acquisition(self.name), node), self.observe(node)
+            next(call), next(call)
+            rename(self.name, retired)
+            if has_successor:
+                rename("successor", self.name)
+            unlock(retired)
+            if has_successor:
+                self.assertIn(b"rival", (message.holder.text for message in call))
+                unlock(self.name)
+                self.assertEqual(waiter.result().value, get(node, self.name, KEY))
+            else:
+                self.assertEqual(status_of(waiter.result), "NOT_FOUND")
+            self.assertEqual(get(node, retired, KEY), None)
+
     def test_a_cursor_is_bound_to_its_keyspace(self) -> None:
         self.cluster.create("other", shards=1)
         mirror = self.mirror(keyspace="other")
