@@ -342,6 +342,7 @@ static void data_stream_finish(struct data_stream *stream) {
     if (stream->overflow) {
         error.status = STATUS_RESOURCE_EXHAUSTED;
         error.message = SLICE_LITERAL("the client is not reading its responses");
+        error.action = PROTO_ACTION_RESOLVE;  // the replies to commits may be among those dropped
     } else if (stream->ended[DATA_END_GARBAGE]) {
         error = data__refusal_error(&stream->garbage);
     } else if (stream->ended[DATA_END_CANCELLED]) {

@@ -44,6 +44,7 @@ lightcone_cc_test(
     tags = ["net"],
     deps = [
         ":fake_node",
+        "//api/proto:errors",
         "//api/proto:wire",
         "//dataplane/base",
         "//tests/unit/api/rpc:test_client",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Data.Batch: tags, gathering, bounds, back pressure, and every way a stream may end.
+#include "api/proto/errors.h"
 #include "api/proto/wire.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -444,7 +445,17 @@ static void test_batch_overflow_ends_the_stream(void **state) {
     mark_reset_all();
     add_get(world, 1, "big");
     send(world, stream);
-    expect_end(stream, 8);
+    assert_null(test_stream_receive(stream));
+    struct test_reply reply = test_stream_end(stream);
+    struct proto_reader r;
+    uint64_t action = PROTO_ACTION_UNSPECIFIED;
+    proto_reader_init(&r, bytes_slice(reply.detail));
+    for (struct proto_field field; proto_next(&r, &field);) {
+        if (field.number == 13) { action = proto_get_uint(&r, &field); }
+    }
+    assert_int_equal(reply.code, 8);
+    assert_int_equal(action, PROTO_ACTION_RESOLVE);  // unanswered commits may have been applied
+    test_reply_free(&reply);
     assert_int_equal(mark_count("data.batch.overflow"), 1);
     mem_free(replies);
     (void)teardown((void **)&world);
