@@ -15,6 +15,8 @@
 enum { STEP_SIZE = 1000, REST_TIMES = 100 };  // a shard costs a step as much as a record
 enum { READ_UNIT_SIZE = 4096 };               // and so does reading this many bytes
 enum { OVERDUE_US = 1000000 };                // a shorter wait does not claim a series
+enum { STUCK_FAILURES = 10 };                 // with backoff, these take about eight minutes
+enum { POSTPONED_MS = 600000 };               // longer than any backoff, so a consumer chose it
 #define OTHER_LABEL "(other)"
 #define PASS_NS     UINT64_C(1000000000)
 // A step in which the process was paused must not silence the gauges for a hundred times as long.
@@ -46,6 +48,16 @@ static void lower(uint64_t *due_us, uint64_t other_us) {
     if (*due_us == 0 || other_us < *due_us) { *due_us = other_us; }
 }
 
+// Each backoff restarts the wait, so a queue whose deliveries all fail would never look stalled.
+static uint64_t waiting_since_us(const struct command_effect *effect,
+                                 struct command_outbox_row row) {
+    if (row.retry.counts.failures + row.retry.counts.excused >= STUCK_FAILURES &&
+        row.retry.delay_ms < POSTPONED_MS) {
+        row.retry.due_us = 0;
+    }
+    return outbox_due_us(effect, &row);
+}
+
 // Returns the number of bytes read.
 static size_t note_due(struct node_backlog *self, const struct catalog_keyspace *keyspace,
                        struct outbox_walk *walk) {
@@ -62,7 +74,7 @@ static size_t note_due(struct node_backlog *self, const struct catalog_keyspace 
         outbox_walk_read(walk, &record, &row) != STATUS_OK) {
         return 0;
     }
-    lower(due_us, outbox_due_us(&walk->at, &row));
+    lower(due_us, waiting_since_us(&walk->at, row));
     return record.size;
 }
 

@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import os
 import pathlib
+import queue
 import subprocess
 import unittest
 
@@ -106,6 +107,28 @@ class CountTest(unittest.TestCase):
         effect = pb.EffectRef(topic="stuck", key=b"a", position=waiting.position)
         outbox.Amend(pb.OutboxAmendRequest(keyspace_id=keyspace_id, amendment=pb.AMENDMENT_SKIP, effects=[effect]), timeout=30)
         wait(lambda: not aged(), 60, "no due message")
+
+    def test_a_message_that_keeps_failing_ages(self):
+        # Regression: each retry restarted the wait, so a worker that always failed raised no alert.
+        outbox = rpc.OutboxStub(self.node.channel)
+        for topic, failures, last_delay_ms in (("postponed", 10, 3600000), ("flaky", 9, 300000), ("failing", 10, 300000)):
+            cli("outbox", "topics", "create", "t", topic, address=self.cluster.addresses)
+            self.addCleanup(cli, "outbox", "topics", "delete", "t", topic, "--force", address=self.cluster.addresses)
+            self.node.data_service.Commit(pb.CommitRequest(keyspace="t", mutations=[pb.Mutation(emit={"topic": topic, "key": b"a"})]), timeout=30)
+            requests = queue.SimpleQueue()
+            requests.put(pb.SubscribeRequest(keyspace="t", topic=topic))
+            deliveries = (it for batch in outbox.Subscribe(iter(requests.get, None), timeout=90) for it in batch.effects)
+            for delay_ms, it in zip([1] * (failures - 1) + [last_delay_ms], deliveries):
+                effect = pb.EffectRef(key=b"a", position=it.position)
+                requests.put(pb.SubscribeRequest(answers=[pb.Answer(effect=effect, later_ms=delay_ms, tries=it.tries)]))
+            requests.put(None)
+            self.assertEqual(list(deliveries), [])
+
+        def aged(seconds):
+            return {name for node in self.nodes for name, age in series(node).items()
+                    if name.startswith("outbox_due") and age > seconds and "mail" not in name}
+        failing = 'outbox_due_seconds{keyspace="t",topic="failing"}'
+        wait(lambda: aged(3) == aged(0) == {failing}, 30, "only the failing topic")
 
     def test_peers_stores_and_the_process(self):
         put(self.node, "t", b"a", b"1")
