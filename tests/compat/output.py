@@ -28,9 +28,9 @@ COMMANDS = f"""cluster init; cluster status; cluster settings; cluster upgrade; 
     grant add ann admin; grant remove ann; grant list; token create ann; token revoke 1; token list; whoami
     txn list; txn why {TXN}; trace {TXN}; history t k"""
 # These print no other members, or only time out.
-MORE_COMMANDS = f"""cluster status --check; cluster status --wait-healthy --timeout 500; cluster settings a=1; node drain 1 --wait-seconds 100ms
+MORE_COMMANDS = f"""cluster status --check; cluster status --wait-healthy --timeout 500ms; cluster settings a=1; node drain 1 --wait-seconds 100ms
     keyspace alter t --leaders a {WAIT}; shard place 1 --voters 1,2,3 {WAIT}; shard cancel 1 {WAIT}; shard merge 1 --wait-seconds 100ms
-    shard transfer-leader 1 2 --timeout 500; shard unsafe-recover --gone 1,2; txn list --node 2; node show 9; op cancel node 1"""
+    shard transfer-leader 1 2 --timeout 500ms; shard unsafe-recover --gone 1,2; txn list --node 2; node show 9; op cancel node 1"""
 FAILURES = [(grpc.StatusCode.NOT_FOUND, "no such keyspace"), (grpc.StatusCode.PERMISSION_DENIED, "denied")]
 
 
