@@ -14,7 +14,7 @@
 enum { LC_REASON_SIZE = 64 };
 
 // Makes all clients and direct calls that start from now on keep to the first cluster that any of
-// them reaches. A call with another `scope` than the last starts afresh; NULL ends the sharing.
+// them reaches. Each `scope` has a cluster of its own; NULL ends the sharing and forgets them all.
 void lc_share_cluster(const char *scope);
 
 // The general form: `method` is a name in service Admin, or "Service/Name". timeout_ms 0 = the

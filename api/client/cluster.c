@@ -16,24 +16,35 @@ struct lc_cluster {
     atomic_bool known;  // publishes the ID and the header
     uint8_t id[LC_CLUSTER_ID_SIZE];
     grpc_metadata header;
+    struct lc_cluster *next;
     char scope[];
 };
 
-static pthread_mutex_t mu = PTHREAD_MUTEX_INITIALIZER;  // guards `shared` and all clusters
-static struct lc_cluster *shared;
+static pthread_mutex_t mu = PTHREAD_MUTEX_INITIALIZER;  // guards these two, and all clusters
+static struct lc_cluster *scopes;                       // a list, which owns each of them
+static struct lc_cluster *shared;                       // one of the list, or NULL
+
+static struct lc_cluster *cluster_of(const char *scope) {
+    for (struct lc_cluster *it = scopes; it != NULL; it = it->next) {
+        if (strcmp(it->scope, scope) == 0) { return it; }
+    }
+    struct lc_cluster *self = mem_alloc(sizeof(*self) + strlen(scope) + 1);
+    memcpy(self->scope, scope, strlen(scope));
+    self->owners = 1;
+    self->next = scopes;
+    return scopes = self;
+}
 
 void lc_share_cluster(const char *scope) {
     (void)pthread_mutex_lock(&mu);
-    struct lc_cluster *before = shared;
-    if (scope == NULL) {
-        shared = NULL;
-    } else if (before == NULL || strcmp(before->scope, scope) != 0) {
-        shared = mem_alloc(sizeof(*shared) + strlen(scope) + 1);
-        memcpy(shared->scope, scope, strlen(scope));
-    }
-    if (shared != NULL) { shared->owners++; }
+    shared = scope != NULL ? cluster_of(scope) : NULL;
+    struct lc_cluster *ended = scope == NULL ? scopes : NULL;
+    if (scope == NULL) { scopes = NULL; }
     (void)pthread_mutex_unlock(&mu);
-    if (before != NULL) { lc__cluster_release(before); }
+    for (struct lc_cluster *next; ended != NULL; ended = next) {
+        next = ended->next;
+        lc__cluster_release(ended);
+    }
 }
 
 struct lc_cluster *lc__cluster_acquire(void) {

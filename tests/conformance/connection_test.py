@@ -5,8 +5,8 @@ import subprocess
 import tempfile
 import time
 
-from case import COMMANDS, SHORT, Keyspace, add, for_clients, shared_cluster, start_cluster
-from cluster import free_ports, serves, wait
+from case import COMMANDS, SHORT, Case, Keyspace, add, for_clients, shared_cluster, start_cluster
+from cluster import LIGHTCONE, free_ports, serves, wait
 from relay import Message
 from stubs import pb
 
@@ -142,6 +142,20 @@ class Recall:
         self.stored.write({b"a": b"1"})
         self.assertEqual(db.next("watch")["value"], b"1")
         self.assertEqual([len(relay.requests("Watch")) for relay in (near, far)], [2, 0])
+
+
+class ShellTest(Case):
+    # Regression: a line for another address made the shell forget its own cluster.
+    def test_later_lines_do_not_follow_the_address_to_another_cluster(self):
+        stranger, tunnel = Identity.stranger(self), self.tunnel()
+        shell = self.enterContext(subprocess.Popen([LIGHTCONE, "--address", tunnel.address, "shell"], text=True,
+                                                   stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
+        print(f"kv put {self.stored.name} a mine\nkv put {stranger.name} b theirs --address {stranger.node.rpc}", file=shell.stdin, flush=True)
+        wait(stranger.rows, 120, "the second line")
+        tunnel.lead_to(stranger.node.rpc)
+        errors = shell.communicate(f"kv put {self.stored.name} c mine\n", 120)[1]
+        self.assertEqual((self.stored.rows(), stranger.rows()), ({b"a": b"mine"}, {b"b": b"theirs"}))
+        self.assertIn("another cluster", errors)
 
 
 for_clients(globals(), Library)
