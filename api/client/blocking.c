@@ -242,8 +242,11 @@ static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
     (void)pthread_mutex_lock(&self->mu);
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct lc_node *node = self->nodes[i];
-        const uint32_t id = lc__link_node(node->link);
-        if (wanted != 0 && (id != 0 ? id : node->id) != wanted) { continue; }
+        // A greeting can only rule an address out: a proxy may send the next call to another node.
+        const uint32_t greeted = lc__link_node(node->link);
+        if (wanted != 0 && (node->id != wanted || (greeted != 0 && greeted != wanted))) {
+            continue;
+        }
         if (!node->liveness.frozen && !lc__standby_replaces(node) &&
             lc__link_state(node->link, false) == GRPC_CHANNEL_READY) {
             out[count++] = node;

@@ -123,6 +123,14 @@ class BalancerTest(unittest.TestCase):
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertIn("HTTP status 413", done.stderr)
 
+    # Regression: the CLI took the balancer for the node that had answered its greeting.
+    def test_a_call_for_one_node_bypasses_a_balancer_of_calls(self):
+        self.start_nginx(http="""server { listen 7401 http2; location / { grpc_pass grpc://10.0.0.1:7401; }
+                                          location /lightcone.v1.Data/Hello { grpc_pass grpc://10.0.0.2:7401; } }""")
+        for number in self.nodes:
+            done = cli("node", "show", str(number), address=self.address, check=False)
+            self.assertEqual((done.returncode, done.stderr), (0, ""))
+
     def test_nginx_for_tcp(self):
         self.start_nginx(top=NGINX_TCP)
         self.check_large_messages_and_streams()
