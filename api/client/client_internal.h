@@ -272,8 +272,8 @@ void lc__error_explained(struct lc_client *self, const struct lc_ending *ending,
 // --- stream.c (mutex held unless said otherwise) ---
 // Adds the attempt to the node's next message.
 void lc__stream_send(struct lc_node *node, const struct lc_request *request);
-// Ends the attempts on a node; `unread`: it has read none of them. The mutex is held, and given up
-// for the callbacks.
+// Ends the attempts on a node; `unread`: it has read none of those on its Batch stream. The mutex
+// is held, and given up for the callbacks.
 void lc__fail_sent(struct lc_node *node, const struct lc_error *error, bool unread);
 // Sends what is pending on each node; takes and releases the mutex.
 void lc__streams_flush(struct lc_client *self);

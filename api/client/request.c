@@ -249,7 +249,10 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error)
     lc_unlink(request);
     request->unary = NULL;
     request->last_status = st;
-    if (st == STATUS_UNKNOWN_OUTCOME) { request->maybe_applied = true; }
+    if (st == STATUS_UNKNOWN_OUTCOME ||
+        (error->action == PROTO_ACTION_RESOLVE && request->kind == LC_KIND_COMMIT)) {
+        request->maybe_applied = true;
+    }
     // Whatever else was sent under a settled id has not happened, and never will.
     if (error->settled) { request->maybe_applied = false; }
     // The keyspace was deleted, and its name may be another's by now: lc_keyspace asks again.

@@ -57,7 +57,8 @@ void lc__fail_sent(struct lc_node *node, const struct lc_error *error, bool unre
     struct lc_request *ended = NULL;
     while (node->sent != NULL) {
         struct lc_request *request = node->sent;
-        if (request->kind == LC_KIND_COMMIT && request->handed && !unread) {
+        const bool is_unread = unread && request->unary == NULL;
+        if (request->kind == LC_KIND_COMMIT && request->handed && !is_unread) {
             request->maybe_applied = true;
         }
         if (lc__attempt_ended(request, error)) {

@@ -105,11 +105,9 @@ void lc__txn_hang_up(struct lc_txn *self) {
     lc_txn_release(self);
 }
 
-// What a node says of a commit is certain, but for UNKNOWN_OUTCOME, and CANCELLED of a call that
-// was given up.
+// Returns whether a node's error proves that the commit was not applied.
 static bool lc_is_certain(const struct lc_error *error) {
-    return error->settled ||
-           (error->status != STATUS_UNKNOWN_OUTCOME && error->status != STATUS_CANCELLED);
+    return error->action != PROTO_ACTION_RESOLVE && error->status != STATUS_UNKNOWN_OUTCOME;
 }
 
 // The stream ended where an answer was awaited. A commit may have been applied, unless the node

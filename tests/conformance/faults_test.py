@@ -8,6 +8,8 @@ import queue
 import threading
 import time
 
+import grpc
+
 from case import LONG, MIB, SHORT, add, emit, for_clients, put
 from cluster import free_ports, wait
 from relay import Message, Relay
@@ -215,6 +217,16 @@ class Outcomes:
 
 
 class Faults(Sweeps, Outcomes):
+    def test_the_action_tells_that_a_commit_may_have_been_applied(self):
+        def cancel_and_refuse(message):
+            if is_outcome(message):
+                relay.rule = refusal("UNAVAILABLE", "NEXT_NODE")
+            (refusal("CANCELLED", "RESOLVE") if is_outcome(message) else Message.forward)(message)
+        for count, call in enumerate((lambda: db.commit(add(b"x")), lambda: db.transact(lambda ask: ask("write", mutations=[add(b"x")]))), 1):
+            db = self.connect(relay := self.relay(cancel_and_refuse), timeout_ms=SHORT)
+            self.fails("UNKNOWN_OUTCOME", call)
+            self.assertEqual(self.stored.get(b"x"), b"%d" % count)
+
     def test_the_callers_own_id_is_not_spent(self):
         db, txn_id = self.connect(self.relay(on_commits(Message.lose)), timeout_ms=SHORT), os.urandom(16)
         self.assertEqual(self.fails("UNKNOWN_OUTCOME", db.commit, add(b"x"), txn_id=txn_id).txn_id, txn_id)
@@ -299,4 +311,22 @@ class Faults(Sweeps, Outcomes):
         self.assertTrue(self.stored.get(b"lock").endswith(b" rival"))
 
 
+class LargeCommits:
+    # Regression: liblightcone took a refused Batch stream as proof that a commit with a call of its own was not applied.
+    def test_a_refused_stream_says_nothing_about_another_call(self):
+        def refuse_stream(message):
+            if message.method != "Commit" or message.is_request:
+                return message.forward()
+            detail = pb.ErrorDetail(status="UNAUTHENTICATED", message="the token has expired").SerializeToString()
+            stream = next(it.call for it in relay.messages if it.method == "Batch")
+            stream.end(grpc.StatusCode.UNAUTHENTICATED, trailers=[("lightcone-error-bin", detail)])
+            self.assertTrue(has_ended.wait(120))
+        db, has_ended = self.connect(relay := self.relay(refuse_stream)), threading.Event()
+        self.addCleanup(has_ended.set)
+        db.get(b"x")
+        self.fails("UNKNOWN_OUTCOME", db.commit, put(b"x", bytes(MIB)))
+        self.assertEqual(self.stored.get(b"x"), bytes(MIB))
+
+
 for_clients(globals(), Faults)
+for_clients(globals(), LargeCommits, ("C",), "LargeCommits")
