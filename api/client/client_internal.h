@@ -30,8 +30,8 @@ enum {
     LC_ADDRESS_SIZE = 256,
     LC_MESSAGE_SIZE_MAX = 20 << 20,
     LC_MESSAGE_ITEMS_MAX = 2048,  // of one Batch message
-    // Only a single item makes a message larger. A node answers nothing of a message before it has
-    // all of it, so large ones would make a narrow link look like a frozen node.
+    // Only a single item or a fast link makes a message larger. A node answers nothing of a message
+    // before it has all of it, so large ones would make a narrow link look like a frozen node.
     LC_MESSAGE_SIZE_SOFT_MAX = 16 << 10,
     LC_MESSAGE_KEPT_MAX = 4 << 20,
     // Larger requests get a call of their own, so that a proxy's size limit hits no others.
@@ -91,6 +91,7 @@ struct lc_request {
     enum status last_status;
     struct lc_unary *unary;  // LC_UNARY: the attempt's call
     bool handed;             // the attempt was given to the transport
+    uint64_t handed_ns;      // when, if on a Batch stream
     uint64_t hlc;            // the client's when the request was made
     uint64_t session;        // likewise
     uint32_t restore;        // likewise
@@ -108,8 +109,11 @@ struct lc_stream {
     bool writing;
     bool metadata_sent;
     bool ended;
-    bool refused;  // the node has refused the caller, or is overloaded
-    bool lossy;    // a batch has failed, upon which the core may drop replies
+    bool refused;          // the node has refused the caller, or is overloaded
+    bool lossy;            // a batch has failed, upon which the core may drop replies
+    uint64_t period_ns;    // when the current measurement of the link's speed began
+    uint64_t period_size;  // of the requests that were both sent and answered since then
+    uint64_t tick_size;    // what the link carried per liveness tick in the period before
     struct lc_tag written, read, initial, status_tag;
     grpc_byte_buffer *in;
     grpc_byte_buffer *out;

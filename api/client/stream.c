@@ -16,6 +16,7 @@
 #include <string.h>
 
 enum { LC_ITEM_OVERHEAD = 24, LC_SLOT_BITS = 32, LC_PENDING_MIN = 64, LC_REPLIES_PER_FLUSH = 64 };
+enum { LC_FAST_MESSAGE_SIZE_MAX = 512 << 10, LC_PERIOD_MS = 500 };
 static const uint64_t LC_WATCH_NS = UINT64_C(200000000);
 static const uint64_t LC_MS = UINT64_C(1000000);
 
@@ -144,6 +145,21 @@ static void lc_put_item(struct proto_writer *w, struct lc_request *request, uint
     proto_put_bytes_always(w, (uint32_t)request->kind, buf_slice(&request->body));
     proto_close(w, item);
     request->handed = true;
+    request->handed_ns = now_ns;
+}
+
+// Returns the size of a message that the link has proved to carry within a liveness tick.
+static size_t lc_message_size_max(struct lc_stream *stream, uint64_t now_ns) {
+    if (stream == NULL) { return LC_MESSAGE_SIZE_SOFT_MAX; }
+    const uint64_t elapsed_ms = (now_ns - stream->period_ns) / LC_MS;
+    if (elapsed_ms >= LC_PERIOD_MS) {
+        stream->tick_size = stream->period_size * LC_TICK_MS / elapsed_ms;
+        stream->period_ns = now_ns;
+        stream->period_size = 0;
+    }
+    const uint64_t size = stream->tick_size;
+    if (size > LC_FAST_MESSAGE_SIZE_MAX) { return LC_FAST_MESSAGE_SIZE_MAX; }
+    return size > LC_MESSAGE_SIZE_SOFT_MAX ? size : LC_MESSAGE_SIZE_SOFT_MAX;
 }
 
 // Encodes the node's next message into client->message. Mutex held.
@@ -151,14 +167,14 @@ static void lc_encode_message(struct lc_node *node) {
     struct lc_client *self = node->client;
     struct proto_writer w;
     uint64_t now_ns = lc__now_ns();
+    const size_t size_max = lc_message_size_max(node->stream, now_ns);
     uint32_t count = 0;
     buf_reset(&self->message);
     proto_writer_init(&w, &self->message);
     while (node->pending_count > 0 && count < LC_MESSAGE_ITEMS_MAX) {
         const struct lc_pending *next = &node->pending[node->pending_first];
         struct lc_request *request = lc__request_of(self, next->slot, next->generation);
-        if (request != NULL && count > 0 &&
-            self->message.size + request->body.size > LC_MESSAGE_SIZE_SOFT_MAX) {
+        if (request != NULL && count > 0 && self->message.size + request->body.size > size_max) {
             break;
         }
         node->pending_first++;
@@ -260,7 +276,8 @@ static void lc_reply_response(struct lc_client *self, struct lc_request *request
 }
 
 // One BatchReply.
-static void lc_reply(struct lc_client *self, struct slice message) {
+static void lc_reply(struct lc_stream *stream, struct slice message) {
+    struct lc_client *self = stream->client;
     struct proto_reader r;
     struct proto_field field;
     uint64_t tag = 0;
@@ -277,6 +294,9 @@ static void lc_reply(struct lc_client *self, struct slice message) {
     (void)pthread_mutex_lock(&self->mu);
     struct lc_request *request =
         lc__request_of(self, (uint32_t)(tag & UINT32_MAX), (uint32_t)(tag >> LC_SLOT_BITS));
+    if (request != NULL && request->handed_ns >= stream->period_ns) {
+        stream->period_size += request->body.size;
+    }
     (void)pthread_mutex_unlock(&self->mu);
     if (request == NULL || r.status != STATUS_OK) { return; }
     // This thread alone ends requests that were sent, so it is still there.
@@ -287,14 +307,15 @@ static void lc_reply(struct lc_client *self, struct slice message) {
     }
 }
 
-static void lc_replies(struct lc_client *self, struct slice message) {
+static void lc_replies(struct lc_stream *stream, struct slice message) {
+    struct lc_client *self = stream->client;
     struct proto_reader r;
     struct proto_field field;
     uint32_t count = 0;
     proto_reader_init(&r, message);
     while (proto_next(&r, &field)) {
         if (field.number == 1) {
-            lc_reply(self, proto_get_bytes(&r, &field));
+            lc_reply(stream, proto_get_bytes(&r, &field));
             // What the callbacks sent so far leaves while the rest is read: otherwise all that is
             // in flight would move to and fro as one message, and one side always wait for the
             // other.
@@ -322,7 +343,7 @@ static void lc_on_read(struct lc_stream *stream, bool ok) {
     grpc_slice flat = lc__flat(stream->in);
     grpc_byte_buffer_destroy(stream->in);
     stream->in = NULL;
-    lc_replies(self, lc__slice(&flat));
+    lc_replies(stream, lc__slice(&flat));
     grpc_slice_unref(flat);
     (void)pthread_mutex_lock(&self->mu);
     stream->node->failures = 0;

@@ -95,11 +95,48 @@ static void test_the_first_address_is_used_only_while_it_serves(void **state) {
     fake_node_destroy(second);
 }
 
+static void count_down(void *left, const struct lc_result *result) {
+    (void)result;
+    atomic_fetch_sub((atomic_uint *)left, 1);
+}
+
+// Returns the number of Batch messages that a burst of large commits takes.
+static uint64_t send_burst(struct lc_client *client, uint32_t count) {
+    static const uint8_t value[LC_MESSAGE_SIZE_SOFT_MAX];
+    const struct lc_mutation put = {LC_PUT, .key = world_text("k"),
+                                    .value = slice_make(value, sizeof(value))};
+    const struct lc_commit commit = {FAKE_KEYSPACE, .mutations = &put, .mutation_count = 1};
+    struct lc_stats before;
+    struct lc_stats after;
+    atomic_uint left = count;
+    lc_stats(client, &before);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct lc_call call = {.done = count_down, .ctx = &left};
+        assert_int_equal(lc_commit(client, &commit, &call), STATUS_OK);
+    }
+    do {
+        (void)poll(NULL, 0, 50);
+    } while (left > 0);
+    lc_stats(client, &after);
+    return after.messages - before.messages;
+}
+
+// Regression: the limit for narrow links also applied to fast ones, at a cost in CPU time.
+static void test_messages_grow_on_a_fast_link(void **state) {
+    enum { COUNT = 32, BURSTS_MAX = 200 };
+    struct world *world = *state;
+    assert_int_equal(send_burst(world->client, COUNT), COUNT);
+    for (uint32_t bursts = 0; send_burst(world->client, COUNT) == COUNT; bursts++) {
+        assert_true(bursts < BURSTS_MAX);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_BOTH(test_a_new_address_replaces_one_that_left_the_map),
         WORLD_BOTH(test_a_client_keeps_to_its_first_cluster),
         WORLD_UNARY(test_the_first_address_is_used_only_while_it_serves),
+        WORLD_BATCH(test_messages_grow_on_a_fast_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
