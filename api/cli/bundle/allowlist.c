@@ -78,9 +78,9 @@ static const char SETTING_WORDS[] = "true false on off auto log";
 static const char SETTING_TEXTS[] =
     "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone log.level";
 
-static const char METRIC_LABELS[] = "le certificate check code commit direction home level method "
-                                    "owner peer pool rank reason result role shards size source "
-                                    "store version";
+static const char METRIC_LABELS[] = "le certificate check code commit direction home keyspace "
+                                    "level method owner peer pool rank reason result role shards "
+                                    "size source store topic version";
 
 static bool matches(struct slice entry, struct slice name) {
     const size_t fixed = entry.size - 1;

@@ -10,6 +10,7 @@ lightcone_cc_test(
         "//api/cli/base",
         "//api/cli/bundle:redact",
         "//api/proto:lightcone",
+        "//dataplane/obs",
     ],
 )
 

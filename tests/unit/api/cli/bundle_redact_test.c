@@ -4,9 +4,11 @@
 #include "api/cli/base/text.h"
 #include "api/cli/bundle/redact.h"
 #include "api/proto/lightcone.pb-c.h"
+#include "dataplane/obs/metrics_list.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -120,6 +122,21 @@ static void test_series_with_unknown_labels_are_dropped(void **state) {
     buf_deinit(&out);
 }
 
+static void test_every_label_of_a_node_is_known(void **state) {
+    (void)state;
+#define LABELS(type, name, help, ...) __VA_ARGS__,
+    const char *const labels[] = {METRICS_LIST(LABELS)};
+    struct buf out;
+    buf_init(&out, TEXT_BUF_MAX);
+    for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++) {
+        if (labels[i] == NULL) { continue; }
+        char series[TEXT_SIZE];
+        (void)snprintf(series, sizeof(series), "a{%s=\"b\"} 1\n", labels[i]);
+        if (redact_metrics(series, &out) > 0) { fail_msg("the allowlist lacks %s", labels[i]); }
+    }
+    buf_deinit(&out);
+}
+
 static void test_unknown_settings_are_redacted(void **state) {
     (void)state;
     const char *const cases[][3] = {
@@ -154,6 +171,7 @@ int main(void) {
         cmocka_unit_test(test_other_lines_are_dropped),
         cmocka_unit_test(test_lines_that_ran_together_leak_nothing),
         cmocka_unit_test(test_series_with_unknown_labels_are_dropped),
+        cmocka_unit_test(test_every_label_of_a_node_is_known),
         cmocka_unit_test(test_unknown_settings_are_redacted),
         cmocka_unit_test(test_an_unlisted_message_keeps_only_numbers),
     };
