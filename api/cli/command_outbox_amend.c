@@ -5,6 +5,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/formats/keyset.h"
 #include "api/cli/session/call.h"
+#include "api/cli/session/range.h"
 
 #include <inttypes.h>
 
@@ -51,7 +52,11 @@ static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) 
     enum status st = STATUS_OK;
     request.keyspace = self->request.keyspace;
     request.topic = self->cli->args.operands[1];
+    struct buf end;
+    buf_init(&end, TEXT_BUF_MAX);
+    if (key.len > 0) { range_key_end(slice_make(key.data, key.len), &end); }
     request.start = key;
+    request.end = (ProtobufCBinaryData){end.size, end.data};
     request.limit = PAGE_EFFECTS;
     request.dead = self->request.amendment != LIGHTCONE__V1__AMENDMENT__AMENDMENT_SKIP;
     do {
@@ -63,17 +68,14 @@ static enum status amend_listed(struct amending *self, ProtobufCBinaryData key) 
         request.resume = page->resume;
         self->request.n_effects = 0;
         for (size_t i = 0; i < page->n_effects && i < PAGE_EFFECTS; i++) {
-            const ProtobufCBinaryData its = page->effects[i]->effect->key;
-            if (key.len > 0 &&
-                !slice_equal(slice_make(key.data, key.len), slice_make(its.data, its.len))) {
-                request.resume.len = 0;
-            } else if (keyset_add(&ids, slice_from_string(page->effects[i]->id))) {
-                add(self, its, page->effects[i]->position);
+            if (keyset_add(&ids, slice_from_string(page->effects[i]->id))) {
+                add(self, page->effects[i]->effect->key, page->effects[i]->position);
             }
         }
         st = amend(self);
     } while (st == STATUS_OK && request.resume.len > 0);
     keyset_deinit(&ids);
+    buf_deinit(&end);
     return st;
 }
 

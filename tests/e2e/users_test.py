@@ -394,6 +394,8 @@ class GrantsTest(Case):
         self.assertIsNone(get(self.node, "shop", b"eu/cli/2"))
         run("kv", "import", "shop", "-", stdin=exported)
         self.assertIn("two", run("kv", "scan", "shop", "--prefix", "eu/cli/"))
+        run("txn", "run", "shop", "-", stdin="emit mail eu/cli/1 hello\n")
+        self.assertEqual(run("outbox", "cancel", "shop", "mail", "eu/cli/1"), "1 canceled\n")
         self.assertIn("may not read all keys", run("kv", "scan", "shop", fails=True))
         self.assertIn("may not write", run("kv", "put", "shop", "us/1", "one", fails=True))
         self.assertIn("no grant", run("kv", "get", "other", "eu/cli/1", fails=True))

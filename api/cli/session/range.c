@@ -40,20 +40,24 @@ static enum cli_exit add_option(struct cli *cli, const char *name, struct buf *o
     return text == NULL ? CLI_OK : session_key(cli, text, args_flag(&cli->args, "literal"), out);
 }
 
-// Ends the range after its start and `byte`. A bound cannot be longer than the longest key.
-static void end_at_suffix(struct range *self, uint8_t byte) {
-    if (self->start.size >= ROWS_KEY_SIZE_MAX) {
-        range_prefix_end(buf_slice(&self->start), &self->end);
+// Appends the key and `byte`, except that a bound cannot be longer than the longest key.
+static void end_at_suffix(struct slice key, uint8_t byte, struct buf *out) {
+    if (key.size >= ROWS_KEY_SIZE_MAX) {
+        range_prefix_end(key, out);
         return;
     }
-    text_add(&self->end, buf_slice(&self->start));
-    text_add(&self->end, slice_make(&byte, 1));
+    text_add(out, key);
+    text_add(out, slice_make(&byte, 1));
+}
+
+void range_key_end(struct slice key, struct buf *out) {
+    end_at_suffix(key, 0, out);
 }
 
 // No tuple element starts with 0xff. After a string, that byte continues the string.
 static void end_prefix(struct cli *cli, struct range *self) {
     if (key_is_tuple(cli, args_text(&cli->args, "prefix"), args_flag(&cli->args, "literal"))) {
-        end_at_suffix(self, UINT8_MAX);
+        end_at_suffix(buf_slice(&self->start), UINT8_MAX, &self->end);
     } else {
         range_prefix_end(buf_slice(&self->start), &self->end);
     }
@@ -67,7 +71,7 @@ static enum cli_exit read_key(struct cli *cli, const char *text, struct range *o
     if (text[0] == '\0') { return cli_usage(cli, "KEY is empty"); }
     range_warn_of_wildcard(cli, text);
     const enum cli_exit exit = session_key(cli, text, args_flag(args, "literal"), &out->start);
-    if (exit == CLI_OK) { end_at_suffix(out, 0); }
+    if (exit == CLI_OK) { range_key_end(buf_slice(&out->start), &out->end); }
     return exit;
 }
 

@@ -22,6 +22,8 @@ NODISCARD enum cli_exit range_init_for_key(struct cli *cli, const char *key, str
 void range_deinit(struct range *self);
 // The smallest key above all that begin with `prefix`; empty = there is none.
 void range_prefix_end(struct slice prefix, struct buf *out);
+// The end of the range that holds only `key`.
+void range_key_end(struct slice key, struct buf *out);
 // Warns if a key or prefix looks like a pattern, unless --literal is set. `text` may be NULL.
 void range_warn_of_wildcard(struct cli *cli, const char *text);
 
