@@ -15,6 +15,7 @@
 #include "api/cli/session/session.h"
 #include "api/cli/session/target.h"
 #include "api/cli/statement.h"
+#include "dataplane/base/mem.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -32,6 +33,7 @@ struct shell {
     struct session session;
     bool connected;
     char keyspace[128];
+    const char *url_keyspace;  // NULL = no URL is in use
     struct lc_txn *txn;    // NULL = none is open
     struct input *script;  // NULL on a terminal
     bool quits;
@@ -47,6 +49,7 @@ static enum cli_exit complain(struct shell *self, enum status st, const char *me
 // --- Keyspaces
 
 static enum cli_exit use(struct shell *self, const char *keyspace) {
+    if (self->url_keyspace != NULL && strcmp(keyspace, ".") == 0) { keyspace = self->url_keyspace; }
     if (self->txn != NULL) {
         return complain(
             self, STATUS_FAILED_PRECONDITION,
@@ -61,6 +64,9 @@ static enum cli_exit use(struct shell *self, const char *keyspace) {
         const enum status st = home_resolve(&self->session, keyspace, &err);
         if (st != STATUS_OK) { exit = cli_fail_err(self->cli, &err, "lightcone keyspace list"); }
     } else {
+        // `dev up` may have started a cluster since the last attempt.
+        mem_free(self->cli->session->addresses);
+        self->cli->session->addresses = NULL;
         exit = session_open(self->cli, &(struct session_options){.keyspace = keyspace},
                             &self->session);
         self->connected = exit == CLI_OK;
@@ -320,10 +326,15 @@ static enum cli_exit rollback(struct shell *self) {
 }
 
 static enum cli_exit run_statement(struct shell *self, const struct statement *statement) {
-    if ((statement_is_data(statement->kind) || statement->kind == STATEMENT_BEGIN) &&
-        self->keyspace[0] == '\0') {
-        return complain(self, STATUS_FAILED_PRECONDITION,
-                        "no keyspace selected; run: use KEYSPACE");
+    const bool begins = statement->kind == STATEMENT_BEGIN;
+    if ((statement_is_data(statement->kind) || begins) && !self->connected) {
+        // The URL's keyspace is looked up only now, because the script may create it.
+        const enum cli_exit exit = self->url_keyspace != NULL
+                                       ? use(self, self->url_keyspace)
+                                       : complain(self, STATUS_FAILED_PRECONDITION,
+                                                  "no keyspace selected; run: use KEYSPACE");
+        self->aborted |= begins && exit != CLI_OK && self->url_keyspace != NULL;
+        if (exit != CLI_OK) { return exit; }
     }
     if (statement_is_data(statement->kind)) { return run_data(self, statement); }
     switch (statement->kind) {
@@ -499,7 +510,11 @@ static enum cli_exit run(struct cli *cli) {
     cli->verbose = args_flag(&cli->args, "verbose");
     struct target target;
     enum cli_exit exit = target_choose(cli, &target);
-    const char *keyspace = cli->args.operand_count > 0 ? cli->args.operands[0] : target.keyspace;
+    const char *keyspace = args_operand(&cli->args, 0);
+    self.url_keyspace = target.keyspace;
+    if (target.keyspace != NULL) {
+        (void)snprintf(self.keyspace, sizeof(self.keyspace), "%s", target.keyspace);
+    }
     if (exit == CLI_OK && keyspace != NULL) { exit = use(&self, keyspace); }
     if (exit == CLI_OK) {
         exit = cli->in_terminal && cli->out_terminal ? run_terminal(&self) : run_stream(&self);

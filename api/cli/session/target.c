@@ -136,13 +136,20 @@ enum cli_exit target_choose(struct cli *cli, struct target *out) {
     return cli->certs[0] != '\0' ? CLI_OK : cli_usage(cli, "--certs: expected a directory");
 }
 
-enum cli_exit target_resolve_keyspace(struct cli *cli) {
+// Returns NULL if there is none. In DIR|KEYSPACE, a dot is a directory.
+static char **keyspace_operand(struct cli *cli) {
     const char *form = cli->command->operands;
-    if (cli->args.operand_count == 0 ||
-        strncmp(form + (form[0] == '['), "KEYSPACE", strlen("KEYSPACE")) != 0) {
-        return CLI_OK;
+    for (size_t i = 0; i < cli->args.operand_count; i++) {
+        form += strspn(form, " [");
+        if (strncmp(form, "KEYSPACE", strlen("KEYSPACE")) == 0) { return &cli->args.operands[i]; }
+        form += strcspn(form, " ");
     }
-    char **operand = &cli->args.operands[0];
+    return NULL;
+}
+
+enum cli_exit target_resolve_keyspace(struct cli *cli) {
+    char **operand = keyspace_operand(cli);
+    if (operand == NULL) { return CLI_OK; }
     const bool is_dot = strcmp(*operand, ".") == 0;
     const char *given = given_address(cli);
     const char *url = given != NULL ? given : variable(URL_VARIABLE);
@@ -164,7 +171,7 @@ enum cli_exit target_resolve_keyspace(struct cli *cli) {
     if (is_dot) {
         mem_free(*operand);
         *operand = mem_strdup(target.keyspace);
-    } else if (strcmp(*operand, target.keyspace) != 0) {
+    } else if (strcmp(*operand, target.keyspace) != 0 && strcmp(*operand, "*") != 0) {
         cli_warn(cli, "warning: using keyspace %.127s, although the URL names %s", *operand,
                  target.keyspace);
     }
