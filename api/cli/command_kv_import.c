@@ -312,6 +312,7 @@ static enum cli_exit run(struct cli *cli) {
                                             .keyspace = args_operand(&cli->args, 0)};
     exit = session_connect(cli, &options);
     if (exit == CLI_OK) {
+        lifetime_accept_no_ttl(self.ttl);
         keyset_init(&self.keys);
         keyset_init(&self.contents);
         exit = import_rows(cli, cli->session, &self);

@@ -55,6 +55,7 @@ static enum cli_exit run(struct cli *cli) {
         write.mutation.kind = LC_MERGE;
     }
     describe_refusal(args_operand(&cli->args, 1), &write.mutation.merge, refusal, sizeof(refusal));
+    lifetime_accept_no_ttl(ttl);
     return write_run(cli, write);
 }
 

@@ -130,43 +130,32 @@ static enum cli_exit check_operands(struct cli *cli) {
     return CLI_OK;
 }
 
-// A command keeps to one cluster, and so do a shell's lines with the same --address. The exception
-// is `dev`, which replaces clusters.
-static enum cli_exit run_in_cluster(struct cli *cli) {
-    static uint32_t depth;
-    const char *address = cli->address != NULL ? cli->address : "";
-    lc_share_cluster(strcmp(cli->command->noun, "dev") != 0 ? address : NULL);
-    depth++;
-    const enum cli_exit exit = cli->command->run(cli);
-    if (--depth == 0) { lc_share_cluster(NULL); }
-    return exit;
-}
-
-// A request cannot tell the node that a counter's lack of a TTL is deliberate, as with --ttl never.
-static void print_warning(void *ctx, const char *text) {
-    struct cli *cli = ctx;
-    const bool chose_ttl = args_knows(&cli->args, "ttl") && args_has(&cli->args, "ttl");
-    if (chose_ttl && strstr(text, "default TTL") != NULL) { return; }
+static void print_warning(void *cli, const char *text) {
     cli_warn(cli, "warning: %s", text);
 }
 
-// The shell nests commands, and gets the nodes' warnings back when each of them ends.
-static struct cli *route_warnings(struct cli *to) {
-    static struct cli *current;
-    struct cli *previous = current;
-    current = to;
-    lc_set_warning_handler(to != NULL ? print_warning : NULL, to);
-    return previous;
+// Gives the library's global state to a command, or resets it for NULL. A command keeps to one
+// cluster, and so do a shell's lines with the same --address. The exception is `dev`, which
+// replaces clusters.
+static void activate(struct cli *cli) {
+    const bool shares = cli != NULL && strcmp(cli->command->noun, "dev") != 0;
+    lc_share_cluster(!shares ? NULL : (cli->address != NULL ? cli->address : ""));
+    lc_set_warning_handler(cli != NULL ? print_warning : NULL, cli);
 }
 
+// The shell nests commands.
 static enum cli_exit run_in_session(struct cli *cli) {
-    const size_t mark = arena_mark();  // the shell nests commands
+    static struct cli *current;
+    struct cli *outer = current;
+    const size_t mark = arena_mark();
     struct session session = {0};
     cli->session = &session;
-    struct cli *outer = route_warnings(cli);
-    const enum cli_exit exit = run_in_cluster(cli);
+    current = cli;
+    activate(cli);
+    const enum cli_exit exit = cli->command->run(cli);
     session_end(cli);
-    (void)route_warnings(outer);
+    current = outer;
+    activate(outer);
     arena_release(mark, NULL);
     return exit;
 }

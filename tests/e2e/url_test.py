@@ -7,7 +7,7 @@ import shlex
 import subprocess
 import unittest
 
-from cluster import LIGHTCONED, ROOT
+from cluster import LIGHTCONED, ROOT, Cluster
 from command_case import CommandCase
 from secure import SecureCluster
 
@@ -33,6 +33,21 @@ class UrlTest(CommandCase):
         self.sh("lightcone shell --address $URL", b"put d 4\nkv put . e 5\n")
         self.assertEqual(self.rows(), {b"a": b"1", b"b": b"2", b"c": b"3", b"d": b"4", b"e": b"5"})
         self.sh("LIGHTCONE_URL=$URL lightcone kv get . a", code=2, says="LIGHTCONE_ADDRESS is set and is not a URL")
+
+    def test_a_dot_works_wherever_a_keyspace_is_an_operand(self) -> None:
+        self.assertIn(self.keyspace.encode(), self.sh("lightcone grant add ann reader . --address $URL"))
+        self.sh("lightcone keyspace create $KS-b --replicas 1 --quiet; lightcone shell $KS-b --quiet --address $URL", b"use .\nput a 1\n")
+        self.assertEqual(self.rows(), {b"a": b"1"})
+
+    def test_the_shell_can_create_the_keyspace_of_the_url(self) -> None:
+        self.sh("lightcone shell --address $URL-new", b"get a\n", code=1, says=f"no keyspace '{self.keyspace}-new'")
+        script = f"keyspace create {self.keyspace}-new --replicas 1 --quiet\nput a hello\nget a\n".encode()
+        self.assertRegex(self.sh("lightcone shell --address $URL-new", script), rb"hello\n\Z")
+
+    def test_a_line_for_another_cluster_does_not_move_the_shell(self) -> None:
+        other = self.enterContext(Cluster(1)).found().nodes[0].rpc
+        self.sh("lightcone shell", f"keyspace list --address {other}\nuse {self.keyspace}\nput a 1\n".encode())
+        self.assertEqual(self.rows(), {b"a": b"1"})
 
     def test_another_keyspace_wins_with_a_warning(self) -> None:
         self.sh("lightcone kv put $KS a 1 --address $URL-other", says=f"using keyspace {self.keyspace}, although the URL names {self.keyspace}-other")

@@ -4,6 +4,7 @@
 
 #include "api/cli/base/moment.h"
 #include "api/cli/session/call.h"
+#include "api/client/lightcone_warning.h"
 #include "dataplane/base/system_time.h"
 
 static const struct args_option ttl_option = LIFETIME_TTL_OPTION("");
@@ -48,6 +49,15 @@ struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct s
 
 const char *lifetime_format_ttl(uint64_t ttl_ms, char out[TEXT_SIZE]) {
     return ttl_ms == 0 ? "never" : units_format(ttl_ms, UNITS_MS, out);
+}
+
+static void ignore_warning(void *ctx, const char *text) {
+    (void)ctx;
+    (void)text;
+}
+
+void lifetime_accept_no_ttl(struct lifetime ttl) {
+    if (ttl.kind == LIFETIME_UNTIL) { lc_set_warning_handler(ignore_warning, NULL); }
 }
 
 uint64_t lifetime_default_ms(const struct session *session) {

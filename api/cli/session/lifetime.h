@@ -27,6 +27,10 @@ struct lifetime lifetime_ttl(const struct cli *cli);
 
 struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct slice value);
 
+// Call before writing a counter, set or register. A request cannot say that the lack of a TTL is
+// deliberate, so the node would warn. With --ttl never, this mutes the nodes' warnings until the
+// command ends.
+void lifetime_accept_no_ttl(struct lifetime ttl);
 // Looks up the keyspace's default TTL. Returns 0 also if no node responds.
 uint64_t lifetime_default_ms(const struct session *session);
 // Returns a keyspace's default as --ttl takes it.
