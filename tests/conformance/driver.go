@@ -36,7 +36,8 @@ type order struct {
 	Key, Bytes                                               *binary
 	String, Integer                                          *string
 	Mutations, When, Items                                   []order
-	Shards, Count, Take, Room                                int
+	Count, Take                                              int
+	Shards, Room                                             uint32
 	Limit                                                    *int
 	Reverse                                                  bool
 
@@ -237,7 +238,7 @@ func serveOutbox(o order) (answer, error) {
 	case "dead_letters":
 		messages, list := []answer{}, db.DeadLetters(ctx, o.Topic, lightcone.Range{})
 		for list.Next() {
-			m := list.Message()
+			m := list.Item()
 			messages = append(messages, answer{"key": binary(m.Key), "payload": binary(m.Payload), "reason": m.Reason})
 		}
 		return answer{"messages": messages}, list.Err()
@@ -324,7 +325,7 @@ func attempt(txn *lightcone.Txn) (err error) {
 		case "scan":
 			taken, rows := []answer{}, txn.Scan(ctx, o.keys())
 			for len(taken) < o.Take && rows.Next() {
-				taken = append(taken, pair(rows.Row()))
+				taken = append(taken, pair(rows.Item()))
 			}
 			a, err = answer{"rows": taken}, rows.Err()
 		case "write":
@@ -353,7 +354,7 @@ func scan(o order) object {
 		if !rows.Next() {
 			return nil, rows.Err()
 		}
-		return pair(rows.Row()), nil
+		return pair(rows.Item()), nil
 	}}
 }
 
@@ -368,7 +369,7 @@ func watch(o order) error {
 			if !w.Next() {
 				return nil, w.Err()
 			}
-			changes = w.Batch().Changes
+			changes = w.Item().Changes
 		}
 		c := changes[0]
 		item := answer{"key": binary(c.Key), "value": nil, "timestamp": decimal(c.Timestamp)}
@@ -385,10 +386,10 @@ func observe(o order) object {
 	return object{close: infallible(observer.Close), next: func() (answer, error) {
 		if !observer.Next() {
 			return nil, observer.Err()
-		} else if observer.Holder() == nil {
+		} else if observer.Item() == nil {
 			return answer{"holder": nil}, nil
 		}
-		return answer{"holder": observer.Holder().Text}, nil
+		return answer{"holder": observer.Item().Text}, nil
 	}}
 }
 

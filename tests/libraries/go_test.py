@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import ROOT, Cluster, cli
+from cluster import LIGHTCONE, ROOT, Cluster, cli
 from secure import SecureCluster
 
 HERE = ROOT / "tests/libraries"
@@ -40,7 +40,8 @@ class GoTest(unittest.TestCase):
         secure = self.enterContext(SecureCluster(1)).found()
         cli("keyspace", "create", "carts", "--everywhere", address=self.cluster.addresses)
         output = self.run_go("go", "test", "-race", "-vet=off", "-count=1", "-v", "idioms", NODE=self.cluster.addresses, VECTORS=HERE,
-                             SECURE_NODE=secure.addresses, CERTS=secure.root, EXPIRED_CERTS=secure.pki.client("root", days=(-2, -1)))
+                             LIGHTCONE=os.path.abspath(LIGHTCONE), SECURE_NODE=secure.addresses, CERTS=secure.root,
+                             EXPIRED_CERTS=secure.pki.client("root", days=(-2, -1)))
         self.assertIn("--- PASS: TestCloseEndsEverything", output)
 
     def test_the_example_sells_once(self):

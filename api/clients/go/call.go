@@ -38,6 +38,7 @@ type call struct {
 	noHome   string        // why the client must not choose a home for this call
 	inDoubt  bool          // an attempt may have been applied
 	conn     *conn         // of the latest attempt
+	txnID    TxnID         // of the latest attempt of a commit
 	failures int
 	telling  *Error // the most informative error since the last progress
 }

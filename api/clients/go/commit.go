@@ -37,7 +37,7 @@ func (id TxnID) String() string { return hex.EncodeToString(id[:]) }
 // Commit applies the mutations among ops atomically if all the conditions among them hold, and
 // returns the commit timestamp. Without ops it does nothing and returns 0.
 func (db *DB) Commit(ctx context.Context, ops ...Op) (Timestamp, error) {
-	response, err := db.newCall(ctx).commit(NewTxnID(), ops, true)
+	response, err := db.newCall(ctx).commit(nil, ops, true)
 	return Timestamp(response.GetTimestamp()), public(err)
 }
 
@@ -46,7 +46,7 @@ func (db *DB) Commit(ctx context.Context, ops ...Op) (Timestamp, error) {
 func (db *DB) CommitWithID(ctx context.Context, id TxnID, ops ...Op) (Timestamp, error) {
 	c := db.newCall(ctx)
 	c.noHome = needsFullName("a transaction ID")
-	response, err := c.commit(id, ops, false)
+	response, err := c.commit(&id, ops, false)
 	return Timestamp(response.GetTimestamp()), public(err)
 }
 
@@ -67,13 +67,15 @@ func (db *DB) Delete(ctx context.Context, key string) (Timestamp, error) {
 
 // Increment adds to a counter and returns its new value. If you do not need that, Add is cheaper.
 func (db *DB) Increment(ctx context.Context, key string, amount int64, options ...CounterOption) (int64, error) {
-	c, id := db.newCall(ctx), NewTxnID()
-	response, err := c.commit(id, []Op{increment(key, amount, true, options)}, true)
+	lower, upper := bounds(options)
+	increment := &pb.Increment{Key: []byte(key), Amount: amount, Min: lower, Max: upper, ReturnsValue: true}
+	c := db.newCall(ctx)
+	response, err := c.commit(nil, []Op{{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Increment{Increment: increment}}}}, true)
 	if err != nil {
 		return 0, err
 	}
 	if len(response.Counters) == 0 {
-		return 0, c.unknown(id, key, errorf(ErrUnavailable, "it was, but the counter's value was lost"))
+		return 0, c.unknown(c.txnID, key, errorf(ErrUnavailable, "it was, but the counter's value was lost"))
 	}
 	return response.Counters[0].Value, nil
 }
@@ -90,15 +92,15 @@ func (db *DB) Settle(ctx context.Context, id TxnID, key string) (Timestamp, erro
 	return Timestamp(status.Timestamp), nil
 }
 
-// commit resends a commit under one ID until it has the outcome. Settling spends the ID, so it is
-// the last resort.
-func (c *call) commit(id TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, *Error) {
-	request, response := &pb.CommitRequest{TxnId: id[:], InOrder: true}, new(pb.CommitResponse)
+// commit applies ops once. Without an ID from the caller, it replaces an ID that the cluster has
+// aborted, as after the loss of a coordinator.
+func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, *Error) {
+	request, written := &pb.CommitRequest{InOrder: true}, ""
 	for _, op := range ops {
 		if err := op.check(); err != nil {
 			return nil, err
 		} else if op.mutation != nil {
-			request.Mutations = append(request.Mutations, op.mutation)
+			request.Mutations, written = append(request.Mutations, op.mutation), firstOf(written, op.key)
 		} else {
 			request.Conditions = append(request.Conditions, op.condition)
 		}
@@ -106,26 +108,53 @@ func (c *call) commit(id TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, *
 	if len(ops) == 0 {
 		return nil, nil
 	}
-	if err := c.ask("Data/Commit", request, response); err != nil {
-		if !c.inDoubt || err.action == pb.Action_ACTION_NEW_ID {
+	for response := new(pb.CommitResponse); ; {
+		if c.txnID, c.inDoubt = NewTxnID(), false; id != nil {
+			c.txnID = *id
+		}
+		request.TxnId = c.txnID[:]
+		err := c.ask("Data/Commit", request, response)
+		aborted := err != nil && err.action == pb.Action_ACTION_NEW_ID
+		if aborted && id == nil {
+			if err = c.recover(err); err == nil {
+				continue
+			}
+		} else if err != nil && c.inDoubt && !aborted {
+			err = c.resolve(request, response, settlingKey(written, request.Conditions), err, maySettle)
+		}
+		if err == nil {
+			err = c.db.outcome(response)
+		}
+		if err != nil {
 			return nil, err
 		}
-		if !maySettle {
-			return nil, c.unknown(id, ops[0].key, err)
-		}
-		request.Settle = true
-		unsettled := c.restart(c.timeout).ask("Data/Commit", request, response)
-		if unsettled != nil && unsettled.action != pb.Action_ACTION_NEW_ID {
-			return nil, c.unknown(id, ops[0].key, unsettled)
-		}
-		if unsettled != nil || response.Result == pb.CommitResult_COMMIT_RESULT_ABORTED {
-			return nil, withoutDoubt(err)
-		}
+		return response, nil
 	}
-	if err := c.db.outcome(response); err != nil {
-		return nil, err
+}
+
+// resolve handles a commit whose retries ended in doubt, and returns nil if response has its
+// outcome. Settling spends the ID, so it is the last resort.
+func (c *call) resolve(request *pb.CommitRequest, response *pb.CommitResponse, key string, failure *Error, maySettle bool) *Error {
+	if !maySettle {
+		return c.unknown(c.txnID, key, failure)
 	}
-	return response, nil
+	request.Settle = true
+	err := c.restart(c.timeout).ask("Data/Commit", request, response)
+	if err != nil && err.action != pb.Action_ACTION_NEW_ID {
+		return c.unknown(c.txnID, key, err)
+	}
+	if err != nil || response.Result == pb.CommitResult_COMMIT_RESULT_ABORTED {
+		return withoutDoubt(failure)
+	}
+	return nil
+}
+
+// settlingKey prefers a written key to a tested one, because settling needs a write grant for it.
+func settlingKey(written string, conditions []*pb.Condition) string {
+	if written == "" && len(conditions) > 0 {
+		return string(conditions[0].Key)
+	}
+	return written
 }
 
 // outcome returns why a commit was not applied, or nil if it was.
@@ -166,8 +195,8 @@ func (c *call) settle(id TxnID, key string) (*pb.TxnStatusResponse, *Error) {
 
 // unknown does not wrap the failure itself, whose status would suggest that nothing was applied.
 func (c *call) unknown(id TxnID, key string, failure *Error) *Error {
-	e := errorf(ErrUnknownOutcome, "transaction %v may have been committed in %s: %s", id, c.db.fullName(), failure.Message)
-	e.Address, e.TxnID, e.Key, e.Keyspace, e.cause = failure.Address, id, key, c.db.fullName(), failure.cause
+	e := errorf(ErrUnknownOutcome, "transaction %v may have been committed in %s: %s", id, c.db.Keyspace(), failure.Message)
+	e.Address, e.TxnID, e.Key, e.Keyspace, e.cause = failure.Address, id, key, c.db.Keyspace(), failure.cause
 	return e
 }
 

@@ -20,13 +20,12 @@ const (
 // ConsumeOptions configures DB.Consume.
 type ConsumeOptions struct {
 	// Prefetch is the maximum number of unanswered messages, up to 4096. The default is 16.
-	Prefetch int
-	// Keepalive is how long the current message is kept from being redelivered. The default is 1h.
-	Keepalive time.Duration
+	Prefetch uint32
 }
 
 // Consumer iterates over a topic's messages, which are delivered at least once and in order per
-// key. Close it when you are done. Only Close may be called from another goroutine.
+// key. The current message is kept from being redelivered for up to an hour. Close the consumer when
+// you are done, even if its context has ended. Only Close may be called from another goroutine.
 type Consumer struct {
 	db        *DB
 	ctx       context.Context
@@ -50,25 +49,12 @@ type Consumer struct {
 
 // Consume subscribes to a topic, and returns once it has. For concurrent handlers, use Work.
 func (db *DB) Consume(ctx context.Context, topic string, options ConsumeOptions) (*Consumer, error) {
-	if options.Prefetch == 0 {
-		options.Prefetch = 16
-	}
-	if options.Keepalive == 0 {
-		options.Keepalive = time.Hour
-	}
-	c, err := db.subscribe(ctx, topic, options, nil)
+	c, err := db.subscribe(ctx, topic, firstOf(options.Prefetch, 16), time.Hour, nil)
 	return c, public(err)
 }
 
-func (db *DB) subscribe(ctx context.Context, topic string, options ConsumeOptions, onOutage func(error)) (*Consumer, *Error) {
-	prefetch, err := toUint32("Prefetch", options.Prefetch)
-	if err == nil {
-		_, err = millis("Keepalive", shorter(options.Keepalive, forever), forever)
-	}
-	if err != nil {
-		return nil, err
-	}
-	c := &Consumer{db: db, ctx: ctx, topic: topic, prefetch: prefetch, keepalive: shorter(options.Keepalive, forever), onOutage: onOutage,
+func (db *DB) subscribe(ctx context.Context, topic string, prefetch uint32, keepalive time.Duration, onOutage func(error)) (_ *Consumer, err *Error) {
+	c := &Consumer{db: db, ctx: ctx, topic: topic, prefetch: prefetch, keepalive: keepalive, onOutage: onOutage,
 		connected: make(chan struct{}), done: make(chan struct{}), readable: make(chan struct{}, 1), writable: make(chan struct{}, 1),
 		leases: leases{visibility: 30 * time.Second, held: map[messageID]*lease{}, pending: map[messageID]*reply{}}}
 	call := db.newCall(nil)
@@ -88,9 +74,7 @@ func (db *DB) subscribe(ctx context.Context, topic string, options ConsumeOption
 	case <-c.connected:
 		return c, nil
 	case <-c.done:
-		if err = c.failure; err == nil {
-			err = errClosed()
-		}
+		err = firstOf(c.failure, errClosed())
 	case <-ctx.Done():
 		err = contextError(ctx)
 		c.abort()

@@ -15,7 +15,6 @@ import (
 	"log"
 	"net"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -101,13 +100,14 @@ func Open(url string, options ...Option) (*DB, error) {
 		consumers: map[*Consumer]struct{}{}, warned: map[string]bool{}}, nil
 }
 
-func firstOf(texts ...string) string {
-	for _, text := range texts {
-		if text != "" {
-			return text
+// firstOf returns the first value that is not zero.
+func firstOf[T comparable](values ...T) (zero T) {
+	for _, value := range values {
+		if value != zero {
+			return value
 		}
 	}
-	return ""
+	return zero
 }
 
 // Close closes the consumers, fails the calls in progress, and waits for the DB's goroutines. Locks
@@ -138,23 +138,9 @@ func (db *DB) Ping(ctx context.Context) error {
 	return public(db.newCall(ctx).ask("Data/Hello", new(pb.HelloRequest), new(pb.HelloResponse)))
 }
 
-// Home returns the full name, such as "carts@eu", of the home that this DB uses in an active-active
-// keyspace. It returns "" for an ordinary keyspace.
-func (db *DB) Home(ctx context.Context) (string, error) {
-	if !strings.Contains(db.fullName(), "@") {
-		// A node checks the keyspace before it rejects a read without keys.
-		err := db.newCall(ctx).ask("Data/Read", new(pb.ReadRequest), new(pb.ReadResponse))
-		if err != nil && err.Status != ErrInvalidArgument {
-			return "", err
-		}
-	}
-	if name := db.fullName(); strings.Contains(name, "@") {
-		return name, nil
-	}
-	return "", nil
-}
-
-func (db *DB) fullName() string { return firstOf(db.home.Load().GetKeyspace(), db.keyspace) }
+// Keyspace returns the keyspace's name. In an active-active keyspace, the first read or write chooses
+// a home, and from then on this is the home's full name, such as "carts@eu".
+func (db *DB) Keyspace() string { return firstOf(db.home.Load().GetKeyspace(), db.keyspace) }
 
 func needsFullName(what string) string {
 	return what + " is valid in one home only, so use that home's full name"

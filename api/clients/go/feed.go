@@ -44,7 +44,7 @@ func (f *feed) next(response proto.Message) bool {
 			f.stream = nil
 		}
 		if err = f.call.recover(err); err != nil && !f.closed.Load() {
-			f.fail(err)
+			f.err = err
 		}
 	}
 	return false
@@ -66,11 +66,6 @@ func (f *feed) open() *Error {
 	_ = f.stream.grpc.CloseSend()
 	f.fresh = true
 	return nil
-}
-
-func (f *feed) fail(err *Error) {
-	f.err = err
-	f.cancel()
 }
 
 // close may be called from any goroutine.

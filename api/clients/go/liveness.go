@@ -11,6 +11,7 @@ const (
 	probeInterval = 300 * time.Millisecond
 	probeGrace    = 400 * time.Millisecond // plus two round trips, until other nodes are asked
 	silenceMax    = 5 * time.Second        // plus the time to upload what is queued
+	lookInterval  = time.Second            // between looks for another node
 	bulkBytes     = 2 << 10                // per probe; more than probes and heartbeats need
 	slowestUpload = 8 << 10                // bytes per second
 )
@@ -62,7 +63,7 @@ func (s *supervisor) probe() {
 		cancel()
 	}()
 	// Silence is counted in rounds, so that a stall of this process counts as one.
-	grace, silence, asked := probeGrace+2*shorter(c.rtt, time.Second), time.Duration(0), false
+	grace, silence := probeGrace+2*shorter(c.rtt, time.Second), time.Duration(0)
 	for sleep(answered.Done(), shorter(grace, probeGrace)) {
 		backlog := c.socket.written.Load() - s.delivered
 		s.sample(backlog > bulkBytes)
@@ -73,13 +74,13 @@ func (s *supervisor) probe() {
 		silence += probeGrace
 		if silence > silenceMax+time.Duration(backlog/slowestUpload)*time.Second {
 			s.abandon(nil, "the node has stopped responding")
-		} else if silence >= grace && !asked {
-			asked = true
+		} else if silence >= grace && time.Since(s.lookedAt) > lookInterval {
 			s.checkFrozen(answered, grace)
+			s.lookedAt = time.Now()
 		}
 	}
 	s.delivered = written
-	if notServing := <-outcome; notServing && time.Since(s.lookedAt) > time.Second {
+	if notServing := <-outcome; notServing && time.Since(s.lookedAt) > lookInterval {
 		if other := s.findOther(c.ctx); other != nil {
 			s.abandon(other, "the node is not serving")
 		}

@@ -50,10 +50,8 @@ type Lock struct {
 // Lock waits for a lock and acquires it. To run an election, have each candidate call Lock, and
 // follow the winner with Observe. Once the lock is held, ctx has no effect on it.
 func (db *DB) Lock(ctx context.Context, key string, options LockOptions) (*Lock, error) {
-	if options.Wait == 0 {
-		options.Wait = forever
-	}
-	if _, err := millis("Wait", shorter(options.Wait, forever), forever); err != nil {
+	options.Wait = shorter(firstOf(options.Wait, forever), forever)
+	if _, err := millis("Wait", options.Wait, forever); err != nil {
 		return nil, err
 	}
 	return db.lock(ctx, key, options)
@@ -76,14 +74,12 @@ func (db *DB) newLockCall(ctx context.Context) (*call, *Error) {
 }
 
 func (db *DB) lock(ctx context.Context, key string, options LockOptions) (*Lock, error) {
-	if options.TTL == 0 {
-		options.TTL = 15 * time.Second
-	}
+	options.TTL = firstOf(options.TTL, 15*time.Second)
 	ttl, err := millis("the TTL", options.TTL, 24*time.Hour)
 	if err != nil {
 		return nil, err
 	}
-	for end := time.Now().Add(shorter(options.Wait, forever)); ; {
+	for end := time.Now().Add(options.Wait); ; {
 		request := &pb.AcquireRequest{Key: []byte(key), Owner: random(10), Text: []byte(options.Text), TtlMs: ttl}
 		if wait := shorter(time.Until(end), acquireWaitMax); wait > 0 {
 			request.WaitMs = uint32(wait.Milliseconds()) + 1
@@ -141,13 +137,13 @@ func (l *Lock) acquire(ctx context.Context, request *pb.AcquireRequest) *Error {
 func (l *Lock) undo(ctx context.Context, id TxnID) {
 	c, _ := l.db.newLockCall(detached{ctx})
 	if status, _ := c.restart(undoTimeout).settle(id, l.key); status.GetResult() == pb.CommitResult_COMMIT_RESULT_COMMITTED {
-		_, _ = c.commit(NewTxnID(), []Op{IfVersion(l.key, Timestamp(status.Timestamp)), Delete(l.key)}, false)
+		_, _ = c.commit(nil, []Op{IfVersion(l.key, Timestamp(status.Timestamp)), Delete(l.key)}, false)
 	}
 }
 
 func (l *Lock) commit(ctx context.Context, timeout time.Duration, op Op) *Error {
 	c, _ := l.db.newLockCall(ctx)
-	_, err := c.restart(timeout).commit(NewTxnID(), []Op{l.Condition(), op}, false)
+	_, err := c.restart(timeout).commit(nil, []Op{l.Condition(), op}, false)
 	return err
 }
 
@@ -212,60 +208,28 @@ func (l *Lock) Unlock(ctx context.Context) error {
 
 // Holder is the owner of a lock, or the leader of an election.
 type Holder struct {
-	Owner     string // unique to each acquisition
-	Text      string
-	ExpiresAt Timestamp
+	Owner string // unique to each acquisition
+	Text  string
 }
 
-// Observer iterates over the holders of a lock. One that lasts only briefly may be skipped. Close it
-// when you are done. Only Close may be called from another goroutine.
-type Observer struct {
-	feed    *feed
-	holder  *Holder
-	started bool
-}
-
-// Observe follows a lock or an election. The first Next returns the current state at once.
-func (db *DB) Observe(ctx context.Context, key string) *Observer {
+// Observe follows a lock or an election. It yields the current holder at once, and then each new
+// one, or nil while the lock is free. A holder that lasts only briefly may be skipped.
+func (db *DB) Observe(ctx context.Context, key string) *Iterator[*Holder] {
 	c, err := db.newLockCall(ctx)
-	c.hold = heartbeat
-	o := &Observer{feed: newFeed(c, "Data/Observe", &pb.ObserveRequest{Key: []byte(key)})}
 	if err != nil {
-		o.feed.fail(err)
+		return noItems[*Holder](err)
 	}
-	return o
-}
-
-// Leader returns the current holder of a lock, or nil if it is free.
-func (db *DB) Leader(ctx context.Context, key string) (*Holder, error) {
-	o := db.Observe(ctx, key)
-	defer o.Close()
-	o.Next()
-	return o.Holder(), o.Err()
-}
-
-// Next waits for the holder to change. It returns false after Close or an error.
-func (o *Observer) Next() bool {
-	for response := new(pb.ObserveResponse); o.feed.next(response); {
-		previous := ""
-		if o.holder != nil {
-			previous = o.holder.Owner
-		}
-		if h := response.Holder; !o.started || h.GetOwner() != previous {
-			if o.started, o.holder = true, nil; h != nil {
-				o.holder = &Holder{h.Owner, string(h.Text), Timestamp(h.ExpiresAt)}
+	c.hold = heartbeat
+	f, owner, started := newFeed(c, "Data/Observe", &pb.ObserveRequest{Key: []byte(key)}), "", false
+	return iterate(f.close, func(holder **Holder) (bool, *Error) {
+		for response := new(pb.ObserveResponse); f.next(response); {
+			if h := response.Holder; !started || h.GetOwner() != owner {
+				if started, owner, *holder = true, h.GetOwner(), nil; h != nil {
+					*holder = &Holder{h.Owner, string(h.Text)}
+				}
+				return true, nil
 			}
-			return true
 		}
-	}
-	return false
+		return false, f.err
+	})
 }
-
-// Holder returns the current holder, or nil if the lock is free.
-func (o *Observer) Holder() *Holder { return o.holder }
-
-// Err returns the error that ended the iteration, or nil if Close did.
-func (o *Observer) Err() error { return public(o.feed.err) }
-
-// Close ends the iteration, and interrupts Next.
-func (o *Observer) Close() { o.feed.close() }

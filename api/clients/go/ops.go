@@ -4,8 +4,6 @@ package lightcone
 
 import (
 	"encoding/json"
-	"math"
-	"strconv"
 	"time"
 
 	"lightcone/internal/pb"
@@ -17,7 +15,7 @@ import (
 type Op struct {
 	mutation  *pb.Mutation
 	condition *pb.Condition
-	key       string
+	key       string // that the mutation writes
 	err       *Error
 }
 
@@ -30,67 +28,55 @@ func (op Op) check() *Error {
 	return op.err
 }
 
-// A PutOption is TTL, ExpiresAt or NoExpiry. Without one, the keyspace's default TTL applies.
-type PutOption interface{ applyPut(*pb.PutExpiring) *Error }
-
-// A CounterOption is TTL, Min or Max.
-type CounterOption interface{ applyCounter(*pb.Increment) *Error }
-
-type putOption func(*pb.PutExpiring) *Error
-type counterOption func(*pb.Increment) *Error
-
-func (o putOption) applyPut(p *pb.PutExpiring) *Error       { return o(p) }
-func (o counterOption) applyCounter(i *pb.Increment) *Error { return o(i) }
-
-// TTL makes a key expire this long after the commit, as in TTL(time.Hour). For a counter, it runs
-// from the commit that creates the counter.
-type TTL time.Duration
-
-func (t TTL) applyPut(p *pb.PutExpiring) *Error {
-	ms, err := millis("the TTL", time.Duration(t), ttlMax)
-	p.End = &pb.PutExpiring_TtlMs{TtlMs: ms}
-	return err
+// A PutOption is TTL or NoExpiry. Without one, the keyspace's default TTL applies.
+type PutOption struct {
+	ttlMs uint64
+	never bool
+	err   *Error
 }
 
-func (t TTL) applyCounter(i *pb.Increment) (err *Error) {
-	i.TtlMs, err = millis("the TTL", time.Duration(t), ttlMax)
-	return err
-}
-
-// ExpiresAt makes a key expire at a time. One in the past deletes the key. The zero Time is refused.
-func ExpiresAt(t time.Time) PutOption {
-	return putOption(func(p *pb.PutExpiring) *Error {
-		at, err := fromTime("ExpiresAt", t)
-		p.End = &pb.PutExpiring_ExpiresAt{ExpiresAt: at}
-		return err
-	})
+// TTL makes a key expire this long after the commit.
+func TTL(d time.Duration) PutOption {
+	ms, err := millis("the TTL", d, forever)
+	return PutOption{ttlMs: ms, err: err}
 }
 
 // NoExpiry overrides the keyspace's default TTL.
-func NoExpiry() PutOption {
-	return putOption(func(p *pb.PutExpiring) *Error { p.End = &pb.PutExpiring_ExpiresAt{}; return nil })
-}
+func NoExpiry() PutOption { return PutOption{never: true} }
+
+// A CounterOption is Min or Max.
+type CounterOption struct{ lower, upper *pb.MergeBound }
 
 // Min fails the commit with ErrConditionFailed if the counter would fall below n.
-func Min(n int64) CounterOption {
-	return counterOption(func(i *pb.Increment) *Error { i.Min = &pb.MergeBound{Value: n}; return nil })
-}
+func Min(n int64) CounterOption { return CounterOption{lower: &pb.MergeBound{Value: n}} }
 
 // Max fails the commit with ErrConditionFailed if the counter would exceed n.
-func Max(n int64) CounterOption {
-	return counterOption(func(i *pb.Increment) *Error { i.Max = &pb.MergeBound{Value: n}; return nil })
+func Max(n int64) CounterOption { return CounterOption{upper: &pb.MergeBound{Value: n}} }
+
+func bounds(options []CounterOption) (lower, upper *pb.MergeBound) {
+	for _, option := range options {
+		if option.lower != nil {
+			lower = option.lower
+		} else if option.upper != nil {
+			upper = option.upper
+		}
+	}
+	return lower, upper
 }
 
 // Put sets a key's value.
 func Put(key string, value []byte, options ...PutOption) Op {
-	switch len(options) {
-	case 0:
-		return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Put{Put: &pb.Put{Key: []byte(key), Value: clone(value)}}}}
-	case 1:
-		put := &pb.PutExpiring{Key: []byte(key), Value: clone(value)}
-		return Op{key: key, err: options[0].applyPut(put), mutation: &pb.Mutation{Kind: &pb.Mutation_PutExpiring{PutExpiring: put}}}
+	if len(options) > 1 {
+		return Op{err: invalid("a put takes only one of TTL and NoExpiry")}
 	}
-	return Op{err: invalid("a put takes only one of TTL, ExpiresAt and NoExpiry")}
+	if len(options) == 0 || options[0] == (PutOption{}) {
+		return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Put{Put: &pb.Put{Key: []byte(key), Value: clone(value)}}}}
+	}
+	put := &pb.PutExpiring{Key: []byte(key), Value: clone(value), End: &pb.PutExpiring_TtlMs{TtlMs: options[0].ttlMs}}
+	if options[0].never {
+		put.End = &pb.PutExpiring_ExpiresAt{}
+	}
+	return Op{key: key, err: options[0].err, mutation: &pb.Mutation{Kind: &pb.Mutation_PutExpiring{PutExpiring: put}}}
 }
 
 // PutJSON sets a key's value to the JSON encoding of v.
@@ -118,46 +104,12 @@ func DeleteRange(r Range) Op {
 	return Op{key: start, err: r.err, mutation: &pb.Mutation{Kind: &pb.Mutation_DeleteRange{DeleteRange: span}}}
 }
 
-func merge(m *pb.Merge) Op {
-	return Op{key: string(m.Key), mutation: &pb.Mutation{Kind: &pb.Mutation_Merge{Merge: m}}}
-}
-
-func increment(key string, amount int64, returnsValue bool, options []CounterOption) Op {
-	i := &pb.Increment{Key: []byte(key), Amount: amount, ReturnsValue: returnsValue}
-	for _, option := range options {
-		if err := option.applyCounter(i); err != nil {
-			return Op{err: err}
-		}
-	}
-	if i.Min != nil && i.Max != nil && i.Min.Value > i.Max.Value {
-		return Op{err: invalid("Min (%d) is greater than Max (%d)", i.Min.Value, i.Max.Value)}
-	}
-	if i.TtlMs == 0 && !returnsValue {
-		return merge(&pb.Merge{Key: i.Key, Type: pb.MergeType_MERGE_TYPE_COUNTER, Amount: amount, Min: i.Min, Max: i.Max})
-	}
-	return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Increment{Increment: i}}}
-}
-
 // Add adds to a counter, which starts at 0 and is read as decimal text. Concurrent additions do not
 // conflict.
 func Add(key string, amount int64, options ...CounterOption) Op {
-	return increment(key, amount, false, options)
-}
-
-// SetCounter replaces any value with a counter that does not expire.
-func SetCounter(key string, value int64) Op {
-	assign := &pb.Assign{Key: []byte(key), Type: pb.MergeType_MERGE_TYPE_COUNTER, Value: strconv.AppendInt(nil, value, 10)}
-	return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Assign{Assign: assign}}}
-}
-
-// AddElement adds to a set. A commit can change one element of each set. See Elements.
-func AddElement(key, element string) Op {
-	return merge(&pb.Merge{Key: []byte(key), Type: pb.MergeType_MERGE_TYPE_SET, Element: []byte(element)})
-}
-
-// RemoveElement removes an element from a set.
-func RemoveElement(key, element string) Op {
-	return merge(&pb.Merge{Key: []byte(key), Type: pb.MergeType_MERGE_TYPE_SET, Element: []byte(element), Remove: true})
+	merge := &pb.Merge{Key: []byte(key), Type: pb.MergeType_MERGE_TYPE_COUNTER, Amount: amount}
+	merge.Min, merge.Max = bounds(options)
+	return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Merge{Merge: merge}}}
 }
 
 // An EmitOption is Header or NotBefore.
@@ -194,12 +146,12 @@ func Consume(m *Message) Op {
 
 // IfExists requires the key to have a value.
 func IfExists(key string) Op {
-	return Op{key: key, condition: &pb.Condition{Key: []byte(key), Test: &pb.Condition_Exists{Exists: true}}}
+	return Op{condition: &pb.Condition{Key: []byte(key), Test: &pb.Condition_Exists{Exists: true}}}
 }
 
 // IfAbsent requires the key to have no value.
 func IfAbsent(key string) Op {
-	return Op{key: key, condition: &pb.Condition{Key: []byte(key), Test: &pb.Condition_Absent{Absent: true}}}
+	return Op{condition: &pb.Condition{Key: []byte(key), Test: &pb.Condition_Absent{Absent: true}}}
 }
 
 // IfEquals requires the key to have this value. Nil, as Get returns it, means no value.
@@ -207,21 +159,14 @@ func IfEquals(key string, value []byte) Op {
 	if value == nil {
 		return IfAbsent(key)
 	}
-	return Op{key: key, condition: &pb.Condition{Key: []byte(key), Test: &pb.Condition_ValueEquals{ValueEquals: clone(value)}}}
+	return Op{condition: &pb.Condition{Key: []byte(key), Test: &pb.Condition_ValueEquals{ValueEquals: clone(value)}}}
 }
 
 // IfVersion requires the key to be unchanged since it was read with this Row.Version.
 func IfVersion(key string, version Timestamp) Op {
-	op := Op{key: key, condition: &pb.Condition{Key: []byte(key), Test: &pb.Condition_VersionEquals{VersionEquals: uint64(version)}}}
+	op := Op{condition: &pb.Condition{Key: []byte(key), Test: &pb.Condition_VersionEquals{VersionEquals: uint64(version)}}}
 	if version != 0 {
 		op.err = version.check("the version")
 	}
 	return op
-}
-
-func toUint32(name string, n int) (uint32, *Error) {
-	if n < 0 || int64(n) > math.MaxUint32 {
-		return 0, invalid("%s is out of range: %d", name, n)
-	}
-	return uint32(n), nil
 }

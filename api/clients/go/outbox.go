@@ -47,8 +47,8 @@ func (m *Message) Ack() error { return m.answer(acknowledgment()) }
 
 // Retry redelivers the message after a delay, or with exponential backoff if that is 0.
 func (m *Message) Retry(delay time.Duration) error {
-	ms, err := optionalMillis("the delay", delay, math.MaxUint32*time.Millisecond)
-	if err != nil {
+	ms, err := millis("the delay", delay, math.MaxUint32*time.Millisecond)
+	if delay != 0 && err != nil {
 		return err
 	}
 	return m.answer(later(uint32(ms), ""))
@@ -103,61 +103,37 @@ func (db *DB) Backlog(ctx context.Context, topic string) (Backlog, error) {
 	return Backlog{}, errorf(ErrNotFound, "topic %q does not exist", topic)
 }
 
-// Messages iterates over a listing of a topic. Call Next until it returns false, and then check Err.
-type Messages struct {
-	call    *call
-	request *pb.OutboxShowRequest // nil after the last page
-	topic   string
-	page    []*pb.WaitingEffect
-	message *Message
-	err     *Error
-}
-
-func (db *DB) list(ctx context.Context, topic string, r Range, dead bool) *Messages {
-	m := &Messages{call: db.newCall(ctx), topic: topic, err: r.err}
-	if !r.empty {
-		m.request = &pb.OutboxShowRequest{Topic: topic, Start: []byte(r.start), End: []byte(r.end), Dead: dead}
-	}
-	return m
-}
-
-// Pending lists a topic's pending messages whose keys are in a range.
-func (db *DB) Pending(ctx context.Context, topic string, r Range) *Messages {
-	return db.list(ctx, topic, r, false)
-}
-
 // DeadLetters lists a topic's dead letters whose keys are in a range.
-func (db *DB) DeadLetters(ctx context.Context, topic string, r Range) *Messages {
+func (db *DB) DeadLetters(ctx context.Context, topic string, r Range) *Iterator[*Message] {
 	return db.list(ctx, topic, r, true)
 }
 
-// Next advances to the next message, and reports whether there is one.
-func (m *Messages) Next() bool {
-	for len(m.page) == 0 {
-		if m.err != nil || m.request == nil {
-			return false
-		}
-		response := new(pb.OutboxShowResponse)
-		m.err = m.call.restart(m.call.timeout).ask("Outbox/Show", m.request, response)
-		if m.page, m.request.Resume = response.Effects, response.Resume; len(response.Resume) == 0 {
-			m.request = nil
-		}
+func (db *DB) list(ctx context.Context, topic string, r Range, dead bool) *Iterator[*Message] {
+	if r.err != nil || r.empty {
+		return noItems[*Message](r.err)
 	}
-	m.message, m.page = toMessage(m.topic, m.page[0]), m.page[1:]
-	return true
+	request := &pb.OutboxShowRequest{Topic: topic, Start: []byte(r.start), End: []byte(r.end), Dead: dead}
+	page, more := new(pb.OutboxShowResponse), true
+	return iterate(nil, func(m **Message) (bool, *Error) {
+		for len(page.Effects) == 0 {
+			if !more {
+				return false, nil
+			}
+			if err := db.newCall(ctx).ask("Outbox/Show", request, page); err != nil {
+				return false, err
+			}
+			request.Resume, more = page.Resume, len(page.Resume) > 0
+		}
+		*m, page.Effects = toMessage(topic, page.Effects[0]), page.Effects[1:]
+		return true, nil
+	})
 }
 
-// Message returns the current message.
-func (m *Messages) Message() *Message { return m.message }
-
-// Err returns the error that ended the iteration, if any.
-func (m *Messages) Err() error { return public(m.err) }
-
 // CancelMessages removes a key's pending messages, and returns how many. A message that is already
-// being processed is removed too, but its handler is not stopped. As with RequeueDeadLetters and
-// DropDeadLetters, the number can be too low after a failover.
+// being processed is removed too, but its handler is not stopped. As with RequeueDeadLetters, the
+// number can be too low after a failover.
 func (db *DB) CancelMessages(ctx context.Context, topic, key string) (int, error) {
-	return db.amend(ctx, db.Pending(ctx, topic, Key(key)), pb.Amendment_AMENDMENT_SKIP)
+	return db.amend(ctx, db.list(ctx, topic, Key(key), false), pb.Amendment_AMENDMENT_SKIP)
 }
 
 // RequeueDeadLetters delivers the dead letters in a range again, and returns how many.
@@ -165,16 +141,11 @@ func (db *DB) RequeueDeadLetters(ctx context.Context, topic string, r Range) (in
 	return db.amend(ctx, db.DeadLetters(ctx, topic, r), pb.Amendment_AMENDMENT_BACK)
 }
 
-// DropDeadLetters removes the dead letters in a range, and returns how many.
-func (db *DB) DropDeadLetters(ctx context.Context, topic string, r Range) (int, error) {
-	return db.amend(ctx, db.DeadLetters(ctx, topic, r), pb.Amendment_AMENDMENT_DROP)
-}
-
-func (db *DB) amend(ctx context.Context, list *Messages, amendment pb.Amendment) (count int, _ error) {
+func (db *DB) amend(ctx context.Context, list *Iterator[*Message], amendment pb.Amendment) (count int, _ error) {
 	for {
 		request, response := &pb.OutboxAmendRequest{Amendment: amendment}, new(pb.OutboxAmendResponse)
 		for len(request.Effects) < amendBatch && list.Next() {
-			request.Effects = append(request.Effects, list.message.ref())
+			request.Effects = append(request.Effects, list.item.ref())
 		}
 		if len(request.Effects) == 0 {
 			return count, list.Err()

@@ -4,7 +4,6 @@ package lightcone
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"time"
 
@@ -86,15 +85,10 @@ func valueOf(row *Row, err error) ([]byte, error) {
 	return row.Value, nil
 }
 
-func decodeJSON(row *Row, err error, v any) (bool, error) {
-	if row == nil {
-		return false, err
-	}
-	return true, row.JSON(v)
-}
-
 // JSON decodes the row's value into v.
-func (r Row) JSON(v any) error {
+func (r Row) JSON(v any) error { return public(r.decode(v)) }
+
+func (r Row) decode(v any) *Error {
 	if err := json.Unmarshal(r.Value, v); err != nil {
 		e := errorf(ErrInvalidArgument, "cannot decode the value of %q as JSON: %v", r.Key, err)
 		e.Key, e.cause = r.Key, err
@@ -103,97 +97,33 @@ func (r Row) JSON(v any) error {
 	return nil
 }
 
-// Elements decodes the value of a set.
-func Elements(value []byte) ([]string, error) {
-	var elements []string
-	for len(value) > 0 {
-		size, n := binary.Uvarint(value)
-		if n <= 0 || size > uint64(len(value)-n) {
-			return nil, invalid("the value is not a set")
-		}
-		elements, value = append(elements, string(value[n:n+int(size)])), value[n+int(size):]
-	}
-	return elements, nil
-}
-
 // A ReadOption chooses the snapshot of a read, count or scan. By default, a read sees every write
-// that was acknowledged before it began. At most one option, plus AtLeast, may be given.
-type ReadOption func(*snapshot) *Error
-
-type snapshot struct {
-	level                  pb.Consistency
-	at, atLeast, staleness uint64
+// that was acknowledged before it began. At most one option may be given.
+type ReadOption struct {
+	level         pb.Consistency
+	at, staleness uint64
+	err           *Error
 }
-
-func (s *snapshot) setLevel(level pb.Consistency) *Error {
-	if s.level != pb.Consistency_CONSISTENCY_STRONG {
-		return invalid("a read takes only one consistency level")
-	}
-	s.level = level
-	return nil
-}
-
-func level(l pb.Consistency) ReadOption { return func(s *snapshot) *Error { return s.setLevel(l) } }
-
-// ReadIndex confirms a strong read with a quorum instead of the leader's lease.
-func ReadIndex() ReadOption { return level(pb.Consistency_CONSISTENCY_STRONG_READ_INDEX) }
-
-// Strict returns values that were all current at one instant. Scans and counts do not support it.
-func Strict() ReadOption { return level(pb.Consistency_CONSISTENCY_STRICT) }
-
-// Session allows any replica that has everything this DB has written or read.
-func Session() ReadOption { return level(pb.Consistency_CONSISTENCY_SESSION) }
-
-// AnyReplica reads from the nearest replica, however stale.
-func AnyReplica() ReadOption { return level(pb.Consistency_CONSISTENCY_ANY) }
 
 // MaxStaleness allows any replica that is at most this far behind.
 func MaxStaleness(d time.Duration) ReadOption {
-	return func(s *snapshot) *Error {
-		if _, err := millis("MaxStaleness", d, forever); err != nil {
-			return err
-		}
-		s.staleness = uint64(d.Microseconds())
-		return s.setLevel(pb.Consistency_CONSISTENCY_BOUNDED)
-	}
+	ms, err := millis("MaxStaleness", d, forever)
+	return ReadOption{level: pb.Consistency_CONSISTENCY_BOUNDED, staleness: ms * 1000, err: err}
 }
 
 // At reads the state at exactly this timestamp.
 func At(t Timestamp) ReadOption {
-	return func(s *snapshot) *Error {
-		if err := t.check("At"); err != nil {
-			return err
-		}
-		s.at = uint64(t)
-		return s.setLevel(pb.Consistency_CONSISTENCY_AT)
-	}
+	return ReadOption{level: pb.Consistency_CONSISTENCY_AT, at: uint64(t), err: t.check("At")}
 }
 
-// AtLeast sets a lower bound for the snapshot, such as the timestamp of another process's commit.
-func AtLeast(t Timestamp) ReadOption {
-	return func(s *snapshot) *Error {
-		s.atLeast = uint64(t)
-		return t.check("AtLeast")
+func chooseSnapshot(options []ReadOption) (ReadOption, *Error) {
+	switch len(options) {
+	case 0:
+		return ReadOption{}, nil
+	case 1:
+		return options[0], options[0].err
 	}
-}
-
-func (db *DB) newRead(ctx context.Context, options []ReadOption) (*call, snapshot, *Error) {
-	c, s := db.newCall(ctx), snapshot{}
-	for _, option := range options {
-		if err := option(&s); err != nil {
-			return c, s, err
-		}
-	}
-	if s.at != 0 && s.at < s.atLeast {
-		return c, s, invalid("At is earlier than AtLeast")
-	}
-	if s.atLeast != 0 {
-		c.noHome = needsFullName("a session token (AtLeast)")
-	}
-	if latest := db.latest.Load(); s.level == pb.Consistency_CONSISTENCY_SESSION && latest > s.atLeast {
-		s.atLeast = latest
-	}
-	return c, s, nil
+	return ReadOption{}, invalid("a read takes only one of At and MaxStaleness")
 }
 
 // Get returns a key's value, or nil if it has none. An empty value is not nil.
@@ -204,7 +134,10 @@ func (db *DB) Get(ctx context.Context, key string, options ...ReadOption) ([]byt
 // GetJSON decodes a key's value into v, and reports whether the key has a value.
 func (db *DB) GetJSON(ctx context.Context, key string, v any, options ...ReadOption) (found bool, err error) {
 	row, err := db.GetRow(ctx, key, options...)
-	return decodeJSON(row, err, v)
+	if row == nil {
+		return false, err
+	}
+	return true, row.JSON(v)
 }
 
 // GetRow returns a key's row, or nil if it has no value.
@@ -214,13 +147,13 @@ func (db *DB) GetRow(ctx context.Context, key string, options ...ReadOption) (*R
 
 // GetRows reads up to 1000 keys at one snapshot. The row of a key without a value is nil.
 func (db *DB) GetRows(ctx context.Context, keys []string, options ...ReadOption) ([]*Row, error) {
-	c, s, err := db.newRead(ctx, options)
+	s, err := chooseSnapshot(options)
 	if err != nil || len(keys) == 0 {
 		return nil, public(err)
 	}
-	request := &pb.ReadRequest{Keys: toBytes(keys), Consistency: s.level, At: s.at, AtLeast: s.atLeast, MaxStalenessUs: s.staleness}
+	request := &pb.ReadRequest{Keys: toBytes(keys), Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
 	response := new(pb.ReadResponse)
-	if err := c.ask("Data/Read", request, response); err != nil {
+	if err := db.newCall(ctx).ask("Data/Read", request, response); err != nil {
 		return nil, err
 	}
 	return toRows(keys, response.Rows), nil
@@ -228,15 +161,13 @@ func (db *DB) GetRows(ctx context.Context, keys []string, options ...ReadOption)
 
 // Count returns the number of keys in a range, without transferring them.
 func (db *DB) Count(ctx context.Context, r Range, options ...ReadOption) (int64, error) {
-	c, s, err := db.newRead(ctx, options)
-	if r.err != nil {
-		err = r.err
-	}
-	if err != nil || r.empty {
+	s, err := chooseSnapshot(options)
+	if err = firstOf(r.err, err); err != nil || r.empty {
 		return 0, public(err)
 	}
+	c := db.newCall(ctx)
 	c.hold = c.timeout // The node is silent while it counts.
-	request := &pb.CountRequest{Start: []byte(r.start), End: []byte(r.end), Consistency: s.level, At: s.at, AtLeast: s.atLeast, MaxStalenessUs: s.staleness}
+	request := &pb.CountRequest{Start: []byte(r.start), End: []byte(r.end), Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
 	response := new(pb.CountResponse)
 	err = c.ask("Data/Count", request, response)
 	return int64(response.Count), public(err)

@@ -4,7 +4,6 @@ package lightcone
 
 import (
 	"context"
-	"sync/atomic"
 
 	"lightcone/internal/pb"
 )
@@ -47,88 +46,32 @@ func parseScan(r Range, options []ScanOption) scanOptions {
 	return s
 }
 
-// Rows iterates over a scan. Call Next until it returns false, and then check Err. Close it if you
-// stop early. Only Close may be called from another goroutine.
-type Rows struct {
-	fetch  func() (*pb.ScanRow, *Error) // returns neither at the end
-	stop   func()
-	closed atomic.Bool
-	row    Row
-	err    *Error
-}
-
-func noRows(err *Error) *Rows {
-	return &Rows{fetch: func() (*pb.ScanRow, *Error) { return nil, err }, stop: func() {}}
-}
-
-// Next advances to the next row, and reports whether there is one.
-func (r *Rows) Next() bool {
-	if r.closed.Load() {
-		return false
-	}
-	var row *pb.ScanRow
-	if row, r.err = r.fetch(); row == nil {
-		r.Close()
-		return false
-	}
-	r.row = toRow(string(row.Key), row)
-	return true
-}
-
-// Row returns the current row.
-func (r *Rows) Row() Row { return r.row }
-
-// Err returns the error that ended the iteration, if any.
-func (r *Rows) Err() error { return public(r.err) }
-
-// Close ends the iteration.
-func (r *Rows) Close() {
-	r.closed.Store(true)
-	r.stop()
-}
-
-// All returns the remaining rows.
-func (r *Rows) All() ([]Row, error) {
-	var rows []Row
-	for r.Next() {
-		rows = append(rows, r.row)
-	}
-	if r.err != nil {
-		return nil, r.err
-	}
-	return rows, nil
-}
-
 // Scan iterates over a range in key order. All rows are from one snapshot, which is chosen at the
-// first Next, and is kept across failovers and however slowly you read.
-func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Rows {
+// first Next, and is kept across failovers and pauses.
+func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterator[Row] {
 	o := parseScan(r, options)
-	c, s, err := db.newRead(ctx, o.read)
-	if o.err != nil {
-		err = o.err
-	}
-	if err != nil || r.empty {
-		return noRows(err)
+	s, err := chooseSnapshot(o.read)
+	if err = firstOf(o.err, err); err != nil || r.empty {
+		return noItems[Row](err)
 	}
 	request := &pb.ScanRequest{Start: []byte(r.start), End: []byte(r.end), Limit: o.limit, Reverse: o.reverse, KeysOnly: o.keysOnly,
-		OneSnapshot: true, Consistency: s.level, At: s.at, AtLeast: s.atLeast, MaxStalenessUs: s.staleness}
-	f, page := newFeed(c, "Data/Scan", request), &pb.ScanResponse{More: true}
-	return &Rows{stop: f.close, fetch: func() (*pb.ScanRow, *Error) {
+		OneSnapshot: true, Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
+	f, page := newFeed(db.newCall(ctx), "Data/Scan", request), &pb.ScanResponse{More: true}
+	return iterate(f.close, func(row *Row) (bool, *Error) {
 		for len(page.Rows) == 0 {
 			if !page.More || !f.next(page) {
-				return nil, f.err
+				return false, f.err
 			}
 			if len(page.Cursor) == 0 && (page.More || len(request.Cursor) > 0 && f.fresh) {
-				return nil, tooOld(c.conn.address) // It would repeat rows.
+				return false, tooOld(f.call.conn.address) // It would repeat rows.
 			}
 			if request.Cursor = page.Cursor; !page.More {
 				f.cancel()
 			}
 		}
-		row := page.Rows[0]
-		page.Rows = page.Rows[1:]
-		return row, nil
-	}}
+		*row, page.Rows = toRow(string(page.Rows[0].Key), page.Rows[0]), page.Rows[1:]
+		return true, nil
+	})
 }
 
 // Clear deletes a range of any size, and returns the number of keys deleted, also after an error.

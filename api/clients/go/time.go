@@ -14,7 +14,6 @@ type Timestamp uint64
 const (
 	logicalBits  = 12
 	timestampMin = Timestamp(978307200_000000 << logicalBits) // 2001; any Unix time is smaller
-	ttlMax       = 3660 * 24 * time.Hour
 	forever      = 100 * 365 * 24 * time.Hour
 )
 
@@ -55,14 +54,6 @@ func millis(name string, d, limit time.Duration) (uint64, *Error) {
 		return 0, invalid("%s must be at most %v, not %v", name, limit, d)
 	}
 	return uint64((d + time.Millisecond - 1) / time.Millisecond), nil
-}
-
-// optionalMillis is millis for a field whose zero value selects a default.
-func optionalMillis(name string, d, limit time.Duration) (uint64, *Error) {
-	if d == 0 {
-		return 0, nil
-	}
-	return millis(name, d, limit)
 }
 
 func shorter(a, b time.Duration) time.Duration {

@@ -14,9 +14,10 @@ import (
 
 const (
 	pageRows          = 1000
-	writeBytesMax     = 1 << 20  // per request
-	writeMutationsMax = 1000     // per request
-	txnBytesMax       = 64 << 20 // buffered between reads; more than a node accepts
+	writeBytesMax     = 1 << 20     // per request
+	writeMutationsMax = 1000        // per request
+	txnBytesMax       = 64 << 20    // buffered between reads; more than a node accepts
+	txnIdleMax        = time.Second // until a function that does not read gives up its slot
 )
 
 // Txn is one attempt of a transaction. Its reads see one snapshot plus its own writes. Goroutines
@@ -24,7 +25,8 @@ const (
 //
 // Once any of its methods has failed, the attempt cannot commit, even if the error is ignored.
 type Txn struct {
-	id TxnID
+	id   TxnID
+	idle *time.Timer // runs while the function is not waiting for a node
 
 	exchanging sync.Mutex // guards the next four fields, and is taken before mu
 	call       *call
@@ -36,7 +38,7 @@ type Txn struct {
 	writes     []*pb.Mutation // not sent yet
 	writeBytes int
 	conditions []*pb.Condition
-	key        string // any key written or tested; empty if the transaction only reads
+	written    string // any key written
 	hasOps     bool
 	pages      []*pb.ScanUse // one per scan request; nil once the page was read to its end
 	active     int           // reads in progress
@@ -53,13 +55,16 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 	if refusal != nil {
 		return 0, refusal
 	}
-	defer db.txns.exit(slots)
+	// A function that hangs, or waits for another transaction, must not keep the queue from moving.
+	var once sync.Once
+	exit := func() { once.Do(func() { db.txns.exit(slots) }) }
+	defer exit()
 	var retry []byte
 	for {
 		if err := c.interrupted(); err != nil {
 			return 0, err
 		}
-		t := &Txn{id: id, call: c, retry: retry}
+		t := &Txn{id: id, call: c, retry: retry, idle: time.AfterFunc(txnIdleMax, exit)}
 		response, failure, err := t.run(fn)
 		if failure != nil && t.commitSent && failure.inDoubt() {
 			if response, failure = t.resolve(failure); failure != nil && failure.retryable() {
@@ -116,6 +121,7 @@ func (t *Txn) end() *Error {
 		t.failure = errorf(ErrFailedPrecondition,
 			"the transaction function returned while another goroutine was using the Txn, so nothing was committed; wait for your goroutines")
 	}
+	t.idle.Stop()
 	t.ended = true
 	return t.failure
 }
@@ -131,9 +137,7 @@ func (t *Txn) check() *Error {
 func (t *Txn) fail(err *Error) *Error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.failure == nil {
-		t.failure = err
-	}
+	t.failure = firstOf(t.failure, err)
 	return err
 }
 
@@ -161,9 +165,10 @@ func (t *Txn) resolve(lost *Error) (*pb.CommitResponse, *Error) {
 	if t.call.interrupted() == nil {
 		db.pool.leave(t.call.conn)
 	}
-	status, err := db.newCall(t.call.ctx).settle(t.id, firstOf(lost.Key, t.key))
+	key := firstOf(lost.Key, settlingKey(t.written, t.conditions))
+	status, err := db.newCall(t.call.ctx).settle(t.id, key)
 	if err != nil {
-		return nil, t.call.unknown(t.id, firstOf(lost.Key, t.key), err)
+		return nil, t.call.unknown(t.id, key, err)
 	}
 	if status.Result == pb.CommitResult_COMMIT_RESULT_ABORTED {
 		return nil, lost
@@ -258,14 +263,14 @@ func (t *Txn) read(ctx context.Context, request *pb.TransactRequest) (*pb.Transa
 		return nil, nil, err
 	}
 	t.mu.Unlock()
+	t.idle.Stop()
 	response, err := t.exchange(ctx, request)
 	t.mu.Lock()
-	if t.failure == nil {
-		t.failure = err
-	}
+	t.failure = firstOf(t.failure, err)
 	if err := t.check(); err != nil {
 		return nil, nil, err
 	}
+	t.idle.Reset(txnIdleMax)
 	use := &pb.ScanUse{Scan: uint32(len(t.pages))}
 	if request.GetScan() != nil {
 		t.pages = append(t.pages, use)

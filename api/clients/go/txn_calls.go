@@ -10,9 +10,6 @@ import (
 	"lightcone/internal/pb"
 )
 
-// ID returns the transaction's ID, which `lightcone trace` takes.
-func (t *Txn) ID() TxnID { return t.id }
-
 // Write buffers mutations, and adds conditions to the commit. The node's objections surface at the
 // next read or the commit. A write after the transaction has ended fails, and is also logged.
 func (t *Txn) Write(ops ...Op) error {
@@ -24,11 +21,12 @@ func (t *Txn) Write(ops ...Op) error {
 		if err = op.check(); err == nil && t.writeBytes > txnBytesMax {
 			err = errorf(ErrResourceExhausted, "the transaction writes more than %d bytes; split it", txnBytesMax)
 		}
-		if t.failure, t.hasOps, t.key = err, true, firstOf(t.key, op.key); op.mutation != nil {
-			t.writes = append(t.writes, op.mutation)
+		if t.failure = err; op.mutation != nil {
+			t.writes, t.written = append(t.writes, op.mutation), firstOf(t.written, op.key)
 		} else if op.condition != nil {
 			t.conditions = append(t.conditions, op.condition)
 		}
+		t.hasOps = true
 	}
 	t.mu.Unlock()
 	if late {
@@ -61,10 +59,13 @@ func (t *Txn) Get(ctx context.Context, key string, options ...GetOption) ([]byte
 	return valueOf(t.GetRow(ctx, key, options...))
 }
 
-// GetJSON is like DB.GetJSON. A value that cannot be decoded does not fail the attempt.
+// GetJSON is like DB.GetJSON. To recover from a value that cannot be decoded, use Row.JSON instead.
 func (t *Txn) GetJSON(ctx context.Context, key string, v any, options ...GetOption) (found bool, err error) {
 	row, err := t.GetRow(ctx, key, options...)
-	return decodeJSON(row, err, v)
+	if row == nil {
+		return false, err
+	}
+	return true, public(t.fail(row.decode(v)))
 }
 
 // GetRow is like DB.GetRow.
@@ -89,19 +90,19 @@ func (t *Txn) GetRows(ctx context.Context, keys []string, options ...GetOption) 
 }
 
 // Scan is like DB.Scan. Only the part of the range that you iterate over can cause a conflict.
-func (t *Txn) Scan(ctx context.Context, r Range, options ...ScanOption) *Rows {
+func (t *Txn) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterator[Row] {
 	o := parseScan(r, options)
 	if o.err == nil && len(o.read) > 0 {
 		o.err = invalid("a scan in a transaction uses the transaction's snapshot, and takes no ReadOption")
 	}
 	if o.err != nil || r.empty {
-		return noRows(t.fail(o.err))
+		return noItems[Row](t.fail(o.err))
 	}
 	s := &txnScan{txn: t, ctx: ctx, rest: r, reverse: o.reverse, left: o.limit, more: true}
 	if o.limit == 0 {
 		s.left = 1 << 63
 	}
-	return &Rows{fetch: s.fetch, stop: func() {}}
+	return iterate(nil, s.fetch)
 }
 
 type txnScan struct {
@@ -114,10 +115,10 @@ type txnScan struct {
 	use           *pb.ScanUse
 }
 
-func (s *txnScan) fetch() (*pb.ScanRow, *Error) {
+func (s *txnScan) fetch(row *Row) (bool, *Error) {
 	for {
-		if row, err := s.advance(); row != nil || err != nil || !s.more {
-			return row, err
+		if ok, err := s.advance(row); ok || err != nil || !s.more {
+			return ok, err
 		}
 		scan := &pb.TransactScan{Start: []byte(s.rest.start), End: []byte(s.rest.end), Reverse: s.reverse, Limit: pageRows}
 		if s.left < pageRows {
@@ -125,7 +126,7 @@ func (s *txnScan) fetch() (*pb.ScanRow, *Error) {
 		}
 		rows, use, err := s.txn.read(s.ctx, &pb.TransactRequest{Request: &pb.TransactRequest_Scan{Scan: scan}})
 		if err != nil {
-			return nil, err
+			return false, err
 		}
 		s.page, s.use, s.left = rows.GetScanned(), use, s.left-uint64(len(rows.GetScanned()))
 		if s.reverse {
@@ -137,17 +138,18 @@ func (s *txnScan) fetch() (*pb.ScanRow, *Error) {
 	}
 }
 
-// advance returns the page's next row, and records how much of the page the application has seen.
-func (s *txnScan) advance() (*pb.ScanRow, *Error) {
+// advance takes the page's next row, and records how much of the page the application has seen.
+func (s *txnScan) advance(row *Row) (bool, *Error) {
 	s.txn.mu.Lock()
 	defer s.txn.mu.Unlock()
 	if err := s.txn.check(); err != nil || s.use == nil {
-		return nil, err
+		return false, err
 	}
 	if int(s.use.Rows) == len(s.page) {
 		s.txn.pages[s.use.Scan] = nil
-		return nil, nil
+		return false, nil
 	}
+	*row = toRow(string(s.page[s.use.Rows].Key), s.page[s.use.Rows])
 	s.use.Rows++
-	return s.page[s.use.Rows-1], nil
+	return true, nil
 }

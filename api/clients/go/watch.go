@@ -4,7 +4,6 @@ package lightcone
 
 import (
 	"context"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,10 +19,8 @@ type WatchOptions struct {
 	Initial bool
 	// OldValues sets Change.OldValue.
 	OldValues bool
-	// AtomicRestores delivers an in-place restore as one batch.
-	AtomicRestores bool
-	// Progress, at least 200ms, also delivers empty batches about this often.
-	Progress time.Duration
+	// Progress also delivers empty batches, whose timestamps keep a saved position from getting too old.
+	Progress bool
 	// MaxBatchBytes fails the watch with ErrResourceExhausted above this size. The default is 256 MiB.
 	MaxBatchBytes int
 }
@@ -46,71 +43,62 @@ type Batch struct {
 	Reset     bool      // Changes holds all rows of the range, and replaces everything before
 }
 
-// Watcher iterates over the batches of a watch, and neither skips nor repeats a change when it fails
-// over. Close it when you are done. Only Close may be called from another goroutine.
-type Watcher struct {
-	feed    *feed
-	request *pb.WatchRequest
-	options WatchOptions
-	batch   Batch
-	unread  bool // batch has not been returned yet
-}
-
 // Watch follows the changes to a range; use Key for a single key. It returns once the watch has
-// started, so every later commit is delivered. The watch lasts until ctx ends or it is closed.
-func (db *DB) Watch(ctx context.Context, r Range, options WatchOptions) (*Watcher, error) {
-	interval, err := optionalMillis("Progress", options.Progress, 24*time.Hour)
-	switch {
-	case r.err != nil:
-		err = r.err
-	case r.empty:
+// started, so every later commit is delivered, and a failover neither skips nor repeats a change.
+// The watch lasts until ctx ends or it is closed.
+func (db *DB) Watch(ctx context.Context, r Range, options WatchOptions) (*Iterator[Batch], error) {
+	c, err := db.newCall(ctx), r.err
+	if r.empty {
 		err = invalid("the range to watch is empty")
-	case options.After > 1 && err == nil: // 1 asks for all retained changes.
-		err = options.After.check("After")
+	}
+	if c.hold = heartbeat; options.After > 1 { // 1 asks for all retained changes.
+		c.noHome, err = needsFullName("a watch position (After)"), firstOf(err, options.After.check("After"))
 	}
 	if err != nil {
 		return nil, err
 	}
-	if options.MaxBatchBytes == 0 {
-		options.MaxBatchBytes = 256 << 20
-	}
-	c := db.newCall(ctx)
-	if c.hold = heartbeat; options.After > 1 {
-		c.noHome = needsFullName("a watch position (After)")
-	}
 	request := &pb.WatchRequest{Start: []byte(r.start), End: []byte(r.end), After: uint64(options.After), Initial: options.Initial, Cursors: true,
-		OldValues: options.OldValues, AtomicRestores: options.AtomicRestores, Expirations: true, ResolvedIntervalMs: uint32(interval)}
-	w := &Watcher{feed: newFeed(c, "Data/Watch", request), request: request, options: options}
-	if w.unread = w.receive(); !w.unread {
-		return nil, w.Err()
+		OldValues: options.OldValues, Expirations: true}
+	f, bytesMax := newFeed(c, "Data/Watch", request), firstOf(options.MaxBatchBytes, 256<<20)
+	batch, err := receiveBatch(f, request, bytesMax)
+	if err != nil {
+		f.close()
+		return nil, err
 	}
-	return w, nil
+	return iterate(f.close, func(item *Batch) (bool, *Error) {
+		for batch == nil || len(batch.Changes) == 0 && !batch.Reset && !options.Progress {
+			if batch, err = receiveBatch(f, request, bytesMax); batch == nil {
+				return false, err
+			}
+		}
+		*item, batch = *batch, nil
+		return true, nil
+	}), nil
 }
 
-// receive assembles the next complete batch.
-func (w *Watcher) receive() bool {
-	batch, size, response := Batch{}, 0, new(pb.WatchResponse)
-	for w.feed.next(response) {
-		if w.feed.fresh && len(response.Cursor) == 0 && !response.Reset_ {
-			w.feed.fail(tooOld(w.feed.call.conn.address))
-			break
+// receiveBatch assembles the next complete batch. It returns neither once the feed is closed.
+func receiveBatch(f *feed, request *pb.WatchRequest, bytesMax int) (*Batch, *Error) {
+	batch, size := new(Batch), 0
+	for response := new(pb.WatchResponse); f.next(response); {
+		if f.fresh && len(response.Cursor) == 0 && !response.Reset_ {
+			return nil, tooOld(f.call.conn.address)
 		}
-		if w.feed.fresh || response.Reset_ {
-			batch, size = Batch{Reset: response.Reset_}, 0
+		if f.fresh || response.Reset_ {
+			batch, size = &Batch{Reset: response.Reset_}, 0
 		}
 		for _, change := range response.Changes {
 			batch.Changes, size = append(batch.Changes, toChange(change)), size+proto.Size(change)
 		}
-		if size > w.options.MaxBatchBytes {
-			w.feed.fail(errorf(ErrResourceExhausted, "a batch exceeds %d bytes; watch a smaller range, or raise MaxBatchBytes", w.options.MaxBatchBytes))
-		} else if len(response.Cursor) > 0 {
-			w.request.Cursor, batch.Timestamp = response.Cursor, Timestamp(response.Resolved)
-			w.batch = batch
-			w.feed.call.db.observe(response.Resolved)
-			return true
+		if size > bytesMax {
+			return nil, errorf(ErrResourceExhausted, "a batch exceeds %d bytes; watch a smaller range, or raise MaxBatchBytes", bytesMax)
+		}
+		if len(response.Cursor) > 0 {
+			request.Cursor, batch.Timestamp = response.Cursor, Timestamp(response.Resolved)
+			f.call.db.observe(response.Resolved)
+			return batch, nil
 		}
 	}
-	return false
+	return nil, f.err
 }
 
 func toChange(c *pb.Change) Change {
@@ -123,22 +111,3 @@ func toChange(c *pb.Change) Change {
 	}
 	return change
 }
-
-// Next waits for the next batch. It returns false after Close or an error.
-func (w *Watcher) Next() bool {
-	for w.unread && !w.feed.closed.Load() || w.receive() {
-		if w.unread = false; len(w.batch.Changes) > 0 || w.batch.Reset || w.options.Progress > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// Batch returns the current batch.
-func (w *Watcher) Batch() Batch { return w.batch }
-
-// Err returns the error that ended the watch, or nil if Close did.
-func (w *Watcher) Err() error { return public(w.feed.err) }
-
-// Close ends the watch, and interrupts Next.
-func (w *Watcher) Close() { w.feed.close() }

@@ -5,7 +5,6 @@ package lightcone
 import (
 	"context"
 	"io"
-	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,19 +20,6 @@ const (
 	watchdogTick = 100 * time.Millisecond
 	busyDiscount = 20 // how much slower patience runs out while the connection is busy
 )
-
-type traceparentKey struct{}
-
-var traceparentPattern = regexp.MustCompile(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
-
-// WithTraceparent returns a context whose calls carry a W3C trace context. As that standard asks,
-// a malformed value is ignored.
-func WithTraceparent(ctx context.Context, traceparent string) context.Context {
-	if !traceparentPattern.MatchString(traceparent) {
-		return ctx
-	}
-	return context.WithValue(ctx, traceparentKey{}, traceparent)
-}
 
 // limits says how long to wait for a node.
 type limits struct {
@@ -64,9 +50,6 @@ func (p *pool) open(ctx context.Context, c *conn, method string, l *limits) (*st
 	}
 	if c.token != "" {
 		md.Set("authorization", "Bearer "+c.token)
-	}
-	if traceparent, ok := ctx.Value(traceparentKey{}).(string); ok {
-		md.Set("traceparent", traceparent)
 	}
 	s := &stream{conn: c}
 	s.ctx, s.cancel = context.WithCancel(metadata.NewOutgoingContext(ctx, md))

@@ -15,16 +15,14 @@ const cancelGrace = time.Second // for a handler to return after its context has
 
 // WorkOptions configures DB.Work.
 type WorkOptions struct {
-	// Concurrency is the maximum number of running handlers. The default is 1.
-	Concurrency int
-	// Prefetch is the maximum number of running and waiting messages. The default is Concurrency.
-	Prefetch int
+	// Concurrency is the maximum number of running handlers, up to 4096. The default is 1.
+	Concurrency uint32
 	// Timeout is how long a handler may run. The default is 1h. After that, its context ends. If
 	// it still does not return, it is reported, its message is retried, and it loses its slot.
 	Timeout time.Duration
 	// MaxHung is how many handlers may still be running past their timeout before Work fails with
 	// ErrResourceExhausted. The default is 16 more than Concurrency.
-	MaxHung int
+	MaxHung uint32
 	// OnError receives the errors of handlers, and outages with a nil message. It may be called
 	// concurrently, and must not close the DB. By default the errors are logged.
 	OnError func(err error, m *Message)
@@ -55,7 +53,7 @@ func (db *DB) Work(ctx context.Context, topic string, options WorkOptions, handl
 	defer stop()
 	var err *Error
 	w.stop = stop
-	w.consumer, err = db.subscribe(taking, topic, ConsumeOptions{w.Prefetch, forever}, func(err error) { w.OnError(err, nil) })
+	w.consumer, err = db.subscribe(taking, topic, w.Concurrency, forever, func(err error) { w.OnError(err, nil) })
 	if err == nil {
 		err = w.run(detached{ctx})
 	}
@@ -71,18 +69,9 @@ func (db *DB) Work(ctx context.Context, topic string, options WorkOptions, handl
 }
 
 func (w *worker) setDefaults(db *DB) *Error {
-	if w.Concurrency == 0 {
-		w.Concurrency = 1
-	}
-	if w.Prefetch == 0 {
-		w.Prefetch = w.Concurrency
-	}
-	if w.MaxHung == 0 {
-		w.MaxHung = w.Concurrency + 16
-	}
-	if w.Timeout == 0 {
-		w.Timeout = time.Hour
-	}
+	w.Concurrency = firstOf(w.Concurrency, 1)
+	w.MaxHung = firstOf(w.MaxHung, w.Concurrency+16)
+	w.Timeout = shorter(firstOf(w.Timeout, time.Hour), forever)
 	if w.OnError == nil {
 		w.OnError = func(err error, m *Message) {
 			if m != nil {
@@ -91,10 +80,6 @@ func (w *worker) setDefaults(db *DB) *Error {
 			db.logf("lightcone: worker: %v", err)
 		}
 	}
-	if w.handler == nil || w.Concurrency < 0 || w.MaxHung < 0 || w.Prefetch < w.Concurrency {
-		return invalid("Work needs a handler, options that are not negative, and a Prefetch of at least Concurrency")
-	}
-	w.Timeout = shorter(w.Timeout, forever)
 	_, err := millis("Timeout", w.Timeout, forever)
 	return err
 }
@@ -108,12 +93,7 @@ func (w *worker) run(ctx context.Context) *Error {
 		m, err := w.consumer.take()
 		if m == nil {
 			running.Wait()
-			if failure := w.failure.Load(); failure != nil {
-				return failure
-			} else if err == nil {
-				return errClosed()
-			}
-			return err
+			return firstOf(w.failure.Load(), err, errClosed())
 		}
 		running.Add(1)
 		go func() {

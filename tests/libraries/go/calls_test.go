@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,10 +21,9 @@ func TestValuesAndRanges(t *testing.T) {
 	buffer := []byte("old")
 	put := lightcone.Put(key("a", 1), buffer)
 	copy(buffer, "new")
-	at := must(db.Commit(ctx, put, lightcone.Put(key("a", 2), nil), lightcone.PutJSON(key("a\x00"), []int{7}), lightcone.AddElement("set", "x")))
+	at := must(db.Commit(ctx, put, lightcone.Put(key("a", 2), nil), lightcone.PutJSON(key("a\x00"), []int{7})))
 	equal(t, [][]byte{must(db.Get(ctx, key("a", 1))), must(db.Get(ctx, key("a", 2))), must(db.Get(ctx, "none"))}, [][]byte{[]byte("old"), {}, nil})
-	equal(t, must(lightcone.Elements(must(db.Get(ctx, "set")))), []string{"x"})
-	for _, option := range []lightcone.ReadOption{lightcone.Session(), lightcone.Strict(), lightcone.ReadIndex(), lightcone.At(at), lightcone.AtLeast(at)} {
+	for _, option := range []lightcone.ReadOption{{}, lightcone.At(at)} {
 		var numbers []int
 		equal(t, []any{must(db.GetJSON(ctx, key("a\x00"), &numbers, option)), numbers}, []any{true, []int{7}})
 	}
@@ -34,8 +35,9 @@ func TestValuesAndRanges(t *testing.T) {
 	}
 	fails(t, failure(db.Scan(ctx, tuples.From(key(1))).All()), lightcone.ErrInvalidArgument, "outside")
 	fails(t, failure(db.Clear(ctx, lightcone.Prefix(""))), lightcone.ErrInvalidArgument, "unbounded")
-	fails(t, failure(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{TTL: time.Hour})), lightcone.ErrFailedPrecondition, "exists")
-	equal(t, []bool{must(db.DeleteTopic(ctx, "jobs", false)), must(db.DeleteTopic(ctx, "jobs", false))}, []bool{true, false})
+	equal(t, []bool{must(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{})), must(db.CreateTopic(ctx, "jobs"))}, []bool{false, false})
+	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(0), lightcone.Max(1))), lightcone.ErrConditionFailed, "")
+	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(3), lightcone.Max(1))), lightcone.ErrInvalidArgument, "")
 }
 
 func TestATransactionScansSeveralPagesAndIsSharedByGoroutines(t *testing.T) {
@@ -71,6 +73,7 @@ func TestAnIgnoredErrorFailsTheTransaction(t *testing.T) {
 		"chan":     func(txn *lightcone.Txn) { txn.PutJSON("credit", make(chan int)) },
 		"4096":     func(txn *lightcone.Txn) { txn.Get(ctx, strings.Repeat("k", 4097)) },
 		"canceled": func(txn *lightcone.Txn) { txn.Get(canceled, "credit") },
+		"as JSON":  func(txn *lightcone.Txn) { txn.GetJSON(ctx, "debit", new(int)) },
 		"limit":    func(txn *lightcone.Txn) { txn.Scan(ctx, lightcone.Range{}, lightcone.Limit(0)) },
 	} {
 		_, err := db.Transact(ctx, func(txn *lightcone.Txn) error {
@@ -141,8 +144,8 @@ func TestAWatchStartsWithTheRowsAndEndsWithItsContext(t *testing.T) {
 	watching, cancel := context.WithCancel(ctx)
 	w := must(db.Watch(watching, lightcone.Range{}, lightcone.WatchOptions{Initial: true, OldValues: true}))
 	second := must(db.Delete(ctx, "a"))
-	equal(t, []any{w.Next(), w.Batch().Reset, w.Batch().Changes}, []any{true, true, []lightcone.Change{{Key: "a", Value: []byte("1"), Timestamp: first}}})
-	equal(t, []any{w.Next(), w.Batch().Reset, w.Batch().Changes}, []any{true, false, []lightcone.Change{{Key: "a", OldValue: []byte("1"), Timestamp: second}}})
+	equal(t, []any{w.Next(), w.Item().Reset, w.Item().Changes}, []any{true, true, []lightcone.Change{{Key: "a", Value: []byte("1"), Timestamp: first}}})
+	equal(t, []any{w.Next(), w.Item().Reset, w.Item().Changes}, []any{true, false, []lightcone.Change{{Key: "a", OldValue: []byte("1"), Timestamp: second}}})
 	go cancel()
 	equal(t, w.Next(), false)
 	fails(t, w.Err(), context.Canceled, "")
@@ -161,10 +164,11 @@ func TestALockAndItsContexts(t *testing.T) {
 	err := failure(db.Lock(waiting, "lock", lightcone.LockOptions{}))
 	fails(t, err, context.DeadlineExceeded, "")
 	fails(t, failure(db.TryLock(ctx, "lock", lightcone.LockOptions{})), lightcone.ErrConditionFailed, "first")
-	equal(t, []any{lock.Held(), must(db.Leader(ctx, "lock")).Text}, []any{true, "first"})
+	holders := db.Observe(ctx, "lock")
+	equal(t, []any{lock.Held(), holders.Next(), holders.Item().Text}, []any{true, true, "first"})
 	must(db.Commit(ctx, lock.Condition(), lightcone.Delete("guarded")))
 	equal(t, lock.Unlock(acquiring), nil)
-	equal(t, []any{lock.Context().Err(), must(db.Leader(ctx, "lock")) == nil}, []any{context.Canceled, true})
+	equal(t, []any{lock.Context().Err(), holders.Next(), holders.Item() == nil}, []any{context.Canceled, true, true})
 	fails(t, failure(db.Commit(ctx, lock.Condition(), lightcone.Delete("guarded"))), lightcone.ErrConditionFailed, "lock")
 }
 
@@ -187,4 +191,100 @@ func TestCloseEndsEverything(t *testing.T) {
 	fails(t, failure(db.Get(ctx, "k")), lightcone.ErrCanceled, "closed")
 	fails(t, consumer.Message().Ack(), lightcone.ErrFailedPrecondition, "closed")
 	equal(t, []any{lock.Held(), consumer.Next(), must(open(t, node).Backlog(ctx, "jobs")).Pending}, []any{false, false, int64(0)})
+}
+
+func TestAForgottenIteratorEndsItsStream(t *testing.T) {
+	db := fresh(t)
+	for _, key := range []string{"a", "b", "c", "d", "e", "f"} {
+		must(db.Put(ctx, key, make([]byte, 1<<20)))
+	}
+	streams := func() int { return strings.Count(stacks(), "lightcone.(*call).open.func") }
+	rows, watcher, observer := db.Scan(ctx, lightcone.Range{}), must(db.Watch(ctx, lightcone.Key("k"), lightcone.WatchOptions{})), db.Observe(ctx, "lock")
+	equal(t, []bool{rows.Next(), observer.Next()}, []bool{true, true})
+	eventually(t, "the streams", func() bool { return streams() == 3 })
+	runtime.KeepAlive([]any{rows, watcher, observer})
+	eventually(t, "the streams to end", func() bool { runtime.GC(); return streams() == 0 })
+}
+
+// Regression: the error named the first key, even if it was only tested. Settle needs a write grant for it.
+func TestAnUnknownOutcomeNamesAWrittenKey(t *testing.T) {
+	db, tunnel, result := fresh(t), newTunnel(t), make(chan error)
+	remote := open(t, tunnel.address)
+	equal(t, remote.Ping(ctx), nil)
+	canceled, cancel := context.WithCancel(ctx)
+	tunnel.mute.Store(true)
+	go func() {
+		result <- failure(remote.Commit(canceled, lightcone.IfAbsent("tested"), lightcone.Put("written", nil)))
+	}()
+	eventually(t, "the commit", func() bool { return must(db.Get(ctx, "written")) != nil })
+	cancel()
+	equal(t, (<-result).(*lightcone.Error).Key, "written")
+}
+
+// Regression: the outer transactions took all slots of the queue, and the inner ones waited for them.
+func TestNestedTransactionsDoNotDeadlock(t *testing.T) {
+	const count = 256
+	db, results := fresh(t), make(chan error)
+	var started sync.WaitGroup
+	started.Add(count)
+	for i := 0; i < count; i++ {
+		go func() {
+			results <- failure(db.Transact(ctx, func(*lightcone.Txn) error {
+				started.Done()
+				started.Wait()
+				return failure(db.Transact(ctx, func(txn *lightcone.Txn) error { return failure(txn.Get(ctx, "k")) }))
+			}))
+		}()
+	}
+	for i := 0; i < count; i++ {
+		equal(t, <-results, nil)
+	}
+}
+
+func TestAPanicRollsBack(t *testing.T) {
+	db := fresh(t)
+	defer func() {
+		equal(t, recover(), "bad luck")
+		must(db.Put(ctx, "locked", nil))
+		equal(t, keysOf(db), []string{"locked"})
+	}()
+	db.Transact(ctx, func(txn *lightcone.Txn) error {
+		txn.Put("debit", nil)
+		must(txn.Get(ctx, "locked", lightcone.ForUpdate()))
+		panic("bad luck")
+	})
+}
+
+func TestOutcomesAreHonestWhileCallsAreCanceledAndTheDBCloses(t *testing.T) {
+	db, remote := fresh(t), open(t, node)
+	var applied, calls atomic.Int64
+	var callers sync.WaitGroup
+	call := func(i int64) (err error) {
+		short, cancel := context.WithTimeout(ctx, 50*time.Microsecond<<(i%13))
+		defer cancel()
+		if i%2 == 0 {
+			return failure(remote.Commit(short, lightcone.Add("n", 1)))
+		}
+		return failure(remote.Transact(short, func(txn *lightcone.Txn) error {
+			txn.Get(short, "other")
+			return txn.Write(lightcone.Add("n", 1))
+		}))
+	}
+	for g := 0; g < 8; g++ {
+		callers.Add(1)
+		go func() {
+			defer callers.Done()
+			for i := calls.Add(1); i < 650 || applied.Load() == 0; i = calls.Add(1) {
+				if i > 600 && applied.Load() > 0 {
+					remote.Close()
+				}
+				var e *lightcone.Error
+				if err := call(i); !errors.As(err, &e) || e.Status == lightcone.ErrUnknownOutcome && must(db.Settle(ctx, e.TxnID, e.Key)) != 0 {
+					applied.Add(1)
+				}
+			}
+		}()
+	}
+	callers.Wait()
+	equal(t, must(db.Increment(ctx, "n", 0)), applied.Load())
 }

@@ -60,9 +60,11 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
+func keyspace() string { return fmt.Sprintf("go%d-%d", os.Getpid(), keyspaces.Load()) }
+
 // open connects to the latest keyspace. When the test ends, no goroutine of the client may be left.
 func open(t *testing.T, addresses string, options ...lightcone.Option) *lightcone.DB {
-	url := fmt.Sprintf("lightcone://%s/go%d-%d", addresses, os.Getpid(), keyspaces.Load())
+	url := fmt.Sprintf("lightcone://%s/%s", addresses, keyspace())
 	db := must(lightcone.Open(url, append([]lightcone.Option{lightcone.WithTimeout(patience)}, options...)...))
 	t.Cleanup(func() { equal(t, db.Close(), nil) })
 	return db
@@ -78,7 +80,7 @@ func fresh(t *testing.T, options ...lightcone.Option) *lightcone.DB {
 	keyspaces.Add(1)
 	db := open(t, node, options...)
 	must(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{}))
-	must(db.CreateTopic(ctx, "jobs", lightcone.TopicOptions{}))
+	must(db.CreateTopic(ctx, "jobs"))
 	return db
 }
 
@@ -96,9 +98,9 @@ func keysOf(db *lightcone.DB) (keys []string) {
 
 // tunnel forwards to the node, and can swallow its responses.
 type tunnel struct {
-	address string
-	mute    atomic.Bool
-	dropped atomic.Int64
+	address  string
+	mute     atomic.Bool
+	refusals atomic.Int64 // connections to close at once
 }
 
 func newTunnel(t *testing.T) *tunnel {
@@ -107,6 +109,10 @@ func newTunnel(t *testing.T) *tunnel {
 	tun := &tunnel{address: listener.Addr().String()}
 	go func() {
 		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+			if tun.refusals.Add(-1) >= 0 {
+				client.Close()
+				continue
+			}
 			client, server := client, must(net.Dial("tcp", node))
 			go func() { io.Copy(server, client); server.Close() }()
 			go func() { io.Copy(muted{client, tun}, server); client.Close() }()
@@ -122,7 +128,6 @@ type muted struct {
 
 func (m muted) Write(p []byte) (int, error) {
 	if m.tunnel.mute.Load() {
-		m.tunnel.dropped.Add(1)
 		return len(p), nil
 	}
 	return m.Writer.Write(p)

@@ -3,7 +3,9 @@
 package idioms
 
 import (
+	"context"
 	"crypto/tls"
+	"encoding/base64"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -82,7 +84,7 @@ func TestAHomeIsChosenOnce(t *testing.T) {
 	fails(t, failure(db.CommitWithID(ctx, lightcone.NewTxnID(), lightcone.Add("n", 1))), lightcone.ErrInvalidArgument, "full name")
 	must(db.Transact(ctx, func(txn *lightcone.Txn) error { return txn.Write(lightcone.Add("n", 1)) }))
 	must(db.Commit(ctx, lightcone.Add("n", 1)))
-	equal(t, []any{must(db.Home(ctx)), string(must(db.Get(ctx, "n"))), keysOf(db)}, []any{"carts@region1", "2", []string{"n"}})
+	equal(t, []any{db.Keyspace(), string(must(db.Get(ctx, "n"))), keysOf(db)}, []any{"carts@region1", "2", []string{"n"}})
 	fails(t, failure(db.Lock(ctx, "lock", lightcone.LockOptions{})), lightcone.ErrInvalidArgument, "ordinary keyspace")
 }
 
@@ -105,4 +107,37 @@ func TestCallsBehindASlowQueueAreNotResent(t *testing.T) {
 		equal(t, <-results, nil)
 	}
 	equal(t, commits.Load(), int32(count))
+}
+
+// Regression: the application got CANCELLED when the cluster had aborted an attempt.
+func TestACommitOutlivesAnAbortedID(t *testing.T) {
+	fresh(t)
+	var commits atomic.Int32
+	db := open(t, proxy(t, func(w http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasSuffix(r.URL.Path, "/Commit") || commits.Add(1) > 2 {
+			return false
+		}
+		const detail = "\x0a\x09CANCELLED\x68\x06" // status, and ACTION_NEW_ID
+		w.Header().Set("Content-Type", "application/grpc")
+		w.Header().Set("Grpc-Status", "1")
+		w.Header().Set("Lightcone-Error-Bin", base64.RawStdEncoding.EncodeToString([]byte(detail)))
+		return true
+	}))
+	fails(t, failure(db.CommitWithID(ctx, lightcone.NewTxnID(), lightcone.Add("n", 1))), lightcone.ErrCanceled, "")
+	value, err := db.Increment(ctx, "n", 1)
+	equal(t, []any{value, err, commits.Load()}, []any{int64(1), nil, int32(3)})
+}
+
+// Regression: other nodes were tried only once, and then the upload was awaited for half a minute.
+func TestAFrozenNodeIsLeftOnceAnotherResponds(t *testing.T) {
+	fresh(t)
+	frozen, other := newTunnel(t), newTunnel(t)
+	db := open(t, frozen.address+","+other.address)
+	other.refusals.Store(1 << 30)
+	must(db.Put(ctx, "k", make([]byte, 1<<20)))
+	other.refusals.Store(2) // one dial, with its test for TLS
+	frozen.mute.Store(true)
+	short, cancel := context.WithTimeout(ctx, 25*time.Second)
+	defer cancel()
+	equal(t, failure(db.Put(short, "k", make([]byte, 1<<20))), nil)
 }

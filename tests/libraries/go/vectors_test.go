@@ -86,18 +86,14 @@ func TestTimesAreNotMisread(t *testing.T) {
 	for i, err := range []error{
 		failure(db.Put(ctx, "k", nil, lightcone.TTL(60))),
 		failure(db.Put(ctx, "k", nil, lightcone.TTL(0))),
-		failure(db.Put(ctx, "k", nil, lightcone.ExpiresAt(time.Time{}))),
-		failure(db.Put(ctx, "k", nil, lightcone.ExpiresAt(time.Unix(time.Now().UnixMilli(), 0)))),
-		failure(db.Increment(ctx, "k", 1, lightcone.TTL(-time.Second))),
 		failure(db.Commit(ctx, lightcone.Emit("jobs", "k", nil, lightcone.NotBefore(time.Time{})))),
+		failure(lightcone.TimestampOf(time.Unix(time.Now().UnixMilli(), 0))),
 		failure(db.Get(ctx, "k", lightcone.At(0))),
 		failure(db.Get(ctx, "k", lightcone.At(unix))),
 		failure(db.Get(ctx, "k", lightcone.MaxStaleness(5))),
 		failure(db.Watch(ctx, lightcone.Range{}, lightcone.WatchOptions{After: unix})),
 		failure(db.Lock(ctx, "k", lightcone.LockOptions{TTL: 15})),
 		failure(db.Lock(ctx, "k", lightcone.LockOptions{Wait: 15})),
-		failure(db.Consume(ctx, "jobs", lightcone.ConsumeOptions{Keepalive: 60})),
-		failure(db.CreateTopic(ctx, "jobs", lightcone.TopicOptions{Visibility: 30})),
 		failure(lightcone.Open("lightcone://127.0.0.1/k", lightcone.WithTimeout(30))),
 		db.Work(ctx, "jobs", lightcone.WorkOptions{Timeout: 60}, idle),
 	} {
@@ -105,8 +101,10 @@ func TestTimesAreNotMisread(t *testing.T) {
 		fails(t, err, lightcone.ErrInvalidArgument, "")
 	}
 	at := time.Now().Add(time.Hour).Truncate(time.Second).In(time.FixedZone("", 3600))
-	must(db.Put(ctx, "k", nil, lightcone.ExpiresAt(at)))
-	equal(t, must(db.GetRow(ctx, "k")).ExpiresAt.Time().Equal(at), true)
+	equal(t, must(lightcone.TimestampOf(at)).Time().Equal(at), true)
+	committed := must(db.Commit(ctx, lightcone.Put("k", nil, lightcone.TTL(time.Hour)), lightcone.Put("never", nil, lightcone.NoExpiry())))
+	rows := must(db.GetRows(ctx, []string{"k", "never"}))
+	equal(t, []any{rows[0].ExpiresAt.Time().Sub(committed.Time()), rows[1].ExpiresAt.Time().IsZero()}, []any{time.Hour, true})
 }
 
 func TestAProgramCanLinkItsOwnStubs(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"sort"
 	"strings"
 	"testing"
@@ -32,7 +34,7 @@ func work(db *lightcone.DB, options lightcone.WorkOptions, handler lightcone.Han
 
 func TestAWorkerAnswersForItsHandler(t *testing.T) {
 	db, reports := fresh(t), make(chan string, 9)
-	must(db.CreateTopic(ctx, "jobs", lightcone.TopicOptions{MaxRejections: 1}))
+	must(exec.Command(os.Getenv("LIGHTCONE"), "--address", node, "outbox", "topics", "alter", keyspace(), "jobs", "--refusals-max", "1").Output())
 	emit(db, "error", "panic", "reject", "consume")
 	report := func(err error, _ *lightcone.Message) { reports <- strings.Split(err.Error(), "\n")[0] }
 	stop := work(db, lightcone.WorkOptions{Concurrency: 3, OnError: report}, func(ctx context.Context, m *lightcone.Message) error {
@@ -54,8 +56,7 @@ func TestAWorkerAnswersForItsHandler(t *testing.T) {
 	sort.Strings(got)
 	equal(t, []any{got, len(reports), string(must(db.Get(ctx, "consumed")))}, []any{[]string{"no luck", "the handler panicked: bad luck"}, 0, "1"})
 	equal(t, must(db.RequeueDeadLetters(ctx, "jobs", lightcone.Range{})), 1)
-	pending := db.Pending(ctx, "jobs", lightcone.Range{})
-	equal(t, []any{pending.Next(), pending.Message().Key}, []any{true, "reject"})
+	equal(t, must(db.CancelMessages(ctx, "jobs", "reject")), 1)
 }
 
 func TestAStoppedWorkerFinishesItsJob(t *testing.T) {
@@ -63,7 +64,7 @@ func TestAStoppedWorkerFinishesItsJob(t *testing.T) {
 	emit(db, "a", "b")
 	working, cancel := context.WithCancel(ctx)
 	defer cancel()
-	equal(t, db.Work(working, "jobs", lightcone.WorkOptions{Prefetch: 2}, func(ctx context.Context, m *lightcone.Message) error {
+	equal(t, db.Work(working, "jobs", lightcone.WorkOptions{}, func(ctx context.Context, m *lightcone.Message) error {
 		cancel()
 		result = failure(db.Put(ctx, m.Key, nil))
 		return result
