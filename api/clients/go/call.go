@@ -143,7 +143,7 @@ func (c *call) open(method string) (*stream, *Error) {
 		return nil, err
 	}
 	p, conn := c.db.pool, c.conn
-	s, err := p.open(c.ctx, conn, method, c.limits())
+	s, err := p.open(c.ctx, conn, method)
 	if err != nil {
 		p.release(conn)
 		return nil, err

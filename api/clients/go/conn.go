@@ -37,7 +37,7 @@ type conn struct {
 	socket *socket
 	config *tls.Config // nil for plaintext
 	token  string
-	rtt    time.Duration // of the first Hello
+	rtt    time.Duration // of the first Hello; 0 until it has returned
 
 	ctx    context.Context // ends when the connection is closed
 	cancel context.CancelFunc
@@ -132,7 +132,7 @@ func (p *pool) connect(ctx context.Context, at endpoint, config *tls.Config, tok
 		c.close(failure.Message)
 		return nil, nil, failure
 	}
-	c.rtt = time.Since(began)
+	c.rtt = time.Since(began) + 1 // never 0
 	return c, hello, nil
 }
 

@@ -18,7 +18,8 @@ import (
 
 const (
 	watchdogTick = 100 * time.Millisecond
-	busyDiscount = 20 // how much slower patience runs out while the connection is busy
+	streamWait   = time.Second // until a connection counts as full
+	busyDiscount = 20          // how much slower patience runs out while the connection is busy
 )
 
 // limits says how long to wait for a node.
@@ -43,7 +44,7 @@ var endOfStream = nodeError(ErrUnavailable, "", "the stream ended early")
 
 var bidirectional = &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
 
-func (p *pool) open(ctx context.Context, c *conn, method string, l *limits) (*stream, *Error) {
+func (p *pool) open(ctx context.Context, c *conn, method string) (*stream, *Error) {
 	md := metadata.MD{} // replaces the caller's, which is meant for other services
 	if cluster := p.cluster.Load(); cluster != nil {
 		md.Set("lightcone-cluster", *cluster)
@@ -53,9 +54,21 @@ func (p *pool) open(ctx context.Context, c *conn, method string, l *limits) (*st
 	}
 	s := &stream{conn: c}
 	s.ctx, s.cancel = context.WithCancel(metadata.NewOutgoingContext(ctx, md))
-	defer s.watch(l)()
+	// NewStream blocks while the connection has all the streams that its peer allows, which watches
+	// may never give back. Later calls then get a connection of their own.
+	full := time.AfterFunc(streamWait, s.cancel)
+	if c.rtt == 0 { // The first Hello also waits for the handshake.
+		full.Reset(forever)
+	}
 	var err error
-	if s.grpc, err = c.grpc.NewStream(s.ctx, bidirectional, "/lightcone.v1."+method); err != nil {
+	s.grpc, err = c.grpc.NewStream(s.ctx, bidirectional, "/lightcone.v1."+method)
+	if !full.Stop() {
+		c.stale.Store(true)
+		e := nodeError(ErrUnavailable, c.address, "the connection accepts no more calls")
+		e.action = pb.Action_ACTION_SAME_NODE
+		return nil, e
+	}
+	if err != nil {
 		s.cancel()
 		e := s.failure(err, nil)
 		e.action = pb.Action_ACTION_NEXT_NODE // Nothing was sent.
@@ -145,7 +158,7 @@ func (s *stream) expect(response proto.Message, l *limits) *Error {
 // unary makes one attempt of a call. Every unary request leaves the client here, so this is the
 // place to multiplex them on a connection's Batch stream.
 func (p *pool) unary(ctx context.Context, c *conn, method string, request []byte, response proto.Message, l *limits) *Error {
-	s, err := p.open(ctx, c, method, l)
+	s, err := p.open(ctx, c, method)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,8 @@ import (
 	"lightcone"
 )
 
+const proxyStreams = 128 // per connection, as in nginx
+
 // proxy forwards the calls that intercept does not handle, and returns its address.
 func proxy(t *testing.T, intercept func(http.ResponseWriter, *http.Request) bool) string {
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node})
@@ -33,7 +35,7 @@ func proxy(t *testing.T, intercept func(http.ResponseWriter, *http.Request) bool
 		if !intercept(w, r) {
 			forward.ServeHTTP(w, r)
 		}
-	}), new(http2.Server)))
+	}), &http2.Server{MaxConcurrentStreams: proxyStreams}))
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String()
 }
@@ -140,4 +142,19 @@ func TestAFrozenNodeIsLeftOnceAnotherResponds(t *testing.T) {
 	short, cancel := context.WithTimeout(ctx, 25*time.Second)
 	defer cancel()
 	equal(t, failure(db.Put(short, "k", make([]byte, 1<<20))), nil)
+}
+
+// Regression: once watches had all streams of a busy connection, every call waited for a minute.
+func TestCallsContinueWhenAConnectionIsFull(t *testing.T) {
+	direct, db := fresh(t), open(t, proxy(t, func(http.ResponseWriter, *http.Request) bool { return false }))
+	short, cancel := context.WithTimeout(ctx, 45*time.Second)
+	defer cancel()
+	for i := 0; i < proxyStreams; i++ {
+		w := must(db.Watch(short, lightcone.Key("k"), lightcone.WatchOptions{}))
+		go w.All()
+	}
+	result := make(chan error, 1)
+	go func() { result <- failure(db.Get(short, "k")) }()
+	eventually(t, "the read", func() bool { return must(direct.Put(ctx, "k", make([]byte, 100))) != 0 && len(result) > 0 })
+	equal(t, <-result, nil)
 }
