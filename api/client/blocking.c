@@ -168,6 +168,13 @@ static bool lc_may_resend(const struct lc_admin_call *call, enum status st) {
     return st == STATUS_UNAVAILABLE && (lc_is_repeatable(call) || MUTANT(ADMIN_RESENT));
 }
 
+static bool lc_is_replaced(struct lc_node *node) {
+    (void)pthread_mutex_lock(&node->client->mu);
+    const bool is_replaced = lc__standby_replaces(node);
+    (void)pthread_mutex_unlock(&node->client->mu);
+    return is_replaced;
+}
+
 // Checks a node before a change is sent to it. Returns false if another should get the change.
 static bool lc_check(struct lc_node *node, uint64_t until_ns) {
     if (MUTANT(ADMIN_UNCHECKED)) { return true; }
@@ -180,10 +187,7 @@ static bool lc_check(struct lc_node *node, uint64_t until_ns) {
     if (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) { return false; }
     lc__link_checked(node->link, lc__is_serving(response));
     grpc_byte_buffer_destroy(response);
-    (void)pthread_mutex_lock(&node->client->mu);
-    const bool is_replaced = lc__standby_replaces(node);
-    (void)pthread_mutex_unlock(&node->client->mu);
-    return !is_replaced;
+    return !lc_is_replaced(node);
 }
 
 // Returns the end of the search for a better node than one that is not serving.
@@ -280,15 +284,16 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
                             struct slice request, ProtobufCMessage **out_response,
                             struct err *err) {
     ASSERT(!lc__is_own_thread(self));
-    struct lc_node *nodes[LC_NODES_MAX];
-    uint32_t count = lc_admin_nodes(self, call->node, nodes);
+    struct lc_node *nodes[LC_NODES_MAX + 1];
+    const uint32_t listed = lc_admin_nodes(self, call->node, nodes);
+    uint32_t count = listed;
     uint32_t timeout_ms = call->timeout_ms == 0 ? self->timeout_ms : call->timeout_ms;
     uint64_t until_ns = lc__now_ns() + timeout_ms * LC_MS;
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
     if (call->node != 0) { st = err_set(err, st, "node %u is not responding", call->node); }
     if (count == 0) { st = err_set(err, STATUS_NOT_FOUND, "unknown node %u", call->node); }
     const bool repeatable = lc_is_repeatable(call);
-    struct lc_link *links[LC_NODES_MAX];
+    struct lc_link *links[LC_NODES_MAX + 1];
     uint32_t failed = 0;
     for (uint32_t i = 0; i < count && (repeatable || lc__now_ns() < until_ns); i++) {
         const uint64_t connect_ns = lc__now_ns() + timeout_ms * LC_MS / LC_CONNECT_SHARE;
@@ -301,13 +306,16 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
             continue;
         }
         // The connection may be older than a freeze.
-        if (may_move && !repeatable && !lc_check(nodes[i], until_ns)) { continue; }
-        struct lc_blocking blocking = {.link = nodes[i]->link,
-                                       .node = repeatable && may_move ? nodes[i] : NULL,
-                                       .request = request,
-                                       .deadline_ns = until_ns};
-        st = lc_admin_at(&blocking, call, out_response, err);
-        if (!lc_may_resend(call, st)) { break; }
+        if (!may_move || repeatable || lc_check(nodes[i], until_ns)) {
+            struct lc_blocking blocking = {.link = nodes[i]->link,
+                                           .node = repeatable && may_move ? nodes[i] : NULL,
+                                           .request = request,
+                                           .deadline_ns = until_ns};
+            st = lc_admin_at(&blocking, call, out_response, err);
+            if (!lc_may_resend(call, st)) { break; }
+        }
+        // The nodes that seem to serve may be on the far side of a partition.
+        if (may_move && count == listed && lc_is_replaced(nodes[i])) { nodes[count++] = nodes[i]; }
     }
     return failed == count ? lc_unreached(links, count, st, err) : st;
 }

@@ -3,6 +3,7 @@
 import pathlib
 import subprocess
 import tempfile
+import threading
 import time
 
 from case import COMMANDS, SHORT, Case, Keyspace, add, for_clients, shared_cluster, start_cluster
@@ -144,6 +145,27 @@ class Recall:
         self.assertEqual([len(relay.requests("Watch")) for relay in (near, far)], [2, 0])
 
 
+class Minority:
+    # Regression: liblightcone gave up a read on its own side of a partition, for a node that it could no longer reach.
+    def test_a_read_returns_to_a_node_that_is_not_serving_if_no_other_responds(self):
+        def refuse(message):
+            message.refuse("UNAVAILABLE", "NEXT_NODE") if message.method == "Count" else message.forward()
+
+        def serve_late(message):
+            if message.method == "Check" and not message.is_request:
+                message.call.to_client.put(b"\x08\x02")  # NOT_SERVING
+            elif message.method == "Count" and len(near.requests("Count")) == 2:
+                has_ended.wait()
+            else:
+                message.forward()
+        has_ended = threading.Event()
+        db = self.connect(near := self.relay(refuse), far := self.relay(), timeout_ms=30000)
+        self.addCleanup(has_ended.set)
+        self.assertEqual(db("count", prefix=b"a")["count"], 0)
+        near.rule, far.rule = serve_late, far.freeze
+        self.assertEqual(db("count", prefix=b"a")["count"], 0)
+
+
 class ShellTest(Case):
     # Regression: a line for another address made the shell forget its own cluster.
     def test_later_lines_do_not_follow_the_address_to_another_cluster(self):
@@ -161,3 +183,4 @@ class ShellTest(Case):
 for_clients(globals(), Library)
 for_clients(globals(), Connections, COMMANDS)
 for_clients(globals(), Recall, ("C",), "Recall")
+for_clients(globals(), Minority, ("C",), "Minority")
