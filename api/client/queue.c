@@ -33,6 +33,7 @@ enum status lc_topic_backlog(struct lc_client *self, struct lc_topic topic, stru
     struct lc_keyspace_entry keyspace;
     Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
     request.keyspace = keyspace.name;
+    request.topic = (char *)topic.name;
     const struct lc_admin_call call = {"Outbox/Tally", .request = &request.base};
     ProtobufCMessage *response = NULL;
     enum status st = find_keyspace(self, topic.keyspace, &keyspace, err);

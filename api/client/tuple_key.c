@@ -8,7 +8,7 @@
 static void add(struct lc_tuple *self, struct lc_tuple_item item) {
     if (self->status != STATUS_OK) { return; }
     struct buf encoded;
-    buf_init(&encoded, LC_TUPLE_SIZE_MAX);
+    buf_init(&encoded, 3 * LC_TUPLE_SIZE_MAX);  // the writer reserves room to escape every byte
     self->status = lc__tuple_write(&(struct lc_tuple_writer){.out = &encoded}, item);
     if (self->status == STATUS_OK && encoded.size > LC_TUPLE_SIZE_MAX - self->size) {
         self->status = STATUS_RESOURCE_EXHAUSTED;

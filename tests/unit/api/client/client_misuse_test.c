@@ -113,12 +113,26 @@ static void test_a_tuple_returns_its_elements(void **state) {
     assert_int_equal(lc_tuple_key(&tuple, &key), STATUS_RESOURCE_EXHAUSTED);
 }
 
+// Regression: a string could have only half the size of a key.
+static void test_one_element_can_fill_a_tuple(void **state) {
+    (void)state;
+    uint8_t text[LC_TUPLE_SIZE_MAX];
+    memset(text, 'x', sizeof(text));
+    for (size_t size = sizeof(text) - 2; size < sizeof(text); size++) {
+        struct lc_tuple tuple = {0};
+        lc_tuple_add_string(&tuple, slice_make(text, size));
+        assert_int_equal(tuple.status,
+                         size + 2 <= LC_TUPLE_SIZE_MAX ? STATUS_OK : STATUS_RESOURCE_EXHAUSTED);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_BATCH(test_a_body_that_misuses_its_transaction_commits_nothing),
         WORLD_BATCH(test_a_unix_time_warns_once_per_unit),
         WORLD_BATCH(test_a_prefix_call_stays_inside_its_prefix),
         cmocka_unit_test(test_a_tuple_returns_its_elements),
+        cmocka_unit_test(test_one_element_can_fill_a_tuple),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
