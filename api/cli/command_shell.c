@@ -34,8 +34,8 @@ struct shell {
     bool connected;
     char keyspace[128];
     const char *url_keyspace;  // NULL = no URL is in use
-    struct lc_txn *txn;    // NULL = none is open
-    struct input *script;  // NULL on a terminal
+    struct lc_txn *txn;        // NULL = none is open
+    struct input *script;      // NULL on a terminal
     bool quits;
     bool aborted;  // an error has ended the transaction, and the user has not yet
     char prompt[SHELL_PROMPT_SIZE];
