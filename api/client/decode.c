@@ -11,6 +11,7 @@
 #include <grpc/slice.h>
 
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #define LC_DETAIL_KEY "lightcone-error-bin"
@@ -345,6 +346,14 @@ static bool lc_find_detail(const struct lc_ending *ending, struct lc_error *out)
     return false;
 }
 
+// gRPC has the same words for a response that exceeds the client's own limit.
+static bool lc_exceeds_remote_limit(struct slice message) {
+    char own[32];
+    const size_t size = (size_t)snprintf(own, sizeof(own), " vs. %d)", LC_MESSAGE_SIZE_MAX);
+    return slice_has_prefix(message, SLICE_LITERAL("Received message larger than max (")) &&
+           memcmp(message.data + message.size - size, own, size) != 0;
+}
+
 void lc__error_of_call(const struct lc_ending *ending, struct lc_error *out) {
     if (lc_find_detail(ending, out)) { return; }
     *out = (struct lc_error){.status = lc__status_of_code(ending->code),
@@ -354,6 +363,12 @@ void lc__error_of_call(const struct lc_ending *ending, struct lc_error *out) {
             .status = STATUS_RESOURCE_EXHAUSTED,
             .message = SLICE_LITERAL("a proxy refused the request as too large (HTTP status 413); "
                                      "raise its limit, such as nginx's client_max_body_size"),
+            .too_large = true};
+    } else if (lc_exceeds_remote_limit(out->message)) {
+        *out = (struct lc_error){
+            .status = STATUS_INVALID_ARGUMENT,
+            .message = SLICE_LITERAL("the request exceeds the size limit of the node (17 MiB) or "
+                                     "of a proxy; split it into smaller ones"),
             .too_large = true};
     }
 }

@@ -31,7 +31,7 @@ struct lc_error {
     struct slice retry;
     enum proto_action action;  // the node's, or else derived from the status
     bool has_action;           // it is the node's
-    bool too_large;            // for a proxy, which has not passed the whole request on
+    bool too_large;            // for a node or a proxy, which has dropped the request
     uint64_t limit;
     uint32_t retry_after_ms;
     uint32_t home;  // the first that the error lists; 0 = none
