@@ -129,12 +129,28 @@ test('a queued call honors its own timeout and signal', async (t) => {
   const proxy = await startProxy(t);
   await proxy.db.get('q');
   proxy.drops = 'responses';
-  const reads = Promise.all(Array.from({ length: 256 }, () => proxy.db.get('q')));
+  const reads = Promise.all(Array.from({ length: 1500 }, () => proxy.db.get('q')));
+  for (const call of [proxy.db.transact((txn) => txn.put('q', ''), { timeoutMs: 200 }), take(proxy.db.scan('q', { timeoutMs: 200 }))]
+    .map((it) => assert.rejects(it, { name: 'DeadlineExceeded', message: /queue/ }))) await call;
   await assert.rejects(proxy.db.put('q', '', { timeoutMs: 100 }), { name: 'DeadlineExceeded', message: /queue/ });
   await assert.rejects(proxy.db.put('q', '', { signal: AbortSignal.timeout(10) }), { name: 'TimeoutError' });
   proxy.reset();
   await reads;
   assert.equal(await db.get('q'), undefined);
+});
+
+// Regression: calls that waited for one key filled the window, and stopped all others.
+test('stalled calls do not hold up the rest', async () => {
+  for (const [count, size] of [[300, 1], [10, 1000000]]) {
+    let writes;
+    await db.transact(async (txn) => {
+      await txn.get('hot', { forUpdate: true });
+      let ended = 0;
+      writes = Promise.all(Array.from({ length: count }, () => db.put('hot', Buffer.alloc(size)).finally(() => { ended += 1; })));
+      assert.deepEqual([await db.get('cold'), ended], [undefined, 0]);
+    });
+    await writes;
+  }
 });
 
 // Regression: it was resent until the timeout, and then reported as an unreachable node.

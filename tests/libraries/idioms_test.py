@@ -239,16 +239,32 @@ class TransportTest(JobCase):
                 await asyncio.to_thread(wait, lambda: relay.calls["Read"] >= 2, 60, "two reads")
                 with self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue"):
                     await db.put("late", "", timeout=0.2)
+                with self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue"):
+                    await db.transact(lambda txn: txn.put("late", ""), timeout=0.2)
+                with self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue"):
+                    await anext(db.scan(timeout=0.2))
                 reads.pop().cancel()
                 await (await db.lock("lock")).release()
                 released.set()
-                self.assertEqual((await asyncio.gather(*reads), db._core.nodes.throttle.calls), ([None] * 5, 0))
+                self.assertEqual((await asyncio.gather(*reads), db._core.nodes.throttles.calls), ([None] * 5, 0))
         relay, released = self.relay(), threading.Event()
         self.addCleanup(released.set)
         relay.rules["Read"] = itertools.repeat(hold)
-        with mock.patch("lightcone.throttle.CALLS_MAX", 2):
+        with mock.patch.multiple("lightcone.throttle", CALLS_MAX=2, STALL=math.inf):
             asyncio.run(main())
         self.assertEqual(self.db.count(), 0)
+
+    # Regression: calls that waited for one key filled the window, and stopped all others.
+    def test_stalled_calls_do_not_hold_up_the_rest(self):
+        def body(txn):
+            txn.get("hot", for_update=True)
+            writes = [pool.submit(self.db.put, "hot", bytes(size)) for size in (1, 1, 1, 9000, 9000)]
+            wait(lambda: throttles.calls >= 3, 60, "a full window")
+            self.assertEqual((self.db.get("cold"), [it for it in writes if it.done()]), (None, []))
+        throttles = self.db._core.nodes.throttles
+        with mock.patch.multiple("lightcone.throttle", CALLS_MAX=2, BYTES_MAX=9000), concurrent.futures.ThreadPoolExecutor(5) as pool:
+            self.db.transact(body)
+        self.assertEqual((throttles.calls, throttles.bytes), (0, 0))
 
 
 if __name__ == "__main__":

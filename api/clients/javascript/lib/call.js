@@ -121,12 +121,12 @@ class Call {
   }
 
   async #send(link, method, request) {
-    const { throttle } = this.nodes;
+    const { throttles } = this.nodes;
     const wantedMs = SLOW_METHODS.includes(method) ? DAY_MS : this.#patienceMs + this.serverWaitMs + request.length / BYTES_PER_MS;
     const aloneMs = Math.max(1, Math.min(wantedMs, this.left())); // A call on its own needs no more time, and gets the node's verdict sooner.
-    const timeoutMs = throttle.calls > 1 ? Math.max(aloneMs, this.limit()) : aloneMs;
+    const timeoutMs = throttles.calls > 1 ? Math.max(aloneMs, this.limit()) : aloneMs;
     // HTTP/2 interleaves requests, so none may finish before those that were sent later.
-    const silenceMs = timeoutMs > aloneMs && (() => Math.max(aloneMs, this.#patienceMs + throttle.bytes / BYTES_PER_MS));
+    const silenceMs = timeoutMs > aloneMs && (() => Math.max(aloneMs, this.#patienceMs + throttles.bytes / BYTES_PER_MS));
     const began = performance.now();
     try {
       return await wire.unary(this.nodes, link, method, request, { timeoutMs, silenceMs, headers: this.#headers, signal: this.signal });
@@ -138,25 +138,26 @@ class Call {
     }
   }
 
-  async #queue(size) {
-    const { throttle } = this.nodes;
+  async #queue(throttle, size) {
     const began = performance.now();
     this.#link = undefined;
-    if (!await throttle.enter(size, this.left(), this)) throw new DeadlineExceeded("the call timed out in the client's queue, behind earlier calls");
+    const slot = await throttle.enter(size, this.left(), this);
+    if (!slot) throw new DeadlineExceeded("the call timed out in the client's queue, behind earlier calls");
     if (!this.isStrict) this.#deadline += Math.max(0, throttle.progressAt - began);
+    return slot;
   }
 
   async once(method, request) {
-    const { throttle } = this.nodes;
+    const throttle = this.nodes.throttles.of(request.length);
     const send = (link) => this.#send(link, method, request);
     if (this.isUrgent) return this.#connected(send);
-    if (!throttle.tryEnter(request.length)) await this.#queue(request.length);
+    const slot = throttle.tryEnter(request.length) ?? await this.#queue(throttle, request.length);
+    let response;
     try {
-      const response = await this.#connected(send);
-      throttle.progressAt = performance.now();
+      response = await this.#connected(send);
       return response;
     } finally {
-      throttle.leave(request.length);
+      slot.leave(response !== undefined);
     }
   }
 
@@ -173,10 +174,15 @@ class Call {
   }
 
   // Builds the request once the node is known. Without one, the stream is bidirectional.
-  open(method, build) {
+  async open(method, build) {
+    const { small } = this.nodes.throttles;
+    const slot = ['Transact', 'Scan'].includes(method) ? small.tryEnter(0) ?? await this.#queue(small, 0) : undefined;
     return this.#connected((link) => {
       const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
-      return new wire.Stream(this.nodes, link, method, build && this.addressed(build()), { timeoutMs, headers: this.#headers, signal: this.signal });
+      return new wire.Stream(this.nodes, link, method, build && this.addressed(build()), { timeoutMs, headers: this.#headers, signal: this.signal, slot });
+    }).catch((error) => {
+      slot?.leave();
+      throw error;
     });
   }
 

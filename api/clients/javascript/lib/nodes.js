@@ -8,7 +8,7 @@ const { HOST } = require('./credentials.js');
 const { Cancelled } = require('./errors.js');
 const { Failback } = require('./failback.js');
 const { secureCredentials } = require('./handshake.js');
-const { Throttle } = require('./throttle.js');
+const { Throttles } = require('./throttle.js');
 
 const OPTIONS = {
   'grpc.max_receive_message_length': 20 << 20,
@@ -44,7 +44,7 @@ class Nodes {
   atClose = new Set(); // functions that `close` calls and waits for
   roundTripsMs = new Map(); // by address
   homes = new Map(); // by bare name; an entry never changes
-  throttle = new Throttle();
+  throttles = new Throttles();
   #credentials;
   #address; // of the present or next link
   #failback = new Failback();

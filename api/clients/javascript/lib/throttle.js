@@ -1,53 +1,111 @@
 // SPDX-License-Identifier: Apache-2.0
-// Bounds the unary calls in flight, and admits the rest in order. A waiting call has no connection yet, so it can take any transport.
+// Bounds the requests in flight, and admits the rest in order. A waiting request has no connection yet, so it can take any transport.
+// A request that is stalled, as behind a lock or an unavailable shard, gives up its place, so that it does not hold up the others.
 'use strict';
 const { Notifier } = require('./abort.js');
 
 const CALLS_MAX = 256;
+const WITH_STALLED_MAX = 2048; // A node allows 4,096 calls per connection.
 const BYTES_MAX = 8 << 20; // A larger request runs alone.
+const SMALL_MAX = 4096; // bytes
+const STALL_MS = 1000; // at least
+const STALL_FACTOR = 4; // times the usual latency
+const TICK_MS = 250;
 
 class Throttle {
-  calls = 0;
   bytes = 0;
-  progressAt = -Infinity; // when a call last succeeded
+  progressAt = -Infinity; // when a request last succeeded
+  #latencyMs = 0; // a moving average
   #waiting = new Set(); // in order of arrival
+  #moving = new Set(); // in order of admission
+  #stalled = new Set();
+  #ticker;
 
-  #admits(size) {
-    if (this.calls > 0 && (this.calls >= CALLS_MAX || this.bytes + size > BYTES_MAX)) return false;
-    this.calls += 1;
-    this.bytes += size;
-    return true;
+  get calls() {
+    return this.#moving.size + this.#stalled.size;
+  }
+
+  #hasRoom(size) {
+    return this.calls === 0 || (this.#moving.size < CALLS_MAX && this.calls < WITH_STALLED_MAX && this.bytes + size <= BYTES_MAX);
+  }
+
+  #slot(size) {
+    const slot = { size, began: 0, admitted: undefined, leave: (hasSucceeded) => this.#leave(slot, hasSucceeded) };
+    return slot;
+  }
+
+  #admit(slot) {
+    slot.began = performance.now();
+    this.#moving.add(slot);
+    this.bytes += slot.size;
+    return slot;
   }
 
   #wake() {
-    for (const turn of this.#waiting) {
-      if (!this.#admits(turn.size)) break;
-      this.#waiting.delete(turn);
-      turn.admitted.notify();
+    const now = performance.now();
+    const ageMs = now - this.progressAt > STALL_MS ? STALL_MS : Math.max(STALL_MS, STALL_FACTOR * this.#latencyMs);
+    for (const slot of this.#moving) {
+      if (now - slot.began <= ageMs) break;
+      this.#moving.delete(slot);
+      this.#stalled.add(slot);
     }
+    for (const slot of this.#waiting) {
+      if (!this.#hasRoom(slot.size)) return;
+      this.#waiting.delete(slot);
+      this.#admit(slot).admitted.notify();
+    }
+    clearInterval(this.#ticker);
+    this.#ticker = undefined;
   }
 
+  // Does nothing the second time.
+  #leave(slot, hasSucceeded) {
+    if (hasSucceeded) {
+      this.progressAt = performance.now();
+      this.#latencyMs += (this.progressAt - slot.began - this.#latencyMs) / 16;
+    }
+    if (this.#moving.delete(slot) || this.#stalled.delete(slot)) this.bytes -= slot.size;
+    this.#waiting.delete(slot);
+    this.#wake();
+  }
+
+  skipQueue() {
+    return this.#admit(this.#slot(0));
+  }
+
+  // Returns a slot, or undefined if the request must wait.
   tryEnter(size) {
-    return this.#waiting.size === 0 && this.#admits(size);
+    return this.#waiting.size === 0 && this.#hasRoom(size) ? this.#admit(this.#slot(size)) : undefined;
   }
 
-  // Follows a failed `tryEnter`. Returns false on timeout or abort. Unless `isStrict`, the timeout restarts whenever another call succeeds.
+  // Follows a failed `tryEnter`. Returns undefined on timeout or abort. Unless `isStrict`, the timeout restarts whenever another request succeeds.
   async enter(size, timeoutMs, { isStrict, signal }) {
-    const turn = { size, admitted: new Notifier() };
+    const slot = Object.assign(this.#slot(size), { admitted: new Notifier() });
     const began = performance.now();
     const left = () => (isStrict ? began : Math.max(began, this.progressAt)) + timeoutMs - performance.now();
-    this.#waiting.add(turn);
-    while (this.#waiting.has(turn) && left() > 0 && !signal?.aborted) await turn.admitted.wait(signal, left());
-    if (!this.#waiting.delete(turn)) return true;
-    this.#wake();
-    return false;
-  }
-
-  leave(size) {
-    this.calls -= 1;
-    this.bytes -= size;
-    this.#wake();
+    this.#waiting.add(slot);
+    this.#ticker ??= setInterval(() => this.#wake(), TICK_MS);
+    while (this.#waiting.has(slot) && left() > 0 && !signal?.aborted) await slot.admitted.wait(signal, left());
+    return this.#waiting.has(slot) ? slot.leave() : slot;
   }
 }
 
-module.exports = { Throttle };
+// Small requests have a queue of their own, because a few stalled large ones can use up BYTES_MAX.
+class Throttles {
+  small = new Throttle();
+  large = new Throttle();
+
+  get calls() {
+    return this.small.calls + this.large.calls;
+  }
+
+  get bytes() {
+    return this.small.bytes + this.large.bytes;
+  }
+
+  of(size) {
+    return size <= SMALL_MAX ? this.small : this.large;
+  }
+}
+
+module.exports = { Throttles };

@@ -124,6 +124,7 @@ class Stream {
   #method;
   #call;
   #messages;
+  #slot; // held until the first response
   #isSilent = false;
   #sent = 0; // bytes
 
@@ -132,6 +133,7 @@ class Stream {
     this.link = link;
     this.#nodes = nodes;
     this.#method = method;
+    this.#slot = options.slot;
     this.#call = request
       ? link.client.makeServerStreamRequest(name, same, responseDeserialize, encode(method, request), ...settings(nodes, link, options))
       : link.client.makeBidiStreamRequest(name, same, responseDeserialize, ...settings(nodes, link, options));
@@ -160,9 +162,14 @@ class Stream {
       this.#isSilent = true;
       this.#call.cancel();
     });
-    const { value, done } = await this.#messages.next()
-      .catch((error) => { throw this.#explain(error); })
-      .finally(disarm);
+    // A transaction that has begun goes ahead of new ones.
+    const slot = this.#slot ?? (this.#method === 'Transact' ? this.#nodes.throttles.small.skipQueue() : undefined);
+    this.#slot = undefined;
+    const { value, done } = await this.#messages.next().catch((error) => {
+      slot?.leave();
+      throw this.#explain(error);
+    }).finally(disarm);
+    slot?.leave(!done);
     if (done) throw new Unavailable('the node closed the stream', { address: this.link.address });
     this.link.answers += 1;
     if (limitMs > 0) this.link.progressAt = performance.now();
@@ -179,6 +186,7 @@ class Stream {
 
   close() {
     this.#unsubscribe();
+    this.#slot?.leave();
     this.#call.cancel();
     this.#nodes.release(this.link, this.#call);
   }

@@ -12,6 +12,7 @@ from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSuppor
 from .expiry import Duration, to_seconds
 from .nodes import Link, Nodes
 from .runtime import Metadata
+from .throttle import Slot
 
 HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
 _PATIENCE = 3.0  # Seconds that a node gets for an answer. They double when they did not suffice.
@@ -112,13 +113,13 @@ class Call:
         return link
 
     async def _send(self, method: str, request: bytes) -> Any:
-        link, throttle = await self._connect(), self.nodes.throttle
+        link, throttles = await self._connect(), self.nodes.throttles
         alone = max(0.001, min(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, self.left()))
-        timeout = max(alone, self.limit()) if throttle.calls > 1 else alone  # A call on its own gets the node's verdict sooner.
+        timeout = max(alone, self.limit()) if throttles.calls > 1 else alone  # A call on its own gets the node's verdict sooner.
 
         def silence() -> float:
             """HTTP/2 interleaves requests, so none may finish before those that were sent later."""
-            return max(alone, self._patience + throttle.bytes / _BYTES_PER_SECOND)
+            return max(alone, self._patience + throttles.bytes / _BYTES_PER_SECOND)
         began = time.monotonic()
         try:
             return await wire.unary(self.nodes, link, method, request, timeout, self._metadata, silence if timeout > alone else None)
@@ -131,22 +132,25 @@ class Call:
         finally:
             self.nodes.give_back(link)
 
+    async def _queue(self, size: int) -> Slot:
+        self.nodes.runtime.check()
+        throttle, began = self.nodes.throttles.of(size), time.monotonic()
+        if not (slot := await throttle.enter(size, self.left(), self.is_strict)):
+            self._link = None
+            raise DeadlineExceeded("the call timed out in the client's queue, behind earlier calls")
+        if not self.is_strict:
+            self._deadline += max(0, throttle.progress_at - began)
+        return slot
+
     async def once(self, method: str, request: bytes) -> Any:
         if self.is_urgent:
             return await self._send(method, request)
-        self.nodes.runtime.check()
-        throttle, began = self.nodes.throttle, time.monotonic()
-        if not await throttle.enter(len(request), self.left(), self.is_strict):
-            self._link = None
-            raise DeadlineExceeded("the call timed out in the client's queue, behind earlier calls")
+        slot, response = await self._queue(len(request)), None
         try:
-            if not self.is_strict:
-                self._deadline += max(0, throttle.progress_at - began)
             response = await self._send(method, request)
-            throttle.progress_at = time.monotonic()
             return response
         finally:
-            throttle.leave(len(request))
+            slot.leave(has_succeeded=response is not None)
 
     async def ask(self, method: str, request: Any) -> Any:
         """Sends the same request until it has an answer."""
@@ -159,9 +163,17 @@ class Call:
 
     async def open(self, method: str, build: Callable[[], Any] | None = None) -> wire.Stream:
         """Builds the request once the node is known. Without one, the stream is bidirectional."""
-        link = await self._connect()
-        timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
-        return wire.Stream(self.nodes, link, method, build and self.addressed(build()), timeout, self._metadata)
+        slot = await self._queue(0) if method in ("Transact", "Scan") else None
+        try:
+            link = await self._connect()
+            timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
+            stream = wire.Stream(self.nodes, link, method, build and self.addressed(build()), timeout, self._metadata)
+        except BaseException:
+            if slot:
+                slot.leave()
+            raise
+        stream.slot = slot
+        return stream
 
     def leave_node(self) -> None:
         if self._link is not None:

@@ -17,7 +17,7 @@ from .credentials import HOST, Credentials, Files
 from .errors import Cancelled, LightconeError
 from .failback import Failback
 from .runtime import Flag, HealthCheck, Runtime
-from .throttle import Throttle
+from .throttle import Throttles
 
 if TYPE_CHECKING:
     from .subscription import Subscription
@@ -73,7 +73,7 @@ class Nodes:
         self.subscriptions: set["Subscription"] = set()  # to be flushed before closing
         self.newest = 0  # the largest timestamp of a commit or snapshot that was seen
         self.cluster = cluster
-        self.throttle = Throttle(runtime)
+        self.throttles = Throttles(runtime)
         self.homes: dict[str, pb.HomeRef] = {}  # by bare name; an entry never changes
         self.round_trips: dict[str, float] = {}  # by address, in seconds
         self._credentials = credentials

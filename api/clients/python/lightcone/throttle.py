@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bounds the unary calls in flight, and admits the rest in order. A waiting call has no connection yet, so it can take any transport."""
+"""Bounds the requests in flight, and admits the rest in order. A waiting request has no connection yet, so it can take any transport.
+
+A request that is stalled, as behind a lock or an unavailable shard, gives up its place, so that it does not hold up the others.
+"""
 import collections
 import threading
 import time
@@ -7,49 +10,116 @@ import time
 from .runtime import Flag, Runtime
 
 CALLS_MAX = 256
+WITH_STALLED_MAX = 2048  # A node allows 4,096 calls per connection.
 BYTES_MAX = 8 << 20  # A larger request runs alone.
+SMALL_MAX = 4096  # bytes
+STALL = 1.0  # seconds, at least
+_STALL_FACTOR = 4  # times the usual latency
+_TICK = 0.25
+
+
+class Slot:
+    def __init__(self, throttle: "Throttle", size: int) -> None:
+        self.throttle, self.size = throttle, size
+        self.began = 0.0
+        self.admitted: Flag | None = None
+
+    def leave(self, has_succeeded: bool = False) -> None:
+        self.throttle.leave(self, has_succeeded)
 
 
 class Throttle:
     def __init__(self, runtime: Runtime) -> None:
-        self.calls = 0
         self.bytes = 0
-        self.progress_at = 0.0  # when a call last succeeded
+        self.progress_at = 0.0  # when a request last succeeded
         self._runtime = runtime
-        self._waiting: collections.OrderedDict[Flag, int] = collections.OrderedDict()  # request sizes, in order of arrival
+        self._latency = 0.0  # a moving average
+        self._waiting: collections.OrderedDict[Slot, None] = collections.OrderedDict()  # in order of arrival
+        self._moving: collections.OrderedDict[Slot, None] = collections.OrderedDict()  # in order of admission
+        self._stalled: set[Slot] = set()
+        self._is_ticking = False
         self._lock = threading.RLock()
 
-    def _admits(self, size: int) -> bool:
-        if self.calls and (self.calls >= CALLS_MAX or self.bytes + size > BYTES_MAX):
-            return False
-        self.calls, self.bytes = self.calls + 1, self.bytes + size
-        return True
+    @property
+    def calls(self) -> int:
+        return len(self._moving) + len(self._stalled)
+
+    def _has_room(self, size: int) -> bool:
+        return not self.calls or (len(self._moving) < CALLS_MAX and self.calls < WITH_STALLED_MAX and self.bytes + size <= BYTES_MAX)
+
+    def _admit(self, slot: Slot) -> Slot:
+        slot.began, self._moving[slot] = time.monotonic(), None
+        self.bytes += slot.size
+        return slot
 
     def _wake(self) -> None:
-        while self._waiting and self._admits(self._waiting[turn := next(iter(self._waiting))]):
-            del self._waiting[turn]
-            turn.set()
+        now = time.monotonic()
+        age = STALL if now - self.progress_at > STALL else max(STALL, _STALL_FACTOR * self._latency)
+        while self._moving and now - next(iter(self._moving)).began > age:
+            self._stalled.add(self._moving.popitem(last=False)[0])
+        while self._waiting and self._has_room(next(iter(self._waiting)).size):
+            if admitted := self._admit(self._waiting.popitem(last=False)[0]).admitted:
+                admitted.set()
 
-    async def enter(self, size: int, timeout: float, is_strict: bool) -> bool:
-        """Returns False on timeout. Unless `is_strict`, the timeout restarts whenever another call succeeds."""
+    async def _tick(self) -> None:
+        while True:
+            await Flag(self._runtime.monitor()).wait(_TICK)
+            with self._lock:
+                self._wake()
+                self._is_ticking = bool(self._waiting)
+                if not self._is_ticking:
+                    return
+
+    def skip_queue(self) -> Slot:
         with self._lock:
-            if not self._waiting and self._admits(size):
-                return True
-            turn = Flag(self._runtime.monitor())
-            self._waiting[turn] = size
-        left, is_admitted = timeout, False
+            return self._admit(Slot(self, 0))
+
+    async def enter(self, size: int, timeout: float, is_strict: bool) -> Slot | None:
+        """Returns None on timeout. Unless `is_strict`, the timeout restarts whenever another request succeeds."""
+        slot, left, is_admitted = Slot(self, size), timeout, False
+        with self._lock:
+            if not self._waiting and self._has_room(size):
+                return self._admit(slot)
+            if not self._is_ticking:
+                self._runtime.spawn(self._tick, "throttle")
+                self._is_ticking = True
+            turn = slot.admitted = Flag(self._runtime.monitor())
+            self._waiting[slot] = None
         try:
             while left > 0 and not (is_admitted := await turn.wait(left)):
                 left = 0 if is_strict else self.progress_at + timeout - time.monotonic()
-            return is_admitted
+            return slot if is_admitted else None
         finally:
             if not is_admitted:
-                with self._lock:
-                    if self._waiting.pop(turn, None) is None:
-                        self.leave(size)
-                    self._wake()
+                slot.leave()
 
-    def leave(self, size: int) -> None:
+    def leave(self, slot: Slot, has_succeeded: bool) -> None:
+        """Does nothing the second time."""
         with self._lock:
-            self.calls, self.bytes = self.calls - 1, self.bytes - size
+            if has_succeeded:
+                self.progress_at = time.monotonic()
+                self._latency += (self.progress_at - slot.began - self._latency) / 16
+            if slot in self._moving or slot in self._stalled:
+                self.bytes -= slot.size
+            self._waiting.pop(slot, None)
+            self._moving.pop(slot, None)
+            self._stalled.discard(slot)
             self._wake()
+
+
+class Throttles:
+    """Small requests have a queue of their own, because a few stalled large ones can use up BYTES_MAX."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self.small, self.large = Throttle(runtime), Throttle(runtime)
+
+    @property
+    def calls(self) -> int:
+        return self.small.calls + self.large.calls
+
+    @property
+    def bytes(self) -> int:
+        return self.small.bytes + self.large.bytes
+
+    def of(self, size: int) -> Throttle:
+        return self.small if size <= SMALL_MAX else self.large

@@ -15,6 +15,7 @@ from . import lightcone_pb2 as pb
 from .errors import Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
 from .nodes import Link, Nodes
 from .runtime import HEALTH_CHECK, Metadata, Patience, ReadTimeout
+from .throttle import Slot
 
 _MESSAGE_MAX = 17 << 20  # A node's gRPC refuses more without a detail, which would look like a lost answer.
 _SERVICES = {
@@ -98,6 +99,7 @@ class Stream:
 
     def __init__(self, nodes: Nodes, link: Link, method: str, request: Any, timeout: float | None, metadata: Metadata) -> None:
         self.link = link
+        self.slot: Slot | None = None  # held until the first response
         self.has_finished = False  # the node responded to a half-close with OK
         self._nodes, self._method = nodes, method
         self._is_half_closed = False
@@ -127,6 +129,9 @@ class Stream:
         Waits for `patience` seconds, or for up to `limit` while other requests on the link get responses.
         """
         self._nodes.runtime.check()
+        slot, self.slot, message = self.slot, None, None
+        if not slot and self._method == "Transact":  # A transaction that has begun goes ahead of new ones.
+            slot = self._nodes.throttles.small.skip_queue()
         try:
             message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit)))
         except _FAILURES as error:
@@ -135,6 +140,9 @@ class Stream:
                 failure = Unavailable(f"the stream was reset after {self._sent} bytes; a proxy may limit its size, as nginx's "
                                       "client_max_body_size does", address=self.link.address)
             raise failure from None
+        finally:
+            if slot:
+                slot.leave(has_succeeded=message is not None)
         if message is None and not self._is_half_closed:
             raise Unavailable("the node closed the stream", address=self.link.address)
         self.has_finished = message is None
@@ -146,4 +154,6 @@ class Stream:
     def close(self) -> None:
         if not (sys.is_finalizing() or fork.is_unsafe) and self._closing.acquire(blocking=False):
             self._call.cancel()
+            if slot := self.slot:
+                slot.leave()
             self._nodes.give_back(self.link)
