@@ -42,6 +42,14 @@ test('a transaction cannot be used after its commit', async () => {
   assert.equal(await db.count('u/'), 3);
 });
 
+// Regression: the unhandled rejection ended the process.
+test('a branch that outlives a failed attempt may still write', async () => {
+  const txn = await db.transact((it) => Promise.reject(Object.assign(new Error(), { it }))).catch(({ it }) => it);
+  txn.put('v/1', '');
+  await assert.rejects(txn.put('v/2', ''), { name: 'FailedPrecondition' });
+  assert.equal(await db.count('v/'), 0);
+});
+
 test('close fails each write that it drops', async () => {
   const other = await open();
   await other.get('c/');

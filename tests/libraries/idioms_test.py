@@ -106,8 +106,12 @@ class UnfinishedTest(JobCase):
             tasks.append(asyncio.ensure_future(anext(txn.scan(), None)))
             await asyncio.sleep(0)
 
+        async def cancels_a_read(txn):
+            asyncio.create_task(txn.get("a")).cancel()
+
         async def main():
             async with lightcone.aio.connect(self.url(), timeout=120) as db:
+                await db.transact(cancels_a_read)
                 for mistake in (forgets_await, creates_a_task, leaves_a_read, leaves_a_scan):
                     with self.subTest(mistake.__name__), self.assertRaisesRegex(FailedPrecondition, "rolled back.*await"):
                         await db.transact(lambda txn: txn.put("debit", "") or mistake(txn))

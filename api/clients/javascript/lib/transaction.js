@@ -68,10 +68,10 @@ class Attempt {
     this.#check();
   }
 
-  // Where `transact` reports the failure, a write that is not awaited must not crash the process.
+  // Where `transact` reports a failure or retries, a write that is not awaited must not crash the process.
   write(mutation) {
     const written = this.#write(mutation);
-    if (this.#isUnfinished || !(this.#hasReturned || this.#isOver)) written.catch(() => {});
+    if (!this.#hasReturned || this.#isUnfinished || this.failure) written.catch(() => {});
     return written;
   }
 

@@ -143,9 +143,10 @@ class Attempt:
         """A transaction without writes and conditions needs no commit: it has read a single snapshot."""
         with self._monitor:
             self._has_returned = True
-            self._is_unfinished = self._readers > 0 or any(inspect.getcoroutinestate(it) != inspect.CORO_CLOSED for it in self.coroutines)
-        await self._call.nodes.runtime.yield_now()  # Tasks that the function has only created reveal themselves.
+            self._is_unfinished = self._readers > 0
+        await self._call.nodes.runtime.yield_now()  # Tasks that the function has only created reveal themselves, unless they are canceled.
         with self._monitor:
+            self._is_unfinished |= any(inspect.getcoroutinestate(it) != inspect.CORO_CLOSED for it in self.coroutines)
             self._check()
             if not self.firsts and not when:
                 self._is_over = True
