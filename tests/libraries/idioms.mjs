@@ -73,6 +73,15 @@ test('an overdue handler is aborted and loses its slot', async () => {
   assert.deepEqual([errors[0].name, signals[0].reason], ['DeadlineExceeded', errors[0]]);
 });
 
+// Regression: the unfinished job was acknowledged.
+test('a handler that returns at its signal is run again', async () => {
+  await db.createTopic('obeys', { visibilityMs: 1000 });
+  await db.commit([emit('obeys', 'a')]);
+  const stop = new AbortController();
+  await db.work('obeys', (job) => once(job.signal, 'abort').then(() => stop.abort()), { keepaliveMs: 1000, signal: stop.signal, onError() {} });
+  assert.equal((await db.backlog('obeys')).pending, 1);
+});
+
 test('too many hung handlers are an error', async () => {
   await db.createTopic('many', { visibilityMs: 1000 });
   await db.commit(Array.from({ length: 101 }, (_, n) => emit('many', [n])));

@@ -182,8 +182,8 @@ class OverdueTest(JobCase):
                 return stop.set()
             try:
                 await asyncio.Event().wait()
-            finally:
-                ends.append(sys.exception().__class__)
+            except BaseException as error:  # Regression: returning acknowledged the unfinished job.
+                ends.append(type(error))
 
         async def main():
             async with lightcone.aio.connect(self.url(), timeout=120) as db:
@@ -191,6 +191,7 @@ class OverdueTest(JobCase):
                 self.assertEqual((set(self.errors), set(ends)), ({lightcone.DeadlineExceeded}, {asyncio.CancelledError}))
         stop, ends = asyncio.Event(), []
         asyncio.run(main())
+        self.assertIn(b"hangs", self.waiting())
 
 
 class TransportTest(JobCase):

@@ -30,6 +30,7 @@ class Effect {
   }
 
   get signal() {
+    this.#overdue.isWatched = true;
     return this.#overdue.signal;
   }
 
@@ -124,7 +125,8 @@ async function work(call, topic, handler, { concurrency = 1, room = concurrency,
   async function run(lease, effect, overdue) {
     try {
       await handler(effect);
-      if (!lease.isAnswered) effect.done();
+      const mayHaveStopped = overdue.isReported && overdue.isWatched; // Returning is a usual way to obey a signal.
+      if (!lease.isAnswered && !mayHaveStopped) effect.done();
     } catch (error) {
       if (overdue.isReported && [error, error?.cause].includes(overdue.signal.reason)) return;
       if (!lease.isAnswered && !overdue.isReported) subscription.answer(lease, { laterMs: 0, reason: toReason(error) });

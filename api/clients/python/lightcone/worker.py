@@ -66,6 +66,7 @@ class _Slot:
     """A thread or task that runs one handler at a time."""
     cancel: Callable[[], object] = object
     message: Effect | None = None
+    is_interrupted: bool = False  # so the handler may return without having finished
 
 
 class Worker:
@@ -127,7 +128,7 @@ class Worker:
         self._slots.remove(slot)
         self._overdue.add(slot)
         self._subscription.renew()  # gives up the message
-        slot.cancel()
+        slot.is_interrupted = bool(slot.cancel())
         self._add_slot(slot.message)
 
     async def _report(self, overdue: Effect) -> None:
@@ -174,5 +175,5 @@ class Worker:
                 message.later(reason=f"{type(error).__name__}: {error}")
             await self._runtime.invoke(self._on_error, error, message)
         else:
-            if not message._is_answered:
+            if not (message._is_answered or slot.is_interrupted):
                 message.done()
