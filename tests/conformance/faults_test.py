@@ -275,6 +275,21 @@ class Faults(Sweeps, Outcomes):
         self.assertEqual(self.connect(self.relay(plan := Plan(("Scan", "response", 2), change_and_lose))).scan(), rows)
         self.assertTrue(plan.has_harmed)
 
+    # Regression: during an upgrade behind a proxy, the scan started over and repeated its rows.
+    def test_a_scan_resumes_on_a_node_that_ignores_its_cursor(self):
+        def downgrade(message):
+            if message.method == "Scan" and plan.has_harmed:
+                message.body.ClearField("cursor")
+            plan(message)
+        rows, plan = [(bytes([letter]), b"v") for letter in b"abijxy"], Plan(("Scan", "response", 2), Message.lose)
+        self.stored.write(dict(rows))
+        db = self.connect(self.relay(downgrade))
+        if self.client == "Go":  # It needs nodes of its own release.
+            self.fails("NOT_SUPPORTED", db.scan)
+        else:
+            self.assertEqual(db.scan(), rows)
+        self.assertTrue(plan.has_harmed)
+
     def test_a_watch_that_breaks_inside_a_commit_shows_it_once(self):
         db, keys = self.connect(self.relay(plan := Plan(("Watch", "response", 2), Message.lose))), [b"a%d" % number for number in range(8)]
         db("watch", name="watch", prefix=b"a")

@@ -8,10 +8,12 @@ const { pairOf } = require('./row.js');
 async function* pages(call, cursor, request) {
   let sent;
   let token;
+  let isResumed;
   // The node's cursor keeps the scan in its keyspace after a rename. Releases up to 0.3 need the remaining range instead.
   function resume() {
-    if (token?.length > 0 && !call.isNodeLegacy) return { ...sent, cursor: token, partialToken: request.partialToken };
-    [sent, token] = [{ ...request, ...cursor.range, limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true }, undefined];
+    isResumed = token?.length > 0;
+    if (isResumed) return { ...sent, cursor: token, partialToken: request.partialToken };
+    sent = { ...request, ...cursor.range, limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true };
     return sent;
   }
   call.signal?.throwIfAborted();
@@ -22,8 +24,9 @@ async function* pages(call, cursor, request) {
       stream = await call.open('Scan', resume);
       while (!cursor.isDone) {
         const page = await stream.receive(call.patience(), call.limit());
-        cursor.advance(page.rows.length, page);
         token = page.cursor;
+        if (isResumed && token.length === 0) break; // The node has ignored it. Behind a proxy, the greeting cannot tell.
+        cursor.advance(page.rows.length, page);
         if (request.at === '0') request.at = page.header.certificate?.timestamp ?? '0';
         call.nodes.observe(request.at);
         if (page.partialToken?.length > 0) request.partialToken = page.partialToken;

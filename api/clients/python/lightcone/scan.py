@@ -39,10 +39,10 @@ class Pages(Resumable):
 
     def _resume(self) -> pb.ScanRequest:
         """The node's cursor keeps the scan in its keyspace after a rename. Releases up to 0.3 need the remaining range instead."""
-        if self._cursor and not self._call.is_node_legacy:
+        if self._cursor:
             self._request.cursor = self._cursor
         else:
-            rest, self._cursor = self._remainder, b""
+            rest = self._remainder
             self._request = pb.ScanRequest(keyspace=self._call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
                                            one_snapshot=True, **self._snapshot)
         return self._request
@@ -50,6 +50,10 @@ class Pages(Resumable):
     async def _next_page(self) -> Any:
         if self._remainder.is_empty or (page := await self._receive()) is None:
             return None
+        if self._request.cursor and not page.cursor:  # The node has ignored it. Behind a proxy, the greeting cannot tell.
+            self._cursor = b""
+            self._disconnect()
+            return await self._next_page()
         self.timestamp = self.timestamp or page.header.certificate.timestamp
         self._snapshot = {"at": self.timestamp, "hlc": self._snapshot["hlc"]}
         self._call.nodes.observe(self.timestamp)
