@@ -120,7 +120,7 @@ class FaultTest(JobCase):
         async def body(txn):
             txn.put("a", "never")
             await txn.get("a", for_update=True)
-        for step, call in (("Commit", db.lock("lock", ttl=600)), ("Transact.get", db.transact(body))):
+        for step, call in (("Acquire", db.lock("lock", ttl=600)), ("Transact.get", db.transact(body))):
             relay.harms, relay.rules[step] = 0, iter([relay.after_the_answer(relay.freezes)])
             task = asyncio.create_task(call)
             while not relay.harms:

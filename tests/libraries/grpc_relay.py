@@ -46,7 +46,7 @@ class Relay(grpc.GenericRpcHandler):
         self.calls[name] += 1
         if name == "Transact":
             return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._transact(path, requests, context))
-        if name in ("Batch", "Scan", "Watch", "Subscribe"):
+        if name in ("Batch", "Scan", "Watch", "Subscribe", "Observe"):
             return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._answers(path, name, requests, context))
         return grpc.unary_unary_rpc_method_handler(
             lambda request, context: self._step(name, lambda: self._node.unary_unary(path)(request, timeout=60), context))
