@@ -49,8 +49,8 @@ test('scans have their prefix and all pages', async () => {
   const before = await db.commit(keys.map((key) => put(bytes(key), bytes(key))));
   for (const prefix of ['b', 'ba', 'ba\xff', '\xff', 'none']) {
     const rows = keys.filter((key) => key.startsWith(prefix)).map((key) => [bytes(key), bytes(key)]);
-    assert.deepEqual((await take(db.scan(bytes(prefix)))).map((row) => [...row]), rows);
-    assert.deepEqual((await db.transact((txn) => take(txn.scan(bytes(prefix))))).map((row) => [...row]), rows);
+    assert.deepEqual(await take(db.scan(bytes(prefix))), rows);
+    assert.deepEqual(await db.transact((txn) => take(txn.scan(bytes(prefix)))), rows);
   }
   await db.delete('bb');
   assert.deepEqual(await texts(db.scan('bb', { at: before })), [['bb', 'bb']]);

@@ -13,7 +13,12 @@ function fieldsOf(key, { value, expiresAt, version, others }) {
 
 const rowsOf = (keys, rows) => rows.map((row, i) => (row.found ? serializable(fieldsOf(keys[i], row)) : undefined));
 
-const pairOf = (row) => Object.assign([row.key, row.value], fieldsOf(row.key, row));
+// The fields are not enumerable, so that the pair compares and prints as [key, value].
+function pairOf(row) {
+  const pair = [row.key, row.value];
+  for (const [name, value] of Object.entries(fieldsOf(row.key, row))) Object.defineProperty(pair, name, { value });
+  return pair;
+}
 
 function elements(value = '', ...surplus) {
   optionsOf('elements', surplus);
