@@ -128,6 +128,8 @@ void data__explain_merge(const struct data_answer *answer, struct rpc_error *err
         data__explain_rejection(outcome.failed_condition, error);
         return;
     }
+    // A stored outcome has no exact cause. But a register has no limit to reach.
+    uint32_t merges = 0, registers = 0;
     struct command_commit_reader reader = command_commit_mutations(answer->commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         struct command_merge merge;
@@ -142,6 +144,11 @@ void data__explain_merge(const struct data_answer *answer, struct rpc_error *err
         }
         if (shard_key_is_in_home(mutation.key)) { error->reason = PROTO_REASON_WRONG_TYPE; }
         if (command_merge_is_counter(&merge)) { error->message = SLICE_LITERAL(DATA_COUNTER_TEXT); }
+        merges++;
+        registers += merge.type == COMMAND_MERGE_REGISTER;
+    }
+    if (merges > 0 && registers == merges) {
+        data__explain_rejection(COMMAND_REJECTED_WRONG_TYPE, error);
     }
 }
 
