@@ -9,11 +9,13 @@ from typing import Any
 from unittest import mock
 
 import lightcone
+from lightcone.lock import Ownership
 from lightcone.outcome import commit as send_commit
 
 from all_history import ABORTED, COMMITTED, REFUSED, UNKNOWN, Add, Commit, Consume, Emit, Expect, History, Member, Op, Put, Retry, Row, View
 
 Part = Any  # a lightcone.Mutation or a lightcone.Condition
+send_acquire = Ownership._acquire
 
 
 def _op_of(part: Part) -> Op:
@@ -53,9 +55,18 @@ class Recorder:
         self.unsettled: collections.deque[Commit] = collections.deque()
         self._firsts: dict[bytes, Commit] = {}
 
-    def installed(self) -> contextlib.AbstractContextManager[Any]:
-        """Hooks in below Database.commit, so that the history also has the commits that locks make in the background."""
-        return mock.patch("lightcone.outcome.commit", self._commit)
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        """Hooks in below Database.commit, so that the history also has the commits that locks make, in the background or in the node."""
+        with mock.patch("lightcone.outcome.commit", self._commit), mock.patch.object(Ownership, "_acquire", lambda *it: self._acquire(*it)):
+            yield
+
+    def _add(self, commit: Commit) -> None:
+        self.history.append(commit)
+        if commit.outcome == COMMITTED:
+            self.timestamps.append(commit.timestamp)
+        elif commit.outcome == UNKNOWN:
+            self.unsettled.append(commit)
 
     @contextlib.contextmanager
     def _recording(self, commit: Commit, first: Commit) -> Iterator[None]:
@@ -69,11 +80,7 @@ class Recorder:
         finally:
             commit.end = time.time()
             if commit is first:
-                self.history.append(commit)
-                if commit.outcome == COMMITTED:
-                    self.timestamps.append(commit.timestamp)
-                elif commit.outcome == UNKNOWN:
-                    self.unsettled.append(commit)
+                self._add(commit)
             elif commit.outcome in (COMMITTED, REFUSED):
                 self.history.append(Retry(first, commit))
 
@@ -89,6 +96,19 @@ class Recorder:
         finally:
             if commit.outcome in (COMMITTED, REFUSED):
                 self.answered.append(request)
+
+    async def _acquire(self, lock: Ownership, wait: float, txn_id: bytes) -> int:
+        commit = Commit(txn_id, [Expect(lock.key, None), _op_of(lock._put)], time.time(), key=lock.key)
+        try:
+            commit.timestamp = await send_acquire(lock, wait, txn_id)
+            commit.outcome = COMMITTED if commit.timestamp else REFUSED
+            return commit.timestamp
+        except lightcone.LightconeError:  # The lock may have been taken and given back.
+            commit.outcome = UNKNOWN
+            raise
+        finally:
+            commit.end = time.time()
+            self._add(commit)
 
     def transact(self, db: lightcone.Database, read: Callable[[lightcone.Transaction], list[View]], parts: list[Part]) -> None:
         """Records the last attempt. If an earlier one was applied too, the cluster will differ from the model."""
