@@ -151,8 +151,10 @@ test('a queued call honors its own timeout and signal', async (t) => {
   await assert.rejects(proxy.db.transact((txn) => txn.put('q', ''), { timeoutMs: 100 }), { message: /queue/ });
   await assert.rejects(take(proxy.db.scan('q', { timeoutMs: 100 })), { message: /queue/ });
   await assert.rejects(proxy.db.put('q', '', { signal: AbortSignal.timeout(10) }), { name: 'TimeoutError' });
+  const locks = Promise.allSettled(Array.from({ length: 600 }, (_, n) => proxy.db.lock(['lock', n], { waitMs: 0 }).then((it) => it.release())));
+  await assert.rejects(proxy.db.lock('q', { waitMs: 0, timeoutMs: 100 }), { message: /queue/ });
   proxy.reset();
-  await reads;
+  await Promise.all([reads, locks]);
   assert.equal(await db.get('q'), undefined);
 });
 

@@ -148,16 +148,16 @@ class Call {
   }
 
   async once(method, request) {
-    const throttle = this.nodes.throttles.of(request.length);
+    const throttle = this.nodes.throttles.of(method, request.length);
     const send = (link) => this.#send(link, method, request);
-    if (this.isUrgent) return this.#connected(send);
+    if (this.isUrgent && method !== 'Acquire') return this.#connected(send);
     const slot = throttle.tryEnter(request.length) ?? await this.#queue(throttle, request.length);
     let response;
     try {
       response = await this.#connected(send);
       return response;
     } finally {
-      slot.leave(response !== undefined);
+      slot.leave(response !== undefined && response.token !== '0');
     }
   }
 

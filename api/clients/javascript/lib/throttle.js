@@ -10,12 +10,14 @@ const BYTES_MAX = 8 << 20; // A larger request runs alone.
 const SMALL_MAX = 4096; // bytes
 const STALL_MS = 1000; // at least
 const STALL_FACTOR = 4; // times the usual latency
+const DECAY = 0.95;
 const TICK_MS = 250;
+const SILENT_STEP = 32; // Requests that count as stalled per tick if none succeeds, which may also be due to overload.
 
 class Throttle {
   bytes = 0;
   progressAt = -Infinity; // when a request last succeeded
-  #latencyMs = 0; // a moving average
+  #latencyMs = 0; // rises at once, and falls slowly
   #waiting = new Set(); // in order of arrival
   #moving = new Set(); // in order of admission
   #stalled = new Set();
@@ -41,11 +43,13 @@ class Throttle {
     return slot;
   }
 
-  #wake() {
+  #wake(silentStep = 0) {
     const now = performance.now();
-    const ageMs = now - this.progressAt > STALL_MS ? STALL_MS : Math.max(STALL_MS, STALL_FACTOR * this.#latencyMs);
+    const isSilent = now - this.progressAt > STALL_MS;
+    const ageMs = isSilent ? STALL_MS : Math.max(STALL_MS, STALL_FACTOR * this.#latencyMs);
+    const stalledMax = isSilent ? this.#stalled.size + silentStep : Infinity;
     for (const slot of this.#moving) {
-      if (now - slot.began <= ageMs) break;
+      if (now - slot.began <= ageMs || this.#stalled.size >= stalledMax) break;
       this.#moving.delete(slot);
       this.#stalled.add(slot);
     }
@@ -62,7 +66,7 @@ class Throttle {
   #leave(slot, hasSucceeded) {
     if (hasSucceeded) {
       this.progressAt = performance.now();
-      this.#latencyMs += (this.progressAt - slot.began - this.#latencyMs) / 16;
+      this.#latencyMs = Math.max(this.progressAt - slot.began, this.#latencyMs * DECAY);
     }
     if (this.#moving.delete(slot) || this.#stalled.delete(slot)) this.bytes -= slot.size;
     this.#waiting.delete(slot);
@@ -84,26 +88,28 @@ class Throttle {
     const began = performance.now();
     const left = () => (isStrict ? began : Math.max(began, this.progressAt)) + timeoutMs - performance.now();
     this.#waiting.add(slot);
-    this.#ticker ??= setInterval(() => this.#wake(), TICK_MS);
+    this.#ticker ??= setInterval(() => this.#wake(SILENT_STEP), TICK_MS);
     while (this.#waiting.has(slot) && left() > 0 && !signal?.aborted) await slot.admitted.wait(signal, left());
     return this.#waiting.has(slot) ? slot.leave() : slot;
   }
 }
 
-// Small requests have a queue of their own, because a few stalled large ones can use up BYTES_MAX.
+// Large requests have their own queue, because a few stalled ones can use up BYTES_MAX. So does Acquire, which may wait for long.
 class Throttles {
   small = new Throttle();
   large = new Throttle();
+  locks = new Throttle();
 
   get calls() {
-    return this.small.calls + this.large.calls;
+    return this.small.calls + this.large.calls + this.locks.calls;
   }
 
   get bytes() {
     return this.small.bytes + this.large.bytes;
   }
 
-  of(size) {
+  of(method, size) {
+    if (method === 'Acquire') return this.locks;
     return size <= SMALL_MAX ? this.small : this.large;
   }
 }

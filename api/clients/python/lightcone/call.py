@@ -132,9 +132,9 @@ class Call:
         finally:
             self.nodes.give_back(link)
 
-    async def _queue(self, size: int) -> Slot:
+    async def _queue(self, method: str, size: int) -> Slot:
         self.nodes.runtime.check()
-        throttle, began = self.nodes.throttles.of(size), time.monotonic()
+        throttle, began = self.nodes.throttles.of(method, size), time.monotonic()
         if not (slot := await throttle.enter(size, self.left(), self.is_strict)):
             self._link = None
             raise DeadlineExceeded("the call timed out in the client's queue, behind earlier calls")
@@ -143,14 +143,14 @@ class Call:
         return slot
 
     async def once(self, method: str, request: bytes) -> Any:
-        if self.is_urgent:
+        if self.is_urgent and method != "Acquire":
             return await self._send(method, request)
-        slot, response = await self._queue(len(request)), None
+        slot, response = await self._queue(method, len(request)), None
         try:
             response = await self._send(method, request)
             return response
         finally:
-            slot.leave(has_succeeded=response is not None)
+            slot.leave(has_succeeded=response is not None and (method != "Acquire" or response.token != 0))
 
     async def ask(self, method: str, request: Any) -> Any:
         """Sends the same request until it has an answer."""
@@ -163,7 +163,7 @@ class Call:
 
     async def open(self, method: str, build: Callable[[], Any] | None = None) -> wire.Stream:
         """Builds the request once the node is known. Without one, the stream is bidirectional."""
-        slot = await self._queue(0) if method in ("Transact", "Scan") else None
+        slot = await self._queue(method, 0) if method in ("Transact", "Scan") else None
         try:
             link = await self._connect()
             timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None

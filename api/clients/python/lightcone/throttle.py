@@ -15,7 +15,9 @@ BYTES_MAX = 8 << 20  # A larger request runs alone.
 SMALL_MAX = 4096  # bytes
 STALL = 1.0  # seconds, at least
 _STALL_FACTOR = 4  # times the usual latency
+_DECAY = 0.95
 _TICK = 0.25
+_SILENT_STEP = 32  # Requests that count as stalled per tick if none succeeds, which may also be due to overload.
 
 
 class Slot:
@@ -33,7 +35,7 @@ class Throttle:
         self.bytes = 0
         self.progress_at = 0.0  # when a request last succeeded
         self._runtime = runtime
-        self._latency = 0.0  # a moving average
+        self._latency = 0.0  # rises at once, and falls slowly
         self._waiting: collections.OrderedDict[Slot, None] = collections.OrderedDict()  # in order of arrival
         self._moving: collections.OrderedDict[Slot, None] = collections.OrderedDict()  # in order of admission
         self._stalled: set[Slot] = set()
@@ -52,11 +54,12 @@ class Throttle:
         self.bytes += slot.size
         return slot
 
-    def _wake(self) -> None:
+    def _wake(self, silent_step: int = 0) -> None:
         now = time.monotonic()
-        age = STALL if now - self.progress_at > STALL else max(STALL, _STALL_FACTOR * self._latency)
-        while self._moving and now - next(iter(self._moving)).began > age:
+        age, count = (STALL, silent_step) if now - self.progress_at > STALL else (max(STALL, _STALL_FACTOR * self._latency), len(self._moving))
+        while count > 0 and self._moving and now - next(iter(self._moving)).began > age:
             self._stalled.add(self._moving.popitem(last=False)[0])
+            count -= 1
         while self._waiting and self._has_room(next(iter(self._waiting)).size):
             if admitted := self._admit(self._waiting.popitem(last=False)[0]).admitted:
                 admitted.set()
@@ -65,7 +68,7 @@ class Throttle:
         while True:
             await Flag(self._runtime.monitor()).wait(_TICK)
             with self._lock:
-                self._wake()
+                self._wake(_SILENT_STEP)
                 self._is_ticking = bool(self._waiting)
                 if not self._is_ticking:
                     return
@@ -98,7 +101,7 @@ class Throttle:
         with self._lock:
             if has_succeeded:
                 self.progress_at = time.monotonic()
-                self._latency += (self.progress_at - slot.began - self._latency) / 16
+                self._latency = max(self.progress_at - slot.began, self._latency * _DECAY)
             if slot in self._moving or slot in self._stalled:
                 self.bytes -= slot.size
             self._waiting.pop(slot, None)
@@ -108,18 +111,18 @@ class Throttle:
 
 
 class Throttles:
-    """Small requests have a queue of their own, because a few stalled large ones can use up BYTES_MAX."""
+    """Large requests have their own queue, because a few stalled ones can use up BYTES_MAX. So does Acquire, which may wait for long."""
 
     def __init__(self, runtime: Runtime) -> None:
-        self.small, self.large = Throttle(runtime), Throttle(runtime)
+        self.small, self.large, self.locks = Throttle(runtime), Throttle(runtime), Throttle(runtime)
 
     @property
     def calls(self) -> int:
-        return self.small.calls + self.large.calls
+        return self.small.calls + self.large.calls + self.locks.calls
 
     @property
     def bytes(self) -> int:
         return self.small.bytes + self.large.bytes
 
-    def of(self, size: int) -> Throttle:
-        return self.small if size <= SMALL_MAX else self.large
+    def of(self, method: str, size: int) -> Throttle:
+        return self.locks if method == "Acquire" else self.small if size <= SMALL_MAX else self.large
