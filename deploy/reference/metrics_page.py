@@ -8,8 +8,7 @@ INTRO = """
 Each node exports these Prometheus metrics at `/metrics`. [Monitoring](../how-to/monitoring.md) explains the setup.
 
 Histogram buckets double from 64 us to 67 s. Gauges are refreshed every second; with 10,000 shards, shard gauges take
-4 s. A scrape never waits for the shard loop. No label identifies a shard, keyspace, topic or key, so cardinality does
-not grow with the data.
+4 s. A scrape never waits for the shard loop. Cardinality does not grow with the shards or keys.
 """
 # The title and notes of each section, by its first metric in metrics_list.h.
 SECTIONS = {

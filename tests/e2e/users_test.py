@@ -137,9 +137,9 @@ STRANGERS = {"nobody", "removed's token", "wrong token", "foreign"}
 ROWS = [
     ("grpc.health.v1.Health/Check", USERS | STRANGERS, b""),
     ("grpc.health.v1.Health/Watch", USERS | STRANGERS, b""),
-    (DATA + "Hello", USERS | STRANGERS, b""),
     ("grpc.reflection.v1.ServerReflection/ServerReflectionInfo", USERS, b"\x3a\x00"),
     ("grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", USERS, b"\x3a\x00"),
+    (DATA + "Hello", USERS | STRANGERS, b""),
     (DATA + "Read", READERS, read(b"k")),
     (DATA + "Scan", READERS, pb.ScanRequest(keyspace="shop")),
     (DATA + "Count", READERS, pb.CountRequest(keyspace="shop")),
