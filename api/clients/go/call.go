@@ -29,6 +29,7 @@ const (
 // call is one operation of the application over all of its attempts.
 type call struct {
 	db       *DB
+	pool     *pool
 	ctx      context.Context
 	timeout  time.Duration
 	deadline time.Time
@@ -44,7 +45,7 @@ type call struct {
 }
 
 func (db *DB) newCall(ctx context.Context) *call {
-	c := &call{db: db, ctx: ctx}
+	c := &call{db: db, pool: db.pool, ctx: ctx}
 	return c.restart(db.timeout)
 }
 
@@ -59,7 +60,7 @@ func (c *call) limits() *limits { return &limits{patience: c.patience + c.hold, 
 
 // interrupted returns an error if the context has ended or the database is closed.
 func (c *call) interrupted() *Error {
-	if c.db.pool.ctx.Err() != nil {
+	if c.pool.ctx.Err() != nil {
 		return errClosed()
 	}
 	return contextError(c.ctx)
@@ -117,14 +118,15 @@ func (c *call) once(method string, request, response proto.Message) *Error {
 	if err := c.connect(); err != nil {
 		return err
 	}
-	defer c.db.pool.release(c.conn)
+	defer c.pool.release(c.conn)
 	began := time.Now()
-	if err := c.db.pool.unary(c.ctx, c.conn, method, data, response, c.limits()); err != nil {
+	if err := c.pool.unary(c.ctx, c.conn, method, data, response, c.limits()); err != nil {
 		return err
 	}
 	if time.Since(began) > slowCall+c.hold+2*c.conn.rtt { // A queue is draining, so the others' turn will come.
 		c.conn.markBusy()
 	}
+	c.conn.served.Store(&began)
 	c.db.calls.progress()
 	c.db.note(response)
 	return nil
@@ -132,7 +134,7 @@ func (c *call) once(method string, request, response proto.Message) *Error {
 
 func (c *call) connect() (err *Error) {
 	if err = c.interrupted(); err == nil {
-		c.conn, err = c.db.pool.take(c.ctx, c.deadline)
+		c.conn, err = c.pool.take(c.ctx, c.deadline)
 	}
 	return err
 }
@@ -142,7 +144,7 @@ func (c *call) open(method string) (*stream, *Error) {
 	if err := c.connect(); err != nil {
 		return nil, err
 	}
-	p, conn := c.db.pool, c.conn
+	p, conn := c.pool, c.conn
 	s, err := p.open(c.ctx, conn, method)
 	if err != nil {
 		p.release(conn)
@@ -176,7 +178,7 @@ func (c *call) recover(err *Error) *Error {
 		c.db.home.CompareAndSwap(nil, err.detail.Homes[0])
 	case pb.Action_ACTION_NEXT_NODE, pb.Action_ACTION_RESOLVE:
 		if c.conn != nil {
-			c.db.pool.leave(c.conn)
+			c.pool.leave(c.conn)
 		}
 		if err.Status == ErrDeadlineExceeded || err.Status == ErrUnknownOutcome {
 			c.patience = shorter(2*c.patience, patienceMax)
@@ -202,7 +204,7 @@ func (c *call) recover(err *Error) *Error {
 	select {
 	case <-timer.C:
 	case <-c.ctx.Done():
-	case <-c.db.pool.ctx.Done():
+	case <-c.pool.ctx.Done():
 	}
 	return nil
 }
@@ -261,10 +263,10 @@ func (g *gate) put(c *call, queue chan<- struct{}) *Error {
 			entered = true
 		case <-timer.C:
 		case <-c.ctx.Done():
-		case <-c.db.pool.ctx.Done():
+		case <-c.pool.ctx.Done():
 		}
 		timer.Stop()
-		if at := g.progressAt.Load(); at != nil && at.After(began) || c.db.pool.busy() {
+		if at := g.progressAt.Load(); at != nil && at.After(began) || c.pool.busy() {
 			c.deadline = c.deadline.Add(time.Since(began))
 		}
 		if entered {

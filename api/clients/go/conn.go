@@ -44,7 +44,8 @@ type conn struct {
 	reason atomic.Pointer[string] // why it was closed
 	stale  atomic.Bool            // takes no new calls
 	busyAt atomic.Pointer[time.Time]
-	users  int // guarded by pool.mu
+	served atomic.Pointer[time.Time] // when the call that succeeded last was sent
+	users  int                       // guarded by pool.mu
 }
 
 // socket counts the bytes that cross a connection, which tells a slow node from a dead one.

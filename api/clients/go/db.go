@@ -32,6 +32,7 @@ type DB struct {
 	timeout     time.Duration
 	logf        func(format string, args ...any)
 	pool        *pool
+	renewals    *pool // for held locks, which must not wait behind streams or bulk data
 	calls, txns *gate
 	home        atomic.Pointer[pb.HomeRef] // never changes once it is set
 	latest      atomic.Uint64              // the highest commit or snapshot timestamp seen
@@ -87,7 +88,7 @@ func Open(url string, options ...Option) (*DB, error) {
 	if _, err := millis("the timeout", s.timeout, forever); err != nil {
 		return nil, err
 	}
-	p := &pool{names: t.addresses, lookup: net.DefaultResolver.LookupHost}
+	p := &pool{names: t.addresses, lookup: net.DefaultResolver.LookupHost, cluster: new(atomic.Pointer[string])}
 	if certs := firstOf(s.certs, t.certs, os.Getenv("LIGHTCONE_CERTS")); certs != "" {
 		if p.credentials, err = newCredentials(certs, firstOf(s.token, os.Getenv("LIGHTCONE_TOKEN"))); err != nil {
 			return nil, err
@@ -96,7 +97,7 @@ func Open(url string, options ...Option) (*DB, error) {
 		return nil, invalid("a token requires TLS: specify a directory that contains ca.crt")
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	return &DB{keyspace: t.keyspace, timeout: s.timeout, logf: s.logf, pool: p, calls: newGate(), txns: newGate(),
+	return &DB{keyspace: t.keyspace, timeout: s.timeout, logf: s.logf, pool: p, renewals: p.twin(), calls: newGate(), txns: newGate(),
 		consumers: map[*Consumer]struct{}{}, warned: map[string]bool{}}, nil
 }
 
@@ -130,6 +131,7 @@ func (db *DB) Close() error {
 		}
 	}
 	db.pool.close()
+	db.renewals.close()
 	return first
 }
 

@@ -116,6 +116,7 @@ func (l *Lock) acquire(ctx context.Context, request *pb.AcquireRequest) *Error {
 	}
 	l.token, l.value = Timestamp(response.Token), response.Value
 	l.db.observe(response.Token)
+	l.db.renewals.warm(l.db.pool)
 	if l.remaining() < l.ttl*2/3 { // The TTL started at an unknown time during the wait.
 		l.renewed = time.Now()
 		if err := l.commit(ctx, l.db.timeout, Put(l.key, l.value, TTL(l.ttl))); err != nil && err.Status != ErrConditionFailed {
@@ -143,6 +144,7 @@ func (l *Lock) undo(ctx context.Context, id TxnID) {
 
 func (l *Lock) commit(ctx context.Context, timeout time.Duration, op Op) *Error {
 	c, _ := l.db.newLockCall(ctx)
+	c.pool = l.db.renewals
 	_, err := c.restart(timeout).commit(nil, []Op{l.Condition(), op}, false)
 	return err
 }

@@ -26,7 +26,7 @@ type pool struct {
 	names       []string
 	credentials *credentials // nil for plaintext
 	lookup      func(ctx context.Context, host string) ([]string, error)
-	cluster     atomic.Pointer[string] // the first ID seen, in hex
+	cluster     *atomic.Pointer[string] // the first ID seen, in hex
 
 	ctx    context.Context // ends at close
 	cancel context.CancelFunc
@@ -43,6 +43,26 @@ type pool struct {
 type search struct {
 	done chan struct{}
 	err  *Error
+}
+
+// twin returns a pool with connections of its own, which has the same cluster and ends with p.
+func (p *pool) twin() *pool {
+	twin := &pool{names: p.names, credentials: p.credentials, lookup: p.lookup, cluster: p.cluster}
+	twin.ctx, twin.cancel = context.WithCancel(p.ctx)
+	return twin
+}
+
+// warm starts to connect, if necessary. It tries the address that other has left last.
+func (p *pool) warm(other *pool) {
+	other.mu.Lock()
+	left := other.left
+	other.mu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.current == nil || !p.current.usable() {
+		p.left = left
+		p.startSearch()
+	}
 }
 
 // spawn runs a goroutine that close waits for. It reports false if the pool is closed.

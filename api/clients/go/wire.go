@@ -18,14 +18,15 @@ import (
 
 const (
 	watchdogTick = 100 * time.Millisecond
-	streamWait   = time.Second // until a connection counts as full
-	busyDiscount = 20          // how much slower patience runs out while the connection is busy
+	streamWait   = time.Second     // until a connection counts as full
+	overtakeMin  = 2 * time.Second // see queued
+	busyDiscount = 20              // how much slower patience runs out while the connection is busy
 )
 
 // limits says how long to wait for a node.
 type limits struct {
 	patience time.Duration
-	deadline time.Time       // does not apply while the connection is busy
+	deadline time.Time       // does not apply while the stream is queued
 	ctx      context.Context // optional, in addition to the stream's own
 }
 
@@ -37,6 +38,14 @@ type stream struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	stalled atomic.Pointer[Error]
+	sentAt  atomic.Pointer[time.Time] // of a small unary request, until its response begins
+}
+
+// queued reports whether the connection's backlog can explain the wait. It cannot once a much later
+// call has succeeded, unless this one is transferring data itself.
+func (s *stream) queued() bool {
+	sent, served := s.sentAt.Load(), s.conn.served.Load()
+	return s.conn.busy() && (sent == nil || served == nil || served.Sub(*sent) < overtakeMin)
 }
 
 // endOfStream is the result of receive when the node has closed the stream with OK.
@@ -93,7 +102,7 @@ func (s *stream) watch(l *limits) (stop func()) {
 		if timer == nil {
 			return
 		}
-		busy := s.conn.busy()
+		busy := s.queued()
 		if spent += watchdogTick / busyDiscount; !busy {
 			spent += watchdogTick - watchdogTick/busyDiscount
 		}
@@ -166,6 +175,11 @@ func (p *pool) unary(ctx context.Context, c *conn, method string, request []byte
 	defer s.watch(l)()
 	s.send(request, nil)
 	_ = s.grpc.CloseSend()
+	if now := time.Now(); len(request) <= slotBytes {
+		s.sentAt.Store(&now)
+		_, _ = s.grpc.Header()
+		s.sentAt.Store(nil)
+	}
 	if err := s.expect(response, nil); err != nil {
 		return err
 	}

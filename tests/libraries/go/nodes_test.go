@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -157,4 +158,50 @@ func TestCallsContinueWhenAConnectionIsFull(t *testing.T) {
 	go func() { result <- failure(db.Get(short, "k")) }()
 	eventually(t, "the read", func() bool { return must(direct.Put(ctx, "k", make([]byte, 100))) != 0 && len(result) > 0 })
 	equal(t, <-result, nil)
+}
+
+// Regression: renewals competed with the watches for the streams of each new connection.
+func TestALockIsRenewedWhileWatchesFillTheConnections(t *testing.T) {
+	fresh(t)
+	var watched sync.Map // by connection
+	var renewals, shared atomic.Int32
+	db := open(t, proxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
+		if strings.HasSuffix(r.URL.Path, "/Watch") {
+			watched.Store(r.RemoteAddr, true)
+		} else if strings.HasSuffix(r.URL.Path, "/Commit") {
+			if _, ok := watched.Load(r.RemoteAddr); ok {
+				shared.Add(1)
+			}
+			renewals.Add(1)
+		}
+		return false
+	}))
+	lock := must(db.Lock(ctx, "lock", lightcone.LockOptions{TTL: 6 * time.Second}))
+	for i := 0; i < 12*proxyStreams; i++ {
+		go func() {
+			if w, err := db.Watch(ctx, lightcone.Key("k"), lightcone.WatchOptions{}); err == nil {
+				w.All()
+			}
+		}()
+	}
+	eventually(t, "the renewals", func() bool { return renewals.Load() > 2 || !lock.Held() })
+	equal(t, []any{lock.Held(), shared.Load()}, []any{true, int32(0)})
+}
+
+// Regression: the traffic of other calls kept an attempt waiting for 20 times its patience.
+func TestAStuckCallTimesOutOnABusyConnection(t *testing.T) {
+	fresh(t)
+	db := open(t, proxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
+		stuck := strings.HasSuffix(r.URL.Path, "/Read")
+		if stuck {
+			<-r.Context().Done()
+		}
+		return stuck
+	}), lightcone.WithTimeout(6*time.Second))
+	short, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { result <- failure(db.Get(short, "k")) }()
+	eventually(t, "the read", func() bool { db.Put(ctx, "k", make([]byte, 4000)); return len(result) > 0 })
+	fails(t, <-result, lightcone.ErrDeadlineExceeded, "gave up after 6s")
 }
