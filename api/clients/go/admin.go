@@ -4,6 +4,7 @@ package lightcone
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,10 +30,32 @@ func (db *DB) CreateKeyspace(ctx context.Context, options KeyspaceOptions) (crea
 	return created, err
 }
 
-// CreateTopic creates a topic unless it exists, and reports whether it did. To configure it, use
-// `lightcone outbox topics alter`.
-func (db *DB) CreateTopic(ctx context.Context, topic string) (created bool, err error) {
-	return db.create(ctx, "Admin/TopicCreate", &pb.TopicCreateRequest{Keyspace: db.keyspace, Name: topic}, new(pb.TopicCreateResponse))
+// TopicOptions configures DB.CreateTopic. Zero fields keep their default or current setting. For other
+// settings, use `lightcone outbox topics alter`.
+type TopicOptions struct {
+	MaxDeliveries uint32        // until a message is dead-lettered
+	Visibility    time.Duration // until a crashed consumer's message is redelivered
+}
+
+// CreateTopic creates a topic unless it exists, and reports whether it did. Either way, it applies
+// the options.
+func (db *DB) CreateTopic(ctx context.Context, topic string, options TopicOptions) (created bool, err error) {
+	alter := &pb.TopicAlterRequest{Keyspace: db.keyspace, Name: topic}
+	if options.MaxDeliveries != 0 {
+		alter.SetDeliveriesMax = &pb.TopicAlterRequest_DeliveriesMax{DeliveriesMax: options.MaxDeliveries}
+	}
+	if options.Visibility != 0 {
+		ms, err := millis("Visibility", options.Visibility, 12*time.Hour)
+		if err != nil {
+			return false, err
+		}
+		alter.SetVisibilityMs = &pb.TopicAlterRequest_VisibilityMs{VisibilityMs: uint32(ms)}
+	}
+	created, err = db.create(ctx, "Admin/TopicCreate", &pb.TopicCreateRequest{Keyspace: db.keyspace, Name: topic}, new(pb.TopicCreateResponse))
+	if err != nil || options == (TopicOptions{}) {
+		return created, err
+	}
+	return created, public(db.newCall(ctx).ask("Admin/TopicAlter", alter, new(pb.TopicAlterResponse)))
 }
 
 func (db *DB) create(ctx context.Context, method string, request, response proto.Message) (bool, error) {

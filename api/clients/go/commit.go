@@ -67,10 +67,8 @@ func (db *DB) Delete(ctx context.Context, key string) (Timestamp, error) {
 
 // Increment adds to a counter and returns its new value. If you do not need that, Add is cheaper.
 func (db *DB) Increment(ctx context.Context, key string, amount int64, options ...CounterOption) (int64, error) {
-	lower, upper := bounds(options)
-	increment := &pb.Increment{Key: []byte(key), Amount: amount, Min: lower, Max: upper, ReturnsValue: true}
 	c := db.newCall(ctx)
-	response, err := c.commit(nil, []Op{{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Increment{Increment: increment}}}}, true)
+	response, err := c.commit(nil, []Op{increment(key, amount, true, options)}, true)
 	if err != nil {
 		return 0, err
 	}

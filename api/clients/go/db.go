@@ -15,6 +15,7 @@ import (
 	"log"
 	"net"
 	"os"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,14 +29,14 @@ const warningsMax = 100 // distinct texts that are logged
 
 // DB is a handle on one keyspace. It is safe for concurrent use, and one per keyspace is enough.
 type DB struct {
-	keyspace    string
-	timeout     time.Duration
-	logf        func(format string, args ...any)
-	pool        *pool
-	renewals    *pool // for held locks, which must not wait behind streams or bulk data
-	calls, txns *gate
-	home        atomic.Pointer[pb.HomeRef] // never changes once it is set
-	latest      atomic.Uint64              // the highest commit or snapshot timestamp seen
+	keyspace           string
+	timeout            time.Duration
+	logf               func(format string, args ...any)
+	pool               *pool
+	renewals           *pool // for held locks, which must not wait behind streams or bulk data
+	calls, txns, feeds *gate
+	home               atomic.Pointer[pb.HomeRef] // never changes once it is set
+	latest             atomic.Uint64              // the highest commit or snapshot timestamp seen
 
 	mu        sync.Mutex
 	closing   bool
@@ -69,6 +70,19 @@ func WithLogger(logf func(format string, args ...any)) Option {
 	return func(s *settings) { s.logf = logf }
 }
 
+type traceparentKey struct{}
+
+var traceparentFormat = regexp.MustCompile(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
+
+// ContextWithTraceparent attaches a W3C trace context to the calls that are made with the result. Their
+// outbox messages get it as a header. A malformed one is ignored.
+func ContextWithTraceparent(ctx context.Context, traceparent string) context.Context {
+	if !traceparentFormat.MatchString(traceparent) {
+		return ctx
+	}
+	return context.WithValue(ctx, traceparentKey{}, traceparent)
+}
+
 // Open validates a URL of the form lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR], or
 // $LIGHTCONE_URL if it is empty. List the nearest node first. The first call connects, and from
 // then on the DB uses only the cluster that it reached.
@@ -98,7 +112,7 @@ func Open(url string, options ...Option) (*DB, error) {
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return &DB{keyspace: t.keyspace, timeout: s.timeout, logf: s.logf, pool: p, renewals: p.twin(), calls: newGate(), txns: newGate(),
-		consumers: map[*Consumer]struct{}{}, warned: map[string]bool{}}, nil
+		feeds: newGate(), consumers: map[*Consumer]struct{}{}, warned: map[string]bool{}}, nil
 }
 
 // firstOf returns the first value that is not zero.

@@ -34,14 +34,10 @@ func (f *feed) next(response proto.Message) bool {
 	f.call.restart(f.call.timeout)
 	f.fresh = false
 	for f.err == nil && !f.closed.Load() {
-		err := f.open()
+		err := f.receive(response)
 		if err == nil {
-			if err = f.stream.expect(response, f.call.limits()); err == nil {
-				f.call.db.note(response)
-				return true
-			}
-			f.stream.cancel()
-			f.stream = nil
+			f.call.db.note(response)
+			return true
 		}
 		if err = f.call.recover(err); err != nil && !f.closed.Load() {
 			f.err = err
@@ -50,10 +46,34 @@ func (f *feed) next(response proto.Message) bool {
 	return false
 }
 
-func (f *feed) open() *Error {
-	if err := f.call.interrupted(); err != nil || f.stream != nil {
+// receive makes one attempt. A new stream holds a slot until its first message, so that a burst of
+// them does not queue on the node, ahead of other calls.
+func (f *feed) receive(response proto.Message) *Error {
+	if err := f.call.interrupted(); err != nil {
 		return err
 	}
+	opens, isNew := f.call.db.feeds, f.stream == nil
+	if isNew {
+		slots, err := opens.enter(f.call, 1)
+		if err != nil {
+			return err
+		}
+		defer opens.exit(slots)
+		if err := f.open(); err != nil {
+			return err
+		}
+	}
+	err := f.stream.expect(response, f.call.limits())
+	if err != nil {
+		f.stream.cancel()
+		f.stream = nil
+	} else if isNew {
+		opens.progress()
+	}
+	return err
+}
+
+func (f *feed) open() *Error {
 	f.call.address(f.request)
 	data, err := encode(f.request)
 	if err != nil {

@@ -28,55 +28,67 @@ func (op Op) check() *Error {
 	return op.err
 }
 
-// A PutOption is TTL or NoExpiry. Without one, the keyspace's default TTL applies.
-type PutOption struct {
-	ttlMs uint64
-	never bool
-	err   *Error
+// A PutOption is TTL, ExpiresAt or NoExpiry. Without one, the keyspace's default TTL applies.
+type PutOption interface{ applyPut(*pb.PutExpiring) *Error }
+
+// A CounterOption is TTL, Min or Max.
+type CounterOption interface{ applyCounter(*pb.Increment) *Error }
+
+type putOption func(*pb.PutExpiring) *Error
+type counterOption func(*pb.Increment)
+
+func (o putOption) applyPut(p *pb.PutExpiring) *Error       { return o(p) }
+func (o counterOption) applyCounter(i *pb.Increment) *Error { o(i); return nil }
+
+// TTL makes a key expire this long after the commit, as in TTL(time.Hour). For a counter, it runs
+// from the commit that creates the counter.
+type TTL time.Duration
+
+func (t TTL) applyPut(p *pb.PutExpiring) *Error {
+	ms, err := millis("the TTL", time.Duration(t), forever)
+	p.End = &pb.PutExpiring_TtlMs{TtlMs: ms}
+	return err
 }
 
-// TTL makes a key expire this long after the commit.
-func TTL(d time.Duration) PutOption {
-	ms, err := millis("the TTL", d, forever)
-	return PutOption{ttlMs: ms, err: err}
+func (t TTL) applyCounter(i *pb.Increment) (err *Error) {
+	i.TtlMs, err = millis("the TTL", time.Duration(t), forever)
+	return err
+}
+
+// ExpiresAt makes a key expire at a time. One in the past deletes the key. The zero Time is refused.
+func ExpiresAt(t time.Time) PutOption {
+	return putOption(func(p *pb.PutExpiring) *Error {
+		at, err := fromTime("ExpiresAt", t)
+		p.End = &pb.PutExpiring_ExpiresAt{ExpiresAt: at}
+		return err
+	})
 }
 
 // NoExpiry overrides the keyspace's default TTL.
-func NoExpiry() PutOption { return PutOption{never: true} }
-
-// A CounterOption is Min or Max.
-type CounterOption struct{ lower, upper *pb.MergeBound }
+func NoExpiry() PutOption {
+	return putOption(func(p *pb.PutExpiring) *Error { p.End = &pb.PutExpiring_ExpiresAt{}; return nil })
+}
 
 // Min fails the commit with ErrConditionFailed if the counter would fall below n.
-func Min(n int64) CounterOption { return CounterOption{lower: &pb.MergeBound{Value: n}} }
+func Min(n int64) CounterOption {
+	return counterOption(func(i *pb.Increment) { i.Min = &pb.MergeBound{Value: n} })
+}
 
 // Max fails the commit with ErrConditionFailed if the counter would exceed n.
-func Max(n int64) CounterOption { return CounterOption{upper: &pb.MergeBound{Value: n}} }
-
-func bounds(options []CounterOption) (lower, upper *pb.MergeBound) {
-	for _, option := range options {
-		if option.lower != nil {
-			lower = option.lower
-		} else if option.upper != nil {
-			upper = option.upper
-		}
-	}
-	return lower, upper
+func Max(n int64) CounterOption {
+	return counterOption(func(i *pb.Increment) { i.Max = &pb.MergeBound{Value: n} })
 }
 
 // Put sets a key's value.
 func Put(key string, value []byte, options ...PutOption) Op {
 	if len(options) > 1 {
-		return Op{err: invalid("a put takes only one of TTL and NoExpiry")}
+		return Op{err: invalid("a put takes only one of TTL, ExpiresAt and NoExpiry")}
 	}
-	if len(options) == 0 || options[0] == (PutOption{}) {
+	if len(options) == 0 || options[0] == nil {
 		return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Put{Put: &pb.Put{Key: []byte(key), Value: clone(value)}}}}
 	}
-	put := &pb.PutExpiring{Key: []byte(key), Value: clone(value), End: &pb.PutExpiring_TtlMs{TtlMs: options[0].ttlMs}}
-	if options[0].never {
-		put.End = &pb.PutExpiring_ExpiresAt{}
-	}
-	return Op{key: key, err: options[0].err, mutation: &pb.Mutation{Kind: &pb.Mutation_PutExpiring{PutExpiring: put}}}
+	put := &pb.PutExpiring{Key: []byte(key), Value: clone(value)}
+	return Op{key: key, err: options[0].applyPut(put), mutation: &pb.Mutation{Kind: &pb.Mutation_PutExpiring{PutExpiring: put}}}
 }
 
 // PutJSON sets a key's value to the JSON encoding of v.
@@ -107,9 +119,24 @@ func DeleteRange(r Range) Op {
 // Add adds to a counter, which starts at 0 and is read as decimal text. Concurrent additions do not
 // conflict.
 func Add(key string, amount int64, options ...CounterOption) Op {
-	merge := &pb.Merge{Key: []byte(key), Type: pb.MergeType_MERGE_TYPE_COUNTER, Amount: amount}
-	merge.Min, merge.Max = bounds(options)
-	return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Merge{Merge: merge}}}
+	return increment(key, amount, false, options)
+}
+
+func increment(key string, amount int64, returnsValue bool, options []CounterOption) Op {
+	i := &pb.Increment{Key: []byte(key), Amount: amount, ReturnsValue: returnsValue}
+	for _, option := range options {
+		if option == nil {
+			continue
+		}
+		if err := option.applyCounter(i); err != nil {
+			return Op{err: err}
+		}
+	}
+	if i.TtlMs == 0 && !returnsValue { // A merge needs no recent cluster version.
+		merge := &pb.Merge{Key: i.Key, Type: pb.MergeType_MERGE_TYPE_COUNTER, Amount: amount, Min: i.Min, Max: i.Max}
+		return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Merge{Merge: merge}}}
+	}
+	return Op{key: key, mutation: &pb.Mutation{Kind: &pb.Mutation_Increment{Increment: i}}}
 }
 
 // An EmitOption is Header or NotBefore.

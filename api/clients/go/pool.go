@@ -45,10 +45,10 @@ type search struct {
 	err  *Error
 }
 
-// twin returns a pool with connections of its own, which has the same cluster and ends with p.
+// twin returns a pool for the same cluster, with connections of its own.
 func (p *pool) twin() *pool {
 	twin := &pool{names: p.names, credentials: p.credentials, lookup: p.lookup, cluster: p.cluster}
-	twin.ctx, twin.cancel = context.WithCancel(p.ctx)
+	twin.ctx, twin.cancel = context.WithCancel(context.Background())
 	return twin
 }
 

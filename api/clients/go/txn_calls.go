@@ -10,6 +10,9 @@ import (
 	"lightcone/internal/pb"
 )
 
+// ID returns the transaction's ID, which `lightcone trace` takes. A retry may have another.
+func (t *Txn) ID() TxnID { return t.id }
+
 // Write buffers mutations, and adds conditions to the commit. The node's objections surface at the
 // next read or the commit. A write after the transaction has ended fails, and is also logged.
 func (t *Txn) Write(ops ...Op) error {

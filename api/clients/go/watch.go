@@ -19,6 +19,8 @@ type WatchOptions struct {
 	Initial bool
 	// OldValues sets Change.OldValue.
 	OldValues bool
+	// AtomicRestores delivers an in-place restore as one batch, which must fit in MaxBatchBytes.
+	AtomicRestores bool
 	// Progress also delivers empty batches, whose timestamps keep a saved position from getting too old.
 	Progress bool
 	// MaxBatchBytes fails the watch with ErrResourceExhausted above this size. The default is 256 MiB.
@@ -58,7 +60,7 @@ func (db *DB) Watch(ctx context.Context, r Range, options WatchOptions) (*Iterat
 		return nil, err
 	}
 	request := &pb.WatchRequest{Start: []byte(r.start), End: []byte(r.end), After: uint64(options.After), Initial: options.Initial, Cursors: true,
-		OldValues: options.OldValues, Expirations: true}
+		OldValues: options.OldValues, Expirations: true, AtomicRestores: options.AtomicRestores}
 	f, bytesMax := newFeed(c, "Data/Watch", request), firstOf(options.MaxBatchBytes, 256<<20)
 	batch, err := receiveBatch(f, request, bytesMax)
 	if err != nil {

@@ -61,6 +61,9 @@ func (p *pool) open(ctx context.Context, c *conn, method string) (*stream, *Erro
 	if c.token != "" {
 		md.Set("authorization", "Bearer "+c.token)
 	}
+	if parent, ok := ctx.Value(traceparentKey{}).(string); ok {
+		md.Set("traceparent", parent)
+	}
 	s := &stream{conn: c}
 	s.ctx, s.cancel = context.WithCancel(metadata.NewOutgoingContext(ctx, md))
 	// NewStream blocks while the connection has all the streams that its peer allows, which watches
@@ -94,24 +97,29 @@ func (s *stream) watch(l *limits) (stop func()) {
 	var mu sync.Mutex
 	var timer *time.Timer
 	var spent time.Duration
+	tick := watchdogTick
+	if quiet := shorter(l.patience, time.Until(l.deadline)); l.ctx == nil && quiet > 2*heartbeat {
+		tick = heartbeat * 3 / 4 // Thousands of healthy watches must cost no ticks.
+	}
 	mu.Lock()
 	defer mu.Unlock()
-	timer = time.AfterFunc(watchdogTick, func() {
+	timer = time.AfterFunc(tick, func() {
 		mu.Lock()
 		defer mu.Unlock()
 		if timer == nil {
 			return
 		}
 		busy := s.queued()
-		if spent += watchdogTick / busyDiscount; !busy {
-			spent += watchdogTick - watchdogTick/busyDiscount
+		if spent += tick / busyDiscount; !busy {
+			spent += tick - tick/busyDiscount
 		}
 		if spent > l.patience || !busy && time.Now().After(l.deadline) || l.ctx != nil && l.ctx.Err() != nil {
 			s.stalled.Store(nodeError(ErrDeadlineExceeded, s.conn.address, "the node did not respond in time"))
 			s.cancel()
 			return
 		}
-		timer.Reset(watchdogTick)
+		tick = watchdogTick
+		timer.Reset(tick)
 	})
 	return func() {
 		mu.Lock()

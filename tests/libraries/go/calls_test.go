@@ -35,7 +35,7 @@ func TestValuesAndRanges(t *testing.T) {
 	}
 	fails(t, failure(db.Scan(ctx, tuples.From(key(1))).All()), lightcone.ErrInvalidArgument, "outside")
 	fails(t, failure(db.Clear(ctx, lightcone.Prefix(""))), lightcone.ErrInvalidArgument, "unbounded")
-	equal(t, []bool{must(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{})), must(db.CreateTopic(ctx, "jobs"))}, []bool{false, false})
+	equal(t, []bool{must(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{})), must(db.CreateTopic(ctx, "jobs", lightcone.TopicOptions{}))}, []bool{false, false})
 	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(0), lightcone.Max(1))), lightcone.ErrConditionFailed, "")
 	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(3), lightcone.Max(1))), lightcone.ErrInvalidArgument, "")
 }
@@ -287,4 +287,20 @@ func TestOutcomesAreHonestWhileCallsAreCanceledAndTheDBCloses(t *testing.T) {
 	}
 	callers.Wait()
 	equal(t, must(db.Increment(ctx, "n", 0)), applied.Load())
+}
+
+func TestTracesAndTopicOptionsReachTheNode(t *testing.T) {
+	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+	db := fresh(t)
+	equal(t, db.Ping(lightcone.ContextWithTraceparent(ctx, "bad\n")), nil)
+	equal(t, must(db.CreateTopic(ctx, "mails", lightcone.TopicOptions{MaxDeliveries: 1, Visibility: time.Minute})), true)
+	var id lightcone.TxnID
+	committed := must(db.Transact(lightcone.ContextWithTraceparent(ctx, parent), func(txn *lightcone.Txn) error {
+		id = txn.ID()
+		return txn.Write(lightcone.Emit("mails", "k", nil))
+	}))
+	equal(t, must(db.Settle(ctx, id, "k")), committed)
+	consumer := must(db.Consume(ctx, "mails", lightcone.ConsumeOptions{}))
+	equal(t, []any{consumer.Next(), consumer.Message().Headers["traceparent"], consumer.Message().Retry(0)}, []any{true, parent, nil})
+	eventually(t, "the dead letter", func() bool { return must(db.Backlog(ctx, "mails")).Dead == 1 })
 }

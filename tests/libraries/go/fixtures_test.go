@@ -80,7 +80,7 @@ func fresh(t *testing.T, options ...lightcone.Option) *lightcone.DB {
 	keyspaces.Add(1)
 	db := open(t, node, options...)
 	must(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{}))
-	must(db.CreateTopic(ctx, "jobs"))
+	must(db.CreateTopic(ctx, "jobs", lightcone.TopicOptions{}))
 	return db
 }
 

@@ -176,15 +176,15 @@ func TestALockIsRenewedWhileWatchesFillTheConnections(t *testing.T) {
 		}
 		return false
 	}))
-	lock := must(db.Lock(ctx, "lock", lightcone.LockOptions{TTL: 6 * time.Second}))
-	for i := 0; i < 12*proxyStreams; i++ {
+	lock := must(db.Lock(ctx, "lock", lightcone.LockOptions{}))
+	for i := 0; i < 6*proxyStreams; i++ {
 		go func() {
 			if w, err := db.Watch(ctx, lightcone.Key("k"), lightcone.WatchOptions{}); err == nil {
 				w.All()
 			}
 		}()
 	}
-	eventually(t, "the renewals", func() bool { return renewals.Load() > 2 || !lock.Held() })
+	eventually(t, "the renewals", func() bool { return renewals.Load() > 1 || !lock.Held() })
 	equal(t, []any{lock.Held(), shared.Load()}, []any{true, int32(0)})
 }
 

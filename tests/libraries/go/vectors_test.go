@@ -86,6 +86,9 @@ func TestTimesAreNotMisread(t *testing.T) {
 	for i, err := range []error{
 		failure(db.Put(ctx, "k", nil, lightcone.TTL(60))),
 		failure(db.Put(ctx, "k", nil, lightcone.TTL(0))),
+		failure(db.Put(ctx, "k", nil, lightcone.ExpiresAt(time.Time{}))),
+		failure(db.Increment(ctx, "k", 1, lightcone.TTL(60))),
+		failure(db.CreateTopic(ctx, "jobs", lightcone.TopicOptions{Visibility: 60})),
 		failure(db.Commit(ctx, lightcone.Emit("jobs", "k", nil, lightcone.NotBefore(time.Time{})))),
 		failure(lightcone.TimestampOf(time.Unix(time.Now().UnixMilli(), 0))),
 		failure(db.Get(ctx, "k", lightcone.At(0))),
@@ -105,6 +108,9 @@ func TestTimesAreNotMisread(t *testing.T) {
 	committed := must(db.Commit(ctx, lightcone.Put("k", nil, lightcone.TTL(time.Hour)), lightcone.Put("never", nil, lightcone.NoExpiry())))
 	rows := must(db.GetRows(ctx, []string{"k", "never"}))
 	equal(t, []any{rows[0].ExpiresAt.Time().Sub(committed.Time()), rows[1].ExpiresAt.Time().IsZero()}, []any{time.Hour, true})
+	committed = must(db.Commit(ctx, lightcone.Put("k", nil, lightcone.ExpiresAt(at)), lightcone.Add("n", 1, lightcone.TTL(time.Hour))))
+	rows = must(db.GetRows(ctx, []string{"k", "n"}))
+	equal(t, []any{rows[0].ExpiresAt.Time().Equal(at), rows[1].ExpiresAt.Time().Sub(committed.Time())}, []any{true, time.Hour})
 }
 
 func TestAProgramCanLinkItsOwnStubs(t *testing.T) {
