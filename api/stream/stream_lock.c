@@ -6,6 +6,7 @@
 #include "api/stream/stream_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -272,7 +273,9 @@ static void step(void *ctx) {
     case LOCK_COMMIT:
         close_watch(self);
         // The client renews, releases and settles by name.
-        if (stream__awaits_reopening(&self->stream, true)) { break; }
+        if (!MUTANT(LOCK_NAME_UNCHECKED) && stream__awaits_reopening(&self->stream, true)) {
+            break;
+        }
         if (access_need_again(rpc_call_of(self), &err) == STATUS_OK) {
             call(self, COMMAND_COMMIT);
         } else {

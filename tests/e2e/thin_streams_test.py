@@ -4,13 +4,14 @@ import concurrent.futures
 import itertools
 import os
 import threading
+import time
 import unittest
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import grpc
 
-from cluster import Cluster, Node, detail, get, wait
+from cluster import Cluster, Node, cli, detail, get, wait
 from consumer import Consumer
 from secure import SecureCluster
 from stubs import pb, rpc
@@ -336,15 +337,60 @@ class FaultTest(Case):
         first, second, third = self.cluster.nodes
         for node, fault in ((first, self.cut_off), (second, Node.stop)):
             waiter, call = self.waiter(request, node), self.observe(node)
-            next(call), next(call)
+            mirror = self.mirror(node)
+            next(call), next(call), mirror.batch()
             fault(node)
-            self.assertEqual([status_of(waiter.result), status_of(lambda: list(call))], ["UNAVAILABLE"] * 2)
+            late = self.mirror(node)
+            self.assertEqual([status_of(it) for it in (waiter.result, lambda: list(call), lambda: mirror.until(2**64), late.batch)], ["UNAVAILABLE"] * 4)
             first.admin.DevBlock(pb.DevBlockRequest(), timeout=30)
             self.cluster.wait_until_whole()
         waiter = self.waiter(request, third)
         released = self.release(held)
         self.assertGreater(waiter.result().token, released)
         second.start()
+
+
+class SlowReaderTest(unittest.TestCase):
+    """The readers have a small window, so that their initial scans stay incomplete."""
+
+    def setUp(self) -> None:
+        self.cluster = self.enterContext(Cluster(1, "  memory_mb: 512")).found()
+        self.node = self.cluster.nodes[0]
+        self.slow = rpc.DataStub(self.enterContext(grpc.insecure_channel(self.node.rpc, [("grpc.http2.bdp_probe", 0)])))
+        self.cluster.create("t", 1, replicas=1)
+        self.rows = {b"k%02d" % number: bytes(1000000) for number in range(16)}
+        for key, value in self.rows.items():
+            self.commit("t", put(key, value))
+
+    def commit(self, keyspace: str, mutation: Any) -> int:
+        return int(self.node.data_service.Commit(pb.CommitRequest(keyspace=keyspace, mutations=[mutation]), timeout=60).timestamp)
+
+    def test_initial_scans_share_scarce_memory_and_reset_after_a_swap(self) -> None:
+        self.cluster.create("next", 1, replicas=1)
+        self.commit("next", put(b"new"))
+        stalled = [Mirror(keyspace="t").open(self.slow) for _ in range(40)]  # each holds 1 MB or more of 24 MiB
+        self.assertEqual({next(it.call).reset for it in stalled}, {True})
+        mirror = Mirror(keyspace="t").open(self.node.data_service)
+        self.assertEqual(mirror.until(self.commit("t", put(b"z"))), {**self.rows, b"z": b"v"})
+        self.node.admin.KeyspaceAlter(pb.KeyspaceAlterRequest(keyspace="next", name="t", replace=True), timeout=30)
+        last = self.commit("t", put(b"newer"))
+        self.assertEqual([set(it.until(last)) for it in stalled], [{b"new", b"newer"}] * len(stalled))
+
+    def test_an_initial_scan_that_outlasts_the_retention_starts_over(self) -> None:
+        cli("keyspace", "alter", "t", "--retention", "10s", address=self.node.rpc)
+        mirror = Mirror(keyspace="t").open(self.slow)
+        self.assertTrue(next(mirror.call).reset)
+        next(message for message in mirror.call if message.changes)
+        last = self.commit("t", pb.Mutation(delete={"key": b"k00"}))
+        del self.rows[b"k00"]
+        for polls in itertools.count(1):
+            self.commit("t", put(b"z"))
+            if status_of(lambda: self.node.data_service.Read(pb.ReadRequest(keyspace="t", keys=[b"z"], at=last), timeout=30)) == "SNAPSHOT_TOO_OLD":
+                break
+            time.sleep(0.5)
+            if polls % 30 == 0:  # The node ends a stream that stalls for 30 s.
+                self.assertFalse(next(mirror.call).cursor)
+        self.assertEqual((mirror.until(last) == {**self.rows, b"z": b"v"}, mirror.resets), (True, 1))
 
 
 class RefusalTest(unittest.TestCase):
