@@ -116,6 +116,10 @@ class Case(unittest.TestCase):
     def tunnel(self, target=None, **more):
         return self.keep(Tunnel(target or self.cluster.nodes[0].rpc, **more))
 
+    def standby(self, target=None):
+        """Returns a second route that is silent until `open`. Otherwise a client may rightly prefer it to a first one that is slow to greet."""
+        return self.tunnel(target, is_open=False)
+
     def fails(self, statuses, call, *arguments, **fields):
         """Returns the failure of a call, which must have one of the statuses, separated by spaces."""
         with self.assertRaises(Failure) as caught:

@@ -32,8 +32,9 @@ class Identity:
 
     def test_a_stream_does_not_follow_its_address_to_another_cluster(self):
         stranger, tunnel = self.stranger(), self.tunnel()
-        db = self.connect(tunnel, self.stored.node.rpc)
+        db = self.connect(tunnel, standby := self.standby())
         db("watch", name="watch", prefix=b"")
+        standby.open()
         tunnel.lead_to(stranger.node.rpc)
         stranger.write({b"a": b"theirs"})
         self.stored.write({b"a": b"mine"})
@@ -83,8 +84,11 @@ class Connections(Identity):
 
     def test_a_frozen_node_is_left(self):
         def freeze(message):
-            (relay.freeze if message.commits() else Message.forward)(message)
-        db = self.connect(relay := self.relay(freeze), self.stored.node.rpc)
+            if not message.commits():
+                return message.forward()
+            relay.freeze(message)
+            return standby.open()
+        db = self.connect(relay := self.relay(freeze), standby := self.standby())
         self.check_calls(db)
         self.assertFalse(relay.thawed.is_set())
         db.finish()
@@ -104,8 +108,9 @@ class Sessions(Identity):
 
     def test_calls_do_not_follow_their_address_to_another_cluster(self):
         stranger, tunnel = self.stranger(), self.tunnel(self.relay().address)
-        db = self.connect(tunnel, stranger.node.rpc, timeout_ms=SHORT)
+        db = self.connect(tunnel, standby := self.standby(stranger.node.rpc), timeout_ms=SHORT)
         db.commit(add(b"a"))
+        standby.open()
         tunnel.lead_to(stranger.node.rpc)
         self.assertIn("cluster", self.fails("UNAVAILABLE", db.get, b"a").message)
         for call in (db.scan, lambda: db.commit(add(b"a")), lambda: db.transact(lambda ask: ask("write", mutations=[add(b"a")]))):
@@ -120,8 +125,9 @@ class Sessions(Identity):
             db.commit(add(b"a"))
             return any(message.commits() for message in relay.messages[before:])
         near, far = self.relay(), self.relay()
-        db = self.connect(tunnel := self.tunnel(near.address), far)
+        db = self.connect(tunnel := self.tunnel(near.address), standby := self.standby(far.address))
         self.assertTrue(is_served_by(near))
+        standby.open()
         tunnel.lead_to(None)
         self.assertTrue(is_served_by(far))
         tunnel.lead_to(near.address)
@@ -136,9 +142,10 @@ class Recall:
     # Regression: liblightcone went on to the next address whenever a node ended an old stream.
     def test_a_stream_that_is_recalled_stays_with_the_first_node(self):
         near, far = self.relay(), self.relay()
-        db = self.connect(near, far)
+        db = self.connect(near, standby := self.standby(far.address))
         db("watch", name="watch", prefix=b"")
         time.sleep(4)  # A stream that ends at once moves on.
+        standby.open()
         next(message for message in near.messages if message.method == "Watch").refuse("UNAVAILABLE", "NEXT_NODE")
         self.stored.write({b"a": b"1"})
         self.assertEqual(db.next("watch")["value"], b"1")
@@ -149,7 +156,10 @@ class Minority:
     # Regression: liblightcone gave up a read on its own side of a partition, for a node that it could no longer reach.
     def test_a_read_returns_to_a_node_that_is_not_serving_if_no_other_responds(self):
         def refuse(message):
-            message.refuse("UNAVAILABLE", "NEXT_NODE") if message.method == "Count" else message.forward()
+            if message.method != "Count":
+                return message.forward()
+            standby.open()
+            return message.refuse("UNAVAILABLE", "NEXT_NODE")
 
         def serve_late(message):
             if message.method == "Check" and not message.is_request:
@@ -158,8 +168,8 @@ class Minority:
                 has_ended.wait()
             else:
                 message.forward()
-        has_ended = threading.Event()
-        db = self.connect(near := self.relay(refuse), far := self.relay(), timeout_ms=30000)
+        has_ended, far = threading.Event(), self.relay()
+        db = self.connect(near := self.relay(refuse), standby := self.standby(far.address), timeout_ms=30000)
         self.addCleanup(has_ended.set)
         self.assertEqual(db("count", prefix=b"a")["count"], 0)
         near.rule, far.rule = serve_late, far.freeze

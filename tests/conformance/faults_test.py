@@ -53,7 +53,7 @@ class Plan:
     """A rule that numbers the messages, and harms one."""
 
     def __init__(self, place=None, harm=None):
-        self.seen, self.has_harmed = {}, False
+        self.seen, self.has_harmed, self.before_harm = {}, False, lambda: None
         self._place, self._harm, self._counts, self._mutex = place, harm, collections.Counter(), threading.Lock()
 
     def __call__(self, message):
@@ -64,7 +64,10 @@ class Plan:
             self._counts[kind] += 1
             self.seen[place := (*kind, self._counts[kind])] = message
             self.has_harmed |= place == self._place
-        return self._harm(message) if place == self._place else message.forward()
+        if place != self._place:
+            return message.forward()
+        self.before_harm()
+        return self._harm(message)
 
 
 class Sweeps:
@@ -72,6 +75,8 @@ class Sweeps:
 
     def play(self, scenario, db, plan, second_rule=Message.forward):
         with contextlib.closing(Relay(self.stored.node.rpc, plan)) as first, contextlib.closing(Relay(self.stored.node.rpc, second_rule)) as second:
+            second.thawed.clear()  # as in `standby`
+            plan.before_harm = second.thawed.set
             db("connect", url=self.url(first, second), timeout_ms=120000)
             check = scenario(db, os.urandom(4).hex().encode())
             first.deliver_late()
@@ -240,17 +245,21 @@ class Faults(Sweeps, Outcomes):
             self.assertRegex(self.fails("UNAVAILABLE", call).message, "|".join(addresses))
 
     def test_a_final_refusal_is_not_retried(self):
-        db = self.connect(relay := self.relay(on_commits(refusal("PERMISSION_DENIED", "GIVE_UP"))), self.stored.node.rpc)
+        def deny(message):
+            standby.open()
+            message.refuse("PERMISSION_DENIED", "GIVE_UP")
+        db = self.connect(relay := self.relay(on_commits(deny)), standby := self.standby())
         self.fails("PERMISSION_DENIED", db.commit, add(b"x"))
         self.fails("PERMISSION_DENIED", db.transact, lambda ask: ask("write", mutations=[add(b"x")]))
         self.assertEqual((sum(len(message.commits()) for message in relay.messages), self.stored.rows()), (2, {}))
 
     def test_an_overloaded_node_is_asked_again_after_its_time(self):
         def push_back(message):
+            standby.open()
             times.append(time.monotonic())
             (refusal("OVERLOADED", "SAME_NODE", retry_after_ms=400) if len(times) == 1 else Message.forward)(message)
-        times = []
-        self.connect(self.relay(on_commits(push_back)), self.stored.node.rpc).commit(add(b"x"))
+        times, standby = [], self.standby()
+        self.connect(self.relay(on_commits(push_back)), standby).commit(add(b"x"))
         self.assertGreater(times[1] - times[0], 0.39)
 
     def test_a_retry_keeps_its_id_and_the_next_transaction_follows_the_commit(self):

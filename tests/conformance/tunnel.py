@@ -14,13 +14,20 @@ def endpoint(address):
 
 
 class Tunnel:
-    def __init__(self, target, address=None, bytes_per_second=None):
+    def __init__(self, target, address=None, bytes_per_second=None, is_open=True):
         self.address = address or f"127.0.0.1:{free_ports(1)[0]}"
         self.sent = 0  # bytes from clients
         self._target, self._rate = target, bytes_per_second
         self._listener = socket.create_server(endpoint(self.address))
         self._sockets, self._mutex, self._link = [], threading.Lock(), threading.Lock()
-        threading.Thread(target=self._accept, daemon=True).start()
+        self._opening = threading.Lock()
+        if is_open:
+            self.open()
+
+    def open(self):
+        """Until the first call, connections get no answer."""
+        if self._opening.acquire(blocking=False):
+            threading.Thread(target=self._accept, daemon=True).start()
 
     def lead_to(self, target):
         """Breaks all connections. Without a target, new ones break too."""
