@@ -246,11 +246,7 @@ static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
     (void)pthread_mutex_lock(&self->mu);
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct lc_node *node = self->nodes[i];
-        // A greeting can only rule an address out: a proxy may send the next call to another node.
-        const uint32_t greeted = lc__link_node(node->link);
-        if (wanted != 0 && (node->id != wanted || (greeted != 0 && greeted != wanted))) {
-            continue;
-        }
+        if (wanted != 0 && node->id != wanted) { continue; }
         if (!node->liveness.frozen && !lc__standby_replaces(node) &&
             lc__link_state(node->link, false) == GRPC_CHANNEL_READY) {
             out[count++] = node;
@@ -304,6 +300,13 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
             lc__link_wait(nodes[i]->link, connect_ns) != LC_READY) {
             links[failed++] = nodes[i]->link;
             continue;
+        }
+        // A greeting can only rule an address out: a proxy may send the next call to another node.
+        const uint32_t greeted = lc__link_node(nodes[i]->link);
+        if (call->node != 0 && greeted != 0 && greeted != call->node) {
+            return err_set(err, STATUS_UNAVAILABLE,
+                           "the address that node %u advertises leads to node %u", call->node,
+                           greeted);
         }
         // The connection may be older than a freeze.
         if (!may_move || repeatable || lc_check(nodes[i], until_ns)) {
@@ -370,8 +373,17 @@ static void lc_targets_resolve(struct lc_targets *self, uint64_t until_ns) {
     }
 }
 
+// These calls are about one node's own copy, and are needed just when that node does not serve.
+static bool lc_is_for_a_survivor(const struct lc_admin_call *call) {
+    const ProtobufCMessageDescriptor *type = call->request->descriptor;
+    return type == &lightcone__v1__node_rescue_request__descriptor ||
+           type == &lightcone__v1__cluster_unsafe_recover_request__descriptor;
+}
+
 // Returns the place of the best address, or `count`.
-static uint32_t lc_targets_choose(struct lc_targets *self, uint64_t until_ns) {
+static uint32_t lc_targets_choose(struct lc_targets *self, const struct lc_admin_call *call,
+                                  uint64_t until_ns) {
+    if (lc_is_for_a_survivor(call)) { return lc_first_ready(self->links, self->count, until_ns); }
     const uint32_t best = lc__first_serving(self->links, self->count, until_ns);
     // If nothing connects, gRPC has already tried all addresses of a name.
     bool is_unfit = best < self->count && lc__link_health(self->links[best]) != LC_SERVING;
@@ -401,7 +413,7 @@ static enum status lc_targets_call(struct lc_targets *self, const struct lc_admi
     enum status st = err_set(err, STATUS_UNAVAILABLE, "%s%s cannot be reached", self->addresses[0],
                              self->count > 1 ? " and the other addresses" : "");
     const uint32_t given = self->count;
-    for (uint32_t i; (i = lc_targets_choose(self, blocking.deadline_ns)) < self->count;) {
+    for (uint32_t i; (i = lc_targets_choose(self, call, blocking.deadline_ns)) < self->count;) {
         blocking.link = self->links[i];
         st = lc_admin_at(&blocking, call, out_response, err);
         if (st != STATUS_OK) { err_wrap(err, "%.100s", self->addresses[i]); }

@@ -165,7 +165,8 @@ struct lc_node {
     bool named;                 // by the caller, directly or through a DNS name
     bool resolved;              // only through a DNS name
     bool doubted;               // it has declined a request since its last health check
-    uint64_t check_at_ns;       // of the next such check, at the earliest
+    bool unconfirmed;           // it has not answered since another node stopped serving
+    uint64_t check_at_ns;       // of the next health check, at the earliest
     struct lc_lookup *lookup;   // in progress, or NULL
     uint64_t lookup_at_ns;
     uint64_t listed_in;  // the latest map with this address, as map_count; 0 = the caller named it

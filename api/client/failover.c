@@ -30,6 +30,7 @@ void lc__failover_start(struct lc_client *self, uint64_t now_ns) {
 
 void lc__failover_answered(struct lc_node *node) {
     lc__liveness_answered(&node->liveness);
+    node->unconfirmed = false;
     node->client->any_answered = true;
 }
 

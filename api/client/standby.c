@@ -22,11 +22,23 @@ bool lc__standby_replaces(const struct lc_node *node) {
     for (uint32_t i = 0; i < client->node_count; i++) {
         const struct lc_node *other = client->nodes[i];
         if (may_stand_in(other, node) && lc__link_health(other->link) == LC_SERVING &&
-            other->usable_at_ns <= now_ns && !other->liveness.frozen) {
+            !other->unconfirmed && other->usable_at_ns <= now_ns && !other->liveness.frozen) {
             return true;
         }
     }
     return false;
+}
+
+// The partition that has isolated the node may also keep the client from the others.
+void lc__standby_checked(struct lc_node *node, bool serving) {
+    const bool has_stopped = !serving && lc__link_health(node->link) == LC_SERVING;
+    lc__link_checked(node->link, serving);
+    for (uint32_t i = 0; has_stopped && i < node->client->node_count; i++) {
+        struct lc_node *other = node->client->nodes[i];
+        if (lc__link_health(other->link) != LC_SERVING) { continue; }
+        other->unconfirmed = true;
+        lc__health_ask(other, lc__now_ns());
+    }
 }
 
 struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns) {
@@ -77,12 +89,14 @@ static void find_standby(const struct lc_node *node) {
 }
 
 void lc__standby_tick(struct lc_node *node, uint64_t now_ns) {
-    const bool not_serving = lc__link_health(node->link) == LC_NOT_SERVING;
+    const enum lc_health health = lc__link_health(node->link);
+    const bool not_serving = health == LC_NOT_SERVING;
+    const bool in_doubt = node->doubted || (node->unconfirmed && health == LC_SERVING);
     if (not_serving || node->liveness.frozen || node->failures > 0 || node->lookup != NULL) {
         lc__standby_resolve(node, now_ns);
     }
     if (not_serving && !lc__standby_replaces(node)) { find_standby(node); }
-    if ((not_serving || node->doubted) && now_ns >= node->check_at_ns) {
+    if ((not_serving || in_doubt) && now_ns >= node->check_at_ns) {
         node->doubted = false;
         node->check_at_ns = now_ns + CHECK_INTERVAL_NS;
         lc__health_ask(node, now_ns);

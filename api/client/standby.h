@@ -11,6 +11,9 @@
 
 // Returns whether the node is not serving, and another can stand in for it.
 bool lc__standby_replaces(const struct lc_node *node);
+// Records a health check. If the node has stopped serving, others must answer again to stand in.
+// Only on the client's thread; releases the mutex meanwhile.
+void lc__standby_checked(struct lc_node *node, bool serving);
 // Returns the node to try after this one has declined a request: the nearest, preferably one that
 // is known to serve. It is the same node if there is no other.
 struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns);

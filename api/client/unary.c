@@ -4,6 +4,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/greeting.h"
+#include "api/client/standby.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
 
@@ -143,7 +144,7 @@ void lc__on_health(struct lc_unary *unary) {
     node->probed_ns = 0;
     if (lc_node_answered(unary)) {
         lc__failover_answered(node);
-        lc__link_checked(node->link, lc__is_serving(unary->in));
+        lc__standby_checked(node, lc__is_serving(unary->in));
         if (!lc__liveness_measured(&node->liveness, took_ms)) { lc__health_ask(node, now_ns); }
     } else {
         lc__liveness_probe_failed(&node->liveness);

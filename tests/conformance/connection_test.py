@@ -7,7 +7,7 @@ import threading
 import time
 
 from case import COMMANDS, SHORT, Case, Keyspace, add, for_clients, shared_cluster, start_cluster
-from cluster import LIGHTCONE, free_ports, serves, wait
+from cluster import LIGHTCONE, cli, free_ports, serves, wait
 from relay import Message
 from stubs import pb
 
@@ -152,31 +152,83 @@ class Recall:
         self.assertEqual([len(relay.requests("Watch")) for relay in (near, far)], [2, 0])
 
 
+def not_serving(message):
+    if message.method == "Check" and not message.is_request:
+        return message.call.to_client.put(b"\x08\x02")  # NOT_SERVING
+    if message.method == "Hello" and not message.is_request:
+        message.body.serving = False
+    return message.forward()
+
+
 class Minority:
-    # Regression: liblightcone gave up a read on its own side of a partition, for a node that it could no longer reach.
-    def test_a_read_returns_to_a_node_that_is_not_serving_if_no_other_responds(self):
+    def connect_to_two(self):
+        """Returns a client, and two relays that it knows to serve."""
         def refuse(message):
             if message.method != "Count":
                 return message.forward()
             standby.open()
             return message.refuse("UNAVAILABLE", "NEXT_NODE")
+        far = self.relay()
+        db = self.connect(near := self.relay(refuse), standby := self.standby(far.address), timeout_ms=30000)
+        self.assertEqual(db("count", prefix=b"a")["count"], 0)
+        return db, near, far
 
+    # Regression: liblightcone gave up a read on its own side of a partition, for a node that it could no longer reach.
+    def test_a_read_returns_to_a_node_that_is_not_serving_if_no_other_responds(self):
         def serve_late(message):
-            if message.method == "Check" and not message.is_request:
-                message.call.to_client.put(b"\x08\x02")  # NOT_SERVING
-            elif message.method == "Count" and len(near.requests("Count")) == 2:
+            if message.method == "Count" and len(near.requests("Count")) == 2:
                 has_ended.wait()
             else:
-                message.forward()
-        has_ended, far = threading.Event(), self.relay()
-        db = self.connect(near := self.relay(refuse), standby := self.standby(far.address), timeout_ms=30000)
+                not_serving(message)
+        has_ended, (db, near, far) = threading.Event(), self.connect_to_two()
         self.addCleanup(has_ended.set)
+        near.rule, far.rule = serve_late, lambda message: (far.freeze if message.method == "Count" else Message.forward)(message)
         self.assertEqual(db("count", prefix=b"a")["count"], 0)
-        near.rule, far.rule = serve_late, far.freeze
-        self.assertEqual(db("count", prefix=b"a")["count"], 0)
+        self.assertFalse(far.thawed.is_set())
+
+    # Regression: liblightcone left the node on its own side of a partition for each one that had served before it.
+    def test_reads_do_not_move_to_a_node_that_has_been_silent_since(self):
+        def serve_after_checks(message):
+            if message.method == "Batch":
+                wait(lambda: len(near.requests("Check")) >= checks + 4, 120, "health checks")
+            not_serving(message)
+        has_ended, (db, near, far) = threading.Event(), self.connect_to_two()
+        self.addCleanup(has_ended.set)
+        far.rule, near.rule, checks = lambda message: has_ended.wait(), serve_after_checks, len(near.requests("Check"))
+        self.assertIsNone(db.get(b"a"))
+        self.assertEqual(far.requests("Batch"), [])
 
 
-class ShellTest(Case):
+class CommandsTest(Case):
+    # Regression: these went to a later address if that node served, and waited 2 s per page for lost ones.
+    def test_a_rescue_and_a_recovery_use_the_first_node_although_it_does_not_serve(self):
+        def greet_later(message):
+            if message.method == "Hello" and message.is_request:
+                wait(lambda: sum(it.method == "Hello" for it in near.messages) >= 2 * len(far.requests("Hello")), 120, "the first greeting")
+                time.sleep(1)
+            message.forward()
+        near, far = self.relay(not_serving), self.relay(greet_later)
+        cli("kv", "export", self.stored.name, "--rescue", address=f"{near.address},{far.address}")
+        cli("cluster", "unsafe-recover", "--gone", "2", address=f"{near.address},{far.address}", check=False)
+        self.assertEqual([bool(relay.requests(method)) for relay in (near, far) for method in ("NodeRescue", "ClusterUnsafeRecover")],
+                         [True, True, False, False])
+
+    # Regression: the greeting was consulted only if an earlier call had connected.
+    def test_a_call_for_one_node_does_not_reach_another_at_its_address(self):
+        def advertise(message):
+            if message.method == "MapGet" and not message.is_request:
+                message.body.nodes.add(id=1, rpc_address=other.address)
+            message.forward()
+
+        def rename(message):
+            if message.method == "Hello" and not message.is_request:
+                message.body.node = 7
+            message.forward()
+        other = self.relay(rename)
+        done = cli("node", "show", "1", address=self.relay(advertise).address, check=False)
+        self.assertEqual(other.requests("NodeShow"), [])
+        self.assertIn("leads to node 7", done.stderr)
+
     # Regression: a line for another address made the shell forget its own cluster.
     def test_later_lines_do_not_follow_the_address_to_another_cluster(self):
         stranger, tunnel = Identity.stranger(self), self.tunnel()
