@@ -341,7 +341,8 @@ class FaultTest(Case):
             next(call), next(call), mirror.batch()
             fault(node)
             late = self.mirror(node)
-            self.assertEqual([status_of(it) for it in (waiter.result, lambda: list(call), lambda: mirror.until(2**64), late.batch)], ["UNAVAILABLE"] * 4)
+            for follow in (waiter.result, lambda: list(call), lambda: mirror.until(2**64), late.batch):
+                self.assertEqual(status_of(follow), "UNAVAILABLE")
             first.admin.DevBlock(pb.DevBlockRequest(), timeout=30)
             self.cluster.wait_until_whole()
         waiter = self.waiter(request, third)
