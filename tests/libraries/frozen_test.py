@@ -13,6 +13,7 @@ from secure import SecureCluster
 
 TIMEOUT = 19  # seconds; after 20, HTTP/2 keepalive would begin to help liblightcone
 LOCK_TTL = 9
+SERVING = b"\x08\x01"  # a HealthCheckResponse
 
 
 def attempts(*relays):
@@ -86,7 +87,7 @@ class Probes:
             context.add_callback(cancelled.set)
             return forward()
         relay.rules["Watch"] = iter([first, relay.freezes])
-        relay.rules["Check"] = itertools.repeat(lambda forward, context: b"")
+        relay.rules["Check"] = itertools.repeat(lambda forward, context: SERVING)
         self.start(self.url(relay.address, *other), "idle").wait_for(1)
         return cancelled
 
@@ -113,7 +114,7 @@ class Probes:
     def test_the_timeout_follows_the_round_trip(self):
         def distant(forward, context):
             time.sleep(0.9)  # A near node would be left by now.
-            return b""
+            return SERVING
         relay, other = self.relay(), self.relay()
         other.rules["Check"] = itertools.repeat(other.fails)  # until the client has measured
         cancelled = self.silent_watch(relay, [other.address])
@@ -133,7 +134,7 @@ class Probes:
             wait(lambda: sum(relay.calls["Check"] for relay in relays) >= 12, 60, "the probes")
             return forward()
         for relay in relays:
-            relay.rules["Check"] = itertools.repeat(lambda forward, context: b"")
+            relay.rules["Check"] = itertools.repeat(lambda forward, context: SERVING)
             relay.rules["Commit"] = relay.rules["Batch"] = itertools.repeat(busy)
         job = self.start(self.url(*(relay.address for relay in relays)), "steps")
         job.send("add")
