@@ -172,6 +172,11 @@ test('stalled calls do not hold up the rest', async () => {
   }
 });
 
+// Regression: open transactions used up the connection's 4,096 streams, so their functions' calls never got through.
+test('a burst of transactions leaves room for the calls of their functions', async () => {
+  await Promise.all(Array.from({ length: 4400 }, () => db.transact(async (txn) => [await txn.get('n'), await db.get('n')])));
+});
+
 // Regression: it was resent until the timeout, and then reported as an unreachable node.
 test("a proxy's 413 is final", async (t) => {
   const paths = [];

@@ -271,6 +271,16 @@ class TransportTest(JobCase):
             self.db.transact(body)
         self.assertEqual((throttles.calls, throttles.bytes), (0, 0))
 
+    # Regression: open transactions used up the connection's streams, so their functions' calls never got through.
+    def test_open_transactions_are_bounded(self):
+        def body(txn):
+            txn.get("a")
+            self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue", db.transact, lambda other: other.get("a"), timeout=0.2)
+        with mock.patch("lightcone.throttle.WITH_STALLED_MAX", 1), lightcone.connect(self.url(), timeout=120) as db:
+            db.transact(lambda txn: (txn.get("a"), db.get("a"), list(db.scan())))
+            db.transact(body)
+            self.assertEqual(db._core.nodes.throttles.transactions.calls, 0)
+
 
 if __name__ == "__main__":
     unittest.main()

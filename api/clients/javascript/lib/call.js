@@ -175,15 +175,21 @@ class Call {
 
   // Builds the request once the node is known. Without one, the stream is bidirectional.
   async open(method, build) {
-    const { small } = this.nodes.throttles;
-    const slot = ['Transact', 'Scan'].includes(method) ? small.tryEnter(0) ?? await this.#queue(small, 0) : undefined;
-    return this.#connected((link) => {
-      const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
-      return new wire.Stream(this.nodes, link, method, build && this.addressed(build()), { timeoutMs, headers: this.#headers, signal: this.signal, slot });
-    }).catch((error) => {
+    const { small, transactions } = this.nodes.throttles;
+    const place = method === 'Transact' ? transactions.tryEnter(0) ?? await this.#queue(transactions, 0) : undefined;
+    let slot;
+    try {
+      if (['Transact', 'Scan'].includes(method)) slot = small.tryEnter(0) ?? await this.#queue(small, 0);
+      return await this.#connected((link) => {
+        const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
+        const options = { timeoutMs, headers: this.#headers, signal: this.signal, slot, place };
+        return new wire.Stream(this.nodes, link, method, build && this.addressed(build()), options);
+      });
+    } catch (error) {
       slot?.leave();
+      place?.leave();
       throw error;
-    });
+    }
   }
 
   leaveNode() {

@@ -22,13 +22,18 @@ class Throttle {
   #moving = new Set(); // in order of admission
   #stalled = new Set();
   #ticker;
+  #movingMax;
+
+  constructor(movingMax = CALLS_MAX) {
+    this.#movingMax = movingMax;
+  }
 
   get calls() {
     return this.#moving.size + this.#stalled.size;
   }
 
   #hasRoom(size) {
-    return this.calls === 0 || (this.#moving.size < CALLS_MAX && this.calls < WITH_STALLED_MAX && this.bytes + size <= BYTES_MAX);
+    return this.calls === 0 || (this.#moving.size < this.#movingMax && this.calls < WITH_STALLED_MAX && this.bytes + size <= BYTES_MAX);
   }
 
   #slot(size) {
@@ -99,6 +104,7 @@ class Throttles {
   small = new Throttle();
   large = new Throttle();
   locks = new Throttle();
+  transactions = new Throttle(WITH_STALLED_MAX); // Open ones must leave room for the calls that their functions make.
 
   get calls() {
     return this.small.calls + this.large.calls + this.locks.calls;

@@ -125,6 +125,8 @@ class Stream {
   #call;
   #messages;
   #slot; // held until the first response
+  #place; // held until `close`
+  #hasResponded = false; // to the last `receive`
   #isSilent = false;
   #sent = 0; // bytes
 
@@ -134,6 +136,7 @@ class Stream {
     this.#nodes = nodes;
     this.#method = method;
     this.#slot = options.slot;
+    this.#place = options.place;
     this.#call = request
       ? link.client.makeServerStreamRequest(name, same, responseDeserialize, encode(method, request), ...settings(nodes, link, options))
       : link.client.makeBidiStreamRequest(name, same, responseDeserialize, ...settings(nodes, link, options));
@@ -165,10 +168,12 @@ class Stream {
     // A transaction that has begun goes ahead of new ones.
     const slot = this.#slot ?? (this.#method === 'Transact' ? this.#nodes.throttles.small.skipQueue() : undefined);
     this.#slot = undefined;
+    this.#hasResponded = false;
     const { value, done } = await this.#messages.next().catch((error) => {
       slot?.leave();
       throw this.#explain(error);
     }).finally(disarm);
+    this.#hasResponded = !done;
     slot?.leave(!done);
     if (done) throw new Unavailable('the node closed the stream', { address: this.link.address });
     this.link.answers += 1;
@@ -187,6 +192,7 @@ class Stream {
   close() {
     this.#unsubscribe();
     this.#slot?.leave();
+    this.#place?.leave(this.#hasResponded);
     this.#call.cancel();
     this.#nodes.release(this.link, this.#call);
   }

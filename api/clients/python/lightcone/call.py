@@ -12,7 +12,7 @@ from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSuppor
 from .expiry import Duration, to_seconds
 from .nodes import Link, Nodes
 from .runtime import Metadata
-from .throttle import Slot
+from .throttle import Slot, Throttle
 
 HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
 _PATIENCE = 3.0  # Seconds that a node gets for an answer. They double when they did not suffice.
@@ -132,9 +132,9 @@ class Call:
         finally:
             self.nodes.give_back(link)
 
-    async def _queue(self, method: str, size: int) -> Slot:
+    async def _queue(self, throttle: Throttle, size: int = 0) -> Slot:
         self.nodes.runtime.check()
-        throttle, began = self.nodes.throttles.of(method, size), time.monotonic()
+        began = time.monotonic()
         if not (slot := await throttle.enter(size, self.left(), self.is_strict)):
             self._link = None
             raise DeadlineExceeded("the call timed out in the client's queue, behind earlier calls")
@@ -145,7 +145,7 @@ class Call:
     async def once(self, method: str, request: bytes) -> Any:
         if self.is_urgent and method != "Acquire":
             return await self._send(method, request)
-        slot, response = await self._queue(method, len(request)), None
+        slot, response = await self._queue(self.nodes.throttles.of(method, len(request)), len(request)), None
         try:
             response = await self._send(method, request)
             return response
@@ -163,16 +163,17 @@ class Call:
 
     async def open(self, method: str, build: Callable[[], Any] | None = None) -> wire.Stream:
         """Builds the request once the node is known. Without one, the stream is bidirectional."""
-        slot = await self._queue(method, 0) if method in ("Transact", "Scan") else None
+        place, slot = await self._queue(self.nodes.throttles.transactions) if method == "Transact" else None, None
         try:
+            slot = await self._queue(self.nodes.throttles.small) if method in ("Transact", "Scan") else None
             link = await self._connect()
             timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
             stream = wire.Stream(self.nodes, link, method, build and self.addressed(build()), timeout, self._metadata)
         except BaseException:
-            if slot:
-                slot.leave()
+            for held in filter(None, (slot, place)):
+                held.leave()
             raise
-        stream.slot = slot
+        stream.slot, stream.place = slot, place
         return stream
 
     def leave_node(self) -> None:

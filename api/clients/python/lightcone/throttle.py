@@ -31,10 +31,10 @@ class Slot:
 
 
 class Throttle:
-    def __init__(self, runtime: Runtime) -> None:
+    def __init__(self, runtime: Runtime, moving_max: int | None = None) -> None:
         self.bytes = 0
         self.progress_at = 0.0  # when a request last succeeded
-        self._runtime = runtime
+        self._runtime, self._moving_max = runtime, moving_max
         self._latency = 0.0  # rises at once, and falls slowly
         self._waiting: collections.OrderedDict[Slot, None] = collections.OrderedDict()  # in order of arrival
         self._moving: collections.OrderedDict[Slot, None] = collections.OrderedDict()  # in order of admission
@@ -47,7 +47,8 @@ class Throttle:
         return len(self._moving) + len(self._stalled)
 
     def _has_room(self, size: int) -> bool:
-        return not self.calls or (len(self._moving) < CALLS_MAX and self.calls < WITH_STALLED_MAX and self.bytes + size <= BYTES_MAX)
+        moving_max = self._moving_max or CALLS_MAX
+        return not self.calls or (len(self._moving) < moving_max and self.calls < WITH_STALLED_MAX and self.bytes + size <= BYTES_MAX)
 
     def _admit(self, slot: Slot) -> Slot:
         slot.began, self._moving[slot] = time.monotonic(), None
@@ -115,6 +116,7 @@ class Throttles:
 
     def __init__(self, runtime: Runtime) -> None:
         self.small, self.large, self.locks = Throttle(runtime), Throttle(runtime), Throttle(runtime)
+        self.transactions = Throttle(runtime, WITH_STALLED_MAX)  # Open ones must leave room for the calls that their functions make.
 
     @property
     def calls(self) -> int:

@@ -100,6 +100,8 @@ class Stream:
     def __init__(self, nodes: Nodes, link: Link, method: str, request: Any, timeout: float | None, metadata: Metadata) -> None:
         self.link = link
         self.slot: Slot | None = None  # held until the first response
+        self.place: Slot | None = None  # held until `close`
+        self._has_responded = False  # to the last `receive`
         self.has_finished = False  # the node responded to a half-close with OK
         self._nodes, self._method = nodes, method
         self._is_half_closed = False
@@ -141,8 +143,9 @@ class Stream:
                                       "client_max_body_size does", address=self.link.address)
             raise failure from None
         finally:
+            self._has_responded = message is not None
             if slot:
-                slot.leave(has_succeeded=message is not None)
+                slot.leave(self._has_responded)
         if message is None and not self._is_half_closed:
             raise Unavailable("the node closed the stream", address=self.link.address)
         self.has_finished = message is None
@@ -156,4 +159,6 @@ class Stream:
             self._call.cancel()
             if slot := self.slot:
                 slot.leave()
+            if self.place:
+                self.place.leave(self._has_responded)
             self._nodes.give_back(self.link)
