@@ -271,6 +271,30 @@ class TransportTest(JobCase):
             self.db.transact(body)
         self.assertEqual((throttles.calls, throttles.bytes), (0, 0))
 
+    # Regression: it waited behind the whole queue, so that a burst ended in unknown outcomes.
+    def test_settling_goes_first(self):
+        def note(forward, context):
+            reads_before.append(relay.calls["Read"])
+            return forward()
+
+        def refuse(forward, context):
+            context.set_trailing_metadata([("lightcone-error-bin", pb.ErrorDetail(status="PERMISSION_DENIED").SerializeToString())])
+            context.abort(grpc.StatusCode.PERMISSION_DENIED, "")
+
+        async def main():
+            async def read():
+                while not put.done():
+                    await db.get("a")
+            async with lightcone.aio.connect(self.url(relay.address), timeout=120) as db:
+                put = asyncio.create_task(db.put("a", ""))
+                await asyncio.gather(put, *(read() for _ in range(20)))
+        relay, reads_before = self.relay(), []
+        relay.rules["Commit"] = iter([lambda forward, context: (forward(), context.abort(grpc.StatusCode.UNAVAILABLE, "")),
+                                      lambda *arguments: note(lambda: refuse(*arguments), None), note])
+        with mock.patch.multiple("lightcone.throttle", CALLS_MAX=1, STALL=math.inf):
+            asyncio.run(main())
+        self.assertEqual(reads_before[1] - reads_before[0], 1)
+
     # Regression: open transactions used up the connection's streams, so their functions' calls never got through.
     def test_open_transactions_are_bounded(self):
         def body(txn):

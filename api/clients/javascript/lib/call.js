@@ -37,6 +37,7 @@ const mayRepeat = (error) => !['GIVE_UP', 'NEW_ID'].includes(actionOf(error));
 
 class Call {
   isInDoubt = false; // a commit was sent, and may have been applied
+  goesFirst = false; // it waits at the head of the queue
   serverWaitMs = 0; // how long the request asks the node to wait
   #headers;
   #link;

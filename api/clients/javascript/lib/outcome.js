@@ -38,7 +38,7 @@ async function settle(call, txnId, key) {
 // Settles a commit that is in doubt, within a timeout of its own.
 // Its `request` returns the whole outcome. TxnStatus also works with released nodes, and if the request itself cannot get through.
 async function resolve(call, txnId, key, request) {
-  const sequel = call.sequel();
+  const sequel = Object.assign(call.sequel(), { goesFirst: true });
   const whole = request && !call.isNodeLegacy
     && await sequel.once('Commit', wire.encode('Commit', sequel.addressed({ ...request, settle: true }))).catch(() => {});
   return whole || settle(sequel, txnId, key).catch((error) => { throw unknown(call, txnId, key, error); });

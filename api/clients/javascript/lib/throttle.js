@@ -19,6 +19,7 @@ class Throttle {
   progressAt = -Infinity; // when a request last succeeded
   #latencyMs = 0; // rises at once, and falls slowly
   #waiting = new Set(); // in order of arrival
+  #first = new Set(); // those of them that go ahead
   #moving = new Set(); // in order of admission
   #stalled = new Set();
   #ticker;
@@ -58,10 +59,13 @@ class Throttle {
       this.#moving.delete(slot);
       this.#stalled.add(slot);
     }
-    for (const slot of this.#waiting) {
-      if (!this.#hasRoom(slot.size)) return;
-      this.#waiting.delete(slot);
-      this.#admit(slot).admitted.notify();
+    for (const queue of [this.#first, this.#waiting]) {
+      for (const slot of queue) {
+        if (!this.#hasRoom(slot.size)) return;
+        this.#first.delete(slot);
+        this.#waiting.delete(slot);
+        this.#admit(slot).admitted.notify();
+      }
     }
     clearInterval(this.#ticker);
     this.#ticker = undefined;
@@ -74,6 +78,7 @@ class Throttle {
       this.#latencyMs = Math.max(this.progressAt - slot.began, this.#latencyMs * DECAY);
     }
     if (this.#moving.delete(slot) || this.#stalled.delete(slot)) this.bytes -= slot.size;
+    this.#first.delete(slot);
     this.#waiting.delete(slot);
     this.#wake();
   }
@@ -88,11 +93,12 @@ class Throttle {
   }
 
   // Follows a failed `tryEnter`. Returns undefined on timeout or abort. Unless `isStrict`, the timeout restarts whenever another request succeeds.
-  async enter(size, timeoutMs, { isStrict, signal }) {
+  async enter(size, timeoutMs, { isStrict, goesFirst, signal }) {
     const slot = Object.assign(this.#slot(size), { admitted: new Notifier() });
     const began = performance.now();
     const left = () => (isStrict ? began : Math.max(began, this.progressAt)) + timeoutMs - performance.now();
     this.#waiting.add(slot);
+    if (goesFirst) this.#first.add(slot);
     this.#ticker ??= setInterval(() => this.#wake(SILENT_STEP), TICK_MS);
     while (this.#waiting.has(slot) && left() > 0 && !signal?.aborted) await slot.admitted.wait(signal, left());
     return this.#waiting.has(slot) ? slot.leave() : slot;

@@ -50,6 +50,7 @@ class Call:
         self.is_in_doubt = False  # a commit was sent, and may have been applied
         self.is_strict = False  # the timeout includes the time behind a queue that is moving
         self.is_urgent = False  # it bypasses the queue, so that a burst cannot cost a lock
+        self.goes_first = False  # it waits at the head of the queue
         self.server_wait = 0.0  # how long the request asks the node to wait
         self.timeout, self._traceparent = timeout, traceparent
         # W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
@@ -135,7 +136,7 @@ class Call:
     async def _queue(self, throttle: Throttle, size: int = 0) -> Slot:
         self.nodes.runtime.check()
         began = time.monotonic()
-        if not (slot := await throttle.enter(size, self.left(), self.is_strict)):
+        if not (slot := await throttle.enter(size, self.left(), self.is_strict, self.goes_first)):
             self._link = None
             raise DeadlineExceeded("the call timed out in the client's queue, behind earlier calls")
         if not self.is_strict:

@@ -78,7 +78,7 @@ class Throttle:
         with self._lock:
             return self._admit(Slot(self, 0))
 
-    async def enter(self, size: int, timeout: float, is_strict: bool) -> Slot | None:
+    async def enter(self, size: int, timeout: float, is_strict: bool, goes_first: bool) -> Slot | None:
         """Returns None on timeout. Unless `is_strict`, the timeout restarts whenever another request succeeds."""
         slot, left, is_admitted = Slot(self, size), timeout, False
         with self._lock:
@@ -89,6 +89,7 @@ class Throttle:
                 self._is_ticking = True
             turn = slot.admitted = Flag(self._runtime.monitor())
             self._waiting[slot] = None
+            self._waiting.move_to_end(slot, last=not goes_first)
         try:
             while left > 0 and not (is_admitted := await turn.wait(left)):
                 left = 0 if is_strict else self.progress_at + timeout - time.monotonic()
