@@ -2,6 +2,7 @@
 """What the conformance suite cannot express for Python: unfinished transactions, overdue handlers, gevent, times, JSON and subspaces."""
 import asyncio
 import concurrent.futures
+import contextlib
 import datetime
 import itertools
 import math
@@ -192,6 +193,19 @@ class OverdueTest(JobCase):
         stop, ends = asyncio.Event(), []
         asyncio.run(main())
         self.assertIn(b"hangs", self.waiting())
+
+    # Regression: returning acknowledged the unfinished job.
+    def test_a_handler_that_swallows_the_workers_cancellation_is_run_again(self):
+        async def main():
+            async def handle(message):
+                worker.cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.Event().wait()
+            async with lightcone.aio.connect(self.url(), timeout=120) as db:
+                worker = asyncio.create_task(db.work("mails", handle))
+                await asyncio.wait([worker])
+        asyncio.run(main())
+        self.assertEqual(self.waiting(), [b"hangs"])
 
 
 class TransportTest(JobCase):

@@ -68,6 +68,9 @@ class _Slot:
     message: Effect | None = None
     is_interrupted: bool = False  # so the handler may return without having finished
 
+    def interrupt(self) -> None:
+        self.is_interrupted = bool(self.cancel())
+
 
 class Worker:
     def __init__(self, runtime: Runtime, subscription: Subscription, handler: Callable[[Effect], object],
@@ -98,7 +101,7 @@ class Worker:
             except BaseException as error:
                 self._is_canceled = True
                 for slot in self._slots.copy():
-                    slot.cancel()
+                    slot.interrupt()
                 if not (self._stop.is_set() and isinstance(error, KeyboardInterrupt)):  # A second Ctrl-C does not wait.
                     await self._join()
                 raise
@@ -128,7 +131,7 @@ class Worker:
         self._slots.remove(slot)
         self._overdue.add(slot)
         self._subscription.renew()  # gives up the message
-        slot.is_interrupted = bool(slot.cancel())
+        slot.interrupt()
         self._add_slot(slot.message)
 
     async def _report(self, overdue: Effect) -> None:
