@@ -223,6 +223,24 @@ class TransportTest(JobCase):
                 print(len(list(db.scan("k"))), db.transact(lambda txn: txn.count("k")), len(mirror))"""
         self.assertEqual(run(sys.executable, "-c", program, env={**os.environ, "LIGHTCONE_URL": self.url()}), "50 50 50\n")
 
+    # Regression: gRPC woke each of them ten times a second, and a few hundred starved all calls.
+    def test_waiting_greenlets_stay_asleep(self):
+        program = """if True:
+            from gevent import monkey
+            monkey.patch_all()
+            import gevent, greenlet, lightcone
+            with lightcone.connect(timeout=120) as db:
+                changes, wakes = db.watch("none"), []
+                waiter = gevent.spawn(lambda: list(changes))
+                gevent.sleep(2)
+                greenlet.settrace(lambda event, pair: pair[1] is waiter and wakes.append(event))
+                gevent.sleep(2)
+                greenlet.settrace(None)
+                assert not waiter.dead
+                waiter.kill()
+                print(len(wakes))"""
+        self.assertLess(int(run(sys.executable, "-c", program, env={**os.environ, "LIGHTCONE_URL": self.url()})), 10)
+
     # Regression: it was resent until the timeout, and then reported as an unreachable node.
     def test_a_proxys_413_is_final(self):
         relay = self.relay()

@@ -19,6 +19,8 @@ from . import fork
 from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, Patience, ReadTimeout, T
 from .values import check_callable
 
+_GEVENT_POLL = 5.0  # seconds
+
 
 class _CallbackStopped(Exception):
     """Carries a callback's StopIteration, which coroutines would turn into a RuntimeError."""
@@ -39,6 +41,10 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
 @functools.cache
 def _enable_gevent() -> None:
     grpc.experimental.gevent.init_gevent()
+    # gRPC wakes each waiter ten times a second for the sake of signals, but handles one event per turn of gevent's loop. A few hundred
+    # waiters then starve all calls. gevent handles signals anyway, and gRPC has no public setting.
+    if sys.modules["gevent.monkey"].is_module_patched("threading") and not fork.has_python_handlers():
+        setattr(sys.modules.get("grpc._common", grpc), "MAXIMUM_WAIT_TIMEOUT", _GEVENT_POLL)
 
 
 def _adapt_to_gevent() -> None:
