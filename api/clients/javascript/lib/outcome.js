@@ -2,6 +2,7 @@
 // Commits, and what became of one whose answer was lost.
 'use strict';
 const { randomBytes } = require('node:crypto');
+const warn = require('./warn.js');
 const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
 const { ConditionFailed, DeadlineExceeded, FailedPrecondition, Unavailable, UnknownOutcome } = require('./errors.js');
@@ -68,8 +69,8 @@ function timestampOf(call, outcome, request) {
 }
 
 // Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last.
-function send(call, request, maySettle) {
-  return call.ask('Commit', request).catch(async (error) => {
+async function send(call, request, maySettle) {
+  const outcome = await call.ask('Commit', request).catch(async (error) => {
     if (!call.isInDoubt || (isSettled(error) && error.txnId.equals(request.txnId))) throw error;
     const home = homeOf(request.mutations, request.conditions);
     if (!maySettle) throw unknown(call, request.txnId, home, error);
@@ -77,6 +78,8 @@ function send(call, request, maySettle) {
     if (told.result === ABORTED) throw withoutDoubt(error);
     return told;
   });
+  warn.fromNode(outcome, request.mutations);
+  return outcome;
 }
 
 async function commit(call, request, maySettle) {

@@ -186,7 +186,7 @@ class Attempt {
     }
     if (!this.#stream) await this.#ask(); // A node that was never reached shall leave no doubt.
     const { committed } = await this.#ask({ commit: { conditions, used: Array.from(this.#used, ([scan, rows]) => ({ scan, rows })) } });
-    warn.fromNode(committed.header?.warning);
+    warn.fromNode(committed, [...this.firsts.values()]);
     return committed;
   }
 

@@ -15,9 +15,11 @@ function once(text, code) {
   process.emitWarning(text, { code });
 }
 
-// Releases gave the warning about a default TTL a code of its own.
-function fromNode(text) {
-  if (text) once(text.slice(0, TEXT_MAX), text.includes('default TTL') ? 'LIGHTCONE_COUNTER_TTL' : 'LIGHTCONE_NODE');
+// Releases gave the warning about a commit of counters or sets a code of its own.
+function fromNode({ header }, mutations = []) {
+  if (!header?.warning) return;
+  const hasCounters = mutations.some(({ merge, assign, increment }) => merge || assign || increment);
+  once(header.warning.slice(0, TEXT_MAX), hasCounters ? 'LIGHTCONE_COUNTER_TTL' : 'LIGHTCONE_NODE');
 }
 
 const aboutArgument = (text) => once(text, 'LIGHTCONE_ARGUMENT');

@@ -104,7 +104,7 @@ async function unary(nodes, link, method, request, options) {
     link.hasAnswered = true;
     link.progressAt = performance.now();
     liveness.answered(nodes, link, link.progressAt - began);
-    warn.fromNode(answer.header?.warning);
+    if (method !== 'Commit') warn.fromNode(answer); // That needs the mutations.
     return answer;
   } catch (error) {
     throw isSilent ? silence(link) : translate(nodes, link, method, error, options.signal);
