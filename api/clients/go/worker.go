@@ -17,8 +17,8 @@ const cancelGrace = time.Second // for a handler to return after its context has
 type WorkOptions struct {
 	// Concurrency is the maximum number of running handlers, up to 4096. The default is 1.
 	Concurrency uint32
-	// Timeout is how long a handler may run. The default is 1h. After that, its context ends. If
-	// it still does not return, it is reported, its message is retried, and it loses its slot.
+	// Timeout is how long a handler may run. The default is 1h. After that, its context ends, it is
+	// reported, and its message is retried. If it still does not return, it loses its slot.
 	Timeout time.Duration
 	// MaxHung is how many handlers may still be running past their timeout before Work fails with
 	// ErrResourceExhausted. The default is 16 more than Concurrency.
@@ -127,13 +127,17 @@ func (w *worker) handle(ctx context.Context, m *Message) {
 	defer close(abandoned)
 	timer := time.NewTimer(w.Timeout + cancelGrace)
 	defer timer.Stop()
+	overdue := errorf(ErrDeadlineExceeded, "the handler did not return within %v", w.Timeout)
 	var err error
 	select {
 	case err = <-result:
+		if err == nil && ctx.Err() != nil { // It may have given up halfway.
+			err = overdue
+		}
 	case <-w.consumer.db.pool.ctx.Done():
 		return
 	case <-timer.C:
-		err = errorf(ErrDeadlineExceeded, "the handler did not return within %v", w.Timeout)
+		err = overdue
 		if w.hung.Add(1) > int64(w.MaxHung) {
 			w.failure.Store(errorf(ErrResourceExhausted, "more than %d handlers are hung; a handler must return when its context ends", w.MaxHung))
 			w.stop()

@@ -101,3 +101,20 @@ func TestAHungHandlerLosesItsSlot(t *testing.T) {
 	equal(t, got, []string{"hung is canceled", "hung is canceled", "hung is reported: true", "hung is reported: true"})
 	equal(t, must(db.Backlog(ctx, "jobs")).Pending, int64(1))
 }
+
+// Regression: a handler that gave up at its timeout and returned nil was acknowledged.
+func TestAnOverdueJobIsNotAcknowledged(t *testing.T) {
+	db, reports := fresh(t), make(chan error, 99)
+	emit(db, "slow")
+	options := lightcone.WorkOptions{Timeout: time.Second, OnError: func(err error, _ *lightcone.Message) { reports <- err }}
+	stop := work(db, options, func(ctx context.Context, m *lightcone.Message) error {
+		if m.Tries == 1 {
+			<-ctx.Done()
+			return nil
+		}
+		return failure(db.Put(context.Background(), m.Key, nil))
+	})
+	eventually(t, "an empty queue", func() bool { return must(db.Backlog(ctx, "jobs")).Pending == 0 })
+	equal(t, []any{stop(), len(keysOf(db))}, []any{nil, 1})
+	fails(t, <-reports, lightcone.ErrDeadlineExceeded, "did not return within")
+}
