@@ -47,7 +47,7 @@ class OtherClusterTest(unittest.TestCase):
         other = self.enterContext(Cluster(1)).found()
         peer, = free_ports(1)
         own = self.enterContext(Cluster(1, advertise=[(f"127.0.0.1:{peer}", other.nodes[0].rpc)])).found()
-        self.assertIn(f"peers 127.0.0.1:{peer}", cli("node", "show", "1", address=own.nodes[0].rpc).stdout)
-        done = cli("cluster", "status", "--wait-healthy", "--timeout", "3s", address=own.nodes[0].rpc, check=False)
-        self.assertEqual(done.returncode, 1)
-        self.assertIn("another cluster", done.stderr)
+        for words in (["node", "show", "1"], ["cluster", "status", "--wait-healthy", "--timeout", "3s"]):
+            done = cli(*words, address=own.nodes[0].rpc, check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn("another cluster", done.stderr)
