@@ -3,6 +3,7 @@
 // afresh: a cached name may belong to another keyspace by now.
 #include "api/client/client_internal.h"
 #include "api/client/lightcone_queue.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"
 
@@ -75,7 +76,8 @@ static bool pages_next(struct pages *self, struct err *err) {
     self->page = NULL;
     self->status = lc_outbox_show(self->client, &self->request, &self->page, err);
     lightcone__v1__outbox_show_response__free_unpacked(before, NULL);
-    return self->status == STATUS_OK;
+    ASSERT((self->page != NULL) == (self->status == STATUS_OK));
+    return self->page != NULL;
 }
 
 static enum status pages_end(struct pages *self) {
@@ -133,7 +135,7 @@ static enum status cancel_page(const struct pages *pages, char *keyspace, uint64
     Lightcone__V1__OutboxAmendRequest request = LIGHTCONE__V1__OUTBOX_AMEND_REQUEST__INIT;
     request.keyspace = keyspace;
     request.amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_SKIP;
-    request.effects = mem_alloc_array(count + 1, sizeof(*request.effects));
+    request.effects = mem_alloc_array(count + 1, sizeof(Lightcone__V1__EffectRef *));
     for (size_t i = 0; i < count; i++) {
         const Lightcone__V1__WaitingEffect *it = pages->page->effects[i];
         if (it->effect == NULL ||

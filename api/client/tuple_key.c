@@ -8,7 +8,8 @@
 static void add(struct lc_tuple *self, struct lc_tuple_item item) {
     if (self->status != STATUS_OK) { return; }
     struct buf encoded;
-    buf_init(&encoded, 3 * LC_TUPLE_SIZE_MAX);  // the writer reserves room to escape every byte
+    // The writer reserves room to escape every byte.
+    buf_init(&encoded, (size_t)3 * LC_TUPLE_SIZE_MAX);
     self->status = lc__tuple_write(&(struct lc_tuple_writer){.out = &encoded}, item);
     if (self->status == STATUS_OK && encoded.size > LC_TUPLE_SIZE_MAX - self->size) {
         self->status = STATUS_RESOURCE_EXHAUSTED;

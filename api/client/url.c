@@ -69,7 +69,10 @@ static bool split_address(struct slice text, struct slice *out_host, unsigned lo
     *out_port = DEFAULT_PORT;
     if (host.size == text.size) { return true; }
     if (!consists_of(rest, DIGITS) || rest.size > PORT_DIGITS_MAX) { return false; }
-    *out_port = strtoul((const char *)rest.data, NULL, 10);
+    *out_port = 0;
+    for (size_t i = 0; i < rest.size; i++) {
+        *out_port = 10 * *out_port + (unsigned)(rest.data[i] - '0');
+    }
     return *out_port >= 1 && *out_port <= UINT16_MAX;
 }
 

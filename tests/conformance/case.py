@@ -20,8 +20,6 @@ LONG = 600000  # milliseconds, for what must not end by itself
 SHORT = 3000  # milliseconds, for calls that are meant to time out
 MIB = 1 << 20
 
-_lasting = contextlib.ExitStack()
-atexit.register(_lasting.close)
 _numbers = itertools.count()
 
 
@@ -51,7 +49,10 @@ def start_cluster(stack, count=1, program=None, **more):
 
 @functools.cache
 def shared_cluster(count, program=None, purpose=""):
-    return start_cluster(_lasting.enter_context, count, program)
+    stack = contextlib.ExitStack()
+    cluster = start_cluster(stack.enter_context, count, program)
+    atexit.register(stack.close)  # Last, so that the nodes stop before their directory is removed.
+    return cluster
 
 
 class Keyspace:

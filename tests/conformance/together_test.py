@@ -54,7 +54,8 @@ class SharedTest(Case):
 
         def progress():
             for worker, goal in [(worker, count + 2) for worker, count in rounds.items()]:
-                wait(lambda: rounds[worker] >= goal or any(future.done() and future.result() for future in futures), 170, f"progress of {worker}")
+                wait(lambda: rounds[worker] >= goal or any(future.done() and future.result() for future in futures), 170,
+                     f"progress of {worker[1].client} in {worker[0].__name__}")
         self.stored.write({account: b"100" for account in ACCOUNTS})
         self.stored.alter_topic(visibility_ms=5000)
         self.emitted, self.consumed, self.tokens, self.watched, stop = [], set(), [], {}, threading.Event()

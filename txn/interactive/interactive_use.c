@@ -124,7 +124,7 @@ static bool retire(struct interactive_uses *uses, uint32_t at) {
     uses->size -= scan_size(scan);
     mem_free(scan);
     memmove((void *)&uses->scans[at], (void *)&uses->scans[at + 1],
-            (--uses->count - at) * sizeof(uses->scans[0]));
+            (--uses->count - at) * sizeof(struct scan *));
     return ok;
 }
 

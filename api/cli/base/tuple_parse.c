@@ -35,7 +35,7 @@ static uint8_t peek(struct parser *self) {
     return self->at < self->text.size ? self->text.data[self->at] : 0;
 }
 
-static bool accept(struct parser *self, char sign) {
+static bool accept(struct parser *self, uint8_t sign) {
     const bool found = peek(self) == sign;
     self->at += found;
     return found;
@@ -237,7 +237,7 @@ static bool take_element(struct parser *self) {
 }
 
 static bool take_tuple(struct parser *self) {
-    char closers[DEPTH_MAX];
+    uint8_t closers[DEPTH_MAX];
     size_t depth = 0;
     do {
         const uint8_t c = peek(self);

@@ -58,7 +58,7 @@ void *call_try(const struct session *session, const struct call *call) {
                                  .timeout_ms = call->timeout_ms,
                                  .may_repeat = call->may_repeat,
                                  .out_reason = call->reason};
-    ASSERT(sent.request->descriptor == method->input);
+    ASSERT(sent.request != NULL && sent.request->descriptor == method->input);
     ProtobufCMessage *response = NULL;
     struct err err = {0};
     struct wait wait = wait_start(call->retry_ms, RETRY_PAUSE_MS);
