@@ -121,7 +121,7 @@ static json_t *decimal(uint64_t value) {
 static json_t *failure(const char *status, struct slice message) {
     char *ascii = scratch(message.size + 1);
     for (size_t i = 0; i < message.size; i++) {
-        ascii[i] = message.data[i] < 128 ? (char)message.data[i] : '?';
+        ascii[i] = (char)(message.data[i] < 128 ? message.data[i] : '?');
     }
     return json_pack("{ss ss}", "error", status, "message", ascii);
 }
@@ -632,13 +632,12 @@ static json_t *do_disconnect(void) {
 static enum status connect_now(bool *out_created) {
     timeout_ms = (uint32_t)number(target, "timeout_ms");
     // Like the other clients, it keeps to the URL's addresses.
-    const struct lc_url_options options = {
-        .url = text(target, "url"),
-        .token = has(target, "token") ? text(target, "token") : NULL,
-        .config = {.via_gateway = true, .timeout_ms = timeout_ms},
-        .create = out_created != NULL,
-        .shard_count = (uint32_t)number(order, "shards"),
-        .out_created = out_created};
+    struct lc_url_options options = {.url = text(target, "url"),
+                                     .token = has(target, "token") ? text(target, "token") : NULL,
+                                     .config = {.via_gateway = true, .timeout_ms = timeout_ms},
+                                     .create = out_created != NULL,
+                                     .shard_count = (uint32_t)number(order, "shards")};
+    options.out_created = out_created;
     return lc_connect_url(&options, &client, &keyspace, &err);
 }
 
