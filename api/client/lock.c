@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes a lock and gives it back. Each take has an owner of its own, so a commit of an earlier one
 // that arrives late finds no key that names it.
+#include "api/client/admin.h"
 #include "api/client/homes.h"
 #include "api/client/lock_internal.h"
 #include "api/client/lock_value.h"
@@ -11,11 +12,13 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
 // A request gets this long even when the caller's wait is about to end, or the lock is lost.
 enum { REQUEST_MS_MIN = 2000 };
+enum { NODE_WAIT_MS = 1000 };  // the caller can give up only between two such waits
 
 struct taking {
     struct lc_lock *lock;
@@ -23,6 +26,7 @@ struct taking {
     struct lc_observer *observer;
     uint64_t until_ns;
     bool given_up;
+    bool waits_in_node;  // after a lost race, unless the node cannot do that
     struct err err;
 };
 
@@ -106,6 +110,35 @@ static void draw_owner(struct lc_lock *self) {
     memcpy(self->owner, digits, LC_OWNER_DIGITS);
 }
 
+// Lets the node wait, and make the same commit as put_owner. Only so can this client win against
+// other waiters in the node, which take a free lock a round trip sooner.
+static enum status acquire(struct taking *self, uint8_t txn[LC_TXN_ID_SIZE]) {
+    struct lc_lock *lock = self->lock;
+    uint8_t owner[LC_LOCK_MARK_AT / 2];
+    for (size_t i = 0; i < sizeof(owner); i++) {
+        const char digits[] = {lock->owner[2 * i], lock->owner[2 * i + 1], '\0'};
+        owner[i] = (uint8_t)strtoul(digits, NULL, 16);
+    }
+    char *text = lock->owner + LC_OWNER_DIGITS + (lock->owner[LC_OWNER_DIGITS] == ' ');
+    Lightcone__V1__AcquireRequest request = LIGHTCONE__V1__ACQUIRE_REQUEST__INIT;
+    request.keyspace_id = lock->keyspace;
+    request.key = (ProtobufCBinaryData){lock->key.size, (uint8_t *)(lock + 1)};
+    request.owner = (ProtobufCBinaryData){sizeof(owner), owner};
+    request.text = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
+    request.ttl_ms = lock->ttl_ms;
+    request.wait_ms = lc__lock_ms_until(self->until_ns, NODE_WAIT_MS);
+    request.txn_id.len = LC_TXN_ID_SIZE;
+    request.txn_id.data = txn;
+    const struct lc_admin_call call = {"Data/Acquire", &request.base, .may_repeat = true,
+                                       .timeout_ms = NODE_WAIT_MS + REQUEST_MS_MIN};
+    ProtobufCMessage *response = NULL;
+    const enum status st = lc_admin(lock->client, &call, &response, NULL);
+    if (st != STATUS_OK) { return st; }
+    lock->token = ((const Lightcone__V1__AcquireResponse *)(void *)response)->token;
+    protobuf_c_message_free_unpacked(response, NULL);
+    return lock->token != 0 ? STATUS_OK : STATUS_CONDITION_FAILED;
+}
+
 // Sends one take, and sends it again under its id for as long as its outcome is unknown.
 static enum status put_owner(struct taking *self) {
     struct lc_lock *lock = self->lock;
@@ -122,7 +155,15 @@ static enum status put_owner(struct taking *self) {
                                      .mutations = &put,
                                      .mutation_count = 1};
     lock->sent_ns = lc__lock_now_ns();
-    for (bool unknown = false;;) {
+    bool unknown = false;
+    // The node would not store the space before an empty text.
+    if (self->waits_in_node && strcmp(lock->owner + LC_OWNER_DIGITS, " ") != 0) {
+        const enum status st = acquire(self, txn);
+        if (st == STATUS_OK || st == STATUS_CONDITION_FAILED) { return st; }
+        unknown = st != STATUS_NOT_SUPPORTED;
+    }
+    self->waits_in_node = false;
+    for (;;) {
         struct lc_reply reply;
         struct lc_node *asked = lc__lock_route(lock->client, lock->keyspace, lock->key);
         (void)!lc_commit_wait(lock->client, &commit, request_ms(self), &reply);
@@ -161,7 +202,7 @@ static enum status take_once(struct taking *self) {
                    units_format(lock->ttl_ms, UNITS_MS, ttl));
 }
 
-// Returns OK once the key has been seen free.
+// Returns OK once the key has been seen free, or if the node is to wait for that.
 static enum status await_free(struct taking *self) {
     const struct lc_holder *holder = &self->observer->holder;
     for (;;) {
@@ -172,6 +213,7 @@ static enum status await_free(struct taking *self) {
                 return err_set(&self->err, STATUS_CONDITION_FAILED, "the lock is held by %s%s%s",
                                holder->owner, holder->text[0] == '\0' ? "" : " ", holder->text);
             }
+            if (self->waits_in_node) { return STATUS_OK; }
             const uint64_t pause_ns = lc__lock_after(LC_LOCK_PAUSE_MS);
             due = lc__observer_sleep(self->observer,
                                      pause_ns < self->until_ns ? pause_ns : self->until_ns);
@@ -180,10 +222,11 @@ static enum status await_free(struct taking *self) {
 }
 
 static enum status take(struct taking *self) {
-    for (;;) {
+    for (bool has_waited = false;; has_waited = true) {
         enum status st = take_once(self);
         if (st == STATUS_OK) { return st; }
         if (st == STATUS_CONDITION_FAILED) { st = await_free(self); }
+        self->waits_in_node = has_waited;
         if (st != STATUS_OK && !outlasts(self, st)) { return st; }
     }
 }

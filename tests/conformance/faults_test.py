@@ -318,6 +318,22 @@ class Faults(Sweeps, Outcomes):
         db("close", on="lock")
         self.assertEqual(self.stored.get(b"lock"), b"f" * 32)
 
+    def test_a_distant_waiter_gets_a_busy_lock(self):
+        def compete(rival):
+            while not stop.is_set():
+                rival("lock", name="lock", key=b"lock", text="rival", ttl_ms=LONG, wait_ms=LONG)
+                turns.append(stop.wait(0.1))
+                rival("close", on="lock")
+        stop, turns, pool = threading.Event(), [], self.enterContext(concurrent.futures.ThreadPoolExecutor())
+        for _ in range(3):
+            self.addCleanup(pool.submit(compete, self.connect(client="JavaScript")).result)
+        self.addCleanup(stop.set)
+        wait(lambda: len(turns) > 6, 120, "the rivals")
+        db = self.connect(self.relay(lambda message: time.sleep(0.2 * message.is_request) or message.forward()))
+        token = db("lock", name="lock", key=b"lock", text="far", ttl_ms=LONG, wait_ms=150000)["token"]
+        self.assertEqual(db("get", key=b"lock")["row"]["version"], token)
+        db("close", on="lock")
+
     def test_a_lock_is_lost_while_renewals_get_no_answer(self):
         db = self.connect(relay := self.relay())
         db("lock", name="lock", key=b"lock", text="", ttl_ms=2000, wait_ms=LONG)
