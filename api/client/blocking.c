@@ -320,7 +320,13 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
         // The nodes that seem to serve may be on the far side of a partition.
         if (may_move && count == listed && lc_is_replaced(nodes[i])) { nodes[count++] = nodes[i]; }
     }
-    return failed == count ? lc_unreached(links, count, st, err) : st;
+    if (failed < count) { return st; }
+    struct err why = {0};
+    if (call->out_reason != NULL && lc__links_refusal(links, count, &why) &&
+        strstr(why.message, LC_FOREIGN) != NULL) {
+        (void)snprintf(call->out_reason, LC_REASON_SIZE, PROTO_REASON_WRONG_CLUSTER);
+    }
+    return lc_unreached(links, count, st, err);
 }
 
 enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,

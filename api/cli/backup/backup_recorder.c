@@ -30,6 +30,13 @@ struct moment {
 };
 
 // After a disaster, a new cluster may take over the addresses, and reuse the keyspace ids.
+static enum status refuse_cluster(struct backup_recorder *self, struct err *err) {
+    self->is_foreign = true;
+    return err_set(
+        err, STATUS_FAILED_PRECONDITION,
+        "the address now belongs to another cluster: run the command again to back up that one");
+}
+
 static enum status check_cluster(struct backup_recorder *self, ProtobufCBinaryData id,
                                  struct err *err) {
     struct buf text;
@@ -37,17 +44,18 @@ static enum status check_cluster(struct backup_recorder *self, ProtobufCBinaryDa
     text_hex(&text, slice_make(id.data, id.len));
     const bool is_own = strcmp(text_string(&text), self->cluster_id) == 0;
     buf_deinit(&text);
-    if (is_own) { return STATUS_OK; }
-    self->is_foreign = true;
-    return err_set(
-        err, STATUS_FAILED_PRECONDITION,
-        "the address now belongs to another cluster: run the command again to back up that one");
+    return is_own ? STATUS_OK : refuse_cluster(self, err);
 }
 
 static enum status ask_moment(struct backup_recorder *self, struct moment *out, struct err *err) {
     ARENA_SCOPE;
-    Lightcone__V1__ClusterStatusResponse *status = CALL(self->session, ClusterStatus, NULL, err);
-    if (status == NULL) { return err->status; }
+    char reason[REASON_SIZE] = "";
+    Lightcone__V1__ClusterStatusResponse *status =
+        CALL(self->session, ClusterStatus, NULL, err, .reason = reason);
+    if (status == NULL) {
+        return strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0 ? refuse_cluster(self, err)
+                                                               : err->status;
+    }
     *out = (struct moment){status->hlc, status->catalog_version,
                            status->cluster_version >= CLUSTER_VERSION_NAME_TIMES,
                            status->catalog_leader != 0 || MUTANT(STALE_NAMES_TRUSTED)};
