@@ -23,6 +23,7 @@ enum read_state { READ_PENDING, READ_BY_LOOP, READ_BY_JOB };
 struct cached_read {
     struct apply_walk walk;
     enum read_state state;
+    uint64_t batches;  // that had been written when the loop read it
     UT_hash_handle hh;
     uint8_t id[];  // kind | timestamp | size of start | start | end
 };
@@ -191,6 +192,12 @@ const struct apply_walk *apply__walk(struct apply *self, struct apply_query quer
     if (read->state == READ_BY_JOB) {  // using the rows takes time, too
         budget->view.steps -= min_u64(budget->view.steps, read->walk.count);
     }
+    // Gathered merges make up for what the store lacks, but only until their batch is written.
+    const bool is_of_merge = query.kind == APPLY_WALK_VERSION || query.kind == APPLY_WALK_NEWER;
+    if (read->state == READ_BY_LOOP && is_of_merge && read->batches != self->batches &&
+        !MUTANT(WALK_MISSES_WRITTEN_MERGE)) {
+        read->state = READ_PENDING;
+    }
     if (read->state != READ_PENDING) { return &read->walk; }
     enum status st = STATUS_NOT_CACHED;
     if (!budget->may_defer) {
@@ -205,6 +212,7 @@ const struct apply_walk *apply__walk(struct apply *self, struct apply_query quer
     }
     check_read(st);
     read->state = READ_BY_LOOP;
+    read->batches = self->batches;
     return &read->walk;
 }
 

@@ -211,6 +211,7 @@ void apply__write_batch(struct apply *self) {
     }
     engine_batch_clear(self->batch);
     self->reader_stale = true;
+    self->batches++;
 }
 
 // Outcomes go in behind everything else of the batch: those of one shard lie beside one another in

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Entries and scans behind more garbage than a turn may walk, on RocksDB with a write buffer.
+#include "txn/apply/apply_defer.h"
+
 #include "dataplane/base/mark.h"
 #include "dataplane/shard/shard_merge.h"
 #include "storage/engine/engine_view.h"
@@ -243,6 +245,17 @@ static void test_late_merge_reaches_all_newer_versions(void **state) {
     assert_int_equal(mvcc_read(apply_reader(f.apply), KEY("n"), f.clock, &version), STATUS_OK);
     assert_int_equal(command_merge_number(version.value, true, &number), STATUS_OK);
     assert_int_equal(number, 2 * STEPS + 1);
+}
+
+// Regression: an entry read a counter, wrote the batch with an earlier increment, and then added to
+// the version that it had read first.
+static void test_cached_read_sees_a_merge_once_it_is_written(void **state) {
+    (void)state;
+    const struct apply_query newest = {APPLY_WALK_VERSION, KEY("n"), .ts = HLC_MAX};
+    (void)fixture_run(&f, 1, OPS(COUNT_UP("n")));
+    assert_int_equal(apply__walk(f.apply, newest)->count, 0);
+    (void)apply_reader(f.apply);
+    assert_int_equal(apply__walk(f.apply, newest)->ts.v, f.clock.v);
 }
 
 static struct slice merge_commit(uint64_t id, enum command_merge_type type, struct slice element) {
@@ -559,6 +572,7 @@ int main(void) {
         CASE(test_point_read_over_collected_versions_waits_for_a_job),
         CASE(test_prepare_and_commit_each_wait_for_their_walk),
         CASE(test_late_merge_reaches_all_newer_versions),
+        CASE(test_cached_read_sees_a_merge_once_it_is_written),
         CASE(test_late_register_write_reads_no_newer_versions),
         CASE(test_merges_into_a_large_set_count_their_results),
         CASE(test_absorb_waits_for_the_walk_of_a_crossing_commit),
