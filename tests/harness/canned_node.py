@@ -61,7 +61,7 @@ class CannedNode:
     def required(self, name: str, index: int) -> dict[str, Any]:
         """Returns the values without which the CLI could not connect, or would never finish. None leaves a field unset."""
         values: dict[str, dict[str, Any]] = {
-            "HelloResponse": {"node": 1, "serving": True},
+            "HelloResponse": {"node": None, "serving": True},  # One server stands for both nodes.
             "ClusterStatusResponse": {"initialized": True, "cluster_version": 11},
             "Node": {"id": index + 1, "rpc_address": self.addresses[index]},
             "Keyspace": {"id": index + 1, "name": "tu"[index]},
