@@ -42,17 +42,17 @@ static void resolve(struct data_settle *self, struct router_call *call) {
     call->payload = buf_slice(&self->resolution);
 }
 
-static bool is_of_request(const struct command_outcome *outcome, struct slice commit) {
-    const uint64_t hash = outcome->request_hash;
-    if (outcome->origin.keyspace != 0) {
-        return command_origin_matches(&outcome->origin, commit, hash);
-    }
-    return hash == command_commit_name(commit) || hash == command_commit_sent_hash(commit) ||
-           hash == command_commit_plain_hash(commit) || MUTANT(SETTLE_TAKES_ANY_OUTCOME);
+// The stored hash is of the commit that the shard received, which a home's gateway rewrites. The
+// comparison at an origin allows for that.
+static bool is_of_request(const struct command_outcome *outcome, const struct router_call *commit) {
+    struct command_origin origin = outcome->origin;
+    if (origin.keyspace == 0) { origin.keyspace = shard_keyspace_of(commit->key); }
+    return command_origin_matches(&origin, commit->payload, outcome->request_hash) ||
+           MUTANT(SETTLE_TAKES_ANY_OUTCOME);
 }
 
 // Turns the result of TXN_STATUS into what a retry of the commit would get.
-static void as_commit(struct router_result *result, struct slice commit) {
+static void as_commit(struct router_result *result, const struct router_call *commit) {
     struct codec_reader r;
     struct command_outcome outcome;
     codec_reader_init(&r, result->payload);
@@ -85,7 +85,7 @@ static void finish(struct data_settle *self, struct router_call *call,
     if (self->commit.size > 0) {
         call->kind = COMMAND_COMMIT;
         call->payload = self->commit;
-        as_commit(&result, self->commit);
+        as_commit(&result, call);
     }
     call->done(call, &result);
 }

@@ -219,6 +219,18 @@ class CommitTest(NodeCase):
         rejected = self.request(add(b"a"))
         self.assertEqual([self.error(lambda: call(rejected)).status for call in (self.data.Commit, self.settle)], ["FAILED_PRECONDITION"] * 2)
 
+    def test_settle_recognizes_a_change_of_stock(self) -> None:
+        self.node.admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="shop", replicas=1, splits=[b"h"], everywhere=True), timeout=30)
+        self.name = "shop@" + self.node.admin.NodeList(pb.NodeListRequest(), timeout=30).nodes[0].region
+        wait(lambda: self.error(lambda: self.commit(write(b"a"))).status == "OK")
+        for amount, others, result in ((5, [], pb.COMMIT_RESULT_COMMITTED), (-3, [delete(b"a")], pb.COMMIT_RESULT_COMMITTED),
+                                       (-3, [], pb.COMMIT_RESULT_CONDITION_FAILED)):
+            request = self.request(add(b"seats", amount, min=pb.MergeBound()), *others)
+            first, again = self.data.Commit(request, timeout=30), self.settle(request)
+            self.assertEqual((again.result, again.timestamp), (result, first.timestamp))
+            request.mutations[0].increment.amount += 1
+            self.assert_invalid("", lambda: self.settle(request))
+
     def test_settle_aborts_what_has_not_arrived(self) -> None:
         request = self.request(write(b"new"), write(b"z"))
         self.assertEqual([self.settle(request).result for _ in range(2)], [pb.COMMIT_RESULT_ABORTED] * 2)
