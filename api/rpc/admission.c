@@ -21,7 +21,7 @@ static const struct {
                                  "limits.memory_mb); close idle streams or retry later"},
     [RPC_POOL_HEALTH_CHECKS] = {"health_checks", "too many health checks at once; retry later"},
     [RPC_POOL_HEALTH_WATCHES] = {"health_watches", "too many health watches; close unused ones"},
-    [RPC_POOL_STREAMS] = {"streams", "too many watches and subscriptions are open on this node; "
+    [RPC_POOL_STREAMS] = {"streams", "this node has too many watches, consumers and lock waiters; "
                                      "close unused ones or use another node"},
     [RPC_POOL_BATCH_ITEMS] = {"batch_items", "too many requests in flight; retry later"},
     [RPC_POOL_REQUESTS] = {"request_bytes", "requests on this node are using too much memory "
