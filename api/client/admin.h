@@ -14,8 +14,10 @@
 enum { LC_REASON_SIZE = 64 };
 
 // Makes all clients and direct calls that start from now on keep to the first cluster that any of
-// them reaches. Each `scope` has a cluster of its own; NULL ends the sharing and forgets them all.
+// them reaches. Each `scope` has a cluster of its own; NULL ends the sharing.
 void lc_share_cluster(const char *scope);
+// Ends the sharing, and forgets the cluster of every scope.
+void lc_forget_clusters(void);
 
 // The general form: `method` is a name in service Admin, or "Service/Name". timeout_ms 0 = the
 // client's. On failure err holds the server's sentence.
@@ -28,6 +30,9 @@ struct lc_admin_call {
     const char *certs;   // of calls without a client, as in lc_connect_tls
     uint32_t *out_home;  // optional: the first home that an error lists, or 0
     char *out_reason;    // optional, LC_REASON_SIZE bytes: ErrorDetail.reason, or ""
+    // Optional. Runs every 100 ms while the response is awaited. False cancels the call.
+    bool (*keeps_waiting)(void *ctx);
+    void *ctx;
 };
 NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err);

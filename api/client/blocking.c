@@ -60,7 +60,7 @@ struct lc_attempt {
     char reason[LC_REASON_SIZE];
 };
 
-static void lc_attempt_run(struct lc_attempt *self, struct lc_node *node,
+static void lc_attempt_run(struct lc_attempt *self, const struct lc_blocking *call,
                            grpc_completion_queue *cq) {
     const grpc_op ops[] = {self->open,
                            LC_OP_SEND(self->out),
@@ -71,9 +71,13 @@ static void lc_attempt_run(struct lc_attempt *self, struct lc_node *node,
     grpc_call_error error = grpc_call_start_batch(self->call, ops, 6, self, NULL);
     ASSERT(error == GRPC_CALL_OK);
     // The call's own deadline ends it: the receiving of its status always completes.
-    const struct lc_awaited awaited = {node, self->call, cq, lc__now_ns()};
-    grpc_event event = lc__failover_pluck(&awaited, self, UINT64_MAX);
-    ASSERT(event.type == GRPC_OP_COMPLETE);
+    const struct lc_awaited awaited = {call->node, self->call, cq, lc__now_ns()};
+    while (lc__failover_pluck(&awaited, self, lc__now_ns() + LC_TICK_MS * LC_MS).type ==
+           GRPC_QUEUE_TIMEOUT) {
+        if (call->admin.keeps_waiting != NULL && !call->admin.keeps_waiting(call->admin.ctx)) {
+            (void)grpc_call_cancel(self->call, NULL);
+        }
+    }
 }
 
 static enum status lc_attempt_result(struct lc_attempt *self, grpc_byte_buffer **out_response,
@@ -111,10 +115,12 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
     attempt.call = call->path != NULL
                        ? lc__link_call(call->link, call->path, cq, call->deadline_ns)
                        : lc__link_route(call->link, LC_ROUTE_MAP, cq, call->deadline_ns);
-    lc_attempt_run(&attempt, call->node, cq);
+    lc_attempt_run(&attempt, call, cq);
     enum status st = lc_attempt_result(&attempt, out_response, err);
-    if (call->out_home != NULL) { *call->out_home = attempt.home; }
-    if (call->out_reason != NULL) { memcpy(call->out_reason, attempt.reason, LC_REASON_SIZE); }
+    if (call->admin.out_home != NULL) { *call->admin.out_home = attempt.home; }
+    if (call->admin.out_reason != NULL) {
+        memcpy(call->admin.out_reason, attempt.reason, LC_REASON_SIZE);
+    }
     if (call->is_change && (st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) &&
         !lc__was_told(&attempt.ending)) {
         err_wrap(err, "no response; the change may have been applied");
@@ -219,8 +225,7 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
                                ProtobufCMessage **out_response, struct err *err) {
     const struct proto_method *method = lc_method_of(call);
     blocking->path = method->path;
-    blocking->out_home = call->out_home;
-    blocking->out_reason = call->out_reason;
+    blocking->admin = *call;
     blocking->is_change = !lc_is_repeatable(call);
     grpc_byte_buffer *response = NULL;
     enum status st = lc__blocking_call(blocking, &response, err);
@@ -276,6 +281,17 @@ static enum status lc_unreached(struct lc_link *const *links, uint32_t count, en
     return err_set(err, refusal.status, "%s", refusal.message);
 }
 
+// An advertised address does not count: behind a tunnel, it may always have led elsewhere.
+static bool lc_is_given_address_foreign(struct lc_client *self) {
+    bool found = false;
+    (void)pthread_mutex_lock(&self->mu);
+    for (uint32_t i = 0; i < self->node_count && !found; i++) {
+        found = self->nodes[i]->named && lc__link_is_foreign(self->nodes[i]->link);
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+    return found;
+}
+
 enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
                             struct slice request, ProtobufCMessage **out_response,
                             struct err *err) {
@@ -321,9 +337,7 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
         if (may_move && count == listed && lc_is_replaced(nodes[i])) { nodes[count++] = nodes[i]; }
     }
     if (failed < count) { return st; }
-    struct err why = {0};
-    if (call->out_reason != NULL && lc__links_refusal(links, count, &why) &&
-        strstr(why.message, LC_FOREIGN) != NULL) {
+    if (call->out_reason != NULL && lc_is_given_address_foreign(self)) {
         (void)snprintf(call->out_reason, LC_REASON_SIZE, PROTO_REASON_WRONG_CLUSTER);
     }
     return lc_unreached(links, count, st, err);

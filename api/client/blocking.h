@@ -16,8 +16,7 @@ struct lc_blocking {
     struct slice request;
     uint64_t deadline_ns;
     bool is_change;  // if the answer is lost, the error says that the call may have been applied
-    uint32_t *out_home;  // as in lc_admin_call
-    char *out_reason;    // likewise
+    struct lc_admin_call admin;  // for its outputs and `keeps_waiting`
 };
 // Does what lc_admin does, with a request that is packed already.
 NODISCARD enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,

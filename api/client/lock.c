@@ -18,7 +18,7 @@
 
 // A request gets this long even when the caller's wait is about to end, or the lock is lost.
 enum { REQUEST_MS_MIN = 2000 };
-enum { NODE_WAIT_MS = 1000 };  // the caller can give up only between two such waits
+enum { NODE_WAIT_MS = 1000 };  // the holder is read again after each such wait
 
 struct taking {
     struct lc_lock *lock;
@@ -110,6 +110,12 @@ static void draw_owner(struct lc_lock *self) {
     memcpy(self->owner, digits, LC_OWNER_DIGITS);
 }
 
+// The node itself stops waiting when the time is up.
+static bool keeps_waiting(void *taking) {
+    struct taking *self = taking;
+    return goes_on(self) || !self->given_up;
+}
+
 // Lets the node wait, and make the same commit as put_owner. Only so can this client win against
 // other waiters in the node, which take a free lock a round trip sooner.
 static enum status acquire(struct taking *self, uint8_t txn[LC_TXN_ID_SIZE]) {
@@ -129,12 +135,25 @@ static enum status acquire(struct taking *self, uint8_t txn[LC_TXN_ID_SIZE]) {
     request.wait_ms = lc__lock_ms_until(self->until_ns, NODE_WAIT_MS);
     request.txn_id.len = LC_TXN_ID_SIZE;
     request.txn_id.data = txn;
-    const struct lc_admin_call call = {"Data/Acquire", &request.base, .may_repeat = true,
-                                       .timeout_ms = NODE_WAIT_MS + REQUEST_MS_MIN};
+    (void)pthread_mutex_lock(&lock->client->mu);
+    request.hlc = lock->client->hlc;
+    (void)pthread_mutex_unlock(&lock->client->mu);
+    const struct lc_admin_call call = {"Data/Acquire",
+                                       &request.base,
+                                       .may_repeat = true,
+                                       .timeout_ms = NODE_WAIT_MS + REQUEST_MS_MIN,
+                                       .keeps_waiting = keeps_waiting,
+                                       .ctx = self};
     ProtobufCMessage *response = NULL;
     const enum status st = lc_admin(lock->client, &call, &response, NULL);
     if (st != STATUS_OK) { return st; }
-    lock->token = ((const Lightcone__V1__AcquireResponse *)(void *)response)->token;
+    const Lightcone__V1__AcquireResponse *answer = (const void *)response;
+    const struct lc_result result = {.timestamp = answer->token,
+                                     .hlc = answer->header != NULL ? answer->header->hlc : 0};
+    lock->token = answer->token;
+    (void)pthread_mutex_lock(&lock->client->mu);
+    lc__note_result(lock->client, &result);
+    (void)pthread_mutex_unlock(&lock->client->mu);
     protobuf_c_message_free_unpacked(response, NULL);
     return lock->token != 0 ? STATUS_OK : STATUS_CONDITION_FAILED;
 }
@@ -224,7 +243,7 @@ static enum status await_free(struct taking *self) {
 static enum status take(struct taking *self) {
     for (bool has_waited = false;; has_waited = true) {
         enum status st = take_once(self);
-        if (st == STATUS_OK) { return st; }
+        if (st == STATUS_OK || self->given_up) { return st; }
         if (st == STATUS_CONDITION_FAILED) { st = await_free(self); }
         self->waits_in_node = has_waited;
         if (st != STATUS_OK && !outlasts(self, st)) { return st; }
@@ -274,7 +293,8 @@ enum status lc_campaign(struct lc_client *client, const struct lc_lock_options *
                             .until_ns = lc__lock_after(options->wait_ms)};
     st = take(&taking);
     if (st == STATUS_OK) {
-        st = lc__lock_keeper_start(taking.lock, &taking.err);
+        // The commit that resolves a canceled Acquire may have taken the lock.
+        st = taking.given_up ? STATUS_CANCELLED : lc__lock_keeper_start(taking.lock, &taking.err);
         if (st != STATUS_OK) { (void)give_back(taking.lock, 0, NULL); }
     }
     lc_observer_close(taking.observer);

@@ -21,6 +21,12 @@ lightcone_cc_binary(
 )
 
 lightcone_cc_binary(
+    name = "lock_waiter",
+    srcs = ["lock_waiter.c"],
+    deps = ["//api/client"],
+)
+
+lightcone_cc_binary(
     name = "homes_client",
     srcs = ["homes_client.c"],
     visibility = ["//tests/mutants:__pkg__"],
@@ -51,6 +57,7 @@ DATA = {
     "lock_faults_test": ["//tests/libraries:fixtures"],
     "homes_data_test": [":homes_client"],
     "lock_test": ["//:docs/how-to/locks.md"],
+    "lock_wait_test": [":lock_waiter"],
     "machines_test": ["//deploy:units"],
     "outbox_test": ["//tests/bench:load"],
     "partial_test": [":partial_get"],

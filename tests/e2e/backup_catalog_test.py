@@ -13,7 +13,7 @@ import unittest
 import grpc
 import lightcone
 from active_case import place
-from cluster import LIGHTCONE, Cluster, cli, put, wait
+from cluster import LIGHTCONE, Cluster, cli, free_ports, put, wait
 from scrape import series
 from secure import SecureCluster
 from stubs import pb
@@ -366,6 +366,18 @@ class FollowerTest(CatalogCase):
         self.assertEqual(follower.process.wait(90), 1)
         follower.says("another cluster")
         self.assertEqual(self.restore_all("latest")[0], {"a": "old"})
+
+    def test_another_cluster_at_an_advertised_address_does_not_make_an_outage_final(self):
+        self.cluster = self.enterContext(Cluster(1, advertise=[(f"127.0.0.1:{free_ports(1)[0]}", self.node.rpc)])).found()
+        self.node = self.cluster.nodes[0]
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        self.node.kill()
+        with self.assertRaises(subprocess.TimeoutExpired):
+            follower.process.wait(4)
+        self.node.start()
+        self.cluster.wait_until_whole()
+        follower.saves("a", self.write("a", "new")).stop()
 
     def test_a_log_that_ends_early_is_named(self):
         self.create("a", "b")
