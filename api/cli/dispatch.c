@@ -135,9 +135,10 @@ static void print_warning(void *cli, const char *text) {
 }
 
 // Gives the library's global state to a command, or resets it for NULL. A command keeps to one
-// cluster, and so do a shell's lines with the same --address. The exception is `dev`, which
-// replaces clusters.
+// cluster, and so do a shell's lines with the same --address. `dev` commands use their own
+// addresses, and `dev up` may replace a cluster.
 static void activate(struct cli *cli) {
+    if (cli == NULL || cli->command == &commands_dev_up) { lc_forget_clusters(); }
     const bool shares = cli != NULL && strcmp(cli->command->noun, "dev") != 0;
     lc_share_cluster(!shares ? NULL : (cli->address != NULL ? cli->address : ""));
     lc_set_warning_handler(cli != NULL ? print_warning : NULL, cli);

@@ -38,8 +38,13 @@ static struct lc_cluster *cluster_of(const char *scope) {
 void lc_share_cluster(const char *scope) {
     (void)pthread_mutex_lock(&mu);
     shared = scope != NULL ? cluster_of(scope) : NULL;
-    struct lc_cluster *ended = scope == NULL ? scopes : NULL;
-    if (scope == NULL) { scopes = NULL; }
+    (void)pthread_mutex_unlock(&mu);
+}
+
+void lc_forget_clusters(void) {
+    (void)pthread_mutex_lock(&mu);
+    struct lc_cluster *ended = scopes;
+    scopes = shared = NULL;
     (void)pthread_mutex_unlock(&mu);
     for (struct lc_cluster *next; ended != NULL; ended = next) {
         next = ended->next;

@@ -9,6 +9,7 @@ import unittest
 
 from cluster import LIGHTCONED, ROOT, Cluster
 from command_case import CommandCase
+from ports import dev_port
 from secure import SecureCluster
 
 
@@ -47,6 +48,23 @@ class UrlTest(CommandCase):
     def test_a_line_for_another_cluster_does_not_move_the_shell(self) -> None:
         other = self.enterContext(Cluster(1)).found().nodes[0].rpc
         self.sh("lightcone shell", f"keyspace list --address {other}\nuse {self.keyspace}\nput a 1\n".encode())
+        self.assertEqual(self.rows(), {b"a": b"1"})
+
+    # Regression: every `dev` command made the shell forget its cluster.
+    def test_only_dev_up_lets_the_shell_use_a_new_cluster(self) -> None:
+        port = dev_port()
+        self.environment.update(LIGHTCONE_ADDRESS=f"127.0.0.1:{port}", LIGHTCONED=os.fspath(LIGHTCONED), LIGHTCONE_DEV_DIR=str(self.folder / "dev"))
+        down, up = "dev down --wipe", f"dev up --nodes 1 --port {port}"
+        self.addCleanup(self.sh, f"lightcone {down}", says=".*")
+        shell = self.enterContext(subprocess.Popen(["lightcone", "shell"], env=self.environment, text=True,
+                                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        print(up, "node list", down, up, "keyspace create t --shards 1", "kv count t", sep="\n", file=shell.stdin, flush=True)
+        self.assertIn("0\n", shell.stdout or [])
+        self.sh(f"lightcone {down}; lightcone {up}", says=".*")
+        self.assertIn("another cluster", shell.communicate("dev status\nnode list\n", 60)[1])
+
+    def test_a_grpc_target_is_not_taken_for_a_url(self) -> None:
+        self.sh("lightcone kv put $KS a 1 --address dns:///$LIGHTCONE_ADDRESS")
         self.assertEqual(self.rows(), {b"a": b"1"})
 
     def test_another_keyspace_wins_with_a_warning(self) -> None:

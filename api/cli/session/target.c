@@ -17,8 +17,9 @@ static const char *variable(const char *name) {
     return text != NULL && text[0] != '\0' ? text : NULL;
 }
 
+// Releases pass an address such as dns:///host:port on to gRPC.
 static bool is_url(const char *text) {
-    return strstr(text, "://") != NULL;
+    return strstr(text, "://") != NULL && strncmp(text, "dns:", strlen("dns:")) != 0;
 }
 
 static const char *given_address(const struct cli *cli) {
