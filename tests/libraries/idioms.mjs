@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import test from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { Subspace, emit, pack, put, putJson } from 'lightcone-db';
 import { open, startProxy, take, until } from './helpers.mjs';
 
@@ -148,13 +149,15 @@ test('a queued call honors its own timeout and signal', async (t) => {
   proxy.drops = 'responses';
   const reads = Promise.all(Array.from({ length: 1500 }, () => proxy.db.get('q')));
   await assert.rejects(proxy.db.put('q', '', { timeoutMs: 100 }), { name: 'DeadlineExceeded', message: /queue/ });
+  const transactions = Promise.all(Array.from({ length: 600 }, () => proxy.db.transact((txn) => txn.get('q'))));
+  await setImmediate();
   await assert.rejects(proxy.db.transact((txn) => txn.put('q', ''), { timeoutMs: 100 }), { message: /queue/ });
   await assert.rejects(take(proxy.db.scan('q', { timeoutMs: 100 })), { message: /queue/ });
   await assert.rejects(proxy.db.put('q', '', { signal: AbortSignal.timeout(10) }), { name: 'TimeoutError' });
   const locks = Promise.allSettled(Array.from({ length: 600 }, (_, n) => proxy.db.lock(['lock', n], { waitMs: 0 }).then((it) => it.release())));
   await assert.rejects(proxy.db.lock('q', { waitMs: 0, timeoutMs: 100 }), { message: /queue/ });
   proxy.reset();
-  await Promise.all([reads, locks]);
+  await Promise.all([reads, transactions, locks]);
   assert.equal(await db.get('q'), undefined);
 });
 
@@ -170,6 +173,19 @@ test('stalled calls do not hold up the rest', async () => {
     });
     await writes;
   }
+});
+
+// Regression: the function that held a key queued behind the transactions that were waiting for that key.
+test('calls do not queue behind transactions', async (t) => {
+  const proxy = await startProxy(t);
+  await proxy.db.get('q');
+  proxy.drops = 'responses';
+  const transactions = Promise.allSettled(Array.from({ length: 600 }, () => proxy.db.transact((txn) => txn.get('q'))));
+  await setImmediate();
+  await assert.rejects(proxy.db.transact((txn) => txn.get('q'), { timeoutMs: 100 }), { message: /queue/ });
+  await assert.rejects(proxy.db.get('q', { timeoutMs: 100 }), ({ message }) => !message.includes('queue'));
+  await proxy.db.close();
+  await transactions;
 });
 
 // Regression: open transactions used up the connection's 4,096 streams, so their functions' calls never got through.

@@ -267,13 +267,15 @@ class TransportTest(JobCase):
 
     def test_calls_queue_behind_a_full_window_but_locks_do_not(self):
         def hold(forward, context):
+            held.append(context)
             released.wait(120)
             return forward()
 
         async def main():
             async with lightcone.aio.connect(self.url(relay.address), timeout=120) as db:
                 reads = [asyncio.create_task(db.get("a")) for _ in range(6)]
-                await asyncio.to_thread(wait, lambda: relay.calls["Read"] >= 2, 60, "two reads")
+                reads[:0] = [asyncio.create_task(db.transact(lambda txn: txn.get("a"))) for _ in range(2)]
+                await asyncio.to_thread(wait, lambda: len(held) >= 4, 60, "full windows")
                 with self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue"):
                     await db.put("late", "", timeout=0.2)
                 with self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue"):
@@ -283,10 +285,10 @@ class TransportTest(JobCase):
                 reads.pop().cancel()
                 await (await db.lock("lock")).release()
                 released.set()
-                self.assertEqual((await asyncio.gather(*reads), db._core.nodes.throttles.calls), ([None] * 5, 0))
-        relay, released = self.relay(), threading.Event()
+                self.assertEqual((await asyncio.gather(*reads), db._core.nodes.throttles.calls), ([None] * 7, 0))
+        relay, released, held = self.relay(), threading.Event(), []
         self.addCleanup(released.set)
-        relay.rules["Read"] = itertools.repeat(hold)
+        relay.rules["Read"] = relay.rules["Transact.get"] = itertools.repeat(hold)
         with mock.patch.multiple("lightcone.throttle", CALLS_MAX=2, STALL=math.inf):
             asyncio.run(main())
         self.assertEqual(self.db.count(), 0)
@@ -302,6 +304,18 @@ class TransportTest(JobCase):
         with mock.patch.multiple("lightcone.throttle", CALLS_MAX=2, BYTES_MAX=9000), concurrent.futures.ThreadPoolExecutor(5) as pool:
             self.db.transact(body)
         self.assertEqual((throttles.calls, throttles.bytes), (0, 0))
+
+    # Regression: the function that held a key queued behind the transactions that were waiting for that key.
+    def test_calls_do_not_queue_behind_transactions(self):
+        relay, held, released = self.relay(), threading.Event(), threading.Event()
+        relay.rules["Transact.get"] = itertools.repeat(lambda forward, _: held.set() or released.wait(120) and forward())
+        self.enterContext(mock.patch.multiple("lightcone.throttle", CALLS_MAX=1, STALL=math.inf))
+        db = self.enterContext(lightcone.connect(self.url(relay.address), timeout=120))
+        self.enterContext(concurrent.futures.ThreadPoolExecutor()).submit(db.transact, lambda txn: txn.get("hot"))
+        self.addCleanup(released.set)
+        self.assertTrue(held.wait(120))
+        with mock.patch("lightcone.throttle.Flag", side_effect=AssertionError("the call was queued")):
+            self.assertIsNone(db.get("cold"))
 
     # Regression: it waited behind the whole queue, so that a burst ended in unknown outcomes.
     def test_settling_goes_first(self):

@@ -176,11 +176,12 @@ class Call {
 
   // Builds the request once the node is known. Without one, the stream is bidirectional.
   async open(method, build) {
-    const { small, transactions } = this.nodes.throttles;
+    const { transactions } = this.nodes.throttles;
+    const throttle = this.nodes.throttles.of(method, 0);
     const place = method === 'Transact' ? transactions.tryEnter(0) ?? await this.#queue(transactions, 0) : undefined;
     let slot;
     try {
-      if (['Transact', 'Scan'].includes(method)) slot = small.tryEnter(0) ?? await this.#queue(small, 0);
+      if (['Transact', 'Scan'].includes(method)) slot = throttle.tryEnter(0) ?? await this.#queue(throttle, 0);
       return await this.#connected((link) => {
         const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
         const options = { timeoutMs, headers: this.#headers, signal: this.signal, slot, place };

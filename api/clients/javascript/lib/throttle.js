@@ -110,10 +110,11 @@ class Throttles {
   small = new Throttle();
   large = new Throttle();
   locks = new Throttle();
+  steps = new Throttle(); // of transactions, which may be waiting for one whose function is making another call
   transactions = new Throttle(WITH_STALLED_MAX); // Open ones must leave room for the calls that their functions make.
 
   get calls() {
-    return this.small.calls + this.large.calls + this.locks.calls;
+    return this.small.calls + this.large.calls + this.locks.calls + this.steps.calls;
   }
 
   get bytes() {
@@ -122,6 +123,7 @@ class Throttles {
 
   of(method, size) {
     if (method === 'Acquire') return this.locks;
+    if (method === 'Transact') return this.steps;
     return size <= SMALL_MAX ? this.small : this.large;
   }
 }

@@ -166,7 +166,7 @@ class Stream {
       this.#call.cancel();
     });
     // A transaction that has begun goes ahead of new ones.
-    const slot = this.#slot ?? (this.#method === 'Transact' ? this.#nodes.throttles.small.skipQueue() : undefined);
+    const slot = this.#slot ?? (this.#method === 'Transact' ? this.#nodes.throttles.steps.skipQueue() : undefined);
     this.#slot = undefined;
     this.#hasResponded = false;
     const { value, done } = await this.#messages.next().catch((error) => {

@@ -166,7 +166,7 @@ class Call:
         """Builds the request once the node is known. Without one, the stream is bidirectional."""
         place, slot = await self._queue(self.nodes.throttles.transactions) if method == "Transact" else None, None
         try:
-            slot = await self._queue(self.nodes.throttles.small) if method in ("Transact", "Scan") else None
+            slot = await self._queue(self.nodes.throttles.of(method, 0)) if method in ("Transact", "Scan") else None
             link = await self._connect()
             timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
             stream = wire.Stream(self.nodes, link, method, build and self.addressed(build()), timeout, self._metadata)

@@ -117,15 +117,16 @@ class Throttles:
 
     def __init__(self, runtime: Runtime) -> None:
         self.small, self.large, self.locks = Throttle(runtime), Throttle(runtime), Throttle(runtime)
+        self.steps = Throttle(runtime)  # of transactions, which may be waiting for one whose function is making another call
         self.transactions = Throttle(runtime, WITH_STALLED_MAX)  # Open ones must leave room for the calls that their functions make.
 
     @property
     def calls(self) -> int:
-        return self.small.calls + self.large.calls + self.locks.calls
+        return self.small.calls + self.large.calls + self.locks.calls + self.steps.calls
 
     @property
     def bytes(self) -> int:
         return self.small.bytes + self.large.bytes
 
     def of(self, method: str, size: int) -> Throttle:
-        return self.locks if method == "Acquire" else self.small if size <= SMALL_MAX else self.large
+        return {"Acquire": self.locks, "Transact": self.steps}.get(method, self.small if size <= SMALL_MAX else self.large)

@@ -133,7 +133,7 @@ class Stream:
         self._nodes.runtime.check()
         slot, self.slot, message = self.slot, None, None
         if not slot and self._method == "Transact":  # A transaction that has begun goes ahead of new ones.
-            slot = self._nodes.throttles.small.skip_queue()
+            slot = self._nodes.throttles.steps.skip_queue()
         try:
             message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit)))
         except _FAILURES as error:
