@@ -40,6 +40,16 @@ class LocalTest(unittest.TestCase):
             self.assertEqual(self.warned(lambda: call(naive.astimezone())), [])
         self.assertEqual(self.warned(lambda: db.scan(("p", "ann"), end=(3,))), [(__file__, "end")])
 
+    # Regression: the worker waited forever for tasks that were canceled before their first step.
+    def test_a_program_exits_right_after_starting_a_worker(self):
+        program = """if True:
+            import asyncio, faulthandler, lightcone.aio
+            async def main():
+                asyncio.create_task(lightcone.aio.connect("lightcone://127.0.0.1:1/none").work("mails", print))
+            faulthandler.dump_traceback_later(30, exit=True)
+            asyncio.run(main())"""
+        run(sys.executable, "-c", program)
+
     def test_subspaces(self):
         users = Subspace("user")
         key = users.subspace("ann").key(1)

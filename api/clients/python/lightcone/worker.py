@@ -66,6 +66,7 @@ class _Slot:
     """A thread or task that runs one handler at a time."""
     cancel: Callable[[], object] = object
     message: Effect | None = None
+    has_started: bool = False  # A task that is canceled before its first step never runs.
     is_interrupted: bool = False  # so the handler may return without having finished
 
     def interrupt(self) -> None:
@@ -118,7 +119,7 @@ class Worker:
 
     async def _join(self) -> None:
         self._subscription.pause()
-        await self._supervise(lambda: not self._slots)
+        await self._supervise(lambda: all(self._is_canceled and not slot.has_started for slot in self._slots))
 
     async def _supervise(self, is_done: Callable[[], object]) -> None:
         while not await self._monitor.until(is_done, _POLL):
@@ -141,7 +142,7 @@ class Worker:
             raise ResourceExhausted(f"the worker cannot go on: more than {_OVERDUE_MAX} overdue handlers are still running")
 
     async def _serve(self, slot: _Slot, overdue: Effect | None) -> None:
-        failure = None
+        failure, slot.has_started = None, True
         try:
             if overdue is not None:
                 await self._report(overdue)
