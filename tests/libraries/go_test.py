@@ -39,6 +39,7 @@ class GoTest(unittest.TestCase):
     def test_the_idioms(self):
         secure = self.enterContext(SecureCluster(1)).found()
         cli("keyspace", "create", "carts", "--everywhere", address=self.cluster.addresses)
+        self.cluster.create("wide", shards=260, replicas=1, splits=[b"k%03d" % number for number in range(1, 260)])
         output = self.run_go("go", "test", "-race", "-vet=off", "-count=1", "-v", "idioms", NODE=self.cluster.addresses, VECTORS=HERE,
                              LIGHTCONE=os.path.abspath(LIGHTCONE), SECURE_NODE=secure.addresses, CERTS=secure.root,
                              EXPIRED_CERTS=secure.pki.client("root", days=(-2, -1)))

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -22,8 +21,6 @@ const (
 	heartbeat     = 2 * time.Second // the longest that a node leaves a stream silent
 	backoffMax    = 250 * time.Millisecond
 	slowCall      = 500 * time.Millisecond
-	gateSlots     = 256
-	slotBytes     = 32 << 10
 )
 
 // call is one operation of the application over all of its attempts.
@@ -89,6 +86,12 @@ func (c *call) ask(method string, request, response proto.Message) *Error {
 		if err == nil {
 			return nil
 		}
+		if err.action == pb.Action_ACTION_GIVE_UP && (strings.HasPrefix(method, "Admin/") || method == "Outbox/Amend") {
+			switch err.Status { // A node cannot know that this package makes only idempotent changes.
+			case ErrUnavailable, ErrDeadlineExceeded, ErrUnknownOutcome, ErrCanceled, ErrClockAhead, ErrNoSpace, "NOT_LEADER", "STALE_SHARD_MAP":
+				err.action = pb.Action_ACTION_NEXT_NODE
+			}
+		}
 		c.inDoubt = c.inDoubt || err.inDoubt()
 		if err.action == pb.Action_ACTION_NEW_ID {
 			return err
@@ -108,12 +111,16 @@ func (c *call) once(method string, request, response proto.Message) *Error {
 		return err
 	}
 	c.conn = nil
+	queue := c.db.calls
+	if len(data) > smallBytes {
+		queue = c.db.uploads
+	}
 	if !c.urgent {
-		slots, err := c.db.calls.enter(c, 1+len(data)/slotBytes)
+		exit, err := queue.enter(c, 1+len(data)/slotBytes)
 		if err != nil {
 			return err
 		}
-		defer c.db.calls.exit(slots)
+		defer exit()
 	}
 	if err := c.connect(); err != nil {
 		return err
@@ -127,7 +134,7 @@ func (c *call) once(method string, request, response proto.Message) *Error {
 		c.conn.markBusy()
 	}
 	c.conn.served.Store(&began)
-	c.db.calls.progress()
+	queue.progress()
 	c.db.note(response)
 	return nil
 }
@@ -216,73 +223,4 @@ func jitter(failures int) time.Duration {
 	}
 	// Before Go 1.20, every process gets the same random numbers, so the clock is mixed in.
 	return time.Duration((rand.Int63() ^ int64(time.Now().Nanosecond())) % int64(limit))
-}
-
-// gate bounds the work in flight and queues the rest.
-type gate struct {
-	turn, slots chan struct{}
-	progressAt  atomic.Pointer[time.Time]
-}
-
-func newGate() *gate {
-	return &gate{turn: make(chan struct{}, 1), slots: make(chan struct{}, gateSlots)}
-}
-
-func (g *gate) progress() {
-	now := time.Now()
-	g.progressAt.Store(&now)
-}
-
-// enter returns the number of slots taken. While the calls ahead succeed, waiting does not count
-// toward the timeout.
-func (g *gate) enter(c *call, slots int) (int, *Error) {
-	if err := g.put(c, g.turn); err != nil {
-		return 0, err
-	}
-	defer func() { <-g.turn }()
-	taken := 0
-	for ; taken < slots && taken < gateSlots/2; taken++ {
-		if err := g.put(c, g.slots); err != nil {
-			g.exit(taken)
-			return 0, err
-		}
-	}
-	return taken, nil
-}
-
-func (g *gate) put(c *call, queue chan<- struct{}) *Error {
-	select {
-	case queue <- struct{}{}:
-		return nil
-	default:
-	}
-	for {
-		began, timer, entered := time.Now(), time.NewTimer(time.Until(c.deadline)), false
-		select {
-		case queue <- struct{}{}:
-			entered = true
-		case <-timer.C:
-		case <-c.ctx.Done():
-		case <-c.pool.ctx.Done():
-		}
-		timer.Stop()
-		if at := g.progressAt.Load(); at != nil && at.After(began) || c.pool.busy() {
-			c.deadline = c.deadline.Add(time.Since(began))
-		}
-		if entered {
-			return nil
-		}
-		if err := c.interrupted(); err != nil {
-			return err
-		}
-		if !time.Now().Before(c.deadline) {
-			return nodeError(ErrDeadlineExceeded, "", "the call was queued behind others that made no progress")
-		}
-	}
-}
-
-func (g *gate) exit(slots int) {
-	for ; slots > 0; slots-- {
-		<-g.slots
-	}
 }

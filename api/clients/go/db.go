@@ -35,6 +35,7 @@ type DB struct {
 	pool               *pool
 	renewals           *pool // for held locks, which must not wait behind streams or bulk data
 	calls, txns, feeds *gate
+	uploads            *gate                      // for large requests, of which a few fill a window
 	home               atomic.Pointer[pb.HomeRef] // never changes once it is set
 	latest             atomic.Uint64              // the highest commit or snapshot timestamp seen
 
@@ -111,8 +112,9 @@ func Open(url string, options ...Option) (*DB, error) {
 		return nil, invalid("a token requires TLS: specify a directory that contains ca.crt")
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	return &DB{keyspace: t.keyspace, timeout: s.timeout, logf: s.logf, pool: p, renewals: p.twin(), calls: newGate(), txns: newGate(),
-		feeds: newGate(), consumers: map[*Consumer]struct{}{}, warned: map[string]bool{}}, nil
+	return &DB{keyspace: t.keyspace, timeout: s.timeout, logf: s.logf, pool: p, renewals: p.twin(),
+		calls: newGate(stalledMax), txns: newGate(stalledMax), feeds: newGate(stalledMax), uploads: newGate(gateSlots),
+		consumers: map[*Consumer]struct{}{}, warned: map[string]bool{}}, nil
 }
 
 // firstOf returns the first value that is not zero.

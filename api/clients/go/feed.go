@@ -54,11 +54,11 @@ func (f *feed) receive(response proto.Message) *Error {
 	}
 	opens, isNew := f.call.db.feeds, f.stream == nil
 	if isNew {
-		slots, err := opens.enter(f.call, 1)
+		exit, err := opens.enter(f.call, 1)
 		if err != nil {
 			return err
 		}
-		defer opens.exit(slots)
+		defer exit()
 		if err := f.open(); err != nil {
 			return err
 		}

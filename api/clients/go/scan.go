@@ -8,7 +8,7 @@ import (
 	"lightcone/internal/pb"
 )
 
-const clearBatch = 2000 // keys per commit
+const clearBatch = 1000 // keys per commit
 
 // A ScanOption is Limit, Reverse or a ReadOption. Transactions accept only the first two.
 type ScanOption interface{ applyScan(*scanOptions) }
@@ -16,7 +16,7 @@ type ScanOption interface{ applyScan(*scanOptions) }
 type scanOptions struct {
 	limit    uint64
 	reverse  bool
-	keysOnly bool
+	clearing bool // only the keys of the first page, which lies within one shard
 	read     []ReadOption
 	err      *Error
 }
@@ -54,7 +54,7 @@ func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterato
 	if err = firstOf(o.err, err); err != nil || r.empty {
 		return noItems[Row](err)
 	}
-	request := &pb.ScanRequest{Start: []byte(r.start), End: []byte(r.end), Limit: o.limit, Reverse: o.reverse, KeysOnly: o.keysOnly,
+	request := &pb.ScanRequest{Start: []byte(r.start), End: []byte(r.end), Limit: o.limit, Reverse: o.reverse, KeysOnly: o.clearing,
 		OneSnapshot: true, Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
 	f, page := newFeed(db.newCall(ctx), "Data/Scan", request), &pb.ScanResponse{More: true}
 	return iterate(f.close, func(row *Row) (bool, *Error) {
@@ -65,6 +65,7 @@ func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterato
 			if len(page.Cursor) == 0 && (page.More || len(request.Cursor) > 0 && f.fresh) {
 				return false, tooOld(f.call.conn.address) // It would repeat rows.
 			}
+			page.More = page.More && !(o.clearing && len(page.Rows) > 0)
 			if request.Cursor = page.Cursor; !page.More {
 				f.cancel()
 			}
@@ -81,7 +82,7 @@ func (db *DB) Clear(ctx context.Context, r Range) (deleted int64, err error) {
 		return 0, invalid(`the range to clear must not be unbounded; to delete every key, use Between("\x00", "")`)
 	}
 	for {
-		rows, err := db.Scan(ctx, r, Limit(clearBatch), scanOption(func(s *scanOptions) { s.keysOnly = true })).All()
+		rows, err := db.Scan(ctx, r, Limit(clearBatch), scanOption(func(s *scanOptions) { s.clearing = true })).All()
 		if len(rows) == 0 {
 			return deleted, err
 		}

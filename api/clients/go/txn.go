@@ -51,19 +51,17 @@ type Txn struct {
 // fn returns an error, nothing is written and Transact returns that error.
 func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, error) {
 	c, id := db.newCall(ctx), NewTxnID()
-	slots, refusal := db.txns.enter(c, 1)
+	exit, refusal := db.txns.enter(c, 1)
 	if refusal != nil {
 		return 0, refusal
 	}
-	// A function that hangs, or waits for another transaction, must not keep the queue from moving.
-	var once sync.Once
-	exit := func() { once.Do(func() { db.txns.exit(slots) }) }
 	defer exit()
 	var retry []byte
 	for {
 		if err := c.interrupted(); err != nil {
 			return 0, err
 		}
+		// A function that hangs, or waits for another transaction, must not keep the queue from moving.
 		t := &Txn{id: id, call: c, retry: retry, idle: time.AfterFunc(txnIdleMax, exit)}
 		response, failure, err := t.run(fn)
 		if failure != nil && t.commitSent && failure.inDoubt() {

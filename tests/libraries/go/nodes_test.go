@@ -6,6 +6,8 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/base64"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -28,6 +30,10 @@ const proxyStreams = 128 // per connection, as in nginx
 
 // proxy forwards the calls that intercept does not handle, and returns its address.
 func proxy(t *testing.T, intercept func(http.ResponseWriter, *http.Request) bool) string {
+	return proxyWith(t, proxyStreams, intercept)
+}
+
+func proxyWith(t *testing.T, streams uint32, intercept func(http.ResponseWriter, *http.Request) bool) string {
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node})
 	forward.Transport = &http2.Transport{AllowHTTP: true, DialTLS: func(network, address string, _ *tls.Config) (net.Conn, error) {
 		return net.Dial(network, address)
@@ -36,9 +42,17 @@ func proxy(t *testing.T, intercept func(http.ResponseWriter, *http.Request) bool
 		if !intercept(w, r) {
 			forward.ServeHTTP(w, r)
 		}
-	}), &http2.Server{MaxConcurrentStreams: proxyStreams}))
+	}), &http2.Server{MaxConcurrentStreams: streams}))
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String()
+}
+
+// refuse responds with an encoded ErrorDetail, and returns true.
+func refuse(w http.ResponseWriter, detail string) bool {
+	w.Header().Set("Content-Type", "application/grpc")
+	w.Header().Set("Grpc-Status", "1")
+	w.Header().Set("Lightcone-Error-Bin", base64.RawStdEncoding.EncodeToString([]byte(detail)))
+	return true
 }
 
 func TestAProxysSizeLimitIsReportedAtOnce(t *testing.T) {
@@ -120,11 +134,7 @@ func TestACommitOutlivesAnAbortedID(t *testing.T) {
 		if !strings.HasSuffix(r.URL.Path, "/Commit") || commits.Add(1) > 2 {
 			return false
 		}
-		const detail = "\x0a\x09CANCELLED\x68\x06" // status, and ACTION_NEW_ID
-		w.Header().Set("Content-Type", "application/grpc")
-		w.Header().Set("Grpc-Status", "1")
-		w.Header().Set("Lightcone-Error-Bin", base64.RawStdEncoding.EncodeToString([]byte(detail)))
-		return true
+		return refuse(w, "\x0a\x09CANCELLED\x68\x06") // ACTION_NEW_ID
 	}))
 	fails(t, failure(db.CommitWithID(ctx, lightcone.NewTxnID(), lightcone.Add("n", 1))), lightcone.ErrCanceled, "")
 	value, err := db.Increment(ctx, "n", 1)
@@ -204,4 +214,72 @@ func TestAStuckCallTimesOutOnABusyConnection(t *testing.T) {
 	go func() { result <- failure(db.Get(short, "k")) }()
 	eventually(t, "the read", func() bool { db.Put(ctx, "k", make([]byte, 4000)); return len(result) > 0 })
 	fails(t, <-result, lightcone.ErrDeadlineExceeded, "gave up after 6s")
+}
+
+// Regression: calls that waited for one key or shard filled the queue, and stopped all others.
+func TestStalledCallsDoNotHoldUpTheRest(t *testing.T) {
+	fresh(t)
+	count := func(ctx context.Context, db *lightcone.DB, key string) error {
+		return failure(db.Count(ctx, lightcone.Prefix(key)))
+	}
+	transact := func(ctx context.Context, db *lightcone.DB, key string) error {
+		return failure(db.Transact(ctx, func(txn *lightcone.Txn) error { return failure(txn.Get(ctx, key)) }))
+	}
+	for name, burst := range map[string]struct {
+		calls, keySize int
+		call           func(context.Context, *lightcone.DB, string) error
+	}{"small": {256, 1, count}, "large": {8, 520000, count}, "transactions": {256, 1, transact}} {
+		t.Run(name, func(t *testing.T) {
+			var stalled atomic.Int32
+			db := open(t, proxyWith(t, 4096, func(_ http.ResponseWriter, r *http.Request) bool {
+				if r.Header.Get("traceparent") == "" {
+					return false
+				}
+				stalled.Add(1)
+				io.Copy(io.Discard, r.Body)
+				<-r.Context().Done()
+				return true
+			}))
+			marked, stop := context.WithCancel(lightcone.ContextWithTraceparent(ctx, fmt.Sprintf("00-%032d-%016d-00", 1, 1)))
+			defer stop()
+			for i := 0; i < burst.calls; i++ {
+				go burst.call(marked, db, strings.Repeat("k", burst.keySize))
+			}
+			eventually(t, "a full window", func() bool { return int(stalled.Load()) >= burst.calls })
+			short, cancel := context.WithTimeout(ctx, 30*time.Second)
+			defer cancel()
+			equal(t, burst.call(short, db, "cold"), nil)
+		})
+	}
+}
+
+// Regression: these idempotent calls failed during an election, because a node cannot advise repeating them.
+func TestAdministrativeCallsAreRetried(t *testing.T) {
+	emit(fresh(t), "a")
+	var seen sync.Map
+	db := open(t, proxy(t, func(w http.ResponseWriter, r *http.Request) bool {
+		_, isRetry := seen.LoadOrStore(r.URL.Path, true)
+		if isRetry || !strings.Contains(r.URL.Path, ".Admin/") && !strings.HasSuffix(r.URL.Path, "/Amend") {
+			return false
+		}
+		return refuse(w, "\x0a\x0bUNAVAILABLE\x68\x01") // ACTION_GIVE_UP
+	}))
+	equal(t, []error{
+		failure(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{})),
+		failure(db.CreateTopic(ctx, "mails", lightcone.TopicOptions{MaxDeliveries: 3})),
+		failure(db.CancelMessages(ctx, "jobs", "a")),
+	}, make([]error, 3))
+}
+
+// Regression: one step touched more shards than a commit may, so the range could never be cleared.
+func TestARangeOfManySparseShardsIsCleared(t *testing.T) {
+	db := must(lightcone.Open("lightcone://"+node+"/wide", lightcone.WithTimeout(patience)))
+	defer db.Close()
+	for i := 0; i < 260; i++ {
+		if i != 100 { // An empty shard is not the end.
+			must(db.Put(ctx, fmt.Sprintf("k%03d", i), nil))
+		}
+	}
+	deleted, err := db.Clear(ctx, lightcone.Prefix("k"))
+	equal(t, []any{deleted, err, len(keysOf(db))}, []any{int64(259), nil, 0})
 }
