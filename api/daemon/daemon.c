@@ -297,7 +297,7 @@ static enum status start_server(struct daemon *self, const struct daemon_options
                                                     monitor_write_metrics, self->monitor};
     self->diagnostics = diagnostics_create(&diagnostics, self->server);
     streams_register(&self->streams, self->node, self->data, self->server);
-    rpc_hello_register(self->server);
+    rpc_hello_register(self->server, options->node.region);
     publish_cluster(self);
     rpc_health_set(self->server, MONITOR_READ_SERVICE, false);
     return STATUS_OK;

@@ -6,6 +6,9 @@ lightcone_cc_library(
     srcs = [
         "answers.c",
         "batch.c",
+        "batch_internal.h",
+        "batch_nested.c",
+        "batch_parts.c",
         "count.c",
         "data.c",
         "data_internal.h",

@@ -18,8 +18,7 @@
 // Sending: gRPC's clients take messages of 4 MiB unless they are told otherwise, so replies leave
 // in pieces below that. One piece gathers while another is on its way; the rest stays in
 // stream->out until the transport has taken both, and then `writable` posts `resume`.
-#include "api/data/data_internal.h"
-#include "api/data/settle.h"
+#include "api/data/batch_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -38,77 +37,6 @@ enum {
     DATA_REPLIES_MAX = 16 << 20,
     DATA_DETAIL_HINT = 60,
     DATA_BUSY_READS = 8,
-};
-
-enum data_end {
-    DATA_END_HALF_CLOSED,
-    DATA_END_CANCELLED,
-    DATA_END_DRAIN,
-    DATA_END_GARBAGE,
-    DATA_END_COUNT
-};
-
-struct data_end_task {
-    struct loop_task task;
-    struct data_stream *stream;
-    enum data_end end;
-};
-
-// State of a call of Batch.
-struct data_stream {
-    struct data *data;
-    struct command_trace trace;
-    struct data_end_task ends[DATA_END_COUNT];
-    atomic_uint_fast64_t in_flight;  // requests decoded and not answered
-    atomic_bool paused;
-    atomic_bool stopped;          // drained, garbage or finished: nothing is read any more
-    struct data_refusal garbage;  // written before DATA_END_GARBAGE is posted
-    struct loop_task resume;      // the transport takes more
-    atomic_bool resuming;         // it is posted
-    atomic_bool waiting;          // stream->out waits for `writable`
-    atomic_uint_fast64_t unsent;  // the bytes of stream->out after a flush
-    // The loop's.
-    bool ended[DATA_END_COUNT];
-    bool finished;
-    bool overflow;     // the replies of a turn found no room
-    uint64_t started;  // requests in the gateway, and batches being started
-    struct data_batch *batches;
-    struct buf out;
-    uint64_t charged;   // for `out`, in RPC_POOL_REPLIES
-    uint64_t answered;  // items to release from RPC_POOL_BATCH_ITEMS at the next flush
-    bool flushing;
-    struct data_stream *next_flushing;
-};
-
-struct data_item {
-    struct router_call call;
-    struct data_timer timer;
-    struct data_batch *batch;
-    uint64_t tag;
-    struct txn_id txn;
-    struct hlc_ts hlc;
-    struct slice positions;  // see data_prepared
-    uint32_t timeout_ms;
-    bool running;
-    bool settles;
-    bool skips_default_ttl;
-    struct data_settle settle;
-    struct data_refusal *refusal;  // NULL = to be started
-};
-
-// One message.
-struct data_batch {
-    struct loop_task task;
-    struct data_stream *stream;
-    struct data_batch *next;
-    struct data_batch *previous;
-    uint64_t arrived_ns;
-    uint8_t *encoded;
-    uint64_t charged;  // in RPC_POOL_REQUESTS
-    bool admitted;     // its items are charged in RPC_POOL_BATCH_ITEMS
-    uint32_t count;
-    uint32_t left;  // not answered; one more while the batch is being walked
-    struct data_item items[];
 };
 
 // --- Reading on ---
@@ -140,7 +68,7 @@ static void data_stream_read_next(struct data_stream *stream) {
 
 // --- Replies, on the loop ---
 
-static void data_stream_wants_flush(struct data_stream *stream) {
+void data__stream_wants_flush(struct data_stream *stream) {
     if (stream->flushing) { return; }
     stream->flushing = true;
     stream->next_flushing = stream->data->flushing;
@@ -201,7 +129,7 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
                               .limit = DATA_REPLIES_MAX,
                               .retry_after_ms = DATA_RETRY_AFTER_MS,
                               .message = SLICE_LITERAL("too much unread response data")};
-    if (error == NULL && data_reply_is_too_much(stream, answer)) {
+    if (error == NULL && !item->accepts_parts && data_reply_is_too_much(stream, answer)) {
         MARK("data.batch.unread");
         error = &later;
     } else if (error == NULL && !data_reply_charge(stream, answer)) {
@@ -219,12 +147,14 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
         // No room even for that: a reply that is left out must end the stream.
         stream->out.size = before;
         stream->overflow = true;
+    } else if (item->accepts_parts) {
+        data__parts_divert(stream, item->tag, before);
     }
     stream->data->turn_reads += item->call.kind == COMMAND_READ;
     struct rpc_meter *meter = &stream->data->meters[item->call.kind];
     rpc_meter_count(meter, error != NULL ? error->status : STATUS_OK);
     rpc_meter_time(meter, loop_monotonic_ns() - item->batch->arrived_ns);
-    data_stream_wants_flush(stream);
+    data__stream_wants_flush(stream);
 }
 
 static void data_batch_drop(struct data_batch *batch) {
@@ -244,12 +174,12 @@ static void data_batch_unhold(struct data_batch *batch) {
     stream->started--;
     if (batch->left > 0) { return; }
     DL_DELETE2(stream->batches, batch, previous, next);
-    data_stream_wants_flush(stream);  // it may have been the last
+    data__stream_wants_flush(stream);  // it may have been the last
     data_batch_drop(batch);
     rpc_call_unref(rpc_call_of(stream));
 }
 
-static void data_item_ended(struct data_item *item) {
+void data__item_ended(struct data_item *item) {
     struct data_stream *stream = item->batch->stream;
     item->running = false;
     atomic_fetch_sub(&stream->in_flight, 1);
@@ -285,12 +215,12 @@ static void data_item_done(struct router_call *call, const struct router_result 
         struct rpc_error error = data__result_error(&answer);
         data_stream_reply(stream, item, &answer, &error);
     }
-    data_item_ended(item);
+    data__item_ended(item);
 }
 
-static void data_item_refused(struct data_item *item, const struct rpc_error *error) {
+void data__item_refused(struct data_item *item, const struct rpc_error *error) {
     data_stream_reply(item->batch->stream, item, NULL, error);
-    data_item_ended(item);
+    data__item_ended(item);
 }
 
 static void data_item_start(struct data_item *item) {
@@ -298,13 +228,18 @@ static void data_item_start(struct data_item *item) {
     if (item->refusal != NULL) {
         struct rpc_error error = data__refusal_error(item->refusal);
         if (error.status == STATUS_OVERLOADED) { error.retry_after_ms = DATA_RETRY_AFTER_MS; }
-        data_item_refused(item, &error);
+        data__nested_abort(item);
+        data__item_refused(item, &error);
+        return;
+    }
+    if (item->nested_field != 0) {
+        data__nested_start(item);
         return;
     }
     enum status st = data__observe(data, item->hlc);
     if (st != STATUS_OK) {
         struct rpc_error error = {.status = st, .field = "hlc"};
-        data_item_refused(item, &error);
+        data__item_refused(item, &error);
         return;
     }
     if (item->settles) { data__settle_begin(&item->settle, &item->call, item->txn); }
@@ -324,7 +259,7 @@ static void data_batch_run(struct loop_task *task) {
     const bool over = stream->finished || stream->ended[DATA_END_CANCELLED];
     for (uint32_t i = 0; i < batch->count; i++) {
         if (over) {
-            data_item_ended(&batch->items[i]);
+            data__item_ended(&batch->items[i]);
         } else {
             data_item_start(&batch->items[i]);
         }
@@ -363,8 +298,11 @@ static void data_stream_try_end(struct data_stream *stream) {
     for (uint32_t i = 0; i < DATA_END_COUNT; i++) {
         over = over || stream->ended[i];
     }
+    if (over) {
+        data__nested_cancel(stream, !stream->overflow && !stream->ended[DATA_END_CANCELLED]);
+    }
     // An overflow ends the stream at once: what is in flight ends without a reader.
-    const bool owes = stream->started > 0 || stream->out.size > 0;
+    const bool owes = stream->started > 0 || stream->out.size > 0 || stream->large_replies != NULL;
     if (stream->finished || !over || (owes && !stream->overflow)) { return; }
     data_stream_finish(stream);
 }
@@ -424,6 +362,7 @@ static void data_stream_send(struct data_stream *stream) {
 
 static void data_stream_flush(struct data_stream *stream) {
     rpc_pool_resize(rpc_call_of(stream), RPC_POOL_BATCH_ITEMS, &stream->answered, 0);
+    data__parts_add(stream);
     if (stream->out.size > 0 && !stream->overflow) {
         struct proto_writer w;
         uint64_t items = rpc_pool_stats(stream->data->config.server, RPC_POOL_BATCH_ITEMS).used;
@@ -434,7 +373,10 @@ static void data_stream_flush(struct data_stream *stream) {
     const bool heard = !stream->finished && !stream->ended[DATA_END_CANCELLED];
     if (heard && !stream->overflow) { data_stream_send(stream); }
     if (stream->overflow && !stream->finished) { MARK("data.batch.overflow"); }
-    if (!heard || stream->overflow) { buf_reset(&stream->out); }
+    if (!heard || stream->overflow) {
+        buf_reset(&stream->out);
+        data__parts_discard(stream);
+    }
     if (stream->out.size == 0 && stream->out.capacity > DATA_STREAM_OUT_KEPT_MAX) {
         buf_deinit(&stream->out);
         buf_init(&stream->out, DATA_STREAM_OUT_MAX);
@@ -449,7 +391,7 @@ static void data_stream_resume_run(struct loop_task *task) {
     struct data_stream *stream =
         (struct data_stream *)(void *)((uint8_t *)task - offsetof(struct data_stream, resume));
     atomic_store(&stream->resuming, false);
-    data_stream_wants_flush(stream);
+    data__stream_wants_flush(stream);
     rpc_call_unref(rpc_call_of(stream));
 }
 
@@ -487,7 +429,7 @@ static void data_end_run(struct loop_task *task) {
     struct data_stream *stream = end->stream;
     stream->ended[end->end] = true;
     if (end->end == DATA_END_CANCELLED) { data_stream_cancel_items(stream); }
-    data_stream_wants_flush(stream);
+    data__stream_wants_flush(stream);
     rpc_call_unref(rpc_call_of(stream));
 }
 
@@ -511,7 +453,8 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
     while (proto_next(&r, &field)) {
         if (field.number == 1) { item->tag = proto_get_uint(&r, &field); }
         if (field.number == 2) { item->timeout_ms = proto_get_uint32(&r, &field); }
-        if (field.number >= 3 && field.number <= 5) {
+        if (field.number == DATA_FIELD_PART) { item->accepts_parts = proto_get_bool(&r, &field); }
+        if (field.number >= 3 && field.number <= DATA_FIELD_TRANSACT) {
             asked = field.number;
             request = proto_get_bytes(&r, &field);
         }
@@ -519,6 +462,10 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
     if (r.status != STATUS_OK || asked == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "request", 0,
                             asked == 0 ? "the item contains no request" : "cannot decode the item");
+    }
+    if (asked >= DATA_FIELD_SCAN) {
+        item->nested_field = asked;
+        return data__nested_decode(scratch, request, item, prepared, refusal);
     }
     if (data__room_for_keys(scratch, request.size) != STATUS_OK) {
         return data__refuse(refusal, STATUS_RESOURCE_EXHAUSTED, NULL, 0, "out of memory");
@@ -744,6 +691,8 @@ static void data_batch_released(void *ctx, struct rpc_call *call) {
     struct data_stream *stream = rpc_call_state(call);
     (void)ctx;
     ASSERT(stream->batches == NULL && !stream->flushing);
+    ASSERT(stream->nested == NULL);
+    ASSERT(stream->large_replies == NULL);
     buf_deinit(&stream->out);
 }
 

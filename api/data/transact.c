@@ -16,6 +16,7 @@
 // read at that snapshot. An error is the last answer: the transaction is over, and as nothing was
 // locked but by hints that run out, nothing has to be undone.
 #include "api/data/transact_internal.h"
+#include "api/rpc/nested.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
@@ -513,7 +514,11 @@ static void data_transact_message(void *ctx, struct rpc_call *call, struct slice
     }
     rpc_call_ref(call);
     state->task = (struct loop_task){.run = data_transact_run};
-    loop_post_completion(data->config.loop, &state->task);
+    if (rpc_call_is_nested(call)) {
+        data_transact_run(&state->task);  // already on the loop
+    } else {
+        loop_post_completion(data->config.loop, &state->task);
+    }
 }
 
 static void data_transact_open(void *ctx, struct rpc_call *call, struct slice request) {

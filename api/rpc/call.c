@@ -38,6 +38,12 @@ static void rpc_release(struct rpc_call *call) {
     if (method->handler->released != NULL) { method->handler->released(method->ctx, call); }
     if (method->kind != RPC_UNARY) { rpc__stream_remove(call); }
     if (call->slot->gate != NULL) { call->slot->gate->released(call->slot->gate->ctx, call); }
+    if (rpc_call_is_nested(call)) {
+        struct rpc_call *parent = call->nesting.parent;
+        rpc__nested_destroy(call);
+        rpc_call_unref(parent);
+        return;
+    }
     rpc__recycle(call);
     // Last, and under the mutex: rpc_stop may free the server once it has seen zero.
     (void)pthread_mutex_lock(&server->mu);
@@ -61,6 +67,7 @@ void rpc_call_unref(struct rpc_call *call) {
 // Released here, acquired by the poller that gets the completion: the core orders the two as well,
 // but a race detector does not see into it.
 void rpc__start(struct rpc_call *call, const grpc_op *ops, size_t count, enum rpc_op op) {
+    ASSERT(!rpc_call_is_nested(call));
     uint_fast64_t before = atomic_fetch_add_explicit(&call->refs, 1, memory_order_release);
     ASSERT(before > 0);
     grpc_call_error error = grpc_call_start_batch(call->call, ops, count, &call->tags[op], NULL);
@@ -250,6 +257,10 @@ static void rpc_take_gathered(struct rpc_batch *batch, struct rpc_call *call) {
 
 // Sends what there is to send when no write is in flight, the end included. Takes and releases mu.
 static void rpc_stream_push(struct rpc_call *call) {
+    if (rpc_call_is_nested(call)) {
+        call->nesting.changed(call->nesting.ctx);
+        return;
+    }
     struct rpc_batch batch;
     batch.count = 0;
     enum rpc_op op = RPC_OP_WRITE;
@@ -354,6 +365,7 @@ size_t rpc_gathered(struct rpc_call *call) {
 
 void rpc_read(struct rpc_call *call) {
     ASSERT(call->slot->method.kind == RPC_BIDI_STREAM);
+    if (rpc_call_is_nested(call)) { return; }
     rpc_drop_message(call);
     rpc__receive(call, RPC_OP_READ);
 }
@@ -374,7 +386,9 @@ void rpc__receive(struct rpc_call *call, enum rpc_op completion) {
 
 void rpc__call_opened(struct rpc_call *call) {
     const struct rpc_method *method = &call->slot->method;
-    if (method->kind == RPC_UNARY && !method->watch_cancel) { return; }
+    if ((method->kind == RPC_UNARY && !method->watch_cancel) || rpc_call_is_nested(call)) {
+        return;
+    }
     grpc_op op;
     memset(&op, 0, sizeof(op));
     op.op = GRPC_OP_RECV_CLOSE_ON_SERVER;
@@ -459,6 +473,7 @@ struct rpc_call *rpc_call_of(void *state) {
 }
 
 uint64_t rpc_call_deadline_ns(const struct rpc_call *call) {
+    if (rpc_call_is_nested(call)) { return call->nesting.deadline_ns; }
     gpr_timespec at = gpr_convert_clock_type(call->deadline, GPR_CLOCK_MONOTONIC);
     if (gpr_time_cmp(at, gpr_inf_future(GPR_CLOCK_MONOTONIC)) >= 0) { return UINT64_MAX; }
     if (at.tv_sec < 0) { return 0; }

@@ -15,7 +15,7 @@
 
 #define CLUSTER_KEY "lightcone-cluster"
 
-enum { HEX_SIZE = 2 * RPC_CLUSTER_ID_SIZE, HELLO_SIZE_MAX = 64 };
+enum { HEX_SIZE = 2 * RPC_CLUSTER_ID_SIZE, HELLO_SIZE_MAX = 64 + RPC_REGION_SIZE };
 
 // Returns NULL until the node has joined a cluster.
 static const struct rpc_cluster *cluster_of(const struct rpc_server *server) {
@@ -106,6 +106,7 @@ static void on_hello(void *ctx, struct rpc_call *call, struct slice request) {
         proto_put_bytes(&w, 1, slice_make(own->id, sizeof(own->id)));
         proto_put_uint(&w, 2, own->node);
         proto_put_uint(&w, 3, rpc_health_is_serving(server, RPC_DATA_SERVICE));
+        proto_put_bytes(&w, 4, slice_from_string(own->region));
     }
     ASSERT(w.status == STATUS_OK);
     rpc_reply(call, buf_slice(&response));
@@ -113,10 +114,11 @@ static void on_hello(void *ctx, struct rpc_call *call, struct slice request) {
 }
 
 // It shares the pool of the health checks, so that a node that is full of calls still answers.
-void rpc_hello_register(struct rpc_server *server) {
+void rpc_hello_register(struct rpc_server *server, const char *region) {
     static const struct rpc_handler handler = {.start = on_hello};
     const struct rpc_method method = {"/" RPC_DATA_SERVICE "/Hello", RPC_UNARY, .handler = &handler,
                                       .ctx = server};
+    (void)snprintf(server->cluster.region, sizeof(server->cluster.region), "%s", region);
     rpc__register_in(server, &method, RPC_POOL_HEALTH_CHECKS);
     (void)refusals();
 }

@@ -103,7 +103,7 @@ struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_me
     return self;
 }
 
-static void rpc_call_destroy(struct rpc_call *call) {
+void rpc__call_destroy(struct rpc_call *call) {
     grpc_metadata_array_destroy(&call->metadata);
     buf_deinit(&call->gathered);
     rpc__arena_deinit(&call->arena);
@@ -116,7 +116,7 @@ void rpc__slot_destroy(struct rpc_slot *self) {
     while (self->free_calls != NULL) {
         struct rpc_call *call = self->free_calls;
         self->free_calls = call->next;
-        rpc_call_destroy(call);
+        rpc__call_destroy(call);
         freed++;
     }
     ASSERT(freed == self->call_count);
@@ -124,7 +124,7 @@ void rpc__slot_destroy(struct rpc_slot *self) {
     mem_free(self);
 }
 
-static struct rpc_call *rpc_call_create(struct rpc_slot *slot) {
+struct rpc_call *rpc__call_create(struct rpc_slot *slot) {
     struct rpc_call *call = mem_alloc(sizeof(*call) + slot->state_size);
     call->server = slot->server;
     call->slot = slot;
@@ -153,7 +153,7 @@ static struct rpc_call *rpc_take(struct rpc_slot *self) {
         self->accepts_missing++;
     }
     (void)pthread_mutex_unlock(&self->mu);
-    return make ? rpc_call_create(self) : call;
+    return make ? rpc__call_create(self) : call;
 }
 
 static void rpc_request(struct rpc_call *call) {
@@ -232,6 +232,6 @@ void rpc__recycle(struct rpc_call *call) {
                    !atomic_load_explicit(&slot->server->stopping, memory_order_acquire);
     if (missing) { slot->accepts_missing--; }
     (void)pthread_mutex_unlock(&slot->mu);
-    if (!is_kept) { rpc_call_destroy(call); }
+    if (!is_kept) { rpc__call_destroy(call); }
     if (missing) { rpc__post_accept(slot, poller); }
 }

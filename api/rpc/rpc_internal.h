@@ -10,6 +10,7 @@
 #include "api/rpc/admission.h"
 #include "api/rpc/cluster.h"
 #include "api/rpc/gate.h"
+#include "api/rpc/nested.h"
 
 #include <grpc/grpc.h>
 #include <protobuf-c/protobuf-c.h>
@@ -98,6 +99,7 @@ struct rpc_call {
     struct rpc_error recall_error;
     struct rpc_tag tags[RPC_OP_COUNT];
     struct rpc_poller *poller;
+    struct rpc_nesting nesting;  // zero unless the call is nested
     grpc_call *call;
     gpr_timespec deadline;
     grpc_metadata_array metadata;
@@ -192,6 +194,7 @@ struct rpc_cluster {
     uint8_t id[RPC_CLUSTER_ID_SIZE];
     char hex[2 * RPC_CLUSTER_ID_SIZE + 1];
     uint32_t node;
+    char region[RPC_REGION_SIZE];  // set before the server starts
 };
 
 struct rpc_server {
@@ -239,6 +242,8 @@ grpc_server_credentials *rpc__server_credentials(struct rpc_server *server);
 struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_method *method,
                                   enum rpc_pool pool);
 void rpc__slot_destroy(struct rpc_slot *self);
+struct rpc_call *rpc__call_create(struct rpc_slot *slot);
+void rpc__call_destroy(struct rpc_call *call);
 // Posts one more accept on cq, or notes that one is missing.
 void rpc__post_accept(struct rpc_slot *self, struct rpc_poller *poller);
 // Gives a call back that was never accepted.
@@ -270,6 +275,9 @@ void rpc__reader_remove(struct rpc_call *call);
 // Releases the reservation of a completed read.
 void rpc__upload_end(struct rpc_call *call);
 void rpc__on_upload(struct rpc_call *call);
+
+// nested.c: the caller then drops the reference to the parent.
+void rpc__nested_destroy(struct rpc_call *call);
 
 // payload.c
 // NOT_SUPPORTED for compressed messages. An absent message is INVALID_ARGUMENT.
@@ -304,6 +312,8 @@ void rpc__poller_push(struct rpc_poller *self, struct rpc_call *call);
 // server.c
 void rpc__on_accept(struct rpc_call *call, bool ok);
 void rpc__on_request(struct rpc_call *call);
+// Starts the handler of a call that the pools have admitted, if the gate admits it too.
+void rpc__open(struct rpc_call *call, struct slice request);
 // Fails a call whose handler has not started.
 void rpc__refuse_overload(struct rpc_call *call, enum rpc_pool pool);
 // As rpc_register, with the pool that counts the method's calls.

@@ -71,7 +71,7 @@ static void rpc_open_stream(struct rpc_call *call, struct slice request) {
     rpc_call_unref(call);
 }
 
-static void rpc_open(struct rpc_call *call, struct slice request) {
+void rpc__open(struct rpc_call *call, struct slice request) {
     const struct rpc_method *method = &call->slot->method;
     if (atomic_load_explicit(&call->server->stopping, memory_order_acquire)) {
         struct rpc_error error = {.status = STATUS_UNAVAILABLE,
@@ -98,7 +98,7 @@ void rpc__on_request(struct rpc_call *call) {
     if (st != STATUS_OK) {
         rpc_refuse_payload(call, st);
     } else if (rpc_pool_take(call, RPC_POOL_REQUESTS, request.size)) {
-        rpc_open(call, request);
+        rpc__open(call, request);
     } else {
         rpc_drop_message(call);
         rpc__refuse_overload(call, RPC_POOL_REQUESTS);
@@ -116,7 +116,7 @@ static void rpc_admit(struct rpc_call *call) {
     } else if (!rpc_pool_take(call, slot->pool, 1)) {
         rpc__refuse_overload(call, slot->pool);
     } else if (slot->method.kind == RPC_BIDI_STREAM || slot->handle == NULL) {
-        rpc_open(call, SLICE_EMPTY);
+        rpc__open(call, SLICE_EMPTY);
     } else {
         rpc__receive(call, RPC_OP_REQUEST);
     }

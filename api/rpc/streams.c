@@ -6,6 +6,7 @@
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 static const uint64_t RPC_WRITE_STALL_NS = UINT64_C(30000000000);
@@ -105,8 +106,11 @@ static void rpc_recall_if_due(struct rpc_call *call) {
         atomic_load_explicit(&call->finishing, memory_order_relaxed)) {
         return;
     }
-    if ((gate != NULL && !gate->keeps(gate->ctx, call, &reason)) ||
-        (age_ns != 0 && call->server->recalled_ns > call->accepted_ns + age_ns)) {
+    if (rpc_call_is_nested(call) && rpc_call_deadline_ns(call) < call->server->recalled_ns &&
+        !MUTANT(NESTED_CALL_NEVER_EXPIRES)) {
+        rpc__stream_recall(call, &(struct rpc_error){.status = STATUS_DEADLINE_EXCEEDED});
+    } else if ((gate != NULL && !gate->keeps(gate->ctx, call, &reason)) ||
+               (age_ns != 0 && call->server->recalled_ns > call->accepted_ns + age_ns)) {
         rpc__stream_recall(call, &reason);
     }
 }
@@ -114,6 +118,7 @@ static void rpc_recall_if_due(struct rpc_call *call) {
 // Returns why the stream must be canceled, or NULL. A cancellation cannot carry an ErrorDetail, and
 // trailers would wait behind the blocked write, so the reason starts the message.
 static const char *rpc_overdue_text(struct rpc_call *call, uint64_t now_ns) {
+    if (rpc_call_is_nested(call)) { return NULL; }  // canceling it would end its parent
     uint64_t deadline_ns = rpc_call_deadline_ns(call);
     if (deadline_ns < now_ns && now_ns - deadline_ns > RPC_DEADLINE_GRACE_NS) {
         return "the stream has outlived the deadline that its client set";

@@ -260,6 +260,7 @@ exports_files(
         "backup_test.py",
         "fence_test.py",
         "found_test.py",
+        "batch_nested_test.py",
         "hello_test.py",
         "homes_data_test.py",
         "homes_admin_test.py",

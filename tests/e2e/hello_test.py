@@ -54,7 +54,7 @@ class JoinedTest(unittest.TestCase):
 
     def test_hello_names_the_node_and_its_cluster(self):
         wait(lambda: hello(self.link).serving)
-        self.assertEqual(hello(self.link), pb.HelloResponse(cluster_id=bytes.fromhex(self.own), node=1, serving=True))
+        self.assertEqual(hello(self.link), pb.HelloResponse(cluster_id=bytes.fromhex(self.own), node=1, serving=True, region="region1"))
 
     def test_a_write_for_another_cluster_is_not_applied(self):
         error = self.commit(b"stray", OTHER)
@@ -105,7 +105,7 @@ class StartTest(unittest.TestCase):
         one.kill()
         two.kill()
         two.start()
-        self.assertEqual(hello(self.enterContext(channel(two.rpc))), pb.HelloResponse(cluster_id=own, node=2))
+        self.assertEqual(hello(self.enterContext(channel(two.rpc))), pb.HelloResponse(cluster_id=own, node=2, region="region2"))
 
     def test_an_admin_change_in_doubt_must_not_be_resent(self):
         cluster = self.enterContext(Cluster(2)).found(replicas=1)

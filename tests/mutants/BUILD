@@ -28,6 +28,7 @@ TABLE = [
     "//tests/e2e:backup_follow_test.py",
     "//tests/e2e:backup_store_test.py",
     "//tests/e2e:backup_test.py",
+    "//tests/e2e:batch_nested_test.py",
     "//tests/e2e:fence_test.py",
     "//tests/e2e:found_test.py",
     "//tests/e2e:hello_test.py",

@@ -22,6 +22,7 @@ message HelloResponse {
   bytes cluster_id = 1;
   uint32 node = 2;
   bool serving = 3;
+  string region = 4;
 }
 enum CertificateMethod {
   CERTIFICATE_METHOD_UNSPECIFIED = 0;
@@ -385,7 +386,17 @@ message BatchItem {
     ReadRequest read = 3;
     CommitRequest commit = 4;
     TxnStatusRequest txn_status = 5;
+    ScanRequest scan = 6;
+    BatchTransact transact = 7;
   }
+  bool accepts_parts = 8;
+}
+message BatchTransact {
+  uint64 id = 1;
+  repeated TransactRequest requests = 2;
+}
+message BatchTransactReply {
+  repeated TransactResponse responses = 1;
 }
 message BatchRequest {
   repeated BatchItem items = 1;
@@ -397,7 +408,11 @@ message BatchReply {
     ReadResponse read = 3;
     CommitResponse commit = 4;
     TxnStatusResponse txn_status = 5;
+    ScanResponse scan = 6;
+    BatchTransactReply transact = 7;
+    bytes part = 8;
   }
+  bool more_parts = 9;
 }
 message BatchResponse {
   repeated BatchReply replies = 1;

@@ -240,32 +240,46 @@ class BackupStatus(_message.Message):
     def __init__(self, id: _Optional[int] = ..., saved: _Optional[int] = ..., due: _Optional[int] = ...) -> None: ...
 
 class BatchItem(_message.Message):
-    __slots__ = ["commit", "read", "tag", "timeout_ms", "txn_status"]
+    __slots__ = ["accepts_parts", "commit", "read", "scan", "tag", "timeout_ms", "transact", "txn_status"]
+    ACCEPTS_PARTS_FIELD_NUMBER: _ClassVar[int]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
     READ_FIELD_NUMBER: _ClassVar[int]
+    SCAN_FIELD_NUMBER: _ClassVar[int]
     TAG_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    TRANSACT_FIELD_NUMBER: _ClassVar[int]
     TXN_STATUS_FIELD_NUMBER: _ClassVar[int]
+    accepts_parts: bool
     commit: CommitRequest
     read: ReadRequest
+    scan: ScanRequest
     tag: int
     timeout_ms: int
+    transact: BatchTransact
     txn_status: TxnStatusRequest
-    def __init__(self, tag: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., read: _Optional[_Union[ReadRequest, _Mapping]] = ..., commit: _Optional[_Union[CommitRequest, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusRequest, _Mapping]] = ...) -> None: ...
+    def __init__(self, tag: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., read: _Optional[_Union[ReadRequest, _Mapping]] = ..., commit: _Optional[_Union[CommitRequest, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusRequest, _Mapping]] = ..., scan: _Optional[_Union[ScanRequest, _Mapping]] = ..., transact: _Optional[_Union[BatchTransact, _Mapping]] = ..., accepts_parts: bool = ...) -> None: ...
 
 class BatchReply(_message.Message):
-    __slots__ = ["commit", "error", "read", "tag", "txn_status"]
+    __slots__ = ["commit", "error", "more_parts", "part", "read", "scan", "tag", "transact", "txn_status"]
     COMMIT_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    MORE_PARTS_FIELD_NUMBER: _ClassVar[int]
+    PART_FIELD_NUMBER: _ClassVar[int]
     READ_FIELD_NUMBER: _ClassVar[int]
+    SCAN_FIELD_NUMBER: _ClassVar[int]
     TAG_FIELD_NUMBER: _ClassVar[int]
+    TRANSACT_FIELD_NUMBER: _ClassVar[int]
     TXN_STATUS_FIELD_NUMBER: _ClassVar[int]
     commit: CommitResponse
     error: ErrorDetail
+    more_parts: bool
+    part: bytes
     read: ReadResponse
+    scan: ScanResponse
     tag: int
+    transact: BatchTransactReply
     txn_status: TxnStatusResponse
-    def __init__(self, tag: _Optional[int] = ..., error: _Optional[_Union[ErrorDetail, _Mapping]] = ..., read: _Optional[_Union[ReadResponse, _Mapping]] = ..., commit: _Optional[_Union[CommitResponse, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusResponse, _Mapping]] = ...) -> None: ...
+    def __init__(self, tag: _Optional[int] = ..., error: _Optional[_Union[ErrorDetail, _Mapping]] = ..., read: _Optional[_Union[ReadResponse, _Mapping]] = ..., commit: _Optional[_Union[CommitResponse, _Mapping]] = ..., txn_status: _Optional[_Union[TxnStatusResponse, _Mapping]] = ..., scan: _Optional[_Union[ScanResponse, _Mapping]] = ..., transact: _Optional[_Union[BatchTransactReply, _Mapping]] = ..., part: _Optional[bytes] = ..., more_parts: bool = ...) -> None: ...
 
 class BatchRequest(_message.Message):
     __slots__ = ["items"]
@@ -280,6 +294,20 @@ class BatchResponse(_message.Message):
     load_percent: int
     replies: _containers.RepeatedCompositeFieldContainer[BatchReply]
     def __init__(self, replies: _Optional[_Iterable[_Union[BatchReply, _Mapping]]] = ..., load_percent: _Optional[int] = ...) -> None: ...
+
+class BatchTransact(_message.Message):
+    __slots__ = ["id", "requests"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    REQUESTS_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    requests: _containers.RepeatedCompositeFieldContainer[TransactRequest]
+    def __init__(self, id: _Optional[int] = ..., requests: _Optional[_Iterable[_Union[TransactRequest, _Mapping]]] = ...) -> None: ...
+
+class BatchTransactReply(_message.Message):
+    __slots__ = ["responses"]
+    RESPONSES_FIELD_NUMBER: _ClassVar[int]
+    responses: _containers.RepeatedCompositeFieldContainer[TransactResponse]
+    def __init__(self, responses: _Optional[_Iterable[_Union[TransactResponse, _Mapping]]] = ...) -> None: ...
 
 class Certificate(_message.Message):
     __slots__ = ["age_us", "closed", "config_epoch", "index", "method", "shard", "term", "timestamp"]
@@ -821,14 +849,16 @@ class HelloRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class HelloResponse(_message.Message):
-    __slots__ = ["cluster_id", "node", "serving"]
+    __slots__ = ["cluster_id", "node", "region", "serving"]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
+    REGION_FIELD_NUMBER: _ClassVar[int]
     SERVING_FIELD_NUMBER: _ClassVar[int]
     cluster_id: bytes
     node: int
+    region: str
     serving: bool
-    def __init__(self, cluster_id: _Optional[bytes] = ..., node: _Optional[int] = ..., serving: bool = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[bytes] = ..., node: _Optional[int] = ..., serving: bool = ..., region: _Optional[str] = ...) -> None: ...
 
 class Home(_message.Message):
     __slots__ = ["detached", "initializing", "keyspace", "number", "region", "removed"]
