@@ -29,6 +29,14 @@ FIXTURES = glob(["*.py"]) + [
     "//tests/libraries:fixtures",
 ]
 
+CLIENTS = [
+    "C",
+    "Python",
+    "Asyncio",
+    "JavaScript",
+    "Go",
+]
+
 # Only the full tier installs Go.
 cluster_test(
     name = "calls_test",
@@ -36,7 +44,13 @@ cluster_test(
     slow = [
         "AsyncioTest",
         "GoTest",
-    ],
+    ] + ["Batched%sTest" % client for client in CLIENTS],
+)
+
+cluster_test(
+    name = "batching_test",
+    data = FIXTURES,
+    slow = ["BatchedGoTest"] + ["%sTest" % client for client in CLIENTS[1:]],
 )
 
 [
@@ -47,8 +61,8 @@ cluster_test(
         tags = ["full"],
     )
     for name, shards in [
-        ("connection_test", 2),
-        ("faults_test", 3),
+        ("connection_test", 3),
+        ("faults_test", 5),
         ("released_test", 2),
         ("secure_test", 1),
         ("together_test", 2),

@@ -4,7 +4,7 @@ import json
 import os
 import time
 
-from case import LONG, MIB, Keyspace, add, emit, for_clients, item, put
+from case import BATCHED, LIBRARIES, LONG, MIB, Keyspace, add, emit, for_clients, item, put
 from cluster import ROOT, wait
 from drivers import Failure
 from stubs import pb
@@ -227,4 +227,4 @@ class Calls(Released):
         self.assertEqual(renames, [])
 
 
-for_clients(globals(), Calls)
+for_clients(globals(), Calls, LIBRARIES + BATCHED)

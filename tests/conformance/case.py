@@ -15,6 +15,7 @@ from stubs import pb, rpc
 from tunnel import Tunnel
 
 LIBRARIES = ("C", "Python", "Asyncio", "JavaScript", "Go")
+BATCHED = tuple(f"Batched{client}" for client in LIBRARIES)
 COMMANDS = ("Cli", "RoutingCli")
 LONG = 600000  # milliseconds, for what must not end by itself
 SHORT = 3000  # milliseconds, for calls that are meant to time out
@@ -104,6 +105,8 @@ class Case(unittest.TestCase):
 
     def start(self, client=None, wrapper=()):
         client = client or self.client
+        if client in BATCHED:
+            client, wrapper = client.removeprefix("Batched"), ["env", "LIGHTCONE_BATCH=always", *wrapper]
         return self.keep((CliDriver if client in COMMANDS else Driver)(client, wrapper))
 
     def connect(self, *routes, timeout_ms=120000, client=None, wrapper=()):

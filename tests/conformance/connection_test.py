@@ -6,7 +6,7 @@ import tempfile
 import threading
 import time
 
-from case import COMMANDS, SHORT, Case, Keyspace, add, for_clients, shared_cluster, start_cluster
+from case import BATCHED, COMMANDS, LIBRARIES, SHORT, Case, Keyspace, add, for_clients, shared_cluster, start_cluster
 from cluster import LIGHTCONE, cli, free_ports, serves, wait
 from relay import Message
 from stubs import pb
@@ -242,7 +242,7 @@ class CommandsTest(Case):
         self.assertIn("another cluster", errors)
 
 
-for_clients(globals(), Library)
+for_clients(globals(), Library, LIBRARIES + BATCHED)
 for_clients(globals(), Connections, COMMANDS)
 for_clients(globals(), Recall, ("C",), "Recall")
 for_clients(globals(), Minority, ("C",), "Minority")

@@ -10,7 +10,7 @@ import time
 
 import grpc
 
-from case import LONG, MIB, SHORT, add, emit, for_clients, put
+from case import BATCHED, LONG, MIB, SHORT, add, emit, for_clients, put
 from cluster import free_ports, wait
 from relay import Message, Relay
 from stubs import pb
@@ -109,9 +109,6 @@ class Sweeps:
         self.assertEqual(db.increment(b"a" + suffix), 1)
         return lambda: self.assertEqual(self.stored.get(b"a" + suffix), b"1")
 
-    def test_a_greeting(self):
-        self.sweep(self.increment, methods=["Hello"])
-
     def test_an_increment(self):
         self.sweep(self.increment)
 
@@ -140,38 +137,6 @@ class Sweeps:
         self.stored.write(dict(rows))
         self.sweep(scenario)
 
-    def test_a_watch(self):
-        def scenario(db, suffix):
-            db("watch", name="watch", prefix=suffix)
-            for value in (b"1", b"2", b"3"):
-                timestamp = self.stored.write({suffix: value})
-                self.assertEqual(db.next("watch"), {"key": suffix, "value": value, "timestamp": timestamp})
-            db("close", on="watch")
-            return lambda: None
-        self.sweep(scenario)
-
-    def test_a_lock(self):
-        def scenario(db, suffix):
-            token = db("lock", name="lock", key=suffix, text="mine", ttl_ms=LONG, wait_ms=0)["token"]
-            self.assertEqual([bool(db.get(suffix, at=at)) for at in (token - 1, token)], [False, True])
-            db("close", on="lock")
-            return lambda: self.assertIsNone(self.stored.get(suffix))
-        self.sweep(scenario, methods=["Acquire", "Commit", "Batch"])
-
-    def test_a_consumer(self):
-        def scenario(db, suffix):
-            topic = f"t{suffix.decode()}"
-            self.stored.node.admin.TopicCreate(pb.TopicCreateRequest(keyspace=self.stored.name, name=topic), timeout=120)
-            self.stored.node.admin.TopicAlter(pb.TopicAlterRequest(keyspace=self.stored.name, name=topic, visibility_ms=4000), timeout=120)
-            self.stored.emit(b"k", b"k", topic=topic)
-            db("consume", name="jobs", topic=topic, room=1)
-            for payload in (b"0", b"1"):
-                self.assertEqual(db.next("jobs")["payload"], payload)
-                db("answer", on="jobs", how="done")
-            db("close", on="jobs")
-            return lambda: self.assertEqual(self.stored.messages(topic), [])
-        self.sweep(scenario)
-
     def test_the_sweep_notices_a_retry_under_a_new_id(self):
         def change_id(message):
             for commit in message.commits():
@@ -190,9 +155,9 @@ def on_commits(harm):
 def is_outcome(message):
     if message.is_request:
         return False
-    if message.method == "Batch":
-        return any(reply.HasField("commit") for reply in message.body.replies)
-    return message.method == "Commit" or message.method == "Transact" and message.body.HasField("committed")
+    if message.method == "Batch" and any(reply.HasField("commit") for reply in message.body.replies):
+        return True
+    return message.method == "Commit" or any(step.HasField("committed") for step in message.steps())
 
 
 class Outcomes:
@@ -221,7 +186,9 @@ class Outcomes:
             self.assertEqual(other("get", key=b"x")["row"], {"value": b"%d" % count, "version": timestamp, "expires_at": 0})
 
 
-class Faults(Sweeps, Outcomes):
+class Calls(Sweeps, Outcomes):
+    """These can share a Batch stream."""
+
     def test_the_action_tells_that_a_commit_may_have_been_applied(self):
         def cancel_and_refuse(message):
             if is_outcome(message):
@@ -269,8 +236,8 @@ class Faults(Sweeps, Outcomes):
             ask("write", mutations=[put(b"x")])
         db = self.connect(relay := self.relay())
         self.assertEqual([db.transact(body)[1] for _ in range(2)], [2, 1])
-        first, retry, following = (request.begin for request in relay.requests("Transact") if request.HasField("begin"))
-        responses = [message.body for message in relay.messages if message.method == "Transact" and not message.is_request]
+        first, retry, following = (step.begin for it in relay.messages if it.is_request for step in it.steps() if step.HasField("begin"))
+        responses = [step for it in relay.messages if not it.is_request for step in it.steps()]
         token, = (response.error.retry for response in responses if response.HasField("error"))
         self.assertEqual((retry.txn_id, retry.retry, following.retry, following.begin), (first.txn_id, token, b"", 0))
         self.assertGreaterEqual(following.hlc, min(response.committed.timestamp for response in responses if response.HasField("committed")))
@@ -283,6 +250,43 @@ class Faults(Sweeps, Outcomes):
         self.stored.write(dict(rows))
         self.assertEqual(self.connect(self.relay(plan := Plan(("Scan", "response", 2), change_and_lose))).scan(), rows)
         self.assertTrue(plan.has_harmed)
+
+
+class Faults(Calls):
+    def test_a_greeting(self):
+        self.sweep(self.increment, methods=["Hello"])
+
+    def test_a_watch(self):
+        def scenario(db, suffix):
+            db("watch", name="watch", prefix=suffix)
+            for value in (b"1", b"2", b"3"):
+                timestamp = self.stored.write({suffix: value})
+                self.assertEqual(db.next("watch"), {"key": suffix, "value": value, "timestamp": timestamp})
+            db("close", on="watch")
+            return lambda: None
+        self.sweep(scenario)
+
+    def test_a_lock(self):
+        def scenario(db, suffix):
+            token = db("lock", name="lock", key=suffix, text="mine", ttl_ms=LONG, wait_ms=0)["token"]
+            self.assertEqual([bool(db.get(suffix, at=at)) for at in (token - 1, token)], [False, True])
+            db("close", on="lock")
+            return lambda: self.assertIsNone(self.stored.get(suffix))
+        self.sweep(scenario, methods=["Acquire", "Commit", "Batch"])
+
+    def test_a_consumer(self):
+        def scenario(db, suffix):
+            topic = f"t{suffix.decode()}"
+            self.stored.node.admin.TopicCreate(pb.TopicCreateRequest(keyspace=self.stored.name, name=topic), timeout=120)
+            self.stored.node.admin.TopicAlter(pb.TopicAlterRequest(keyspace=self.stored.name, name=topic, visibility_ms=4000), timeout=120)
+            self.stored.emit(b"k", b"k", topic=topic)
+            db("consume", name="jobs", topic=topic, room=1)
+            for payload in (b"0", b"1"):
+                self.assertEqual(db.next("jobs")["payload"], payload)
+                db("answer", on="jobs", how="done")
+            db("close", on="jobs")
+            return lambda: self.assertEqual(self.stored.messages(topic), [])
+        self.sweep(scenario)
 
     # Regression: during an upgrade behind a proxy, the scan started over and repeated its rows.
     def test_a_scan_resumes_on_a_node_that_ignores_its_cursor(self):
@@ -369,4 +373,5 @@ class LargeCommits:
 
 
 for_clients(globals(), Faults)
+for_clients(globals(), Calls, BATCHED)
 for_clients(globals(), LargeCommits, ("C",), "LargeCommits")

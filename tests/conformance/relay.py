@@ -20,13 +20,26 @@ class Message:
         if schema := METHODS.get(call.method):
             self.body = getattr(pb, (schema.input_type if is_request else schema.output_type).name).FromString(data)
 
+    def items(self, kind):
+        """Returns the requests of that kind in a Batch message."""
+        items = self.body.items if self.method == "Batch" and self.is_request else []
+        return [getattr(item, kind) for item in items if item.HasField(kind)]
+
+    def steps(self):
+        """Returns the requests or responses of transactions in this message."""
+        if self.method != "Batch":
+            return [self.body] if self.method == "Transact" else []
+        if self.is_request:
+            return [request for item in self.items("transact") for request in item.requests]
+        return [response for reply in self.body.replies for response in reply.transact.responses]
+
     def commits(self):
         """Returns the requests in this message that can write."""
         if not self.is_request:
             return []
-        if self.method == "Batch":
-            return [item.commit for item in self.body.items if item.HasField("commit")]
-        return [self.body] if self.method in ("Commit", "Acquire") or self.method == "Transact" and self.body.HasField("commit") else []
+        if self.method in ("Commit", "Acquire"):
+            return [self.body]
+        return self.items("commit") + [step for step in self.steps() if step.HasField("commit")]
 
     def forward(self):
         """Passes the message on, with any changes to `body`."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """TLS, tokens and grants."""
 
-from case import SHORT, Keyspace, for_clients, put
+from case import BATCHED, LIBRARIES, SHORT, Keyspace, for_clients, put
 from cluster import cli
 from secure import Pki, SecureCluster, install, tls_dir
 
@@ -46,4 +46,4 @@ class Secure:
         self.assertEqual(db.increment(b"a"), 2)
 
 
-for_clients(globals(), Secure)
+for_clients(globals(), Secure, LIBRARIES + BATCHED)

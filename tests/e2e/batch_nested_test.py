@@ -151,16 +151,15 @@ class GrantTest(Case):
     def test_each_item_needs_its_own_grants(self):
         cluster = self.enterContext(SecureCluster(1)).found().create("t", 1, 1)
         self.node = cluster.nodes[0]
-        grants = [{"user": "app", "role": pb.ROLE_WRITER, "keyspace": "t", "prefix": prefix} for prefix in (b"a", b"b")]
-        for grant in grants:
-            self.node.admin.GrantAdd(pb.GrantAddRequest(**grant), timeout=30)
+        grants = [self.node.admin.GrantAdd(pb.GrantAddRequest(user="app", role=pb.ROLE_WRITER, keyspace="t", prefix=prefix), timeout=30).grant
+                  for prefix in (b"a", b"b")]
         stream = self.open(rpc.DataStub(self.enterContext(cluster.channel(cluster.pki.client("app")))))
         wait(lambda: stream.ask({"scan": {"keyspace": "t", "start": b"b", "end": b"c"}}).HasField("scan"))
         self.assertEqual(kinds(stream.ask({"scan": {"keyspace": "t"}})), ["PERMISSION_DENIED"])
         self.assertEqual(kinds(stream.ask(step(1, BEGIN, read(b"c")))), ["begun", "PERMISSION_DENIED"])
         for number, key in ((2, b"a"), (3, b"b")):
             self.assertEqual(kinds(stream.ask(step(number, BEGIN, write(key)))), ["begun", "written"])
-        self.node.admin.GrantRemove(pb.GrantRemoveRequest(user="app", keyspace="t", prefix=b"a"), timeout=30)
+        self.node.admin.GrantRemove(pb.GrantRemoveRequest(user="app", id=grants[0].id), timeout=30)
         wait(lambda: stream.ask({"read": {"keyspace": "t", "keys": [b"a"]}}).HasField("error"))
         self.assertIn(kinds(stream.ask(step(2, COMMIT))), (["PERMISSION_DENIED"], ["UNAVAILABLE"]))
         self.assertEqual(kinds(stream.ask(step(3, COMMIT))), ["committed"])
