@@ -99,6 +99,7 @@ lightcone_cc_binary(
 lightcone_cc_binary(
     name = "txn_load",
     srcs = [
+        "txn_library.c",
         "txn_load.c",
         "txn_load.h",
         "txn_ops.c",

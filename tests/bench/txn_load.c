@@ -77,11 +77,15 @@ static void run(struct txn_load *load) {
         atomic_store(&load->preloading, false);
     }
     if (load->config.preload_only) { return; }
-    start_all(load);
+    if (!load->config.library) {
+        start_all(load);
+    } else if (!txn_library_start(load)) {
+        return;
+    }
     program_sleep_ms(load->config.warmup_ms);
     const struct program_window window = program_measure(&load->measuring, load->config.window_ms);
     atomic_store(&load->stopping, true);
-    drain(load);
+    load->config.library ? txn_library_join(load) : drain(load);
     print(load, window.seconds, window.cpu_us);
 }
 
@@ -91,6 +95,7 @@ static const char usage[] =
     "usage: txn_load --address HOST:PORT[,HOST:PORT...] [options]\n"
     "  --target lightcone|etcd    what listens there (lightcone)\n"
     "  --op put1|put2|transfer|zipf|merge|merge2|increment|read|read2   (transfer)\n"
+    "  --library                  use lc_txn_run, one thread each; not for read or read2\n"
     "  --outstanding N            transactions in flight (64)\n"
     "  --keys N  --shards N       keys, and into how many equal shards they are split (10000, 8)\n"
     "  --first-key N              number of the first key (0)\n"
@@ -134,6 +139,9 @@ static bool option_of(struct txn_config *config, int option, char *value) {
     case 'r':
         config->random_ids = true;
         return true;
+    case 'i':
+        config->library = true;
+        return true;
     case 's':
         return program_number(value, 1, 32, &config->shards);
     case 'b':
@@ -169,6 +177,7 @@ static bool arguments(int argc, char **argv, struct txn_config *config) {
                                             {"keys", required_argument, NULL, 'k'},
                                             {"first-key", required_argument, NULL, 'f'},
                                             {"random-ids", no_argument, NULL, 'r'},
+                                            {"library", no_argument, NULL, 'i'},
                                             {"shards", required_argument, NULL, 's'},
                                             {"only", required_argument, NULL, 'b'},
                                             {"consistency", required_argument, NULL, 'c'},
@@ -185,6 +194,9 @@ static bool arguments(int argc, char **argv, struct txn_config *config) {
         if (!option_of(config, option, optarg)) { return false; }
     }
     const bool is_ours = config->target == TXN_LIGHTCONE;
+    if (config->library && (!is_ours || config->plan->read_only || config->random_ids)) {
+        return false;
+    }
     return optind == argc && config->address_count > 0 && (is_ours || !config->plan->merge);
 }
 

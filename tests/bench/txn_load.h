@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // txn_load.h - closed-loop load of transactions: read, commit if nothing read has changed, again if
-// it has; on Lightcone and on etcd by the same unary calls.
+// it has; on Lightcone and on etcd by the same unary calls, or through liblightcone.
 // Invariants: each slot has one transaction in flight until the time is up; a transaction that is
 //             aborted begins again with its reads, and counts once, when it has committed; its
 //             latency is that of all its tries together.
@@ -58,6 +58,11 @@ struct txn_config {
     bool preload;
     bool preload_only;
     bool random_ids;
+    bool library;
+};
+
+struct txn_key {
+    char text[TXN_KEY_SIZE + 1];
 };
 
 struct txn_row {
@@ -88,6 +93,8 @@ struct txn_load {
     struct txn_config config;
     pthread_mutex_t lock;
     struct calls *calls;
+    struct lc_client *client;    // with --library
+    struct txn_worker *workers;  // likewise
     struct prng prng;
     struct txn_slot *slots;
     struct zipf zipf;
@@ -119,7 +126,18 @@ void txn_encode_preload(struct txn_load *load, uint32_t first, uint32_t count);
 void txn_decode_read(struct txn_load *load, struct slice response, struct txn_read_result *out);
 // Whether it committed; etcd says no in an ordinary answer.
 bool txn_decode_commit(struct txn_load *load, struct slice response);
+struct slice txn_key(struct txn_key *out, uint32_t key);
+int64_t txn_number_of(struct slice text);
+int64_t txn_write_value(const struct txn_load *load, const struct txn_slot *slot, uint32_t i);
+
+// txn_library.c. The threads run until `stopping` is set. False: standard error says why.
+bool txn_library_start(struct txn_load *load);
+void txn_library_join(struct txn_load *load);
 
 // txn_ops.c
+// Chooses the keys of the slot's next transaction, and starts its clock.
+void txn_ops_choose(struct txn_load *load, struct txn_slot *slot);
+void txn_ops_succeeded(struct txn_load *load, const struct txn_slot *slot);
+void txn_ops_failed(struct txn_load *load, int code, struct slice message);
 void txn_ops_start(struct txn_load *load, struct txn_slot *slot);
 void txn_ops_done(void *ctx, uint32_t slot, int code, struct slice response, struct slice message);

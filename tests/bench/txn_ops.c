@@ -43,7 +43,7 @@ static uint32_t choose_key(struct txn_load *load, uint32_t place, uint32_t shard
 }
 
 // Uniform keys lie in different shards.
-static void choose_keys(struct txn_load *load, struct txn_slot *slot) {
+void txn_ops_choose(struct txn_load *load, struct txn_slot *slot) {
     const uint32_t shards = load->config.shards;
     uint32_t shard = choose_shard(load);
     for (uint32_t i = 0; i < load->config.plan->key_count; i++) {
@@ -54,6 +54,7 @@ static void choose_keys(struct txn_load *load, struct txn_slot *slot) {
             shard = (shard + 1 + (uint32_t)prng_below(&load->prng, shards - 1)) % shards;
         }
     }
+    slot->started_ns = program_now_ns();
 }
 
 static void choose_id(struct txn_load *load, struct txn_slot *slot) {
@@ -103,9 +104,8 @@ void txn_ops_start(struct txn_load *load, struct txn_slot *slot) {
     } else if (atomic_load(&load->stopping)) {
         atomic_fetch_sub(&load->running, 1);
     } else {
-        choose_keys(load, slot);
         choose_id(load, slot);
-        slot->started_ns = program_now_ns();
+        txn_ops_choose(load, slot);
         begin(load, slot);
     }
 }
@@ -117,23 +117,26 @@ static void pace(const struct txn_load *load) {
     (void)nanosleep(&time, NULL);
 }
 
-static void finished(struct txn_load *load, struct txn_slot *slot) {
+void txn_ops_succeeded(struct txn_load *load, const struct txn_slot *slot) {
     if (!atomic_load(&load->preloading)) { load->done_total++; }
     if (atomic_load_explicit(&load->measuring, memory_order_relaxed)) {
         load->done++;
         histogram_record(&load->latency, program_now_ns() - slot->started_ns);
     }
     pace(load);
+}
+
+static void finished(struct txn_load *load, struct txn_slot *slot) {
+    txn_ops_succeeded(load, slot);
     txn_ops_start(load, slot);
 }
 
-static void failed(struct txn_load *load, struct txn_slot *slot, int code, struct slice message) {
+void txn_ops_failed(struct txn_load *load, int code, struct slice message) {
     if (load->errors_total++ == 0) {
         (void)fprintf(stderr, "txn_load: code %d: %.*s\n", code, (int)message.size,
                       (const char *)message.data);
     }
     load->errors += atomic_load(&load->measuring) ? 1 : 0;
-    txn_ops_start(load, slot);
 }
 
 static void on_read(struct txn_load *load, struct txn_slot *slot, struct slice response) {
@@ -167,7 +170,8 @@ void txn_ops_done(void *ctx, uint32_t number, int code, struct slice response,
     struct txn_slot *slot = &load->slots[number];
     (void)pthread_mutex_lock(&load->lock);
     if (code != 0 && (code != TXN_CODE_ABORTED || !slot->committing)) {
-        failed(load, slot, code, message);
+        txn_ops_failed(load, code, message);
+        txn_ops_start(load, slot);
     } else if (slot->committing) {
         on_commit(load, slot, code == 0 && txn_decode_commit(load, response));
     } else {

@@ -13,11 +13,7 @@
 
 enum { START_BALANCE = 1000, HINT = 64, MERGE_TYPE_COUNTER = 1 };
 
-struct txn_key {
-    char text[TXN_KEY_SIZE + 1];
-};
-
-static struct slice txn_key(struct txn_key *out, uint32_t key) {
+struct slice txn_key(struct txn_key *out, uint32_t key) {
     (void)snprintf(out->text, sizeof(out->text), "key-%012" PRIu32, key);
     return slice_make(out->text, TXN_KEY_SIZE);
 }
@@ -38,7 +34,7 @@ static uint32_t write_key(const struct txn_load *load, const struct txn_slot *sl
 }
 
 // What was read of the key and one more or less, so that the sum of two stays: or just a number.
-static int64_t write_value(const struct txn_load *load, const struct txn_slot *slot, uint32_t i) {
+int64_t txn_write_value(const struct txn_load *load, const struct txn_slot *slot, uint32_t i) {
     const struct txn_plan *plan = load->config.plan;
     const uint32_t place = plan->key_count - plan->write_count + i;
     if (place >= plan->read_count) { return START_BALANCE; }
@@ -92,7 +88,7 @@ static void ours_commit(struct txn_load *load, const struct txn_slot *slot,
         if (plan->merge) {
             ours_merge(w, write_key(load, slot, i), 1);
         } else {
-            ours_put(w, write_key(load, slot, i), write_value(load, slot, i));
+            ours_put(w, write_key(load, slot, i), txn_write_value(load, slot, i));
         }
     }
     proto_put_fixed64(w, 6, load->hlc);
@@ -126,7 +122,7 @@ static void ours_take_header(struct slice bytes, struct txn_read_result *out) {
     }
 }
 
-static int64_t number_of(struct slice text) {
+int64_t txn_number_of(struct slice text) {
     char copy[TXN_VALUE_MAX] = {0};
     if (text.size == 0 || text.size >= sizeof(copy)) { return 0; }
     memcpy(copy, text.data, text.size);
@@ -144,7 +140,7 @@ static void take_row(struct slice bytes, uint32_t value_field, uint32_t version_
     proto_reader_init(&r, bytes);
     while (proto_next(&r, &field)) {
         if (field.number == value_field) {
-            row->value = number_of(field.bytes);
+            row->value = txn_number_of(field.bytes);
             out->found++;
         }
         if (field.number == version_field) { row->version = field.value; }
@@ -208,7 +204,7 @@ static void etcd_commit(struct txn_load *load, const struct txn_slot *slot,
         proto_close(w, compare);
     }
     for (uint32_t i = 0; i < plan->write_count; i++) {
-        etcd_put(w, write_key(load, slot, i), write_value(load, slot, i));
+        etcd_put(w, write_key(load, slot, i), txn_write_value(load, slot, i));
     }
 }
 
