@@ -267,9 +267,10 @@ static enum cli_exit report(struct cli *cli, const struct import *self) {
 
 static enum cli_exit import_rows(struct cli *cli, const struct session *session,
                                  struct import *self) {
-    const struct pipeline_options options = {
-        .outstanding_max = (uint32_t)args_number(&cli->args, "outstanding"),
-        .retry_ms = (uint32_t)args_number(&cli->args, "retry")};
+    const struct pipeline_options options = {.outstanding_max =
+                                                 (uint32_t)args_number(&cli->args, "outstanding"),
+                                             .retry_ms = (uint32_t)args_number(&cli->args, "retry"),
+                                             .yields = !args_has(&cli->args, "outstanding")};
     struct input *input = &self->file.rows.lines.input;
     struct err err = {0};
     input_verify_gzip(input, cli);
@@ -347,9 +348,8 @@ static const struct args_option options[] = {
     {.name = "outstanding",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help =
-         "maximum number of rows in flight; raise it for distant nodes, or lower it to reduce the "
-         "impact on other clients",
+     .help = "maximum number of rows in flight; unless you set it, the import also slows down to "
+             "keep latency low for other clients",
      .fallback = "4096",
      .number_min = 1,
      .number_max = PIPELINE_OUTSTANDING_MAX},

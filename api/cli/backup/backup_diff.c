@@ -80,7 +80,8 @@ static bool write_row(void *ctx, const struct backup_row *from, const struct bac
 }
 
 static enum status write_pass(struct backup_diff *self, struct err *err) {
-    const struct pipeline_options options = {.outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS};
+    const struct pipeline_options options = {
+        .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->rate != 0};
     struct pass pass = {self, .pace = {.rate = self->rate}};
     struct pipeline_failure failure;
     enum status st = bulk_create(self->cli, self->to, options, &pass.pipeline, err);

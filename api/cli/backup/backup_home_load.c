@@ -192,7 +192,8 @@ static enum status write_rows(struct loading *self, struct backup_source *staged
 
 static enum status write_all(struct loading *self) {
     const struct backup_home_load *load = self->load;
-    const struct pipeline_options options = {.outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS};
+    const struct pipeline_options options = {
+        .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->pace.rate != 0};
     enum status st = bulk_create(load->cli, load->session, options, &self->pipeline, self->err);
     if (st != STATUS_OK) { return st; }
     struct backup_source *staged = backup_live_open(load->session, NULL, SLICE_EMPTY);

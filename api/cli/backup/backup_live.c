@@ -24,7 +24,8 @@
 enum {
     PIN_TTL_MS = 24 * 3600 * 1000,
     RENEW_S = 3600,
-    PATIENCE_S = 60,  // without a row
+    PATIENCE_S = 60,   // without a row
+    PAGE_ROWS = 4096,  // each page costs the shard loop the same, whatever its size
     PAUSE_MS = 200,
     PACE_STEPS = 100,  // a second
 };
@@ -127,6 +128,7 @@ struct live {
 static enum status read_row(struct live *self, const struct lc_row **out, struct err *err) {
     const struct lc_scan_options options = {.keyspace = self->session->keyspace,
                                             .start = buf_slice(&self->after),
+                                            .page_rows = PAGE_ROWS,
                                             .consistency = self->backup != NULL ? LC_AT : LC_STRONG,
                                             .at =
                                                 self->backup != NULL ? self->backup->timestamp : 0};

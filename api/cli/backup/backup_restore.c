@@ -401,7 +401,8 @@ static struct backup_plan plan_of(const struct restoring *self) {
 }
 
 static enum cli_exit restore(struct restoring *self) {
-    const struct pipeline_options options = {.outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS};
+    const struct pipeline_options options = {
+        .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->order->rate != 0};
     struct pipeline *pipeline = NULL;
     struct backup_homes regions = {0};
     enum status st = check_name(self);

@@ -8,12 +8,14 @@ lightcone_cc_library(
         "bulk.c",
         "expiry.c",
         "pipeline.c",
+        "throttle.c",
     ],
     hdrs = [
         "batch.h",
         "bulk.h",
         "expiry.h",
         "pipeline.h",
+        "throttle.h",
     ],
     visibility = ["//api/cli:__subpackages__"],
     deps = [

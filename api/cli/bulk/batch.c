@@ -83,10 +83,13 @@ static struct lc_mutation mutation_of(const struct pipeline_row *row, bool delet
 }
 
 uint32_t batch_mutations(const struct batch *self, bool deletes, struct lc_mutation *out) {
+    bool ascending = true;  // as in a restore or a range deletion
     for (uint32_t i = 0; i < self->count; i++) {
         const struct pipeline_row row = batch_row(self, i);
         out[i] = mutation_of(&row, deletes || row.deletes);
+        ascending = ascending && (i == 0 || slice_compare(out[i - 1].key, row.key) < 0);
     }
+    if (ascending) { return self->count; }
     qsort(out, self->count, sizeof(*out), by_key);
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->count; i++) {

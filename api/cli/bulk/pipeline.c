@@ -3,17 +3,17 @@
 // first. The sender takes the first that is due: full, or old enough, or to be sent again. One that
 // repeats a key waits until it is the oldest of its lane's trunk: a shard that splits gets a second
 // lane, and commits from before may still hold its keys.
-//
-// The window is small on purpose: other clients' requests queue behind what it holds.
 #include "api/cli/bulk/pipeline.h"
 
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/batch.h"
+#include "api/cli/bulk/throttle.h"
 #include "api/cli/formats/keyset.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 
 #include <utlist.h>
 
@@ -38,6 +38,7 @@ struct lane {
     struct commit *open;
     struct lane *trunk;  // the lane that had its keys at the start
     uint64_t walk;       // of a trunk: the latest walk of the list that has met a commit of it
+    struct throttle_path path;
 };
 
 struct commit {
@@ -73,6 +74,7 @@ struct pipeline {
     uint64_t walks;
     struct amount held;
     struct amount window;
+    struct throttle throttle;
     bool waits;  // the caller does, for room or for the end
     bool finishing;
     struct keyset skipped;    // keys whose first row was skipped
@@ -101,9 +103,20 @@ static void subtract(struct amount *amount, const struct batch *batch) {
     amount->size -= batch->bytes.size;
 }
 
+static struct throttle_commit load_of(const struct commit *commit) {
+    const uint64_t cost =
+        commit->batch.bytes.size + (uint64_t)commit->batch.count * THROTTLE_ROW_COST;
+    return (struct throttle_commit){&commit->lane->path, cost, commit->begin_ns};
+}
+
+static void leave_window(struct pipeline *self, const struct commit *commit) {
+    subtract(&self->window, &commit->batch);
+    throttle_end(&self->throttle, load_of(commit));
+}
+
 static void release(struct pipeline *self, struct commit *commit) {
     if (commit->lane->open == commit) { commit->lane->open = NULL; }
-    if (commit->begin_ns != 0) { subtract(&self->window, &commit->batch); }
+    if (commit->begin_ns != 0) { leave_window(self, commit); }
     subtract(&self->held, &commit->batch);
     DL_DELETE(self->commits, commit);
     batch_deinit(&commit->batch);
@@ -114,7 +127,7 @@ static void release(struct pipeline *self, struct commit *commit) {
 // Halves a commit that was refused, until it fits the node's limit or is the one wrong row.
 static void halve(struct pipeline *self, struct commit *commit) {
     struct commit *second = commit_create(self, commit->lane);
-    subtract(&self->window, &commit->batch);
+    leave_window(self, commit);
     commit->begin_ns = 0;
     commit->due_ns = 0;
     batch_split(&commit->batch, &second->batch);
@@ -194,6 +207,7 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
     commit->maybe_applied |= result->outcome == LC_UNKNOWN;
     commit->due_ns = progress_now_ns() + PAUSE_NS;
     if (result->outcome == LC_COMMITTED) {
+        throttle_observe(&self->throttle, load_of(commit), progress_now_ns());
         count_committed(self, &commit->batch, result->timestamp);
         release(self, commit);
     } else if (result->status == STATUS_CONDITION_FAILED &&
@@ -230,7 +244,10 @@ static bool fits_window(const struct pipeline *self, const struct batch *batch) 
 static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake_ns) {
     struct commit *commit = NULL;
     struct commit *next = NULL;
-    bool full = false;
+    const uint64_t allowed_ns =
+        self->options.yields && !MUTANT(BULK_UNTHROTTLED) ? throttle_due_ns(&self->throttle) : 0;
+    bool full = allowed_ns > now;
+    if (full) { *wake_ns = min_u64(*wake_ns, allowed_ns); }
     self->walks++;
     DL_FOREACH_SAFE(self->commits, commit, next) {
         const bool is_oldest = commit->lane->trunk->walk != self->walks;
@@ -256,6 +273,7 @@ static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
         commit->begin_ns = now;
         self->window.rows += commit->batch.count;
         self->window.size += commit->batch.bytes.size;
+        throttle_begin(&self->throttle, load_of(commit));
         lc_txn_id_make(commit->txn);
     }
     commit->flying = true;
@@ -367,6 +385,7 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
 
 void pipeline_destroy(struct pipeline *self) {
     ASSERT(self->finishing && self->commits == NULL);
+    ASSERT(self->throttle.flying == 0);
     for (size_t i = 0; i < self->lane_count; i++) {
         bytes_unref(self->lanes[i]->start);
         mem_free(self->lanes[i]);
@@ -380,6 +399,14 @@ void pipeline_destroy(struct pipeline *self) {
     mem_free(self);
 }
 
+// Commits that repeat keys take a round trip each, so they stay large.
+static bool is_complete(const struct pipeline *self, const struct commit *commit) {
+    const struct batch *batch = &commit->batch;
+    const bool small = self->options.yields && !batch->repeats && !MUTANT(BULK_COMMITS_LARGE);
+    return batch->count >= self->commit_rows_max || batch->bytes.size >= COMMIT_SIZE_MAX ||
+           (small && load_of(commit).cost >= THROTTLE_COMMIT_COST);
+}
+
 static void gather(struct pipeline *self, struct lane *lane, const struct pipeline_row *row) {
     if (lane->open == NULL) {
         lane->open = commit_create(self, lane);
@@ -387,9 +414,8 @@ static void gather(struct pipeline *self, struct lane *lane, const struct pipeli
         DL_APPEND(self->commits, lane->open);
         (void)pthread_cond_signal(&self->work);
     }
-    struct batch *batch = &lane->open->batch;
-    hold(self, batch, row);
-    if (batch->count < self->commit_rows_max && batch->bytes.size < COMMIT_SIZE_MAX) { return; }
+    hold(self, &lane->open->batch, row);
+    if (!is_complete(self, lane->open)) { return; }
     lane->open->due_ns = 0;
     lane->open = NULL;
     (void)pthread_cond_signal(&self->work);

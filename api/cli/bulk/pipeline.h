@@ -30,6 +30,7 @@ struct pipeline_options {
     // Stands in for lc_commit in tests; NULL = lc_commit.
     enum status (*commit)(struct lc_client *client, const struct lc_commit *commit,
                           const struct lc_call *call);
+    bool yields;  // to other clients: commits are small, and throttle.h decides when they are sent
 };
 
 struct pipeline_row {

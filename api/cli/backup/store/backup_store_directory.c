@@ -4,6 +4,7 @@
 #include "api/cli/backup/store/backup_store.h"
 #include "api/cli/formats/output.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,13 +14,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { READ_SIZE = 256 << 10 };
+enum { READ_SIZE = 256 << 10, WRITEBACK_SIZE = 1 << 20 };
 
 struct directory {
     struct backup_store store;  // first
     char root[PATH_MAX / 2];
     char writing[PATH_MAX];
     struct output output;
+    size_t dirty_size;  // appended since the last writeback began
     int lock;
 };
 
@@ -61,10 +63,26 @@ static enum status begin(struct backup_store *store, struct backup_path path, st
     return io_status(self->writing, output_open(&self->output, self->writing), err);
 }
 
+// Waits for the previous writeback and starts the next. Syncing a whole object at once would stall
+// the backup, and the log of any node on the same disk. Returns 0 or an errno.
+static int write_back(struct directory *self) {
+    self->dirty_size = 0;
+    const unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE;
+    if (sync_file_range(fileno(self->output.file), 0, 0, flags) == 0) { return 0; }
+    // The final fsync would not report a write error again.
+    const bool unsupported =
+        errno == ENOSYS || errno == ENOTSUP || errno == EINVAL || errno == ESPIPE;
+    return unsupported || MUTANT(WRITEBACK_ERROR_LOST) ? 0 : errno;
+}
+
 static enum status append(struct backup_store *store, struct slice bytes, struct err *err) {
     struct directory *self = (struct directory *)store;
-    const bool written = fwrite(bytes.data, 1, bytes.size, self->output.file) == bytes.size;
-    return io_status(self->writing, written ? 0 : errno, err);
+    int error = fwrite(bytes.data, 1, bytes.size, self->output.file) == bytes.size ? 0 : errno;
+    self->dirty_size += bytes.size;
+    if (error == 0 && self->dirty_size >= WRITEBACK_SIZE && !MUTANT(BACKUP_SYNCS_AT_ONCE)) {
+        error = write_back(self);
+    }
+    return io_status(self->writing, error, err);
 }
 
 static enum status commit(struct backup_store *store, struct err *err) {

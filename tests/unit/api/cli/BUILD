@@ -45,6 +45,7 @@ lightcone_cc_test(
         "//deploy/bazel/sys:jansson",
     ],
 ) for name in [
+    "backup_directory_test",
     "backup_format_test",
     "backup_names_test",
     "backup_sort_test",
@@ -60,6 +61,7 @@ lightcone_cc_test(
     "session_test",
     "shard_order_test",
     "statement_test",
+    "throttle_test",
 ]]
 
 [lightcone_cc_test(

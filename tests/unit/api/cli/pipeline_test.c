@@ -2,6 +2,7 @@
 // A pipeline over a fake store that loses requests and answers, and refuses commits.
 #include "api/cli/bulk/pipeline.h"
 
+#include "api/cli/bulk/throttle.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/prng.h"
 
@@ -23,7 +24,8 @@ static struct {
     uint8_t applied[COMMITS_MAX][LC_TXN_ID_SIZE];
     size_t applied_count;
     size_t calls;
-    const char *script;  // a letter a call: the Request is lost, the Answer is, Unavailable
+    uint8_t first_keys[3];  // of the first calls
+    const char *script;     // a letter a call: the Request is lost, the Answer is, Unavailable
     uint32_t rows_max;
     uint8_t watched;  // the commits that reach across this key are counted
     size_t across_count;
@@ -56,6 +58,9 @@ static enum status fake_commit(struct lc_client *client, const struct lc_commit 
         commit->mutations[commit->mutation_count - 1].key.data[0] >= store.watched;
     if (refused) { return STATUS_INVALID_ARGUMENT; }
     const int fate = store.calls < strlen(store.script) ? store.script[store.calls] : '.';
+    if (store.calls < sizeof(store.first_keys)) {
+        store.first_keys[store.calls] = commit->mutations[0].key.data[0];
+    }
     store.calls++;
     if (fate == '.' || fate == 'A') { apply_once(commit); }
     struct lc_result result = {LC_UNKNOWN, .status = STATUS_UNKNOWN_OUTCOME};
@@ -75,7 +80,8 @@ static struct pipeline *make(const char *script, uint32_t rows_max, uint32_t ret
                                                       .cut_count = 1,
                                                       .outstanding_max = 64,
                                                       .retry_ms = retry_ms,
-                                                      .commit = fake_commit});
+                                                      .commit = fake_commit,
+                                                      .yields = true});
 }
 
 static bool put(struct pipeline *pipeline, uint8_t key, uint32_t value, bool repeats) {
@@ -197,6 +203,23 @@ static void test_pipeline_gives_up_when_time_is_up(void **state) {
     pipeline_destroy(pipeline);
 }
 
+// Goal: each row fills a commit, and the third waits until one of the first two has been retried.
+static void test_pipeline_yields_with_few_and_small_commits(void **state) {
+    (void)state;
+    static const uint8_t value[THROTTLE_COMMIT_COST];
+    struct pipeline *pipeline = make("RR", 100, 60000);
+    struct pipeline_failure failure;
+    for (uint8_t key = 0; key < 8; key++) {
+        assert_true(pipeline_put(
+            pipeline, &(struct pipeline_row){.key = slice_make(&key, 1),
+                                             .value = slice_make(value, sizeof(value))}));
+    }
+    assert_true(pipeline_finish(pipeline, &failure));
+    assert_int_equal(store.applied_count, 8);
+    assert_in_range(store.first_keys[2], 0, 1);
+    pipeline_destroy(pipeline);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pipeline_lets_the_last_row_of_a_key_stand),
@@ -206,6 +229,7 @@ int main(void) {
         cmocka_unit_test(test_pipeline_stops_at_the_wrong_row),
         cmocka_unit_test(test_pipeline_gives_up_with_what_is_known),
         cmocka_unit_test(test_pipeline_gives_up_when_time_is_up),
+        cmocka_unit_test(test_pipeline_yields_with_few_and_small_commits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

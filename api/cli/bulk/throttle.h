@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// throttle.h - decides when a bulk job may send its next commit, so that it builds no queue in
+//              front of other clients. Sans-IO: the caller supplies the time.
+// Invariants: I1 with nothing in flight, a commit may be sent at once. I2 the window has room for
+//             at least two commits.
+// Ownership:  the caller owns both structs, which start zeroed.
+// Thread:     one at a time.
+// See:        api/cli/bulk/README.md; tests/unit/api/cli/throttle_test.c
+#pragma once
+
+#include <stdint.h>
+
+// Work is measured in bytes, plus a fixed cost per row.
+enum {
+    THROTTLE_ROW_COST = 512,
+    THROTTLE_COMMIT_COST = 128 << 10,  // a node applies this in a fraction of a millisecond
+};
+
+// The latency of one shard. Each has its own, because their leaders may be in different regions.
+struct throttle_path {
+    uint64_t base_ns;      // without a queue; 0 = unknown
+    uint64_t slow_min_ns;  // the lowest in the current series of slow commits
+    uint64_t slow_since_ns;
+    uint32_t slow_count;
+};
+
+struct throttle {
+    uint64_t flying;  // the cost of the commits in flight
+    uint64_t extra;   // the part of the window above its minimum
+    uint64_t next_ns;
+};
+
+struct throttle_commit {
+    struct throttle_path *path;
+    uint64_t cost;
+    uint64_t sent_ns;
+};
+
+// Returns when the next commit may be sent, or UINT64_MAX if one has to end first.
+uint64_t throttle_due_ns(const struct throttle *self);
+void throttle_begin(struct throttle *self, struct throttle_commit commit);
+// Adapts the window to the latency of a successful commit. Call it before throttle_end.
+void throttle_observe(struct throttle *self, struct throttle_commit commit, uint64_t now_ns);
+void throttle_end(struct throttle *self, struct throttle_commit commit);
