@@ -29,6 +29,8 @@ lightcone_cc_library(
 lightcone_cc_library(
     name = "client",
     srcs = [
+        "batch_reply.c",
+        "batch_reply.h",
         "blocking.c",
         "blocking.h",
         "call.h",
@@ -71,9 +73,12 @@ lightcone_cc_library(
         "queue.c",
         "request.c",
         "scan.c",
+        "shared.c",
+        "shared.h",
         "standby.c",
         "standby.h",
         "stream.c",
+        "stream.h",
         "subscribe.c",
         "tuple_key.c",
         "txn.c",

@@ -5,10 +5,12 @@
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/homes.h"
+#include "api/client/shared.h"
 #include "api/client/standby.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/shard/shard.h"
 
@@ -19,6 +21,7 @@
 #include <time.h>
 
 enum { LC_TIMEOUT_MS = 10000, LC_OUTSTANDING_MAX = 65536, LC_FIRST_MAP_PAUSE_NS = 20000000 };
+enum { LC_DRAIN_EVENTS_MAX = 64, LC_DRAIN_READS_PER_NODE = 16 };
 static const uint64_t LC_MAP_INTERVAL_NS = UINT64_C(100000000);   // when it is known to be stale
 static const uint64_t LC_MAP_AGE_NS_MAX = UINT64_C(10000000000);  // while requests are in flight
 
@@ -133,6 +136,7 @@ static uint64_t lc_after_event(struct lc_client *self) {
     lc__streams_flush(self);
     uint64_t now_ns = lc__now_ns();
     (void)pthread_mutex_lock(&self->mu);
+    lc__sharing_flush(self, now_ns);
     lc__failover_tick(self, now_ns);
     uint64_t age_ns = now_ns > self->map_at_ns ? now_ns - self->map_at_ns : 0;
     bool stale = (self->map_wanted && age_ns > LC_MAP_INTERVAL_NS) ||
@@ -142,9 +146,32 @@ static uint64_t lc_after_event(struct lc_client *self) {
     const struct heap_node *first = heap_peek(&self->timers);
     if (first != NULL && first->key < next_ns) { next_ns = first->key; }
     if (self->tick_ns < next_ns) { next_ns = self->tick_ns; }
+    next_ns = min_u64(next_ns, lc__sharing_due_ns(self, now_ns));
     self->sleep_until_ns = next_ns;
     (void)pthread_mutex_unlock(&self->mu);
     return next_ns;
+}
+
+// The reads that one node's replies start are spread over all nodes, so they make small messages.
+// Commits are not held back: they would miss their node's next log write.
+static bool lc_should_drain(struct lc_client *self) {
+    if (self->reads_started == 0 || self->mode != LC_BATCH) { return false; }
+    (void)pthread_mutex_lock(&self->mu);
+    const bool should = self->reads_started < self->in_flight &&
+                        self->reads_started < LC_DRAIN_READS_PER_NODE * (self->node_count - 1);
+    (void)pthread_mutex_unlock(&self->mu);
+    return should;
+}
+
+// Handles the events that are ready, without waiting for any.
+static void lc_drain(struct lc_client *self) {
+    for (uint32_t i = 0; i < LC_DRAIN_EVENTS_MAX && lc_should_drain(self); i++) {
+        const grpc_event event =
+            grpc_completion_queue_next(self->cq, gpr_inf_past(GPR_CLOCK_MONOTONIC), NULL);
+        if (event.type != GRPC_OP_COMPLETE) { break; }
+        lc_on_event(self, event.tag, event.success != 0);
+    }
+    self->reads_started = 0;
 }
 
 static void *lc_run(void *arg) {
@@ -155,6 +182,7 @@ static void *lc_run(void *arg) {
         if (event.type == GRPC_QUEUE_SHUTDOWN) { return NULL; }
         self->in_event = true;
         if (event.type == GRPC_OP_COMPLETE) { lc_on_event(self, event.tag, event.success != 0); }
+        lc_drain(self);
         next_ns = lc_after_event(self);
         self->in_event = false;
     }
@@ -271,6 +299,7 @@ enum status lc_connect_tls(const struct lc_config *config, const char *certs, co
     struct lc_client *self = lc_make(config);
     enum status st = lc__credentials_init(&self->credentials, certs, token, err);
     if (st == STATUS_OK) { st = lc_check_place(config, err); }
+    if (st == STATUS_OK) { st = lc__sharing_init(self, err); }
     for (uint32_t i = 0; st == STATUS_OK && i < config->address_count; i++) {
         struct lc_node *node = lc__node(self, config->addresses[i], 0);
         if (node == NULL) {
@@ -311,6 +340,7 @@ static void lc_cancel_all(struct lc_client *self) {
             (void)grpc_call_cancel(self->nodes[i]->stream->call, NULL);
         }
     }
+    lc__sharing_cancel(self);
     for (struct lc_unary *unary = self->unaries; unary != NULL; unary = unary->next) {
         (void)grpc_call_cancel(unary->call, NULL);
     }
@@ -331,6 +361,7 @@ static void lc_end_all(struct lc_client *self) {
 }
 
 static void lc_free(struct lc_client *self) {
+    lc__sharing_deinit(self);
     for (uint32_t i = 0; i < self->request_count; i++) {
         buf_deinit(&self->requests[i]->body);
         buf_deinit(&self->requests[i]->route);

@@ -100,26 +100,6 @@ struct lc_request {
     void *ctx;
 };
 
-// One Batch stream.
-struct lc_stream {
-    struct lc_client *client;
-    struct lc_node *node;
-    grpc_call *call;
-    uint32_t ops;  // batches that have not completed
-    bool writing;
-    bool metadata_sent;
-    bool ended;
-    bool refused;          // the node has refused the caller, or is overloaded
-    bool lossy;            // a batch has failed, upon which the core may drop replies
-    uint64_t period_ns;    // when the current measurement of the link's speed began
-    uint64_t period_size;  // of the requests that were both sent and answered since then
-    uint64_t tick_size;    // what the link carried per liveness tick in the period before
-    struct lc_tag written, read, initial, status_tag;
-    grpc_byte_buffer *in;
-    grpc_byte_buffer *out;
-    struct lc_ending ending;
-};
-
 // One unary call: a request's attempt, a look at the map, or a liveness probe.
 struct lc_unary {
     struct lc_client *client;
@@ -147,6 +127,8 @@ struct lc_node {
     char address[LC_ADDRESS_SIZE];
     struct lc_link *link;
     struct lc_stream *stream;    // NULL = none
+    struct lc_shared *shared;    // for new scans and transactions; NULL = none
+    uint64_t shares_at_ns;       // until then, they get calls of their own
     struct lc_request *sent;     // whose answers are awaited
     struct lc_pending *pending;  // attempts to be sent, oldest first
     uint32_t pending_first;
@@ -232,8 +214,10 @@ struct lc_client {
     struct buf message;  // being encoded
     struct lc_stats stats;
     struct lc_hot_key hot_key;
+    struct lc_sharing *sharing;
     // The client's thread only.
     struct lc_rows rows;
+    uint32_t reads_started;  // by callbacks since the last flush
 };
 
 // Whether the client has said where it is.

@@ -8,6 +8,7 @@
 
 #include "api/client/lookup.h"
 #include "api/client/standby.h"
+#include "api/client/stream.h"
 
 enum { WITNESSES_PER_TICK = 3 };
 static const uint64_t TICK_NS = LC_TICK_MS * UINT64_C(1000000);
@@ -111,13 +112,12 @@ void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
 
 // --- Calls on a caller's thread ---
 
-static uint64_t slice_end_ns(uint64_t until_ns) {
+uint64_t lc__failover_slice_end_ns(uint64_t until_ns) {
     const uint64_t end_ns = lc__now_ns() + TICK_NS / 2;
     return end_ns < until_ns ? end_ns : until_ns;
 }
 
-// Reports that a call still waits for the node. Returns why it should leave, or NULL.
-static const char *check_in(struct lc_node *node, uint64_t since_ns) {
+const char *lc__failover_check_in(struct lc_node *node, uint64_t since_ns) {
     (void)pthread_mutex_lock(&node->client->mu);
     const char *why = lc__standby_replaces(node) ? NOT_SERVING : NULL;
     if (node->liveness.frozen && node->left_ns >= since_ns) { why = FROZEN; }
@@ -129,11 +129,12 @@ static const char *check_in(struct lc_node *node, uint64_t since_ns) {
 
 grpc_event lc__failover_pluck(const struct lc_awaited *awaited, void *tag, uint64_t until_ns) {
     for (;;) {
-        const uint64_t end_ns = awaited->node == NULL ? until_ns : slice_end_ns(until_ns);
+        const uint64_t end_ns =
+            awaited->node == NULL ? until_ns : lc__failover_slice_end_ns(until_ns);
         const grpc_event event =
             grpc_completion_queue_pluck(awaited->cq, tag, lc__timespec(end_ns), NULL);
         if (event.type != GRPC_QUEUE_TIMEOUT || awaited->node == NULL) { return event; }
-        const char *why = check_in(awaited->node, awaited->since_ns);
+        const char *why = lc__failover_check_in(awaited->node, awaited->since_ns);
         if (why != NULL) { cancel(awaited->call, why); }
         if (end_ns == until_ns) { return event; }
     }
@@ -143,8 +144,10 @@ enum lc_reach lc__failover_connect(struct lc_node *node, uint64_t since_ns, uint
     if (lc__link_state(node->link, true) == GRPC_CHANNEL_READY) { return LC_READY; }
     enum lc_reach reach = LC_TRYING;
     do {
-        reach = lc__link_wait(node->link, slice_end_ns(until_ns));
-        if (reach == LC_TRYING && check_in(node, since_ns) != NULL) { return LC_FAILED; }
+        reach = lc__link_wait(node->link, lc__failover_slice_end_ns(until_ns));
+        if (reach == LC_TRYING && lc__failover_check_in(node, since_ns) != NULL) {
+            return LC_FAILED;
+        }
     } while (reach == LC_TRYING && lc__now_ns() < until_ns);
     const uint64_t now_ns = lc__now_ns();
     (void)pthread_mutex_lock(&node->client->mu);

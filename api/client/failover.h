@@ -20,6 +20,11 @@ void lc__failover_answered(struct lc_node *node);
 
 // --- On a caller's thread, without the mutex ---
 
+// Reports that a call still waits for the node. Returns why it should leave, or NULL.
+const char *lc__failover_check_in(struct lc_node *node, uint64_t since_ns);
+// Returns when a call that waits until `until_ns` should check in next.
+uint64_t lc__failover_slice_end_ns(uint64_t until_ns);
+
 // A call that has its own completion queue.
 struct lc_awaited {
     struct lc_node *node;  // NULL = the call stays on its node

@@ -42,7 +42,7 @@ static struct lc_node *lc_node_reuse(struct lc_client *self, const char *address
         struct lc_node *node = self->nodes[i];
         const uint64_t before = oldest != NULL ? oldest->listed_in : self->map_count;
         if (node->listed_in != 0 && node->listed_in < before && node->stream == NULL &&
-            node->sent == NULL) {
+            node->shared == NULL && node->sent == NULL) {
             oldest = node;
         }
     }
@@ -50,7 +50,7 @@ static struct lc_node *lc_node_reuse(struct lc_client *self, const char *address
     (void)snprintf(oldest->address, sizeof(oldest->address), "%s", address);
     lc__link_move(oldest->link, address);
     oldest->id = oldest->failures = 0;
-    oldest->usable_at_ns = 0;
+    oldest->usable_at_ns = oldest->shares_at_ns = 0;
     oldest->named = oldest->resolved = false;
     oldest->liveness = (struct lc_liveness){0};
     return oldest;

@@ -195,6 +195,8 @@ void lc__requests_unpark(struct lc_node *node) {
 
 enum status lc__request_start(struct lc_request *request) {
     struct lc_client *self = request->client;
+    const bool in_callback = lc__is_own_thread(self) && self->in_event;
+    if (in_callback && request->kind == LC_KIND_READ) { self->reads_started++; }
     if (request->body.size > LC_ITEM_SIZE_MAX) { request->by_unary = true; }
     (void)pthread_mutex_lock(&self->mu);
     if (self->queued_size + request->body.size > LC_QUEUED_SIZE_MAX) {
@@ -212,7 +214,7 @@ enum status lc__request_start(struct lc_request *request) {
     if (!request->is_empty) { lc_attempt(request, lc__now_ns()); }
     (void)pthread_mutex_unlock(&self->mu);
     // What callbacks send leaves as one message after the last of them.
-    if (!(lc__is_own_thread(self) && self->in_event)) { lc__streams_flush(self); }
+    if (!in_callback) { lc__streams_flush(self); }
     return STATUS_OK;
 }
 

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // The scan iterator: a stream of pages, read on the caller's thread, one page at a time. When the
 // stream breaks, another one begins behind the last row that was handed out; so each row comes once
-// and in order, though from snapshots of different pages.
+// and in order, though from snapshots of different pages. A short scan may get its first page from a
+// shared stream, and then continues in the same way.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "api/client/partial.h"
+#include "api/client/shared.h"
 #include "api/client/standby.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 
 #include <grpc/slice.h>
@@ -19,6 +22,7 @@
 enum {
     LC_SCAN_REQUEST_MAX = 4 * SHARD_KEY_SIZE_MAX,
     LC_SCAN_RETRIES_MAX = 8,
+    LC_SCAN_SHORT_ROWS_MAX = 1000,
     LC_SCAN_TOKEN_MAX = 4 << 20
 };
 static const uint64_t LC_SCAN_RETRY_NS = UINT64_C(20000000);
@@ -43,6 +47,10 @@ struct lc_scan {
     struct lc_partial_scan partial;  // on_missing is NULL for an ordinary scan
     struct buf token;
     bool home_state;
+
+    bool may_share;
+    struct lc_guest *guest;  // awaits the first page, or NULL
+    bool continues;          // on a stream of its own, which is not open yet
 
     // The stream; call == NULL: none.
     grpc_completion_queue *cq;
@@ -104,7 +112,12 @@ static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
     ASSERT(event.type == GRPC_OP_COMPLETE);
 }
 
-static void lc_scan_start(struct lc_scan *self) {
+static void lc_scan_start(struct lc_scan *self, struct slice request) {
+    self->may_share = false;
+    self->out = lc__byte_buffer(request);
+    self->cq = grpc_completion_queue_create_for_pluck(NULL);
+    self->call =
+        lc__link_call(self->node->link, "/lightcone.v1.Data/Scan", self->cq, self->deadline_ns);
     const grpc_op ops[] = {lc__link_open(self->node->link), LC_OP_SEND(self->out), LC_OP_CLOSE,
                            LC_OP_HEADERS(&self->ending)};
     lc_scan_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_SCAN_ENDED);
@@ -145,11 +158,13 @@ static void lc_scan_connect(struct lc_scan *self) {
     (void)pthread_mutex_unlock(&client->mu);
     buf_init(&request, LC_SCAN_REQUEST_MAX + self->token.size);
     lc_scan_encode(self, hlc, ignores_fence, &request);
-    self->out = lc__byte_buffer(buf_slice(&request));
+    if (self->may_share) {
+        self->guest =
+            lc__guest_start(self->node, LC_FIELD_SCAN, buf_slice(&request), self->deadline_ns);
+    }
+    if (self->guest == NULL) { lc_scan_start(self, buf_slice(&request)); }
+    self->continues = false;
     buf_deinit(&request);
-    self->call =
-        lc__link_call(self->node->link, "/lightcone.v1.Data/Scan", self->cq, self->deadline_ns);
-    lc_scan_start(self);
 }
 
 static void lc_scan_drop_page(struct lc_scan *self) {
@@ -164,9 +179,14 @@ static void lc_scan_settle(struct lc_scan *self) {
 }
 
 static void lc_scan_release(struct lc_scan *self) {
+    lc__guest_leave(self->guest, false);
+    self->guest = NULL;
+    if (self->call == NULL) { return; }
     lc__ending_clear(&self->ending);
     grpc_byte_buffer_destroy(self->out);
     grpc_call_unref(self->call);
+    grpc_completion_queue_shutdown(self->cq);
+    grpc_completion_queue_destroy(self->cq);
     self->call = NULL;
 }
 
@@ -206,24 +226,14 @@ static enum status lc_scan_keep_snapshot(struct lc_scan *self, struct err *err) 
     return err_set(err, STATUS_NOT_SUPPORTED, "the node's release does not support snapshot scans");
 }
 
-// The next page of the stream: true, or false at its end (self->ending.code says which).
-static bool lc_scan_read(struct lc_scan *self) {
-    self->in = NULL;
-    if (self->page_deadline_ns == 0) {
-        self->page_deadline_ns = self->page_timeout_ms == 0
-                                     ? UINT64_MAX
-                                     : lc__now_ns() + self->page_timeout_ms * UINT64_C(1000000);
-    }
-    lc_scan_batch(self, &LC_OP_RECEIVE(&self->in), 1, LC_SCAN_READ);
-    lc_scan_wait(self, LC_SCAN_READ);
-    if (self->in == NULL) { return false; }
-    self->page = lc__flat(self->in);
+static enum status lc_scan_take_page(struct lc_scan *self, grpc_slice page, struct err *err) {
+    self->page = page;
     self->has_page = true;
     self->page_deadline_ns = 0;
     self->refusal.status = STATUS_OK;
-    grpc_byte_buffer_destroy(self->in);
-    self->in = NULL;
-    return true;
+    const enum status st = lc_scan_open_page(self);
+    if (st != STATUS_OK) { return err_set(err, st, "cannot decode a page"); }
+    return lc_scan_keep_snapshot(self, err);
 }
 
 // A scan that is taken up again begins at this row, and passes it over when it comes once more (the
@@ -283,11 +293,8 @@ static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
 }
 
 // The stream ended. OK: the scan is over, or was taken up again.
-static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
-    struct lc_error error;
-    lc_scan_settle(self);
-    struct err cause = {0};
-    lc__error_explained(self->client, &self->ending, &error, &cause);
+static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bool told,
+                                 struct err *err) {
     enum status st = error.status;
     if (st == STATUS_OK) {
         self->finished = true;
@@ -298,7 +305,6 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
     }
     // This includes DEADLINE_EXCEEDED, with which a node ends a stream that is not being read.
     const bool may_retry = lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD;
-    const bool told = lc__was_told(&self->ending);
     self->declined = error.action == PROTO_ACTION_NEXT_NODE;
     lc_scan_release(self);
     if (st == STATUS_OK) { return STATUS_OK; }
@@ -317,6 +323,54 @@ static enum status lc_scan_ended(struct lc_scan *self, struct err *err) {
     system_sleep_ns(pause_ns);
     lc_scan_connect(self);
     return STATUS_OK;
+}
+
+static enum status lc_scan_read_own(struct lc_scan *self, struct err *err) {
+    self->in = NULL;
+    lc_scan_batch(self, &LC_OP_RECEIVE(&self->in), 1, LC_SCAN_READ);
+    lc_scan_wait(self, LC_SCAN_READ);
+    if (self->in != NULL) {
+        const grpc_slice page = lc__flat(self->in);
+        grpc_byte_buffer_destroy(self->in);
+        return lc_scan_take_page(self, page, err);
+    }
+    struct lc_error error;
+    struct err cause = {0};
+    lc_scan_settle(self);
+    lc__error_explained(self->client, &self->ending, &error, &cause);
+    return lc_scan_ended(self, error, lc__was_told(&self->ending), err);
+}
+
+static enum status lc_scan_read_shared(struct lc_scan *self, struct err *err) {
+    const struct lc_guest_reply reply = lc__guest_wait(self->guest, self->page_deadline_ns);
+    if (reply.outcome == LC_GUEST_REJECTED || reply.outcome == LC_GUEST_LOST) {
+        return lc_scan_ended(self, reply.error, reply.told, err);
+    }
+    enum status st = STATUS_OK;
+    if (reply.outcome == LC_GUEST_ANSWERED) {
+        struct proto_fields page;
+        self->finished = proto_fields_of(reply.body, &page) &&
+                         (page.values[3] == 0 || MUTANT(CLIENT_SCANS_ONE_PAGE));  // `more`
+        const char *data = (const char *)reply.body.data;
+        st = lc_scan_take_page(self, grpc_slice_from_copied_buffer(data, reply.body.size), err);
+    }
+    self->may_share = false;
+    self->continues = st == STATUS_OK;
+    lc_scan_release(self);
+    return st;
+}
+
+// OK: there is a page, the scan is over, or it is to be read again.
+static enum status lc_scan_read(struct lc_scan *self, struct err *err) {
+    if (self->page_deadline_ns == 0) {
+        self->page_deadline_ns = self->page_timeout_ms == 0
+                                     ? UINT64_MAX
+                                     : lc__now_ns() + self->page_timeout_ms * UINT64_C(1000000);
+    }
+    if (self->continues) { lc_scan_connect(self); }
+    if (self->guest != NULL) { return lc_scan_read_shared(self, err); }
+    if (self->call != NULL) { return lc_scan_read_own(self, err); }
+    return err_set(err, STATUS_FAILED_PRECONDITION, "the scan has already failed");
 }
 
 // --- The iterator ---
@@ -359,7 +413,7 @@ static enum status lc_scan_create(struct lc_client *self, const struct lc_partia
     buf_init(&scan->end, SHARD_USER_KEY_SIZE_MAX);
     st = buf_append(&scan->start, options->start);
     if (st == STATUS_OK) { st = buf_append(&scan->end, options->end); }
-    scan->cq = grpc_completion_queue_create_for_pluck(NULL);
+    scan->may_share = scan->left <= LC_SCAN_SHORT_ROWS_MAX && partial->on_missing == NULL;
     if (st != STATUS_OK) {
         lc_scan_close(scan);
         return err_set(err, st, "out of memory");
@@ -391,23 +445,14 @@ enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row, st
     enum status st = STATUS_OK;
     *out_row = NULL;
     while (st == STATUS_OK) {
-        if (self->has_page && lc_scan_row(self, &st)) {
+        if (self->has_page && self->left > 0 && lc_scan_row(self, &st)) {
             *out_row = &self->row;
             return STATUS_OK;
         }
         if (st != STATUS_OK) { return err_set(err, st, "cannot decode a page"); }
         lc_scan_drop_page(self);
         if (self->finished || self->left == 0) { return STATUS_OK; }
-        if (self->call == NULL) {
-            return err_set(err, STATUS_FAILED_PRECONDITION, "the scan has already failed");
-        }
-        if (lc_scan_read(self)) {
-            st = lc_scan_open_page(self);
-            if (st != STATUS_OK) { return err_set(err, st, "cannot decode a page"); }
-            st = lc_scan_keep_snapshot(self, err);
-        } else {
-            st = lc_scan_ended(self, err);
-        }
+        st = lc_scan_read(self, err);
     }
     return st;
 }
@@ -428,8 +473,7 @@ void lc_scan_close(struct lc_scan *self) {
         lc_scan_settle(self);
         lc_scan_release(self);
     }
-    grpc_completion_queue_shutdown(self->cq);
-    grpc_completion_queue_destroy(self->cq);
+    lc__guest_leave(self->guest, false);
     buf_deinit(&self->start);
     buf_deinit(&self->end);
     buf_deinit(&self->token);

@@ -5,8 +5,10 @@
 // A message is handed to the core only while the channel is READY. So a request whose message was
 // never handed over certainly did not reach the node, and a cluster that is down is reported as
 // ABORTED rather than UNKNOWN.
-#include "api/client/client_internal.h"
+#include "api/client/stream.h"
+
 #include "api/client/failover.h"
+#include "api/client/shared.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -125,7 +127,7 @@ static void lc_start_receiving(struct lc_stream *stream) {
     lc_start_read(stream);
 }
 
-static struct lc_stream *lc_stream_make(struct lc_node *node) {
+struct lc_stream *lc__stream_create(struct lc_node *node) {
     struct lc_stream *stream = mem_alloc(sizeof(*stream));
     stream->client = node->client;
     stream->node = node;
@@ -143,6 +145,7 @@ static void lc_put_item(struct proto_writer *w, struct lc_request *request, uint
     proto_put_uint(w, 1, tag);
     proto_put_uint(w, 2, lc_server_timeout(request->deadline_ns, now_ns));
     proto_put_bytes_always(w, (uint32_t)request->kind, buf_slice(&request->body));
+    proto_put_uint(w, 8, request->kind == LC_KIND_READ);  // accepts_parts
     proto_close(w, item);
     request->handed = true;
     request->handed_ns = now_ns;
@@ -188,17 +191,37 @@ static void lc_encode_message(struct lc_node *node) {
     ASSERT(w.status == STATUS_OK);
 }
 
-// Hands client->message to the stream, which then has a write in flight. Mutex held.
-static void lc_stream_take(struct lc_stream *stream) {
+void lc__stream_write(struct lc_stream *stream) {
+    ASSERT(!stream->writing);
+    const bool first = !stream->metadata_sent;
     struct lc_client *self = stream->client;
     stream->out = lc__byte_buffer(buf_slice(&self->message));
     stream->writing = true;
-    stream->ops++;
+    stream->metadata_sent = true;
+    stream->ops += first ? 4 : 1;
     self->stats.messages++;
     if (self->message.capacity > LC_MESSAGE_KEPT_MAX) {
         buf_deinit(&self->message);
         buf_init(&self->message, 2 * LC_MESSAGE_SIZE_MAX);
     }
+    (void)pthread_mutex_unlock(&self->mu);
+    // `writing` keeps others out, and the operations counted keep the stream.
+    lc_start_write(stream, first);
+    if (first) { lc_start_receiving(stream); }
+    (void)pthread_mutex_lock(&self->mu);
+    lc__start_cancelled(self);
+}
+
+void lc__stream_half_close(struct lc_stream *stream) {
+    struct lc_client *self = stream->client;
+    ASSERT(!stream->writing);
+    if (!lc__may_start(self)) { return; }
+    stream->writing = true;
+    stream->ops++;
+    (void)pthread_mutex_unlock(&self->mu);
+    lc__start_batch(stream->call, &LC_OP_CLOSE, 1, &stream->written);
+    (void)pthread_mutex_lock(&self->mu);
+    lc__start_cancelled(self);
 }
 
 // True when the node had something to send. The mutex is held, and given up while a batch starts.
@@ -216,21 +239,8 @@ static bool lc_node_flush(struct lc_node *node) {
         lc__start_cancelled(self);
         return false;
     }
-    bool fresh = node->stream == NULL;
-    if (fresh) {
-        node->stream = lc_stream_make(node);
-        node->stream->ops += 3;
-    }
-    struct lc_stream *stream = node->stream;
-    bool first = !stream->metadata_sent;
-    stream->metadata_sent = true;
-    lc_stream_take(stream);
-    (void)pthread_mutex_unlock(&self->mu);
-    // `writing` keeps others out, and the operations counted keep the stream.
-    lc_start_write(stream, first);
-    if (fresh) { lc_start_receiving(stream); }
-    lc__started(self);
-    (void)pthread_mutex_lock(&self->mu);
+    if (node->stream == NULL) { node->stream = lc__stream_create(node); }
+    lc__stream_write(node->stream);
     return true;
 }
 
@@ -275,39 +285,31 @@ static void lc_reply_response(struct lc_client *self, struct lc_request *request
     lc__request_end(request, &result);
 }
 
-// One BatchReply.
-static void lc_reply(struct lc_stream *stream, struct slice message) {
+static void lc_reply(struct lc_stream *stream, const struct lc_batch_reply *reply) {
     struct lc_client *self = stream->client;
-    struct proto_reader r;
-    struct proto_field field;
-    uint64_t tag = 0;
-    uint32_t kind = 0;
-    struct slice body = SLICE_EMPTY;
-    proto_reader_init(&r, message);
-    while (proto_next(&r, &field)) {
-        if (field.number == 1) { tag = proto_get_uint(&r, &field); }
-        if (field.number >= 2 && field.number < LC_KIND_COUNT) {
-            kind = field.number;
-            body = proto_get_bytes(&r, &field);
-        }
-    }
+    struct lc_request *request = NULL;
     (void)pthread_mutex_lock(&self->mu);
-    struct lc_request *request =
-        lc__request_of(self, (uint32_t)(tag & UINT32_MAX), (uint32_t)(tag >> LC_SLOT_BITS));
+    if (stream->shared != NULL) {
+        lc__shared_reply(stream->shared, reply);
+    } else {
+        request =
+            lc__request_of(self, (uint32_t)reply->tag, (uint32_t)(reply->tag >> LC_SLOT_BITS));
+    }
     if (request != NULL && request->handed_ns >= stream->period_ns) {
         stream->period_size += request->body.size;
     }
     (void)pthread_mutex_unlock(&self->mu);
-    if (request == NULL || r.status != STATUS_OK) { return; }
+    if (request == NULL) { return; }
     // This thread alone ends requests that were sent, so it is still there.
-    if (kind == 2) {
-        lc_reply_error(self, request, body);
-    } else if (kind == (uint32_t)request->kind) {
-        lc_reply_response(self, request, body);
+    if (reply->field == LC_FIELD_ERROR) {
+        lc_reply_error(self, request, reply->body);
+    } else if (reply->field == (uint32_t)request->kind) {
+        lc_reply_response(self, request, reply->body);
     }
 }
 
-static void lc_replies(struct lc_stream *stream, struct slice message) {
+// Returns false if a reply cannot be decoded.
+static bool lc_replies(struct lc_stream *stream, struct slice message) {
     struct lc_client *self = stream->client;
     struct proto_reader r;
     struct proto_field field;
@@ -315,7 +317,14 @@ static void lc_replies(struct lc_stream *stream, struct slice message) {
     proto_reader_init(&r, message);
     while (proto_next(&r, &field)) {
         if (field.number == 1) {
-            lc_reply(stream, proto_get_bytes(&r, &field));
+            struct lc_batch_reply reply;
+            const struct slice encoded = proto_get_bytes(&r, &field);
+            if (lc__batch_reply_decode(&stream->parts, encoded, &reply) != STATUS_OK) {
+                return false;
+            }
+            if (reply.field == 0) { continue; }
+            lc_reply(stream, &reply);
+            lc__batch_reply_release(&stream->parts, &reply);
             // What the callbacks sent so far leaves while the rest is read: otherwise all that is
             // in flight would move to and fro as one message, and one side always wait for the
             // other.
@@ -323,13 +332,14 @@ static void lc_replies(struct lc_stream *stream, struct slice message) {
         }
         if (field.number == 2) { self->stats.load_percent = proto_get_uint32(&r, &field); }
     }
+    return true;
 }
 
 // --- Events ---
 
-static void lc_stream_unhold(struct lc_stream *stream) {
-    ASSERT(stream->ops > 0);
-    if (--stream->ops > 0) { return; }
+void lc__stream_destroy(struct lc_stream *stream) {
+    ASSERT(stream->ops == 0);
+    buf_deinit(&stream->parts.joined);
     lc__ending_clear(&stream->ending);
     if (stream->in != NULL) { grpc_byte_buffer_destroy(stream->in); }
     if (stream->out != NULL) { grpc_byte_buffer_destroy(stream->out); }
@@ -343,12 +353,14 @@ static void lc_on_read(struct lc_stream *stream, bool ok) {
     grpc_slice flat = lc__flat(stream->in);
     grpc_byte_buffer_destroy(stream->in);
     stream->in = NULL;
-    lc_replies(stream, lc__slice(&flat));
+    const bool decoded = lc_replies(stream, lc__slice(&flat));
+    if (!decoded) { (void)grpc_call_cancel(stream->call, NULL); }
     grpc_slice_unref(flat);
     (void)pthread_mutex_lock(&self->mu);
     stream->node->failures = 0;
     lc__failover_answered(stream->node);
-    bool again = (!stream->ended || stream->refused) && lc__may_start(self);
+    stream->lossy = stream->lossy || !decoded;
+    bool again = decoded && (!stream->ended || stream->refused) && lc__may_start(self);
     if (again) { stream->ops++; }
     (void)pthread_mutex_unlock(&self->mu);
     if (again) {
@@ -365,6 +377,10 @@ static void lc_stream_over(struct lc_stream *stream) {
     // A node that refuses the stream has answered all that it has begun. Other ends of the stream
     // say nothing about a request, which is tried elsewhere.
     const bool unread = stream->refused && !stream->lossy && lc__was_told(&stream->ending);
+    if (stream->shared != NULL) {
+        lc__shared_over(stream->shared, unread);
+        return;
+    }
     // A proxy's limit applies to the whole stream, so only a call of its own tells about a request.
     for (struct lc_request *it = node->sent; error.too_large && it != NULL; it = it->next) {
         it->by_unary = true;
@@ -404,6 +420,7 @@ void lc__on_stream_event(struct lc_stream *stream, enum lc_event event, bool ok)
         stream->writing = false;
     }
     if (stream->refused && stream->ops == 1) { lc_stream_over(stream); }
-    lc_stream_unhold(stream);
+    ASSERT(stream->ops > 0);
+    if (--stream->ops == 0 && stream->shared == NULL) { lc__stream_destroy(stream); }
     (void)pthread_mutex_unlock(&self->mu);
 }

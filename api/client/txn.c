@@ -34,7 +34,7 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
     self->taken = UINT32_MAX;
     buf_init(&self->home, LC_TXN_WRITES_MAX);
     buf_init(&self->message, 2 * LC_MESSAGE_SIZE_MAX);
-    self->cq = grpc_completion_queue_create_for_pluck(NULL);
+    buf_init(&self->queued, 2 * LC_MESSAGE_SIZE_MAX - LC_MESSAGE_SIZE_SOFT_MAX);
     return self;
 }
 
@@ -49,8 +49,7 @@ struct lc_txn *lc_txn_begin(struct lc_client *client, const struct lc_txn_option
 void lc_txn_close(struct lc_txn *self) {
     if (self == NULL) { return; }
     lc__txn_hang_up(self);
-    grpc_completion_queue_shutdown(self->cq);
-    grpc_completion_queue_destroy(self->cq);
+    buf_deinit(&self->queued);
     buf_deinit(&self->writes);
     buf_deinit(&self->used);
     buf_deinit(&self->home);
@@ -351,7 +350,7 @@ void lc_txn_rollback(struct lc_txn *self) {
     struct slice body;
     if (self->over) { return; }
     buf_reset(&self->writes);
-    if (self->call != NULL) {
+    if (self->node != NULL) {
         size_t mark = lc__txn_message(self, LC_TXN_ROLLBACK, &w);
         if (lc__txn_send(self, &w, mark)) {
             (void)lc__txn_receive(self, LC_TXN_ROLLED_BACK, &body);

@@ -70,10 +70,16 @@ struct lc_txn {
     uint32_t retry_after_ms;   // of that error
     enum proto_action action;  // likewise, if a node has sent it
     struct lc_reply end;       // what later calls return
-    // The stream; call == NULL: none.
+    // The way to the node.
+    struct lc_node *node;  // NULL = not opened yet
+    uint64_t until_ns;
+    struct buf queued;  // requests as they lie in a BatchTransact: unsent, or a guest's unanswered
+    struct lc_guest *guest;         // on a shared stream, or NULL
+    struct proto_reader responses;  // of the guest's latest reply
+    bool ended_in_node;
+    // A stream of its own; call == NULL: none.
     grpc_completion_queue *cq;
     grpc_call *call;
-    struct lc_node *node;
     char tags[LC_TXN_TAG_COUNT];
     uint32_t owed;
     struct buf message;  // being encoded
@@ -82,6 +88,7 @@ struct lc_txn {
     // The latest answer.
     bool has_answer;
     grpc_slice answer;
+    struct slice response;  // in `answer`, or in the guest's reply
     struct lc_rows rows;
 };
 
@@ -89,13 +96,13 @@ struct lc_txn {
 // Ends the transaction with a result that is not OK.
 void lc__txn_fail(struct lc_txn *self, const struct lc_result *result);
 void lc__txn_fail_status(struct lc_txn *self, enum status st, const char *text);
-// Begins a stream, unless there is one, at the node that is best for this key. False: over.
+// Chooses the node that is best for this key, unless there is one. False: over.
 bool lc__txn_open(struct lc_txn *self, struct slice key);
 // A message to be filled through `w`, and sent by lc__txn_send. Close with the mark.
 size_t lc__txn_message(struct lc_txn *self, enum lc_txn_request kind, struct proto_writer *w);
-// Closes and sends it; false: over.
+// Closes it. It is sent with the next lc__txn_receive; false: over.
 bool lc__txn_send(struct lc_txn *self, struct proto_writer *w, size_t mark);
-// Sends the writes that gathered; their answer is owed. False: over.
+// Queues the writes that gathered; their answer is owed. False: over.
 bool lc__txn_flush(struct lc_txn *self);
 // Waits for the answer to the latest request: its body, valid until the next. False: over.
 bool lc__txn_receive(struct lc_txn *self, enum lc_txn_answer wanted, struct slice *out_body);

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The stream of a transaction. Requests whose answers say nothing that the caller waits for (begin,
 // write) are sent together with the next one, and their answers are read before its: a transaction
-// of one read, any number of writes and a commit takes two round trips.
+// of one read, any number of writes and a commit takes two round trips. When the first
+// requests leave, the transaction joins a shared stream or opens its own.
 //
 // The stream ends before the deadline, so that there is time left to ask another node what became
 // of a commit when this one is silent.
 #include "api/client/failover.h"
+#include "api/client/shared.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -15,6 +17,7 @@
 #include <string.h>
 
 enum { LC_TXN_MESSAGE_MAX = LC_MESSAGE_SIZE_MAX, LC_TXN_HINT = 96, LC_TXN_RESERVE_PARTS = 4 };
+enum { LC_TXN_QUEUED_SOFT_MAX = 1 << 20 };
 
 // --- Ends ---
 
@@ -66,8 +69,8 @@ static bool lc_txn_wait(struct lc_txn *self, enum lc_txn_tag tag) {
 }
 
 // Sends the encoded message; waits until the transport has taken it.
-static bool lc_txn_transmit(struct lc_txn *self, bool first) {
-    grpc_byte_buffer *out = lc__byte_buffer(buf_slice(&self->message));
+static bool lc_txn_transmit(struct lc_txn *self, struct slice message, bool first) {
+    grpc_byte_buffer *out = lc__byte_buffer(message);
     const grpc_op ops[] = {lc__link_open(self->node->link), LC_OP_SEND(out)};
     lc_txn_batch(self, first ? ops : &ops[1], first ? 2 : 1, LC_TXN_TAG_SENT);
     bool sent = lc_txn_wait(self, LC_TXN_TAG_SENT);
@@ -75,7 +78,10 @@ static bool lc_txn_transmit(struct lc_txn *self, bool first) {
     return sent;
 }
 
-static void lc_txn_listen(struct lc_txn *self) {
+static void lc_txn_call(struct lc_txn *self) {
+    self->cq = grpc_completion_queue_create_for_pluck(NULL);
+    self->call =
+        lc__link_call(self->node->link, "/lightcone.v1.Data/Transact", self->cq, self->until_ns);
     lc_txn_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_TXN_TAG_ENDED);
     lc_txn_batch(self, &LC_OP_HEADERS(&self->ending), 1, LC_TXN_TAG_INITIAL);
 }
@@ -94,10 +100,18 @@ static void lc_txn_drain(struct lc_txn *self) {
 static void lc_txn_release(struct lc_txn *self) {
     lc__ending_clear(&self->ending);
     grpc_call_unref(self->call);
+    grpc_completion_queue_shutdown(self->cq);
+    grpc_completion_queue_destroy(self->cq);
     self->call = NULL;
 }
 
+static void lc_txn_leave(struct lc_txn *self, bool abandon) {
+    lc__guest_leave(self->guest, abandon);
+    self->guest = NULL;
+}
+
 void lc__txn_hang_up(struct lc_txn *self) {
+    lc_txn_leave(self, !self->ended_in_node);
     lc_txn_drop_answer(self);
     if (self->call == NULL) { return; }
     (void)grpc_call_cancel(self->call, NULL);
@@ -108,6 +122,13 @@ void lc__txn_hang_up(struct lc_txn *self) {
 // Returns whether a node's error proves that the commit was not applied.
 static bool lc_is_certain(const struct lc_error *error) {
     return error->action != PROTO_ACTION_RESOLVE && error->status != STATUS_UNKNOWN_OUTCOME;
+}
+
+static void lc_txn_avoid_node(struct lc_txn *self) {
+    (void)pthread_mutex_lock(&self->client->mu);
+    lc__node_failed(self->node, lc__now_ns());
+    self->client->map_wanted = true;
+    (void)pthread_mutex_unlock(&self->client->mu);
 }
 
 // The stream ended where an answer was awaited. A commit may have been applied, unless the node
@@ -123,10 +144,7 @@ static void lc_txn_broke(struct lc_txn *self) {
     bool told = lc__was_told(&self->ending) || error.too_large;
     if (error.status == STATUS_OK) { error.status = STATUS_UNAVAILABLE; }
     if (!told) {
-        (void)pthread_mutex_lock(&client->mu);
-        lc__node_failed(self->node, lc__now_ns());
-        client->map_wanted = true;
-        (void)pthread_mutex_unlock(&client->mu);
+        lc_txn_avoid_node(self);
         if (error.status == STATUS_CANCELLED) { error.status = STATUS_UNAVAILABLE; }
     }
     if (told && lc_is_certain(&error)) { self->may_have_committed = false; }
@@ -136,17 +154,98 @@ static void lc_txn_broke(struct lc_txn *self) {
 
 // --- Answers ---
 
-static bool lc_txn_next(struct lc_txn *self) {
+// If a request cannot be sent, the stream is over, and its answers or its status say why.
+static bool lc_txn_transmit_queued(struct lc_txn *self) {
+    bool first = self->call == NULL;
+    if (first) { lc_txn_call(self); }
+    struct proto_reader r;
+    struct proto_field field;
+    proto_reader_init(&r, buf_slice(&self->queued));
+    bool sent = true;
+    while (sent && proto_next(&r, &field)) {
+        sent = lc_txn_transmit(self, field.bytes, first);
+        first = false;
+    }
+    // A commit is the last request.
+    if (proto_next(&r, &field)) { self->may_have_committed = false; }
+    buf_reset(&self->queued);
+    return sent;
+}
+
+static bool lc_txn_next_own(struct lc_txn *self) {
+    (void)lc_txn_transmit_queued(self);
     lc_txn_drop_answer(self);
     self->in = NULL;
     lc_txn_batch(self, &LC_OP_RECEIVE(&self->in), 1, LC_TXN_TAG_RECEIVED);
     (void)lc_txn_wait(self, LC_TXN_TAG_RECEIVED);
-    if (self->in == NULL) { return false; }
+    if (self->in == NULL) {
+        lc_txn_broke(self);
+        return false;
+    }
     self->answer = lc__flat(self->in);
     self->has_answer = true;
+    self->response = lc__slice(&self->answer);
     grpc_byte_buffer_destroy(self->in);
     self->in = NULL;
     return true;
+}
+
+// Takes the next response of the guest's reply, and drops its request from the queue.
+static bool lc_txn_pop(struct lc_txn *self) {
+    struct proto_field field;
+    do {
+        if (!proto_next(&self->responses, &field)) { return false; }
+    } while (field.number != 1);
+    self->response = proto_get_bytes(&self->responses, &field);
+    struct proto_reader r;
+    proto_reader_init(&r, buf_slice(&self->queued));
+    const bool was_asked = proto_next(&r, &field);
+    ASSERT(was_asked);
+    const uint8_t *rest = field.bytes.data + field.bytes.size;
+    self->queued.size -= (size_t)(rest - self->queued.data);
+    memmove(self->queued.data, rest, self->queued.size);
+    return true;
+}
+
+static void lc_txn_fail_guest(struct lc_txn *self, const struct lc_guest_reply *reply) {
+    if (reply->outcome == LC_GUEST_LOST ? reply->unread : lc_is_certain(&reply->error)) {
+        self->may_have_committed = false;
+    }
+    if (!reply->told) { lc_txn_avoid_node(self); }
+    lc_txn_fail_error(self, &reply->error);
+    lc_txn_leave(self, true);
+}
+
+// Sends what is queued, and sets `response`. False: over.
+static bool lc_txn_next(struct lc_txn *self) {
+    if (self->call != NULL) { return lc_txn_next_own(self); }
+    const struct slice requests = buf_slice(&self->queued);
+    const bool is_first = self->guest == NULL;
+    if (is_first) {
+        self->guest = lc__guest_start(self->node, LC_FIELD_TRANSACT, requests, self->until_ns);
+        if (self->guest == NULL) { return lc_txn_next_own(self); }
+    } else if (lc_txn_pop(self)) {
+        return true;
+    } else if (self->responses.status != STATUS_OK) {
+        lc__txn_fail_status(self, STATUS_CORRUPT, "cannot decode a response");
+        return false;
+    } else {
+        lc__guest_send(self->guest, requests);
+    }
+    const struct lc_guest_reply reply = lc__guest_wait(self->guest, UINT64_MAX);
+    if (reply.outcome == LC_GUEST_UNSUPPORTED && is_first) {
+        lc_txn_leave(self, false);
+        return lc_txn_next_own(self);
+    }
+    if (reply.outcome != LC_GUEST_ANSWERED) {
+        lc_txn_fail_guest(self, &reply);
+        return false;
+    }
+    proto_reader_init(&self->responses, reply.body);
+    if (!lc_txn_pop(self)) {
+        lc__txn_fail_status(self, STATUS_CORRUPT, "cannot decode a response");
+    }
+    return !self->over;
 }
 
 // An error is the last answer.
@@ -182,28 +281,17 @@ static uint32_t lc_txn_take(struct lc_txn *self, struct slice *out_body) {
     struct proto_field field;
     uint32_t kind = 0;
     *out_body = SLICE_EMPTY;
-    proto_reader_init(&r, lc__slice(&self->answer));
+    proto_reader_init(&r, self->response);
     while (proto_next(&r, &field)) {
         if (field.number < LC_TXN_ERROR || field.number > LC_TXN_ROLLED_BACK) { continue; }
         kind = field.number;
         bool scalar = kind == LC_TXN_WRITTEN || kind == LC_TXN_ROLLED_BACK;
         if (!scalar) { *out_body = proto_get_bytes(&r, &field); }
     }
+    self->ended_in_node =
+        kind == LC_TXN_ERROR || kind == LC_TXN_COMMITTED || kind == LC_TXN_ROLLED_BACK;
     if (kind == LC_TXN_BEGUN && lc_txn_on_begun(self, *out_body) != STATUS_OK) { return 0; }
     return r.status == STATUS_OK ? kind : 0;
-}
-
-// A request could not be sent: the stream is over, and what ended it may lie in an answer that was
-// not read yet.
-static void lc_txn_not_sent(struct lc_txn *self) {
-    struct slice body;
-    while (!self->over) {
-        if (!lc_txn_next(self)) {
-            lc_txn_broke(self);
-        } else if (lc_txn_take(self, &body) == LC_TXN_ERROR) {
-            lc_txn_on_error(self, body);
-        }
-    }
 }
 
 // --- Opening ---
@@ -236,7 +324,7 @@ static struct lc_node *lc_txn_route(void *ctx) {
     return node;
 }
 
-static void lc_txn_encode_begin(struct lc_txn *self) {
+static bool lc_txn_send_begin(struct lc_txn *self) {
     struct proto_writer w;
     (void)pthread_mutex_lock(&self->client->mu);
     uint64_t hlc = self->client->hlc;
@@ -248,13 +336,12 @@ static void lc_txn_encode_begin(struct lc_txn *self) {
     proto_put_fixed64(&w, 5, self->snapshot);
     proto_put_fixed64(&w, 6, hlc);
     proto_put_bytes(&w, 7, bytes_slice(self->retry));
-    proto_close(&w, mark);
-    ASSERT(w.status == STATUS_OK);  // some bytes in a buffer that may hold megabytes
+    return lc__txn_send(self, &w, mark);
 }
 
 bool lc__txn_open(struct lc_txn *self, struct slice key) {
     if (self->over) { return false; }
-    if (self->call != NULL) { return true; }
+    if (self->node != NULL) { return true; }
     uint64_t now_ns = lc__now_ns();
     if (now_ns >= self->deadline_ns) {
         lc__txn_fail_status(self, STATUS_DEADLINE_EXCEEDED, "deadline exceeded");
@@ -262,13 +349,9 @@ bool lc__txn_open(struct lc_txn *self, struct slice key) {
     }
     uint64_t until_ns = self->deadline_ns - (self->deadline_ns - now_ns) / LC_TXN_RESERVE_PARTS;
     self->node = lc__failover_choose(lc_txn_route, &(struct lc_opening){self, key}, until_ns);
-    self->call = lc__link_call(self->node->link, "/lightcone.v1.Data/Transact", self->cq, until_ns);
-    lc_txn_listen(self);
-    lc_txn_encode_begin(self);
+    self->until_ns = until_ns;
     self->owed = 1;
-    if (lc_txn_transmit(self, true)) { return true; }
-    lc_txn_not_sent(self);
-    return false;
+    return lc_txn_send_begin(self);
 }
 
 // --- Sending ---
@@ -281,42 +364,42 @@ size_t lc__txn_message(struct lc_txn *self, enum lc_txn_request kind, struct pro
 
 bool lc__txn_send(struct lc_txn *self, struct proto_writer *w, size_t mark) {
     proto_close(w, mark);
-    if (w->status != STATUS_OK) {
-        lc__txn_fail_status(self, w->status, "the request is too large");
-        return false;
+    if (w->status == STATUS_OK) {
+        proto_writer_init(w, &self->queued);
+        proto_put_bytes(w, 2, buf_slice(&self->message));
     }
-    if (lc_txn_transmit(self, false)) { return true; }
-    lc_txn_not_sent(self);
+    if (w->status == STATUS_OK) { return true; }
+    self->may_have_committed = false;
+    lc__txn_fail_status(self, w->status, "the request is too large");
     return false;
 }
 
 bool lc__txn_flush(struct lc_txn *self) {
     struct proto_writer w;
+    struct slice body;
     if (self->over) { return false; }
     if (self->writes.size == 0) { return true; }
-    buf_reset(&self->message);
-    proto_writer_init(&w, &self->message);
-    proto_put_bytes_always(&w, LC_TXN_WRITE, buf_slice(&self->writes));
+    const size_t mark = lc__txn_message(self, LC_TXN_WRITE, &w);
+    if (w.status == STATUS_OK) { w.status = buf_append(w.buf, buf_slice(&self->writes)); }
     buf_reset(&self->writes);
-    if (w.status != STATUS_OK) {
-        lc__txn_fail_status(self, w.status, "the writes are too large");
-        return false;
-    }
+    if (!lc__txn_send(self, &w, mark)) { return false; }
+    const bool is_full = self->queued.size > LC_TXN_QUEUED_SOFT_MAX;
+    // A guest has only one item in flight.
+    if (is_full && self->guest != NULL) { return lc__txn_receive(self, LC_TXN_WRITTEN, &body); }
     self->owed++;
-    if (lc_txn_transmit(self, false)) { return true; }
-    lc_txn_not_sent(self);
-    return false;
+    if (is_full && !lc_txn_transmit_queued(self)) {
+        const bool answered = lc__txn_receive(self, LC_TXN_ERROR, &body);
+        ASSERT(!answered);
+    }
+    return !self->over;
 }
 
 // --- Receiving ---
 
 bool lc__txn_receive(struct lc_txn *self, enum lc_txn_answer wanted, struct slice *out_body) {
-    ASSERT(self->call != NULL && !self->over);
+    ASSERT(self->node != NULL && !self->over);
     for (;;) {
-        if (!lc_txn_next(self)) {
-            lc_txn_broke(self);
-            return false;
-        }
+        if (!lc_txn_next(self)) { return false; }
         uint32_t kind = lc_txn_take(self, out_body);
         if (kind == LC_TXN_ERROR) {
             lc_txn_on_error(self, *out_body);

@@ -74,6 +74,13 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "client_shared_test",
+    srcs = ["client_shared_test.c"],
+    tags = ["net"],
+    deps = [":world"],
+)
+
+lightcone_cc_test(
     name = "client_misuse_test",
     srcs = ["client_misuse_test.c"],
     tags = ["net"],

@@ -746,6 +746,17 @@ int main(void) {
         WORLD_BATCH(test_client_txn_run_counts_once),
         WORLD_BATCH(test_client_txn_run_goes_around_a_dead_leader),
         WORLD_BATCH(test_client_txn_run_in_many_threads),
+        WORLD_SHARED(test_client_txn_step_by_step),
+        WORLD_SHARED(test_client_txn_reads_and_scans),
+        WORLD_SHARED(test_client_txn_leaves_nothing_behind),
+        WORLD_SHARED(test_client_txn_errors_end_it),
+        WORLD_SHARED(test_client_txn_is_validated),
+        WORLD_SHARED(test_client_txn_with_many_bytes),
+        WORLD_SHARED(test_client_txn_finds_its_outcome),
+        WORLD_SHARED(test_client_txn_of_a_silent_node),
+        WORLD_SHARED(test_client_txn_run_tries_again),
+        WORLD_SHARED(test_client_txn_run_escalates_its_locks),
+        WORLD_SHARED(test_client_txn_run_in_many_threads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

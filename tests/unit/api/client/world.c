@@ -5,6 +5,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
+#include <stdlib.h>
+
 struct lc_client *world_connect(const char *const *addresses, uint32_t count, enum lc_mode mode) {
     struct lc_client *client = NULL;
     struct err err = {0};
@@ -13,9 +15,9 @@ struct lc_client *world_connect(const char *const *addresses, uint32_t count, en
     return client;
 }
 
-static int world_setup(void **state, enum lc_mode mode) {
+static int world_setup(void **state, struct fake_node *node, enum lc_mode mode) {
     struct world *world = mem_alloc(sizeof(*world));
-    world->node = fake_node_create(0, 0);
+    world->node = node;
     world->mode = mode;
     const char *address = fake_node_address(world->node);
     world->client = world_connect(&address, 1, mode);
@@ -24,11 +26,16 @@ static int world_setup(void **state, enum lc_mode mode) {
 }
 
 int world_setup_batch(void **state) {
-    return world_setup(state, LC_BATCH);
+    return world_setup(state, fake_node_create(0, 0), LC_BATCH);
 }
 
 int world_setup_unary(void **state) {
-    return world_setup(state, LC_UNARY);
+    return world_setup(state, fake_node_create(0, 0), LC_UNARY);
+}
+
+int world_setup_shared(void **state) {
+    (void)setenv("LIGHTCONE_BATCH", "always", 1);
+    return world_setup(state, fake_node_create_greeting(), LC_BATCH);
 }
 
 int world_teardown(void **state) {

@@ -18,6 +18,7 @@ struct world {
 // For cmocka.
 int world_setup_batch(void **state);
 int world_setup_unary(void **state);
+int world_setup_shared(void **state);  // scans and transactions always share streams
 int world_teardown(void **state);
 
 // A client of these addresses; the test fails when it does not connect.
@@ -32,4 +33,6 @@ bool world_claims(struct lc_client *client, const char *key, const char *value);
     { #test "_batch", test, world_setup_batch, world_teardown, NULL }
 #define WORLD_UNARY(test) \
     { #test "_unary", test, world_setup_unary, world_teardown, NULL }
+#define WORLD_SHARED(test) \
+    { #test "_shared", test, world_setup_shared, world_teardown, NULL }
 #define WORLD_BOTH(test) WORLD_BATCH(test), WORLD_UNARY(test)

@@ -4,6 +4,7 @@
 #include "tests/unit/api/data/fake_node.h"
 
 #include "api/proto/lightcone.pb-c.h"
+#include "api/rpc/cluster.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"
@@ -632,7 +633,7 @@ static void fake_serve(struct fake_node *self, uint32_t items_max, struct rpc_co
     rpc_register(self->server, &method);
 }
 
-static struct fake_node *fake_create(uint32_t items_max, struct rpc_config config) {
+static struct fake_node *fake_create(uint32_t items_max, struct rpc_config config, bool greets) {
     struct fake_node *self = mem_alloc(sizeof(*self));
     struct err err = {0};
     int error = pthread_mutex_init(&self->mu, NULL);
@@ -647,6 +648,10 @@ static struct fake_node *fake_create(uint32_t items_max, struct rpc_config confi
     struct loop_config loop = {.name = "fake", .hooks = {.ctx = self, .on_turn = fake_on_turn}};
     if (loop_create(&loop, &self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
     fake_serve(self, items_max, config);
+    if (greets) {
+        rpc_hello_register(self->server, "east");
+        rpc_cluster_set(self->server, (uint8_t[RPC_CLUSTER_ID_SIZE]){1}, 1);
+    }
     if (loop_start(self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
     rpc_start(self->server);
     (void)snprintf(self->address, sizeof(self->address), "127.0.0.1:%u", rpc_port(self->server));
@@ -655,15 +660,19 @@ static struct fake_node *fake_create(uint32_t items_max, struct rpc_config confi
 }
 
 struct fake_node *fake_node_create(uint32_t items_max, size_t stream_bytes_max) {
-    return fake_create(items_max, (struct rpc_config){.stream_bytes_max = stream_bytes_max});
+    return fake_create(items_max, (struct rpc_config){.stream_bytes_max = stream_bytes_max}, false);
+}
+
+struct fake_node *fake_node_create_greeting(void) {
+    return fake_create(0, (struct rpc_config){0}, true);
 }
 
 struct fake_node *fake_node_create_aging(uint32_t stream_age_ms) {
-    return fake_create(0, (struct rpc_config){.stream_age_ms = stream_age_ms});
+    return fake_create(0, (struct rpc_config){.stream_age_ms = stream_age_ms}, false);
 }
 
 struct fake_node *fake_node_create_limited(uint32_t calls_max) {
-    return fake_create(0, (struct rpc_config){.calls_max = calls_max});
+    return fake_create(0, (struct rpc_config){.calls_max = calls_max}, false);
 }
 
 void fake_node_destroy(struct fake_node *self) {
