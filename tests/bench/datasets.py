@@ -36,6 +36,9 @@ class Dataset:
     def create(self, peer: Any, keys: int) -> None:
         if isinstance(peer, Ours):
             peer.cluster.create(self.name, shards=SHARDS, splits=self.bounds(keys)[1:-1])
+        self.fill(peer, keys)
+
+    def fill(self, peer: Any, keys: int) -> None:
         with Generator(self.command(peer, keys, f"{self.preload} --outstanding=16"), PRELOAD_S) as generator:
             generator.finish()
 

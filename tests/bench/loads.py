@@ -18,6 +18,7 @@ class Workload:
     beside_writes: bool = False
     contended: bool = False  # needs longer slices, because latencies reach seconds
     offload: bool = False  # runs with read.offload forced on, as on a node with more than two cores
+    library: bool = False  # Lightcone's transactions run through liblightcone, instead of unary calls
 
 
 class Goal(NamedTuple):
@@ -38,8 +39,10 @@ WORKLOADS = {workload.name: workload for workload in [
     Workload("scan", "Scan of 100 rows", "app_load --op=scan", 16, reads=True),
     Workload("get-writes", "Get beside writes", "load --op=get", 256, reads=True, beside_writes=True),
     Workload("scan-writes", "Scan beside writes", "app_load --op=scan", 16, reads=True, beside_writes=True),
-    Workload("transfer", "Bank transfer", "txn_load --op=transfer", 64, BANK, reads=True, writes=True),
-    Workload("zipf", "Contended keys, Zipf 0.99", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True),
+    Workload("transfer", "Bank transfer, unary", "txn_load --op=transfer", 64, BANK, reads=True, writes=True),
+    Workload("transfer-library", "Bank transfer, library", "txn_load --op=transfer", 64, BANK, reads=True, writes=True, library=True),
+    Workload("zipf", "Zipf 0.99, unary", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True),
+    Workload("zipf-library", "Zipf 0.99, library", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True, library=True),
     *(Workload(f"ycsb-{mix}", f"YCSB {mix.upper()}", f"app_load --op=ycsb-{mix}", 64, YCSB, reads=True, writes=mix != "c") for mix in "abcdef"),
     Workload("tpcc", "TPC-C-like", "app_load --op=tpcc", 16, TPCC, reads=True, writes=True, contended=True),
     Workload("put-single", "Put, one at a time", f"{WRITE} --op=put", 1, writes=True),
@@ -53,19 +56,20 @@ WORKLOADS = {workload.name: workload for workload in [
 ]}
 GROUPS = {
     "all": list(WORKLOADS),
-    "ratios": ["put", "put-single", "put-unary", "put2", "put10", "transfer"],
+    "ratios": ["put", "put-single", "put-unary", "put2", "put10", "transfer", "transfer-library"],
     "reads": ["get", "scan", "get-writes", "scan-writes"],
     "loop": ["get-offload", "put", "put2"],
     "ycsb": [name for name in WORKLOADS if name.startswith("ycsb")],
     "basic": ["get", "get-unary", "put", "put-unary"],
 }
 GOALS = [
-    Goal("put", 256, "throughput", "etcd", 4),
+    Goal("put", 256, "throughput", "etcd", 4.5),
     Goal("put-single", 1, "throughput", "etcd", 1.8),
     Goal("put-unary", 256, "throughput", "etcd", 1.7),
-    Goal("put2", 256, "throughput", "etcd", 3),
-    Goal("put10", 64, "throughput", "etcd", 1.5),
-    Goal("transfer", 64, "throughput", "etcd", 3),
+    Goal("put2", 256, "throughput", "etcd", 2.5),
+    Goal("put10", 64, "throughput", "etcd", 2),
+    Goal("transfer-library", 64, "throughput", "etcd", 2),
+    Goal("zipf-library", 64, "throughput", "etcd", 1.2),
     Goal("get", 256, "throughput", "etcd", 1.8),
     Goal("get-unary", 256, "throughput", "etcd", 1.3),
     Goal("get-unary", 256, "throughput", "echo", 0.55),

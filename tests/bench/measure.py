@@ -117,12 +117,13 @@ def measure(command: list[str], seconds: float, servers: Sequence[int], clients:
         result = generator.finish()
     elapsed = last.time - first.time
     # Readings are not all equally late, so each becomes a rate that is applied to the window.
-    threads: dict[str, float] = collections.defaultdict(float)
+    threads: dict[str, list[float]] = collections.defaultdict(list)
     for thread, (used, read_at) in last.threads.items():
         before, since = first.threads.get(thread, (0, first.time))
-        threads[thread[1]] += (used - before) / (read_at - since) * result["seconds"]
+        threads[thread[1]].append((used - before) / (read_at - since) * result["seconds"])
     result["server_cpu_s"] = (last.servers - first.servers) / elapsed * result["seconds"]
-    result["thread_cpu_s"] = dict(threads)
+    result["thread_cpu_s"] = {name: sum(times) for name, times in threads.items()}
+    result["busiest_thread_cpu_s"] = {name: max(times) for name, times in threads.items()}
     result["peak_mib"] = max(map(peak_mib, servers))
     result["others"] = max(0.0, (last.others - first.others) / elapsed / (os.cpu_count() or 1))
     return result

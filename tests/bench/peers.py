@@ -29,6 +29,7 @@ from cluster import Cluster, free_ports, get, pb, wait  # noqa: E402,F401
 ECHO = str(BIN / "tests/bench/echo_server")
 KEYS = 100000
 SHARDS = 8
+NODE_CACHE_MB = 256  # the default of a node, which the harness lowers
 
 
 def child_seconds():
@@ -75,13 +76,14 @@ class Peer:
 
 
 class Ours(Peer):
-    """Three nodes. With `apart_ms` they are in regions so far apart, one way, and the clients in that of the first.
+    """Three nodes by default. With `apart_ms` they are in regions so far apart, one way, and the clients in that of the first.
 
     `empty` omits the keyspace "bench", `program` is another lightconed, and `settings` is YAML for every node.
     """
     name = "lightcone"
 
-    def __init__(self, apart_ms=0, empty=False, cache_mb=None, program=None, settings=""):
+    def __init__(self, apart_ms=0, empty=False, cache_mb=None, program=None, settings="", nodes=3):
+        self.nodes = nodes
         self.empty, self.cache_mb, self.program, self.settings = empty, cache_mb, program, settings
         self.apart_ms = apart_ms
         self.wire = None
@@ -91,7 +93,7 @@ class Ours(Peer):
         if self.apart_ms:
             ports = [f"127.0.0.1:{port}" for port in free_ports(5)]
             ends = list(zip(ports[:3], [None, *ports[3:]]))
-        self.cluster = Cluster(3, self.settings, advertise=ends)
+        self.cluster = Cluster(self.nodes, self.settings, advertise=ends)
         for node in self.cluster.nodes:
             node.program = self.program or node.program
             if self.cache_mb:
@@ -127,7 +129,7 @@ class Ours(Peer):
 
     def create(self, keyspace, keys, shards=SHARDS):
         """Equal parts of the keys that the loads use: key-000000000000 and up."""
-        self.cluster.create(keyspace, shards=shards, splits=[b"key-%012d" % (keys * i // shards) for i in range(1, shards)])
+        self.cluster.create(keyspace, shards, min(self.nodes, 3), splits=[b"key-%012d" % (keys * i // shards) for i in range(1, shards)])
 
     def rows(self, keyspace: str, start: bytes, end: bytes) -> Iterator[tuple[bytes, bytes]]:
         for page in self.cluster.nodes[0].data_service.Scan(pb.ScanRequest(keyspace=keyspace, start=start, end=end), timeout=600):
@@ -166,6 +168,10 @@ class Etcd(Peer):
             self.__exit__()
             raise
         return self
+
+    @staticmethod
+    def release() -> str:
+        return "etcd " + subprocess.check_output(["etcd", "--version"], text=True).split()[2]
 
     def kill(self) -> None:
         """Acknowledged writes are durable, and a graceful stop would spend seconds on leadership transfers."""
@@ -269,6 +275,9 @@ class Postgres(Peer):
         if done.returncode != 0:
             raise SystemExit(f"compare: {program}: {done.stderr}")
         return done.stdout
+
+    def release(self) -> str:
+        return "PostgreSQL " + self.sql("show server_version").split()[0]
 
     def sql(self, text):
         return self.run("psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "bench", "-d", "postgres", "-qAt", "-c", text).strip()

@@ -4,6 +4,7 @@ import argparse
 import collections
 import contextlib
 import random
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -22,7 +23,8 @@ def run_slice(peer: Any, workload: Workload, keys: int, seconds: float) -> Resul
         seed = f" --seed={random.getrandbits(32)}" if words.startswith("load ") else ""  # or all slices would use the same keys
         return workload.dataset.command(peer, keys, words + seed)
 
-    measured = command(f"{workload.words} --outstanding={workload.outstanding} --seconds={seconds} --warmup-ms={round(1000 * warmup)}")
+    words = f"{workload.words} --library" if workload.library and isinstance(peer, Ours) else workload.words
+    measured = command(f"{words} --outstanding={workload.outstanding} --seconds={seconds} --warmup-ms={round(1000 * warmup)}")
     if not workload.beside_writes:
         return measure(measured, seconds, peer.pids)
     with Generator(command(f"{BACKGROUND} --warmup-ms=0 --seconds={seconds + GRACE_S}"), seconds) as writer:
@@ -62,7 +64,7 @@ def run(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[li
         if not arguments.no_etcd:
             stores["etcd"] = stack.enter_context(Etcd())
         for dataset in dict.fromkeys(workload.dataset for workload in workloads):
-            print(f"preloading {dataset.name}", flush=True)
+            print(f"preloading {dataset.name}", file=sys.stderr)
             for peer in stores.values():
                 dataset.create(peer, arguments.keys)
         echo = {"echo": stack.enter_context(Echo())} if any(workload.name == ECHO_LOAD for workload in workloads) else {}
@@ -82,5 +84,6 @@ def run(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[li
                     except SystemExit as error:
                         raise SystemExit(f"{error} ({target}, after {workload.name})") from None
             yield [{"load": workload.name, "target": target, "op": rounds[0]["op"], "outstanding": workload.outstanding,
-                    "mode": "unary" if target in ("etcd", "echo") else rounds[0].get("mode", "unary"), "rounds": rounds}
+                    "mode": "unary" if target in ("etcd", "echo") else "library" if workload.library else rounds[0].get("mode", "unary"),
+                    "rounds": rounds}
                    for target, rounds in results.items()]
