@@ -13,7 +13,7 @@
 // Work is measured in bytes, plus a fixed cost per row.
 enum {
     THROTTLE_ROW_COST = 512,
-    THROTTLE_COMMIT_COST = 128 << 10,  // a node applies this in a fraction of a millisecond
+    THROTTLE_COMMIT_COST = 192 << 10,  // a node applies this in a fraction of a millisecond
 };
 
 // The latency of one shard. Each has its own, because their leaders may be in different regions.
