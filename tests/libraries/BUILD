@@ -35,6 +35,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "python_batching_test",
+    data = [":fixtures"],
+    slow = ["ProcessTest"],
+)
+
+cluster_test(
     name = "idioms_test",
     data = [":fixtures"],
     tags = ["full"],

@@ -5,7 +5,7 @@ import inspect
 from collections.abc import Coroutine, Iterable, Iterator
 from typing import Any
 
-from . import fork, json_values, warn, wire
+from . import batched, fork, json_values, warn, wire
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Cursor
@@ -61,7 +61,8 @@ class Attempt:
 
     async def get(self, key: Key, *, for_update: bool = False) -> bytes | None:
         """Returns the value, or None. `for_update` locks the key until the transaction finishes, which avoids retries."""
-        return (await self.get_many([key], for_update=for_update))[0]
+        row, = await self._get([to_key(key)], for_update)
+        return row.value if row.found else None
 
     async def get_many(self, keys: Iterable[Key], *, for_update: bool = False) -> list[bytes | None]:
         return [row.value if row else None for row in await self.get_rows(keys, for_update=for_update)]
@@ -70,20 +71,23 @@ class Attempt:
         return (await self.get_rows([key], for_update=for_update))[0]
 
     async def get_rows(self, keys: Iterable[Key], *, for_update: bool = False) -> list[Row | None]:
+        wanted = to_keys(keys)
+        return rows_of(wanted, await self._get(wanted, for_update))
+
+    async def _get(self, wanted: list[bytes], for_update: bool) -> list[pb.ReadRow]:
         expect(for_update, bool, "for_update")
-        if not (wanted := to_keys(keys)):
+        if not wanted:
             return []
         with self._monitor:
             self._check_open()
             step = self._last("get") if self._history.merges_reads else None
             if step and step.request.get.for_update == for_update and len(step.request.get.keys) + len(wanted) <= _ITEMS_MAX:
-                self.has_merged_reads = True
+                self.has_merged_reads, offset = True, len(step.request.get.keys)
+                step.request.get.keys.extend(wanted)
             else:
-                step = self._enqueue(pb.TransactRequest(get=pb.TransactGet(for_update=for_update)))
-            offset = len(step.request.get.keys)
-            step.request.get.keys.extend(wanted)
+                step, offset = self._enqueue(pb.TransactRequest(get=pb.TransactGet(keys=wanted, for_update=for_update))), 0
             self._readers += 1
-        return rows_of(wanted, (await self._read(step)).rows[offset:offset + len(wanted)])
+        return list((await self._read(step)).rows[offset:offset + len(wanted)])
 
     async def get_json(self, key: Key, *, for_update: bool = False) -> Any:
         """Like `get`, but decodes the value as JSON."""
@@ -165,6 +169,11 @@ class Attempt:
                 if self._stream is not None:
                     self._stream.close()
 
+    async def abandon(self) -> None:
+        """Like `close`, but lets a Batch stream tell the node before the application can block the event loop."""
+        self.close()
+        await self._call.nodes.runtime.yield_now()
+
     def _check_open(self) -> None:
         """Guards each call of the application."""
         if self._has_returned:
@@ -216,12 +225,14 @@ class Attempt:
         try:
             stream, steps = await self._send()
             for step in steps:
-                response = await stream.receive(self._call.patience(), self._call.limit())
-                if response.HasField("error"):
+                response = stream.buffered() or await stream.receive(self._call.patience(), self._call.limit())
+                if (kind := response.WhichOneof("response")) == "error":
                     raise from_detail(response.error, stream.link.address)
-                self._history.begin = self._history.begin or response.begun.begin
-                self._history.retry = response.begun.retry or self._history.retry
-                self._call.nodes.observe(response.rows.snapshot)
+                if kind == "begun":
+                    self._history.begin = self._history.begin or response.begun.begin
+                    self._history.retry = response.begun.retry or self._history.retry
+                elif kind == "rows":
+                    self._call.nodes.observe(response.rows.snapshot)
                 step.response = response
         except LightconeError as error:
             self.failure, self._history.retry = error, error._retry or self._history.retry
@@ -233,6 +244,9 @@ class Attempt:
     async def _send(self) -> tuple[wire.Stream, list[_Step]]:
         if self._call.left() <= 0:
             raise DeadlineExceeded("the transaction took longer than its timeout")
+        if self._stream is None:
+            with self._monitor:
+                self._call.may_batch &= sum(step.request.ByteSize() for step in self._queue) <= batched.STEPS_MAX
         opened = None if self._stream else await self._call.open("Transact")
         with self._monitor:
             if opened:
@@ -246,6 +260,7 @@ class Attempt:
             for step in steps:
                 self._stream.send(step.request)
                 self.is_commit_sent |= step.request.HasField("commit")
+            self._call.may_batch &= self._stream.sent <= batched.STEPS_MAX  # for the next attempt
             return self._stream, steps
 
 

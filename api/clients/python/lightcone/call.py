@@ -6,13 +6,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from . import greeting, homes, wire
+from . import batched, greeting, homes, wire
 from . import lightcone_pb2 as pb
 from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome
 from .expiry import Duration, to_seconds
 from .nodes import Link, Nodes
 from .runtime import Metadata
-from .throttle import Slot, Throttle
+from .throttle import SMALL_MAX, Slot, Throttle
 
 HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
 _PATIENCE = 3.0  # Seconds that a node gets for an answer. They double when they did not suffice.
@@ -55,6 +55,7 @@ class Call:
         self.timeout, self._traceparent = timeout, traceparent
         # W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
         self._metadata: Metadata = (("traceparent", traceparent),) if traceparent and _TRACEPARENT.fullmatch(traceparent) else ()
+        self.may_batch = not self._metadata
         self._link: Link | None = None
         self._overtaken: LightconeError | None = None  # a timeout while other calls got responses, which is no reason to leave the link
         self._failures = 0
@@ -115,22 +116,30 @@ class Call:
 
     async def _send(self, method: str, request: bytes) -> Any:
         link, throttles = await self._connect(), self.nodes.throttles
-        alone = max(0.001, min(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, self.left()))
-        timeout = max(alone, self.limit()) if throttles.calls > 1 else alone  # A call on its own gets the node's verdict sooner.
+        began, batch = time.monotonic(), None
+        left = self._deadline - began
+        alone = max(0.001, min(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, left))
+        calls, limit = throttles.calls, max(alone, min(left / 2, _PATIENCE_MAX))
+        timeout = limit if calls > 1 else alone  # A call on its own gets the node's verdict sooner.
 
         def silence() -> float:
             """HTTP/2 interleaves requests, so none may finish before those that were sent later."""
             return max(alone, self._patience + throttles.bytes / _BYTES_PER_SECOND)
-        began = time.monotonic()
         try:
+            if self.may_batch and not self.is_urgent and method in batched.UNARY and len(request) <= SMALL_MAX:
+                batch = link.batcher.join(self.nodes, link, self, calls, is_unary=True)
+            if batch is not None:
+                return await wire.item(self.nodes, batch, method, request, timeout, silence, (alone, limit))
             return await wire.unary(self.nodes, link, method, request, timeout, self._metadata, silence if timeout > alone else None)
         except LightconeError as error:
             if isinstance(error, DeadlineExceeded) and not error.from_node and link.progress_at > began:
                 self._overtaken = error
-            is_unread = isinstance(error, (ResourceExhausted, NotSupported))  # A proxy's 413, or an unknown method.
+            is_unread = batch is None and isinstance(error, (ResourceExhausted, NotSupported))  # A proxy's 413, or an unknown method.
             self.is_in_doubt |= method in ("Commit", "Acquire") and leaves_doubt(error) and not is_unread
             raise
         finally:
+            if batch is not None:
+                batch.leave(self)
             self.nodes.give_back(link)
 
     async def _queue(self, throttle: Throttle, size: int = 0) -> Slot:
@@ -169,7 +178,8 @@ class Call:
             slot = await self._queue(self.nodes.throttles.of(method, 0)) if method in ("Transact", "Scan") else None
             link = await self._connect()
             timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
-            stream = wire.Stream(self.nodes, link, method, build and self.addressed(build()), timeout, self._metadata)
+            may_batch = self.may_batch and method in ("Transact", "Scan")
+            stream = wire.Stream(self.nodes, link, method, build and self.addressed(build()), timeout, self._metadata, may_batch)
         except BaseException:
             for held in filter(None, (slot, place)):
                 held.leave()

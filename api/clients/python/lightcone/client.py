@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import admin, backlog, clearing, credentials, fork, holder, homes, json_values, mutations, outcome, transaction
+from . import admin, backlog, batcher, clearing, credentials, fork, holder, homes, json_values, mutations, outcome, transaction
 from . import lightcone_pb2 as pb
 from .backlog import Backlog, DeadLetter
 from .call import Call, check_timeout
@@ -53,7 +53,8 @@ class Client:
     def __init__(self, runtime: Runtime, url: str | None, timeout: Duration, certs: str | os.PathLike[str] | None, token: str | None) -> None:
         fork.check()
         addresses, self.keyspace, tls = parse(os.environ.get("LIGHTCONE_URL", "") if url is None else expect(url, str, "the URL"))
-        self.nodes = Nodes(runtime, Cluster(runtime, addresses), credentials.choose(("" if certs is None else os.fspath(certs)) or tls, token))
+        self.nodes = Nodes(runtime, Cluster(runtime, addresses), credentials.choose(("" if certs is None else os.fspath(certs)) or tls, token),
+                           batcher.read_mode())
         self._timeout = check_timeout(timeout)
 
     async def close(self) -> None:
@@ -66,6 +67,7 @@ class Client:
                 subscription.leave()
             for subscription in subscriptions:
                 await subscription.finish()
+            await self.nodes.finish_batches()
         finally:
             self.nodes.close()
         await self.nodes.runtime.drain()

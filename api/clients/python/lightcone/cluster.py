@@ -32,6 +32,7 @@ class Cluster:
     def __init__(self, runtime: Runtime, listed: list[str]) -> None:
         self.id = b""  # of the first cluster that was reached; it never changes
         self.foreign: set[str] = set()  # addresses that last led to another cluster
+        self.preferred = ""  # the address that `spread` has put first
         self._runtime = runtime
         self._resolved = {name: [name] for name in listed}
         self._next_lookup = {name: 0.0 for name in listed if _is_name(name)}  # infinite during a lookup
@@ -51,13 +52,19 @@ class Cluster:
         if address in addresses:
             at = addresses.index(address)
             return addresses[at + 1:] + addresses[:at]
-        at = len(self.earlier(address))
+        at = len(self._listed_before(address))
         return addresses[at:] + addresses[:at]
 
     def alternatives(self, address: str) -> list[str]:
         return [other for other in self.others(address) if other not in self.foreign]
 
     def earlier(self, address: str) -> list[str]:
+        """Returns the addresses to return to from this one, the best first."""
+        if self.preferred not in self.addresses:
+            return self._listed_before(address)
+        return [] if address == self.preferred else list(dict.fromkeys([self.preferred, *self._listed_before(address)]))
+
+    def _listed_before(self, address: str) -> list[str]:
         """Returns the addresses that the URL lists before this one. Those of one name rank equally."""
         found: list[str] = []
         for name, addresses in self._resolved.items():

@@ -21,7 +21,7 @@ _ROUND_TRIPS = 2
 _ROUND_TRIP_MAX = 5.0
 _WITNESS_TICKS = 30  # until the other nodes are dialed again
 _SEARCH_TICKS = 8  # to find a node that is serving
-_CLOSED = (ValueError, ConnectionAbortedError, RuntimeError, Cancelled)  # The channel is closed, or the interpreter is exiting.
+CLOSED = (ValueError, ConnectionAbortedError, RuntimeError, Cancelled)  # The channel is closed, or the interpreter is exiting.
 
 
 async def _ends_within(probe: HealthCheck, ticks: int) -> bool:
@@ -48,7 +48,7 @@ async def _find_witness(nodes: "Nodes", link: "Link", probe: HealthCheck) -> str
 
 async def find_serving(nodes: "Nodes", link: "Link", addresses: list[str]) -> str | None:
     """Returns the first of the addresses that pass a health check within a short time."""
-    with contextlib.suppress(*_CLOSED), contextlib.ExitStack() as channels:
+    with contextlib.suppress(*CLOSED), contextlib.ExitStack() as channels:
         asked = {address: channels.enter_context(nodes.probing(link, address)) for address in addresses}
         for _ in range(_SEARCH_TICKS):
             pending = [probe for probe in asked.values() if not await probe.wait(0)]
@@ -97,5 +97,5 @@ def answered(nodes: "Nodes", link: "Link", seconds: float) -> None:
 async def monitor(nodes: "Nodes", link: "Link") -> None:
     """Checks the node for as long as calls use the link."""
     while not await nodes.closed.wait(_PAUSE_TICKS * _TICK) and nodes.keep_monitoring(link):
-        with contextlib.suppress(*_CLOSED):
+        with contextlib.suppress(*CLOSED):
             await _check(nodes, link)

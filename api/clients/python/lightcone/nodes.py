@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 
 import grpc
 
-from . import fork, fork_guard, liveness, probe
+from . import fork, fork_guard, liveness, probe, spread
 from . import lightcone_pb2 as pb
+from .batcher import Batcher
 from .cluster import Cluster
 from .credentials import HOST, Credentials, Files
 from .errors import Cancelled, LightconeError
@@ -43,6 +44,8 @@ class Link:
         else:
             shown = grpc.ssl_channel_credentials(files.ca, *reversed(files.pair))
             self.channel = runtime.channel(f"dns:///{address}", shown, [*options, ("grpc.ssl_target_name_override", HOST)])
+        self.batcher = Batcher()
+        self.calls = 0  # so far
         self.has_answered = False
         self.answers = 0  # messages received
         self.progress_at = 0.0  # when the last response to a request arrived; heartbeats do not count
@@ -61,14 +64,15 @@ class Link:
     def close(self) -> None:
         self.is_closed = True
         fork_guard.note_channel_change()
+        self.batcher.close()
         self.channel.close()
 
 
 class Nodes:
     """All calls share one link. A link that was left is closed when its last call has ended."""
 
-    def __init__(self, runtime: Runtime, cluster: Cluster, credentials: Credentials | None) -> None:
-        self.runtime = runtime
+    def __init__(self, runtime: Runtime, cluster: Cluster, credentials: Credentials | None, batch_mode: str = "never") -> None:
+        self.runtime, self.batch_mode = runtime, batch_mode
         self.closed = Flag(runtime.monitor())
         self.subscriptions: set["Subscription"] = set()  # to be flushed before closing
         self.newest = 0  # the largest timestamp of a commit or snapshot that was seen
@@ -79,6 +83,7 @@ class Nodes:
         self._credentials = credentials
         self._address = cluster.addresses[0]  # of the present or next link
         self._failback = Failback()
+        self._has_spread = False
         self._fork_token = object()
         self._idle_channel: grpc.Channel | None = None
         self._present: Link | None = None
@@ -93,8 +98,9 @@ class Nodes:
         return other
 
     def observe(self, timestamp: int) -> None:
-        with self._lock:
-            self.newest = max(self.newest, timestamp)
+        if timestamp > self.newest:
+            with self._lock:
+                self.newest = max(self.newest, timestamp)
 
     def adopt(self, cluster_id: bytes) -> bool:
         """Returns whether this is the first cluster that was reached."""
@@ -116,7 +122,9 @@ class Nodes:
             self._users[link] += 1
             was_monitored, link.is_monitored = link.is_monitored, True
             earlier = self.cluster.earlier(link.address) if self._failback.starts_probe(time.monotonic()) else []
-        if (earlier or not was_monitored) and not sys.is_finalizing():
+            link.calls += 1
+            spreads = link.calls % spread.AFTER_CALLS == 0 and self._starts_spreading(link)
+        if (earlier or spreads or not was_monitored) and not sys.is_finalizing():
             with contextlib.suppress(RuntimeError):  # An exiting interpreter starts no thread.
                 if not link.is_greeted:
                     self.cluster.refresh()
@@ -124,7 +132,36 @@ class Nodes:
                     self.runtime.spawn(functools.partial(liveness.monitor, self, link), "liveness")
                 if earlier:
                     self.runtime.spawn(functools.partial(self._fail_back, link, earlier), "failback")
+                if spreads:
+                    self.runtime.spawn(functools.partial(spread.choose, self, link), "spread")
         return link
+
+    def _starts_spreading(self, link: Link) -> bool:
+        """After a failover, the node may be in the wrong region. After a fallback to plaintext, other nodes may have TLS."""
+        is_fallback = self.cluster.earlier(link.address) or (self._credentials and link.files is None)
+        if self._has_spread or is_fallback or link.is_legacy or not link.is_greeted:
+            return False
+        self._has_spread = len(self.cluster.addresses) > 1
+        return self._has_spread
+
+    async def prefer(self, link: Link, other: Link) -> None:
+        """Makes a link from `visiting` the first choice, unless the client has left `link` in the meantime."""
+        with self._lock:
+            if link is not self._present:
+                return
+            self._users[other] += 1
+            self._present, self._address, self.cluster.preferred = other, other.address, other.address
+        await self._release(link)
+
+    async def _release(self, link: Link) -> None:
+        try:
+            await link.batcher.finish(waits_for_calls=True)
+        finally:
+            self.give_back(link)
+
+    async def finish_batches(self) -> None:
+        if (link := self._present) is not None:
+            await link.batcher.finish(waits_for_calls=False)
 
     async def _fail_back(self, link: Link, earlier: list[str]) -> None:
         serving = await liveness.find_serving(self, link, earlier)
@@ -132,11 +169,16 @@ class Nodes:
             if link is not self._present or not self._failback.on_probe(serving is not None, time.monotonic()):
                 return
             self._present, self._address = None, serving or link.address
-        self.give_back(link)
+        await self._release(link)
 
     @contextlib.contextmanager
     def probing(self, link: Link, address: str) -> Iterator[HealthCheck]:
-        """Checks the health of another node, with the link's certificates and no token. Like a call, the check ends at `close`."""
+        with self.visiting(link, address) as other:
+            yield other.channel.check_health(liveness.REQUEST, self.cluster.metadata)
+
+    @contextlib.contextmanager
+    def visiting(self, link: Link, address: str) -> Iterator[Link]:
+        """Connects to another node, with the link's certificates and no token. Like a call, the visit ends at `close`."""
         fork_guard.wait()
         with self._lock:
             if self.closed.is_set():
@@ -144,7 +186,7 @@ class Nodes:
             other = Link(self.runtime, address, link.files)
             self._users[other] = 1
         try:
-            yield other.channel.check_health(liveness.REQUEST, self.cluster.metadata)
+            yield other
         finally:
             self.give_back(other)
 

@@ -53,7 +53,7 @@ async def resolve(call: Call, txn_id: bytes, key: bytes, request: pb.CommitReque
     Its `request` returns the whole outcome. TxnStatus also works with released nodes, and if the request itself cannot get through.
     """
     sequel = call.sequel()
-    sequel.goes_first = True
+    sequel.goes_first, sequel.may_batch = True, False
     if request is not None and not call.is_node_legacy:
         request.settle = True
         with contextlib.suppress(LightconeError):

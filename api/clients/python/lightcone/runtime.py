@@ -11,6 +11,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Protocol, TypeVar
 
 from . import fork
+from .pipe import Listener, Pipe
 
 T = TypeVar("T")
 Job = Callable[[], Coroutine[Any, Any, object]]
@@ -97,12 +98,17 @@ class HealthCheck(Protocol):
 
 class Channel(Protocol):
     """Calls raise grpc.RpcError or, once the channel or stream is closed locally, possibly ConnectionAbortedError."""
+    hands_off: bool  # a shared pipe involves other threads, so it is slower than a unary call unless many callers use it
+    has_solo_pipes: bool
 
     async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
         """Raises ReadTimeout if `patience` runs out before the timeout."""
 
     def stream(self, path: str, request: bytes | None, decode: Decoder, timeout: float | None, metadata: Metadata) -> Stream:
         """Opens a server stream or, without a request, a bidirectional one."""
+
+    def pipe(self, metadata: Metadata, listener: Listener, is_solo: bool) -> Pipe:
+        """Opens a Batch stream. Raises NotImplementedError if solo pipes turn out to be unavailable."""
 
     def check_health(self, request: bytes, metadata: Metadata) -> HealthCheck: ...
 

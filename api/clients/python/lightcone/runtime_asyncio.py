@@ -5,6 +5,7 @@ grpc.aio reports a locally closed call as CancelledError, and can swallow a real
 Each call is therefore awaited in a task of its own, so that CancelledError in the core always means that the caller was canceled.
 """
 import asyncio
+import collections
 import contextlib
 import inspect
 import math
@@ -16,10 +17,12 @@ import grpc.aio
 
 from . import fork
 from .errors import FailedPrecondition
+from .pipe import CLOSED, FINISHED, PATH, Listener, Status, Ticket, status_of, take_message
 from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, Patience, ReadTimeout, T
 from .values import check_callable
 
 _EXIT_WAIT = 1.0  # seconds for background tasks to notice that the database is closed
+_CANCEL_WAIT = 0.01  # gRPC logs an error if a canceled call completes after its loop has closed.
 _tasks: set[asyncio.Task[Any]] = set()  # The event loop keeps only weak references.
 
 
@@ -117,6 +120,94 @@ class _Stream:
         self.send(None)
 
 
+def _resolve(future: asyncio.Future[None] | None) -> None:
+    if future is not None and not future.done():
+        future.set_result(None)
+
+
+class _Pipe:
+    """The writer runs after the tasks that are ready, so their items share a message."""
+
+    def __init__(self, runtime: "Asyncio", call: Any, listener: Listener) -> None:
+        self._runtime, self._call, self._listener = runtime, call, listener
+        self._loop = asyncio.get_running_loop()
+        self._queued: collections.deque[bytes] = collections.deque()
+        self._has_more: asyncio.Future[None] | None = None  # set while the writer is idle
+        self._timer: asyncio.TimerHandle | None = None  # None after the end
+        self._is_closing = False
+
+    def start(self) -> None:
+        self._runtime.serve(self._read).add_done_callback(lambda _: self._end(CLOSED))
+        self._runtime.serve(self._write).add_done_callback(lambda task: task.cancelled() and self._call.cancel())
+        self._tick()
+
+    def send(self, item: bytes) -> None:
+        self._queued.append(item)
+        if self._has_more is not None:
+            _on_loop(self._loop, self._wake_writer)
+
+    async def wait(self, ticket: Ticket) -> None:
+        if ticket.outcome is None:
+            ticket.waiter = self._loop.create_future()
+            await ticket.waiter
+
+    def wake(self, ticket: Ticket) -> None:
+        if isinstance(ticket.outcome, Status):
+            _on_loop(self._loop, lambda: _resolve(ticket.waiter))
+        else:
+            _resolve(ticket.waiter)
+
+    def fire_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = self._loop.call_later(0, self._tick)
+
+    def half_close(self) -> None:
+        self._is_closing = True
+        _on_loop(self._loop, self._wake_writer)
+
+    def cancel(self) -> None:
+        _on_loop(self._loop, self._call.cancel)
+
+    def _tick(self) -> None:
+        self._timer = self._loop.call_later(self._listener.on_timer(), self._tick)
+
+    def _wake_writer(self) -> None:
+        _resolve(self._has_more)
+        self._has_more = None
+
+    def _end(self, status: Status) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+            self._listener.on_end(status)
+            self.cancel()
+            self.half_close()
+
+    async def _write(self) -> None:
+        with contextlib.suppress(grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError):  # The reader reports why the call ended.
+            while self._queued or not self._is_closing:
+                self._has_more = has_more = self._loop.create_future()
+                if not self._queued:
+                    await has_more
+                self._has_more = None
+                while self._queued:
+                    await self._call.write(take_message(self._queued))
+            await self._call.done_writing()
+
+    async def _read(self) -> None:
+        try:
+            async for message in self._call:
+                self._listener.on_message(message)
+            self._end(FINISHED)
+        except grpc.RpcError as error:
+            self._end(status_of(error))
+        except asyncio.CancelledError:
+            self._end(CLOSED)
+            await asyncio.sleep(_CANCEL_WAIT)
+            raise
+
+
 class _HealthCheck:
     def __init__(self, call: Any) -> None:
         self._call, self._task = call, _isolate(call)
@@ -133,6 +224,8 @@ class _HealthCheck:
 
 
 class _Channel:
+    hands_off = has_solo_pipes = False
+
     def __init__(self, runtime: "Asyncio", channel: Any) -> None:
         self._runtime, self._channel = runtime, fork.protect(channel)
         self._calls: set[Any] = set()  # Closing a grpc.aio channel does not cancel its streams.
@@ -168,6 +261,9 @@ class _Channel:
         shape = self._channel.stream_stream if request is None else self._channel.unary_stream
         return _Stream(self._start(shape, path, queued() if request is None else request, decode, timeout=timeout, metadata=metadata), requests)
 
+    def pipe(self, metadata: Metadata, listener: Listener, is_solo: bool) -> _Pipe:
+        return _Pipe(self._runtime, self._start(self._channel.stream_stream, PATH, None, bytes, metadata=metadata), listener)
+
     def check_health(self, request: bytes, metadata: Metadata) -> _HealthCheck:
         return _HealthCheck(self._start(self._channel.unary_unary, HEALTH_CHECK, request, bytes, metadata=metadata))
 
@@ -182,7 +278,7 @@ class _Channel:
         for call in list(self._calls):
             call.cancel()
         await self._channel.close()
-        await asyncio.sleep(0.01)  # gRPC logs an error if a canceled call completes after its loop has closed.
+        await asyncio.sleep(_CANCEL_WAIT)
 
 
 class Asyncio:
@@ -215,6 +311,9 @@ class Asyncio:
             tasks.add(task)
             task.add_done_callback(tasks.discard)
         return task
+
+    def serve(self, job: Job) -> asyncio.Task[Any]:
+        return self._start(job, "batch", self._background)
 
     def spawn(self, job: Job, name: str) -> Callable[[], object]:
         task = self._start(job, name, self._background)

@@ -15,11 +15,13 @@ from typing import Any
 import grpc
 import grpc.experimental.gevent
 
-from . import fork
+from . import fork, pipe_threads
+from .pipe import Listener, Pipe
 from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, Patience, ReadTimeout, T
 from .values import check_callable
 
 _GEVENT_POLL = 5.0  # seconds
+_READY = grpc.ChannelConnectivity.READY.value[0]
 
 
 class _CallbackStopped(Exception):
@@ -47,10 +49,12 @@ def _enable_gevent() -> None:
         setattr(sys.modules.get("grpc._common", grpc), "MAXIMUM_WAIT_TIMEOUT", _GEVENT_POLL)
 
 
-def _adapt_to_gevent() -> None:
+def _adapt_to_gevent() -> bool:
     """gRPC's threads are greenlets in a patched process. Unless gRPC knows, each of them blocks all others while it polls."""
     if (monkey := sys.modules.get("gevent.monkey")) and any(map(monkey.is_module_patched, ("threading", "socket"))):
         _enable_gevent()
+        return True
+    return False
 
 
 class _Monitor(Monitor):
@@ -156,7 +160,8 @@ class _HealthCheck:
 
 
 class _Channel:
-    def __init__(self, channel: Any) -> None:
+    def __init__(self, channel: Any, has_gevent: bool) -> None:
+        self.hands_off, self.has_solo_pipes = True, not has_gevent  # gevent polls on other threads in any case.
         self._channel, self._watchdog = fork.protect(channel), _Watchdog()
         self._methods: dict[str, Any] = {}
 
@@ -181,18 +186,28 @@ class _Channel:
         method = (self._channel.stream_stream if request is None else self._channel.unary_stream)(path, response_deserializer=decode)
         return _Stream(method(iter(requests.get, None) if request is None else request, timeout=timeout, metadata=metadata), requests, self._watchdog)
 
+    def pipe(self, metadata: Metadata, listener: Listener, is_solo: bool) -> Pipe:
+        if not is_solo:
+            return pipe_threads.Shared(self._channel, metadata, listener)
+        try:
+            return pipe_threads.Solo(self._channel, metadata, listener)
+        except (AttributeError, TypeError) as error:
+            self.has_solo_pipes = False
+            raise NotImplementedError from error
+
     def check_health(self, request: bytes, metadata: Metadata) -> _HealthCheck:
         return _HealthCheck(self._channel.unary_unary(HEALTH_CHECK).future(request, metadata=metadata))
 
     def is_connected(self) -> bool:
         try:  # The public API would need a polling thread.
-            return bool(self._channel._channel.check_connectivity_state(False) == grpc.ChannelConnectivity.READY.value[0])
+            return bool(self._channel._channel.check_connectivity_state(False) == _READY)
         except AttributeError:
             return True
 
     def close(self) -> None:
-        self._channel.close()
-        self._watchdog.close()
+        if not sys.is_finalizing():  # With a stream open, gRPC would wait for a thread that no longer runs.
+            self._channel.close()
+            self._watchdog.close()
 
 
 class Threads:
@@ -203,8 +218,8 @@ class Threads:
         fork.check()
 
     def channel(self, target: str, credentials: Any, options: list[Any]) -> _Channel:
-        _adapt_to_gevent()
-        return _Channel(grpc.secure_channel(target, credentials, options) if credentials else grpc.insecure_channel(target, options))
+        has_gevent = _adapt_to_gevent()
+        return _Channel(grpc.secure_channel(target, credentials, options) if credentials else grpc.insecure_channel(target, options), has_gevent)
 
     def monitor(self) -> Monitor:
         return _Monitor()

@@ -50,6 +50,9 @@ class Pages(Resumable):
     async def _next_page(self) -> Any:
         if self._remainder.is_empty or (page := await self._receive()) is None:
             return None
+        self._call.may_batch = False
+        if (stream := self._stream) is not None and stream.is_batched:
+            self._disconnect()
         if self._request.cursor and not page.cursor:  # The node has ignored it. Behind a proxy, the greeting cannot tell.
             self._cursor = b""
             self._disconnect()

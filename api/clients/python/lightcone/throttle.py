@@ -32,7 +32,7 @@ class Slot:
 
 class Throttle:
     def __init__(self, runtime: Runtime, moving_max: int | None = None) -> None:
-        self.bytes = 0
+        self.calls = self.bytes = 0  # in flight
         self.progress_at = 0.0  # when a request last succeeded
         self._runtime, self._moving_max = runtime, moving_max
         self._latency = 0.0  # rises at once, and falls slowly
@@ -42,17 +42,13 @@ class Throttle:
         self._is_ticking = False
         self._lock = threading.RLock()
 
-    @property
-    def calls(self) -> int:
-        return len(self._moving) + len(self._stalled)
-
     def _has_room(self, size: int) -> bool:
-        moving_max = self._moving_max or CALLS_MAX
-        return not self.calls or (len(self._moving) < moving_max and self.calls < WITH_STALLED_MAX and self.bytes + size <= BYTES_MAX)
+        calls, moving_max = self.calls, self._moving_max or CALLS_MAX
+        return not calls or (len(self._moving) < moving_max and calls < WITH_STALLED_MAX and self.bytes + size <= BYTES_MAX)
 
     def _admit(self, slot: Slot) -> Slot:
         slot.began, self._moving[slot] = time.monotonic(), None
-        self.bytes += slot.size
+        self.calls, self.bytes = len(self._moving) + len(self._stalled), self.bytes + slot.size
         return slot
 
     def _wake(self, silent_step: int = 0) -> None:
@@ -90,6 +86,7 @@ class Throttle:
             turn = slot.admitted = Flag(self._runtime.monitor())
             self._waiting[slot] = None
             self._waiting.move_to_end(slot, last=not goes_first)
+            self._wake()
         try:
             while left > 0 and not (is_admitted := await turn.wait(left)):
                 left = 0 if is_strict else self.progress_at + timeout - time.monotonic()
@@ -109,7 +106,9 @@ class Throttle:
             self._waiting.pop(slot, None)
             self._moving.pop(slot, None)
             self._stalled.discard(slot)
-            self._wake()
+            self.calls = len(self._moving) + len(self._stalled)
+            if self._waiting:
+                self._wake()
 
 
 class Throttles:
@@ -119,6 +118,7 @@ class Throttles:
         self.small, self.large, self.locks = Throttle(runtime), Throttle(runtime), Throttle(runtime)
         self.steps = Throttle(runtime)  # of transactions, which may be waiting for one whose function is making another call
         self.transactions = Throttle(runtime, WITH_STALLED_MAX)  # Open ones must leave room for the calls that their functions make.
+        self._by_method = {"Acquire": self.locks, "Transact": self.steps}
 
     @property
     def calls(self) -> int:
@@ -129,4 +129,4 @@ class Throttles:
         return self.small.bytes + self.large.bytes
 
     def of(self, method: str, size: int) -> Throttle:
-        return {"Acquire": self.locks, "Transact": self.steps}.get(method, self.small if size <= SMALL_MAX else self.large)
+        return self._by_method.get(method) or (self.small if size <= SMALL_MAX else self.large)

@@ -91,6 +91,8 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
             result = await call.nodes.runtime.invoke(function, txn)
             if (committed := await attempt.commit(when)) is not None:
                 txn.timestamp = outcome.timestamp_of(call, committed, tested)
+            else:
+                await attempt.abandon()
             return result
         except Exception:
             if attempt.has_merged_reads and isinstance(attempt.failure, ResourceExhausted) and not attempt.is_commit_sent:
@@ -99,6 +101,7 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
             # The function may have caught or wrapped the failure, so the attempt's own record decides.
             error = attempt.failure
             if error is None or not (attempt.is_commit_sent or may_repeat(error)):
+                await attempt.abandon()
                 raise
         finally:
             attempt.close()

@@ -33,7 +33,9 @@ def to_bytes(data: Data, name: str) -> bytes:
 
 
 def to_key(key: Key, name: str = "key") -> bytes:
-    if not isinstance(key, (str, bytes, bytearray, memoryview, tuple)):
+    if isinstance(key, str):
+        return key.encode()
+    if not isinstance(key, (bytes, bytearray, memoryview, tuple)):
         raise TypeError(f"the {name} must be a string, bytes or a tuple, not {type(key).__name__}")
     return to_bytes(pack(key) if isinstance(key, tuple) else key, name)
 

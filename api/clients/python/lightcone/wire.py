@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Single gRPC calls at one node. Each failure leaves here as a LightconeError."""
 import math
-import re
 import sys
 import threading
 import time
@@ -10,12 +9,14 @@ from typing import Any
 
 import grpc
 
-from . import fork, liveness, warn
+from . import batched, fork, liveness, warn
 from . import lightcone_pb2 as pb
+from .batch import Batch
 from .errors import Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
 from .nodes import Link, Nodes
 from .runtime import HEALTH_CHECK, Metadata, Patience, ReadTimeout
-from .throttle import Slot
+from .runtime import Stream as RawStream
+from .throttle import SMALL_MAX, Slot
 
 _MESSAGE_MAX = 17 << 20  # A node's gRPC refuses more without a detail, which would look like a lost answer.
 _SERVICES = {
@@ -28,7 +29,6 @@ _METHODS = {method: (f"/lightcone.v1.{service}/{method}",
             for service, methods in _SERVICES.items() for method in methods} | {"Check": (HEALTH_CHECK, bytes)}
 _OPTIONAL = {"Count", "Hello", "Acquire", "Observe", "Tally", "Amend", *_SERVICES["Admin"]} - {"MapGet"}  # Some releases lack them.
 _PROXY_LIMIT = 1 << 20  # nginx's default. Once a response has begun, it resets the stream instead of sending 413.
-_TOO_LARGE = re.compile(r"(?i)http.*status\D{0,8}413\b")
 _FAILURES = (grpc.RpcError, ReadTimeout, ConnectionAbortedError, ValueError)  # Blocking gRPC raises ValueError on a closed channel.
 
 
@@ -63,7 +63,7 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
         return Unavailable(link.abandoned, address=link.address)
     if code == grpc.StatusCode.UNIMPLEMENTED and method in _OPTIONAL:
         return NotSupported(f"the node does not support {method}; upgrade the cluster", address=link.address)
-    if _TOO_LARGE.search(details or ""):
+    if batched.TOO_LARGE.search(details or ""):
         return ResourceExhausted("a proxy rejected the request as too large (HTTP status 413); raise its limit, such as nginx's client_max_body_size",
                                  address=link.address)
     if isinstance(error, ReadTimeout) or code == grpc.StatusCode.DEADLINE_EXCEEDED:
@@ -87,6 +87,21 @@ async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: 
         answer = await link.channel.unary(path, request, decode, timeout, metadata + link.metadata + nodes.cluster.metadata, patience)
     except _FAILURES as error:
         raise _translate(nodes, link, method, error) from None
+    return _accept(nodes, link, answer, began)
+
+
+async def item(nodes: Nodes, batch: Batch, method: str, request: bytes, timeout: float, silence: Callable[[], float],
+               bounds: tuple[float, float]) -> Any:
+    """Like `unary`, on a Batch stream. `timeout` is for the node. The client's patience lies within the bounds."""
+    link, began = batch.link, time.monotonic()
+    try:
+        answer = await batched.unary(batch, method, request, timeout, _patience(link, silence, bounds[1]), bounds[0])
+    except _FAILURES as error:
+        raise _translate(nodes, link, method, error) from None
+    return _accept(nodes, link, answer, began)
+
+
+def _accept(nodes: Nodes, link: Link, answer: Any, began: float) -> Any:
     link.has_answered, link.progress_at = True, time.monotonic()
     liveness.answered(nodes, link, link.progress_at - began)
     if header := getattr(answer, "header", None):
@@ -97,33 +112,48 @@ async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: 
 class Stream:
     """A call that streams its answers. Without a `request` it streams its requests too. Closing it releases the link."""
 
-    def __init__(self, nodes: Nodes, link: Link, method: str, request: Any, timeout: float | None, metadata: Metadata) -> None:
+    def __init__(self, nodes: Nodes, link: Link, method: str, request: Any, timeout: float | None, metadata: Metadata, may_batch: bool) -> None:
         self.link = link
+        self.is_batched = False  # a scan then has only one page
         self.slot: Slot | None = None  # held until the first response
         self.place: Slot | None = None  # held until `close`
         self._has_responded = False  # to the last `receive`
         self.has_finished = False  # the node responded to a half-close with OK
         self._nodes, self._method = nodes, method
         self._is_half_closed = False
-        self._sent = 0  # bytes
+        self.sent = 0  # bytes
         self._closing = threading.Lock()  # never released, so that only the first `close` has an effect
         path, decode = _METHODS[method]
-        metadata += link.metadata + nodes.cluster.metadata
         try:
-            self._call = link.channel.stream(path, None if request is None else encode(request), decode, timeout, metadata)
+            data = None if request is None else encode(request)
+            nested = self._nest(data, timeout) if may_batch and len(data or b"") <= SMALL_MAX else None
+            self._call = nested or link.channel.stream(path, data, decode, timeout, metadata + link.metadata + nodes.cluster.metadata)
         except BaseException as error:
             nodes.give_back(link)
             if isinstance(error, _FAILURES):
                 raise _translate(nodes, link, method, error) from None
             raise
 
+    def _nest(self, request: bytes | None, timeout: float | None) -> RawStream | None:
+        nested: batched.Steps | batched.FirstPage = batched.Steps(timeout) if request is None else batched.FirstPage(timeout)
+        if (batch := self.link.batcher.join(self._nodes, self.link, nested, self._nodes.throttles.calls, is_unary=False)) is None:
+            return None
+        nested.batch, self.is_batched = batch, True
+        if request is not None:
+            nested.send(request)
+        return nested
+
     def send(self, request: Any) -> None:
         self._call.send(data := encode(request))
-        self._sent += len(data)
+        self.sent += len(data)
 
     def half_close(self) -> None:
         self._is_half_closed = True
         self._call.send(None)
+
+    def buffered(self) -> Any:
+        """Returns a transaction's next response if it arrived with the previous one."""
+        return self._call.responses.popleft() if isinstance(self._call, batched.Steps) and self._call.responses else None
 
     async def receive(self, patience: float, limit: float = 0) -> Any:
         """Returns the next message, or None if the stream ends after a half-close.
@@ -138,8 +168,8 @@ class Stream:
             message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit)))
         except _FAILURES as error:
             failure = _translate(self._nodes, self.link, self._method, error)
-            if self._sent > _PROXY_LIMIT and isinstance(failure, Unavailable) and "RST_STREAM" in failure.message:
-                failure = Unavailable(f"the stream was reset after {self._sent} bytes; a proxy may limit its size, as nginx's "
+            if self.sent > _PROXY_LIMIT and isinstance(failure, Unavailable) and "RST_STREAM" in failure.message:
+                failure = Unavailable(f"the stream was reset after {self.sent} bytes; a proxy may limit its size, as nginx's "
                                       "client_max_body_size does", address=self.link.address)
             raise failure from None
         finally:

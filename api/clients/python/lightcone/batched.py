@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads, commits, scans and transactions as items of a Batch stream. To `wire`, they look and fail like separate gRPC calls."""
+import collections
+import math
+import re
+import threading
+from typing import Any
+
+import grpc
+
+from . import lightcone_pb2 as pb
+from .batch import Batch, Item, varint
+from .errors import LightconeError, Unavailable, from_detail
+from .pipe import CLOSED, Status
+from .runtime import Patience
+
+STEPS_MAX = 64 << 10  # bytes in an item of a transaction, unless it has only one request
+TOO_LARGE = re.compile(r"(?i)http.*status\D{0,8}413\b")
+UNARY = {"Read": ("read", b"\x40\x01\x1a"), "Commit": ("commit", b"\x22")}  # fields of BatchItem; a read also sets `accepts_parts`
+_SCAN, _TRANSACT = b"\x32", b"\x3a"
+
+
+class _Failure(grpc.RpcError):  # type: ignore[misc]
+    def __init__(self, status: Status) -> None:
+        self._status = status
+
+    def code(self) -> grpc.StatusCode:
+        return self._status.code
+
+    def details(self) -> str:
+        return self._status.details
+
+    def trailing_metadata(self) -> Any:
+        return self._status.trailers
+
+
+def _stop_batching(batch: Batch, reason: str) -> LightconeError:
+    batch.link.batcher.is_off = True
+    error = Unavailable(f"the node or a proxy rejected a Batch stream: {reason}", address=batch.link.address)
+    error._action = pb.ACTION_SAME_NODE
+    return error
+
+
+def _response(batch: Batch, item: Item, name: str) -> Any:
+    reply = item.outcome or CLOSED
+    if isinstance(reply, Status):
+        # A proxy's 413 may be due to another item, so it does not prove that this one was not applied.
+        if reply.code == grpc.StatusCode.UNIMPLEMENTED or TOO_LARGE.search(reply.details):
+            raise _stop_batching(batch, reply.details)
+        raise _Failure(reply)
+    if reply.HasField(name):
+        return getattr(reply, name)
+    if not reply.HasField("error"):
+        raise _stop_batching(batch, "the reply does not match the request")
+    if name in ("scan", "transact") and (reply.error.status, reply.error.field) == ("INVALID_ARGUMENT", "request"):
+        raise _stop_batching(batch, reply.error.message)
+    raise from_detail(reply.error, batch.link.address)
+
+
+async def unary(batch: Batch, method: str, request: bytes, timeout: float, patience: Patience, seconds_min: float) -> Any:
+    name, field = UNARY[method]
+    item = batch.expect(patience, seconds_min)
+    try:
+        # The margin lets the node's verdict arrive in time.
+        batch.send(item.tag, field, request, math.ceil(1000 * timeout - 500 if timeout > 5 else 900 * timeout))
+        await batch.pipe.wait(item)
+    except BaseException:
+        batch.drop(item)
+        raise
+    return _response(batch, item, name)
+
+
+class Nested:
+    """A stream within a Batch stream. A canceled `receive` loses nothing."""
+    batch: Batch  # set once this has joined one
+
+    def __init__(self, timeout: float | None) -> None:
+        self._timeout_ms = 0 if timeout is None else math.ceil(1000 * timeout)
+        self._requests: list[bytes] = []  # without a response
+        self._item: Item | None = None
+        self._is_canceled = False
+        self._lock = threading.RLock()  # so that no item follows `cancel`
+
+    def send(self, request: bytes | None) -> None:
+        assert request is not None
+        self._requests.append(request)
+
+    def cancel(self) -> None:
+        with self._lock:
+            self._is_canceled = True
+            try:
+                if (item := self._item) is not None:
+                    self.batch.drop(item)
+                self._abandon()
+            finally:
+                self.batch.leave(self)
+
+    def _abandon(self) -> None:
+        """Tells the node, if it holds anything for this stream."""
+
+    async def _exchange(self, name: str, field: bytes, request: bytes, patience: Patience) -> Any:
+        with self._lock:
+            if self._is_canceled or (self._item is None and self.batch.status is not None):
+                raise ConnectionAbortedError
+            if (item := self._item) is None:
+                item = self._item = self.batch.expect(patience, patience())
+                self.batch.send(item.tag, field, request, self._timeout_ms)
+        await self.batch.pipe.wait(item)
+        self._item = None
+        return _response(self.batch, item, name)
+
+
+class FirstPage(Nested):
+    async def receive(self, patience: Patience) -> Any:
+        return await self._exchange("scan", _SCAN, self._requests[0], patience)
+
+
+class Steps(Nested):
+    """A transaction. Its requests are sent when a response is needed."""
+
+    def __init__(self, timeout: float | None) -> None:
+        super().__init__(timeout)
+        self._id = b""  # the encoded field, while the node may have the transaction
+        self.responses: collections.deque[pb.TransactResponse] = collections.deque()  # received, but not yet returned
+
+    async def receive(self, patience: Patience) -> Any:
+        if not self.responses:
+            self._id = self._id or b"\x08" + varint(next(self.batch.numbers))
+            responses = (await self._exchange("transact", _TRANSACT, self._next_item(), patience)).responses[:]
+            if not responses:
+                raise _stop_batching(self.batch, "the reply is empty")
+            del self._requests[:len(responses)]
+            self.responses.extend(responses)
+            if responses[-1].HasField("committed"):
+                self._id = b""
+        return self.responses.popleft()
+
+    def _next_item(self) -> bytes:
+        fields, size = [self._id], 0
+        for request in self._requests:
+            if size and size + len(request) > STEPS_MAX:
+                break
+            fields += (b"\x12", varint(len(request)), request)
+            size += len(request)
+        return b"".join(fields)
+
+    def _abandon(self) -> None:
+        if self._id and self.batch.status is None:
+            self.batch.send(next(self.batch.numbers), _TRANSACT, self._id)

@@ -1,0 +1,205 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Batch streams in Python, with threads, signals, cancellation, fork, gevent and exit. The conformance suite covers the common rules."""
+import asyncio
+import concurrent.futures
+import os
+import signal
+import subprocess
+import sys
+import textwrap
+import threading
+import unittest
+from unittest import mock
+
+import lightcone
+from cluster import wait
+from job_case import JobCase
+from lightcone import aio
+
+
+def increment(txn):
+    txn.put("n", str(int(txn.get("n") or 0) + 1))
+
+
+class BatchCase(JobCase):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(mock.patch.dict(os.environ, LIGHTCONE_BATCH="always"))
+        self.proxy = self.relay()
+
+    def connect(self):
+        return self.enterContext(lightcone.connect(self.url(self.proxy.address), timeout=120))
+
+    def assert_all_batched(self):
+        self.assertEqual(set(self.proxy.calls) - {"Hello"}, {"Batch"})
+
+
+class SoloTest(BatchCase):
+    def test_threads_get_their_own_replies_while_streams_are_replaced(self):
+        def work(number):
+            key = f"k{number:02}".encode()
+            db.put(key, key)
+            db.transact(lambda txn: txn.put(key, txn.get(key) + b"!"))
+            self.assertEqual((db.get(key), list(db.scan(key))), (key + b"!", [(key, key + b"!")]))
+        db = self.connect()
+        with mock.patch("lightcone.batch._SENT_MAX", 500), concurrent.futures.ThreadPoolExecutor(8) as pool:
+            list(pool.map(work, range(32)))
+        self.assert_all_batched()
+        self.assertGreater(self.proxy.calls["Batch"], 5)
+        wait(lambda: all(it.name != "lightcone-batch" for it in threading.enumerate()), 60, "the end of idle streams")
+
+    def test_an_interrupt_ends_only_its_own_call(self):
+        def interrupt(forward, context):
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+            interrupted.wait(60)
+            return forward()
+
+        def body(txn):
+            attempts.append(txn.get("a"))
+            self.proxy.rules["Batch"] = iter([interrupt])
+            self.assertRaises(KeyboardInterrupt, db.get, "a")
+            interrupted.set()
+            txn.put("b", "1")
+        db, interrupted, attempts = self.connect(), threading.Event(), []
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, signal.default_int_handler))
+        db.transact(body)
+        self.assertEqual((db.get("b"), attempts), (b"1", [None]))
+
+    def test_a_silent_stream_times_out_or_ends_at_close(self):
+        db = self.connect()
+        self.proxy.rules["Batch"] = iter([self.proxy.freezes])
+        with mock.patch("lightcone.call._PATIENCE", 0.2):
+            self.assertEqual(db.increment("c"), 1)
+        self.proxy.rules["Batch"] = iter([self.proxy.freezes] * 100)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            read = pool.submit(db.get, "a")
+            wait(lambda: self.proxy.harms > 1, 60, "the read")
+            db.close()
+            self.assertRaises(lightcone.Cancelled, read.result, 60)
+
+
+class SharedTest(SoloTest):
+    """As with a version of gRPC whose private API has changed."""
+
+    def setUp(self):
+        super().setUp()
+        self.enterContext(mock.patch("lightcone.pipe_threads.Solo", side_effect=AttributeError))
+
+
+class ChoiceTest(BatchCase):
+    def test_a_lone_caller_needs_no_shared_stream(self):
+        with mock.patch("lightcone.pipe_threads.Shared", side_effect=AssertionError):
+            self.connect().transact(increment)
+        self.assert_all_batched()
+
+    def test_locks_traces_and_large_requests_keep_their_own_calls(self):
+        db = self.connect()
+        db.lock("lock", ttl=600).release()
+        db.get("a", traceparent=f"00-{'1' * 32}-{'2' * 16}-01")
+        db.put("a", bytes(5000))
+        db.transact(lambda txn: txn.put("a", bytes(70000)))
+        self.assertNotIn("Batch", self.proxy.calls)
+
+    def test_the_node_chosen_by_spreading_stays_the_first_choice(self):
+        def uses(relay):
+            relay.steps.clear()
+            db.get("a")
+            return any(step.name == "Batch" for step in relay.steps)
+        other = self.relay()
+        self.enterContext(mock.patch.multiple("lightcone.spread", AFTER_CALLS=3, _SLACK=60, _TIMEOUT=60))
+        self.enterContext(mock.patch("lightcone.failback._INTERVAL_MIN", 0.1))
+        self.enterContext(mock.patch("random.SystemRandom.sample", return_value=[other.address]))
+        with lightcone.connect(self.url(self.proxy.address, other.address), timeout=120) as db:
+            wait(lambda: uses(other), 60, "the move")
+            other.rules["Batch"] = iter([other.fails])
+            self.assertTrue(uses(self.proxy))
+            wait(lambda: uses(other), 60, "the return")
+
+
+class AsyncioTest(BatchCase):
+    def test_cancellation_loses_no_row_keeps_no_lock_and_spares_other_calls(self):
+        async def main():
+            async with aio.connect(self.url(self.proxy.address), timeout=600) as db, asyncio.timeout(120):
+                await db.put("a", "1")
+                self.proxy.rules["Batch"] = iter([lambda forward, _: canceled.wait(60) and forward()])
+                rows = db.scan("a")
+                kept, *tasks = map(asyncio.ensure_future, (db.get("a"), db.get("b"), anext(rows), db.transact(lock)))
+                await asyncio.sleep(0.1)
+                for task in tasks:
+                    task.cancel()
+                await asyncio.wait(tasks)
+                canceled.set()
+                self.assertEqual([task.cancelled() for task in tasks], [True] * 3)
+                self.assertEqual((await kept, await anext(rows), await db.transact(lock)), (b"1", (b"a", b"1"), None))
+                self.assertIsNone(self.db.transact(lock))  # This blocks the loop.
+
+        def lock(txn):
+            return txn.get("x", for_update=True)
+        canceled = threading.Event()
+        asyncio.run(main())
+        self.assert_all_batched()
+
+
+class ProcessTest(BatchCase):
+    def check(self, program, output, setup="", **environment):
+        done = subprocess.run([sys.executable, "-c", f"{setup}\nimport asyncio, atexit, os, sys, lightcone.aio\n{textwrap.dedent(program)}"],
+                              env={**os.environ, "LIGHTCONE_URL": self.url(self.proxy.address), **environment}, capture_output=True, text=True,
+                              timeout=120)
+        self.assertEqual((done.returncode, done.stdout.split(), done.stderr), (0, output.split(), ""))
+        self.assertIn("Batch", self.proxy.calls)
+
+    def check_both_pipes(self, program, output, **environment):
+        for setup in ("", "import lightcone; lightcone.batcher._SOLO_MAX = 0"):
+            self.check(program, output, setup, **environment)
+
+    def test_calls_work_during_exit(self):
+        self.check_both_pipes("""
+            class Store:
+                def __init__(self):
+                    self.db = lightcone.connect()
+
+                def __del__(self):
+                    print(self.db.get("a").decode())
+                    self.db.close()
+            store = Store()
+            store.db.put("a", "early")
+            atexit.register(store.db.put, "a", "late")""", "late")
+
+    def test_a_loop_ends_quietly_with_an_open_stream(self):
+        for runner in ("asyncio.run", "asyncio.new_event_loop().run_until_complete"):
+            self.check(f"print({runner}(lightcone.aio.connect().get('a')))", "None")
+        self.check("""
+            loop = asyncio.new_event_loop()
+            print(loop.run_until_complete(lightcone.aio.connect().get("a")))
+            loop.close()""", "None")
+
+    def test_fork(self):
+        program = """
+            def fork():
+                if not os.fork():
+                    try:
+                        with lightcone.connect() as own:
+                            print(own.get("a"))
+                    except lightcone.FailedPrecondition:
+                        print("raises")
+                    sys.exit()
+                assert os.wait()[1] == 0
+            with lightcone.connect() as db:
+                db.get("a")
+                fork()
+                db.get("a")
+            fork()"""
+        self.check_both_pipes(program, "raises None")
+        self.check_both_pipes(program, "raises None", GRPC_ENABLE_FORK_SUPPORT="1")
+
+    def test_gevent(self):
+        self.check("""
+            with lightcone.connect(timeout=120) as db:
+                pool.Pool(20).map(lambda number: db.put(f"k{number}", ""), range(50))
+                print(len(list(db.scan("k"))), db.transact(lambda txn: txn.count("k")))""", "50 50",
+                   "from gevent import monkey, pool; monkey.patch_all()")
+        self.assert_all_batched()
+
+
+if __name__ == "__main__":
+    unittest.main()
