@@ -56,7 +56,7 @@ func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterato
 	}
 	request := &pb.ScanRequest{Start: []byte(r.start), End: []byte(r.end), Limit: o.limit, Reverse: o.reverse, KeysOnly: o.clearing,
 		OneSnapshot: true, Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
-	f, page := newFeed(db.newCall(ctx), "Data/Scan", request), &pb.ScanResponse{More: true}
+	f, page, count := newFeed(db.newCall(ctx), "Data/Scan", request), &pb.ScanResponse{More: true}, uint64(0)
 	return iterate(f.close, func(row *Row) (bool, *Error) {
 		for len(page.Rows) == 0 {
 			if !page.More || !f.next(page) {
@@ -65,7 +65,8 @@ func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterato
 			if len(page.Cursor) == 0 && (page.More || len(request.Cursor) > 0 && f.fresh) {
 				return false, tooOld(f.call.conn.address) // It would repeat rows.
 			}
-			page.More = page.More && !(o.clearing && len(page.Rows) > 0)
+			count += uint64(len(page.Rows)) // The page that reaches the limit may still say More.
+			page.More = page.More && (count == 0 || count != o.limit && !o.clearing)
 			if request.Cursor = page.Cursor; !page.More {
 				f.cancel()
 			}
