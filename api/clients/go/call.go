@@ -33,6 +33,7 @@ type call struct {
 	patience time.Duration
 	hold     time.Duration // how long the node may intentionally delay its response
 	urgent   bool          // does not queue behind other calls
+	alone    bool          // does not share a stream
 	noHome   string        // why the client must not choose a home for this call
 	inDoubt  bool          // an attempt may have been applied
 	conn     *conn         // of the latest attempt
@@ -66,12 +67,20 @@ func (c *call) interrupted() *Error {
 // address sets a data request's keyspace and clock. A home is named by its ID, which survives a
 // rename.
 func (c *call) address(request proto.Message) {
-	m := request.ProtoReflect()
-	fields := m.Descriptor().Fields()
 	name, id := c.db.keyspace, uint32(0)
 	if home := c.db.home.Load(); home != nil && c.noHome == "" {
 		name, id = "", home.KeyspaceId
 	}
+	switch r := request.(type) { // Reflection is too slow for these.
+	case *pb.ReadRequest:
+		r.Keyspace, r.KeyspaceId, r.Hlc = name, id, c.db.latest.Load()
+		return
+	case *pb.CommitRequest:
+		r.Keyspace, r.KeyspaceId, r.Hlc = name, id, c.db.latest.Load()
+		return
+	}
+	m := request.ProtoReflect()
+	fields := m.Descriptor().Fields()
 	m.Set(fields.ByName("keyspace"), protoreflect.ValueOfString(name))
 	m.Set(fields.ByName("keyspace_id"), protoreflect.ValueOfUint32(id))
 	if hlc := fields.ByName("hlc"); hlc != nil {
@@ -116,25 +125,30 @@ func (c *call) once(method string, request, response proto.Message) *Error {
 		queue = c.db.uploads
 	}
 	if !c.urgent {
-		exit, err := queue.enter(c, 1+len(data)/slotBytes)
+		slots, err := queue.enter(c, 1+len(data)/slotBytes, make([]chan struct{}, 0, 1))
 		if err != nil {
 			return err
 		}
-		defer exit()
+		defer queue.exit(slots)
 	}
 	if err := c.connect(); err != nil {
 		return err
 	}
 	defer c.pool.release(c.conn)
-	began := time.Now()
-	if err := c.pool.unary(c.ctx, c.conn, method, data, response, c.limits()); err != nil {
+	began := now()
+	shared, err := c.share(request, data, response, began)
+	if !shared {
+		err = c.pool.unary(c.ctx, c.conn, method, data, response, c.limits())
+	}
+	if err != nil {
 		return err
 	}
-	if time.Since(began) > slowCall+c.hold+2*c.conn.rtt { // A queue is draining, so the others' turn will come.
-		c.conn.markBusy()
+	ended := now()
+	if ended-began > slowCall+c.hold+2*c.conn.rtt { // A queue is draining, so the others' turn will come.
+		c.conn.busyAt.set(ended)
 	}
-	c.conn.served.Store(&began)
-	queue.progress()
+	c.conn.served.set(began)
+	queue.progressAt.set(ended)
 	c.db.note(response)
 	return nil
 }
@@ -146,11 +160,8 @@ func (c *call) connect() (err *Error) {
 	return err
 }
 
-// open starts a stream, which holds its connection until it is canceled.
+// open follows connect. It starts a stream, which holds the connection until it is canceled.
 func (c *call) open(method string) (*stream, *Error) {
-	if err := c.connect(); err != nil {
-		return nil, err
-	}
 	p, conn := c.pool, c.conn
 	s, err := p.open(c.ctx, conn, method)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"sync"
 	"time"
 
 	"lightcone/internal/pb"
@@ -16,10 +17,24 @@ import (
 // TxnID identifies a transaction. A commit is applied at most once under its ID.
 type TxnID [16]byte
 
+// entropy saves system calls. It lasts for one millisecond, so that clones of a virtual machine do
+// not share it.
+var entropy struct {
+	sync.Mutex
+	milli  int64
+	unused []byte
+}
+
 // NewTxnID returns a unique ID. It starts with the time, because ascending IDs are cheaper to store.
 func NewTxnID() (id TxnID) {
-	binary.BigEndian.PutUint64(id[:], uint64(time.Now().UnixMilli())<<16)
-	copy(id[6:], random(10))
+	milli := time.Now().UnixMilli()
+	binary.BigEndian.PutUint64(id[:], uint64(milli)<<16)
+	entropy.Lock()
+	defer entropy.Unlock()
+	if entropy.milli != milli || len(entropy.unused) == 0 {
+		entropy.milli, entropy.unused = milli, random(16*len(id[6:]))
+	}
+	entropy.unused = entropy.unused[copy(id[6:], entropy.unused):]
 	return id
 }
 

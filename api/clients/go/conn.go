@@ -8,11 +8,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 
 	"lightcone/internal/pb"
 )
@@ -21,12 +21,14 @@ const (
 	responseBytesMax = 20 << 20
 	requestBytesMax  = 17 << 20
 	dialTimeout      = 10 * time.Second
+	nearbyDial       = 2 * time.Millisecond
+	nearbyWindow     = 1 << 20 // bytes per stream
 )
 
 // endpoint is one address of a name in the URL.
 type endpoint struct {
 	name, address string
-	rank          int // the name's position in the URL; lower is nearer
+	rank          int // the name's position in the URL, or -1 for the chosen address; lower is preferred
 }
 
 // conn is exactly one TCP connection. gRPC is not allowed to redial, because it could reach a node
@@ -37,15 +39,24 @@ type conn struct {
 	socket *socket
 	config *tls.Config // nil for plaintext
 	token  string
+	region string
 	rtt    time.Duration // of the first Hello; 0 until it has returned
 
 	ctx    context.Context // ends when the connection is closed
 	cancel context.CancelFunc
 	reason atomic.Pointer[string] // why it was closed
 	stale  atomic.Bool            // takes no new calls
-	busyAt atomic.Pointer[time.Time]
-	served atomic.Pointer[time.Time] // when the call that succeeded last was sent
-	users  int                       // guarded by pool.mu
+	busyAt moment
+	served moment // when the call that succeeded last was sent
+	users  int    // guarded by pool.mu
+
+	unbatched atomic.Bool   // an older node has rejected an item
+	txns      atomic.Uint64 // numbers the transactions on Batch streams
+
+	mu       sync.Mutex // guards the rest and all Batch streams, and is taken before pool.mu
+	batch    *batch     // for new calls; may be nil
+	streak   int
+	calledAt instant
 }
 
 // socket counts the bytes that cross a connection, which tells a slow node from a dead one.
@@ -79,24 +90,28 @@ func (c *conn) close(reason string) {
 
 func (c *conn) usable() bool { return !c.stale.Load() && !c.socket.broken.Load() }
 
-func (c *conn) markBusy() {
-	now := time.Now()
-	c.busyAt.Store(&now)
-}
-
 // busy reports whether the connection is working off a backlog, behind which a response may be queued.
-func (c *conn) busy() bool {
-	at := c.busyAt.Load()
-	return at != nil && time.Since(*at) < time.Second
+func (c *conn) busy() bool { return now()-c.busyAt.get() < time.Second }
+
+// queued reports whether the backlog can explain the wait of a call. It cannot once a much later call
+// has succeeded. A call that may be transferring data itself passes 0.
+func (c *conn) queued(sent instant) bool {
+	return c.busy() && (sent == 0 || c.served.get()-sent < overtakeMin)
 }
 
 // connect opens a connection and calls Hello. It returns the connection only on success.
 func (p *pool) connect(ctx context.Context, at endpoint, config *tls.Config, token string) (*conn, *pb.HelloResponse, *Error) {
+	began := now()
 	raw, err := new(net.Dialer).DialContext(ctx, "tcp", at.address)
 	if err != nil {
 		e := nodeError(ErrUnavailable, at.address, "cannot connect: %v", err)
 		e.Reason = reasonUnreachable
 		return nil, nil, e
+	}
+	// To size its windows, gRPC follows each response with a ping. That is not worth it for a nearby node.
+	var options []grpc.DialOption
+	if now()-began < nearbyDial {
+		options = append(options, grpc.WithInitialWindowSize(nearbyWindow), grpc.WithInitialConnWindowSize(responseBytesMax))
 	}
 	c := &conn{endpoint: at, socket: &socket{Conn: raw}, config: config, token: token}
 	transport, authority := net.Conn(c.socket), at.name
@@ -120,20 +135,20 @@ func (p *pool) connect(ctx context.Context, at endpoint, config *tls.Config, tok
 		return transport, nil
 	}
 	// These options exist in every gRPC release since 1.33. TLS is already below gRPC.
-	c.grpc, err = grpc.Dial("passthrough:///"+at.address, grpc.WithInsecure(), grpc.WithContextDialer(dialer), grpc.WithAuthority(authority),
-		grpc.WithDisableRetry(), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(responseBytesMax), grpc.ForceCodec(codec{})))
+	c.grpc, err = grpc.Dial("passthrough:///"+at.address, append(options, grpc.WithInsecure(), grpc.WithContextDialer(dialer), grpc.WithAuthority(authority),
+		grpc.WithDisableRetry(), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(responseBytesMax), grpc.ForceCodec(codec{})))...)
 	if err != nil {
 		raw.Close()
 		return nil, nil, nodeError(ErrUnavailable, at.address, "cannot connect: %v", err)
 	}
 	c.ctx, c.cancel = context.WithCancel(p.ctx)
-	began := time.Now()
+	began = now()
 	hello, failure := p.hello(ctx, c)
 	if failure != nil {
 		c.close(failure.Message)
 		return nil, nil, failure
 	}
-	c.rtt = time.Since(began) + 1 // never 0
+	c.region, c.rtt = hello.Region, now()-began+1 // never 0
 	return c, hello, nil
 }
 
@@ -201,25 +216,4 @@ func (p *pool) dial(ctx context.Context, at endpoint) (*conn, *pb.HelloResponse,
 		return p.connect(ctx, at, nil, "")
 	}
 	return nil, nil, nodeError(ErrUnauthenticated, at.address, "%s", fault)
-}
-
-// codec sends requests that are already encoded, so that an encoding error is never mistaken for a
-// lost request.
-type codec struct{}
-
-func (codec) Name() string                       { return "proto" }
-func (codec) Marshal(v any) ([]byte, error)      { return v.([]byte), nil }
-func (codec) Unmarshal(data []byte, v any) error { return proto.Unmarshal(data, v.(proto.Message)) }
-
-func encode(request proto.Message) ([]byte, *Error) {
-	data, err := proto.Marshal(request)
-	if err != nil {
-		return nil, wrap(ErrInvalidArgument, err)
-	}
-	if len(data) > requestBytesMax {
-		e := invalid("the request has %d bytes; the limit is %d", len(data), requestBytesMax)
-		e.Limit = requestBytesMax
-		return nil, e
-	}
-	return data, nil
 }

@@ -237,6 +237,9 @@ func (c *Consumer) session(call *call) *Error {
 	if _, err := encode(first); err != nil {
 		return err
 	}
+	if err := call.connect(); err != nil {
+		return err
+	}
 	s, err := call.open("Outbox/Subscribe")
 	if err != nil {
 		return err

@@ -30,6 +30,7 @@ const warningsMax = 100 // distinct texts that are logged
 // DB is a handle on one keyspace. It is safe for concurrent use, and one per keyspace is enough.
 type DB struct {
 	keyspace           string
+	batching           string // $LIGHTCONE_BATCH
 	timeout            time.Duration
 	logf               func(format string, args ...any)
 	pool               *pool
@@ -103,6 +104,10 @@ func Open(url string, options ...Option) (*DB, error) {
 	if _, err := millis("the timeout", s.timeout, forever); err != nil {
 		return nil, err
 	}
+	batching := firstOf(os.Getenv("LIGHTCONE_BATCH"), "auto")
+	if batching != "auto" && batching != "always" && batching != "never" {
+		return nil, invalid("LIGHTCONE_BATCH must be auto, always or never, not %q", batching)
+	}
 	p := &pool{names: t.addresses, lookup: net.DefaultResolver.LookupHost, cluster: new(atomic.Pointer[string])}
 	if certs := firstOf(s.certs, t.certs, os.Getenv("LIGHTCONE_CERTS")); certs != "" {
 		if p.credentials, err = newCredentials(certs, firstOf(s.token, os.Getenv("LIGHTCONE_TOKEN"))); err != nil {
@@ -112,7 +117,7 @@ func Open(url string, options ...Option) (*DB, error) {
 		return nil, invalid("a token requires TLS: specify a directory that contains ca.crt")
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	return &DB{keyspace: t.keyspace, timeout: s.timeout, logf: s.logf, pool: p, renewals: p.twin(),
+	return &DB{keyspace: t.keyspace, batching: batching, timeout: s.timeout, logf: s.logf, pool: p, renewals: p.twin(),
 		calls: newGate(stalledMax), txns: newGate(stalledMax), feeds: newGate(stalledMax), uploads: newGate(gateSlots),
 		consumers: map[*Consumer]struct{}{}, warned: map[string]bool{}}, nil
 }

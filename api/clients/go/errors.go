@@ -89,6 +89,13 @@ func (e *Error) retryable() bool { return e.action > pb.Action_ACTION_GIVE_UP }
 
 func (e *Error) inDoubt() bool { return e.action == pb.Action_ACTION_RESOLVE }
 
+// then returns a copy with this action.
+func (e *Error) then(action pb.Action) *Error {
+	other := *e
+	other.action = action
+	return &other
+}
+
 func errorf(s Status, format string, args ...any) *Error {
 	return &Error{Status: s, Message: fmt.Sprintf(format, args...), action: pb.Action_ACTION_GIVE_UP}
 }
@@ -152,8 +159,7 @@ func fromRPC(err error, trailer metadata.MD, address string) *Error {
 		}
 	}
 	s := status.Convert(err)
-	e := nodeError(ErrUnavailable, address, "%s", s.Message())
-	e.action = pb.Action_ACTION_RESOLVE
+	e := nodeError(ErrUnavailable, address, "%s", s.Message()).then(pb.Action_ACTION_RESOLVE)
 	switch {
 	case tooLargeForProxy.MatchString(s.Message()):
 		e.Status, e.action = ErrResourceExhausted, pb.Action_ACTION_GIVE_UP

@@ -52,40 +52,52 @@ func (f *feed) receive(response proto.Message) *Error {
 	if err := f.call.interrupted(); err != nil {
 		return err
 	}
-	opens, isNew := f.call.db.feeds, f.stream == nil
-	if isNew {
-		exit, err := opens.enter(f.call, 1)
-		if err != nil {
-			return err
-		}
-		defer exit()
-		if err := f.open(); err != nil {
-			return err
-		}
+	if f.stream != nil {
+		return f.expect(response)
 	}
-	err := f.stream.expect(response, f.call.limits())
+	opens := f.call.db.feeds
+	slots, err := opens.enter(f.call, 1, nil)
 	if err != nil {
-		f.stream.cancel()
-		f.stream = nil
-	} else if isNew {
+		return err
+	}
+	defer opens.exit(slots)
+	if err = f.open(response); err == nil {
+		f.fresh = true
 		opens.progress()
 	}
 	return err
 }
 
-func (f *feed) open() *Error {
-	f.call.address(f.request)
+// open receives a first message. It leaves no stream if that came through Batch.
+func (f *feed) open(response proto.Message) *Error {
+	c := f.call
+	c.address(f.request)
 	data, err := encode(f.request)
+	if err == nil {
+		err = c.connect()
+	}
 	if err != nil {
 		return err
 	}
-	if f.stream, err = f.call.open(f.method); err != nil {
+	if shared, err := c.share(f.request, data, response, 0); shared {
+		c.pool.release(c.conn)
 		return err
 	}
-	f.stream.send(data, f.call.limits())
+	if f.stream, err = c.open(f.method); err != nil {
+		return err
+	}
+	f.stream.send(data, c.limits())
 	_ = f.stream.grpc.CloseSend()
-	f.fresh = true
-	return nil
+	return f.expect(response)
+}
+
+func (f *feed) expect(response proto.Message) *Error {
+	err := f.stream.expect(response, f.call.limits())
+	if err != nil {
+		f.stream.cancel()
+		f.stream = nil
+	}
+	return err
 }
 
 // close may be called from any goroutine.

@@ -3,7 +3,6 @@
 package lightcone
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -21,50 +20,46 @@ const (
 type gate struct {
 	turn       chan struct{} // held by the first in the queue
 	window     chan struct{} // guarded by turn
-	admittedAt time.Time     // guarded by turn
+	admittedAt instant       // guarded by turn
 	held       atomic.Int64  // slots in all windows
 	heldMax    int64
-	progressAt atomic.Pointer[time.Time]
+	progressAt moment
 }
 
 func newGate(heldMax int64) *gate {
 	return &gate{turn: make(chan struct{}, 1), window: make(chan struct{}, gateSlots), heldMax: heldMax}
 }
 
-func (g *gate) progress() {
-	now := time.Now()
-	g.progressAt.Store(&now)
-}
+func (g *gate) progress() { g.progressAt.set(now()) }
 
-// enter returns a function that frees the slots, and does nothing the second time. While the calls
+// enter returns the window of each slot that it took, appended to an empty slice. While the calls
 // ahead succeed, waiting does not count toward the timeout.
-func (g *gate) enter(c *call, slots int) (exit func(), _ *Error) {
+func (g *gate) enter(c *call, slots int, taken []chan struct{}) ([]chan struct{}, *Error) {
 	if err := g.put(c, func() chan struct{} { return g.turn }, forever); err != nil {
 		return nil, err
 	}
 	defer func() { <-g.turn }()
-	var taken []chan struct{}
-	free := func() {
-		for _, window := range taken {
-			g.held.Add(-1)
-			<-window
-		}
-	}
 	for len(taken) < slots && len(taken) < gateSlots/2 {
 		if err := g.put(c, g.openWindow, stallTime/4); err != nil {
-			free()
+			g.exit(taken)
 			return nil, err
 		}
 		g.held.Add(1)
-		taken, g.admittedAt = append(taken, g.window), time.Now()
+		taken, g.admittedAt = append(taken, g.window), now()
 	}
-	var once sync.Once
-	return func() { once.Do(free) }, nil
+	return taken, nil
+}
+
+func (g *gate) exit(taken []chan struct{}) {
+	for _, window := range taken {
+		g.held.Add(-1)
+		<-window
+	}
 }
 
 // openWindow needs turn. It replaces a window that has stalled.
 func (g *gate) openWindow() chan struct{} {
-	if len(g.window) == gateSlots && time.Since(g.admittedAt) > stallTime && g.held.Load()+gateSlots <= g.heldMax {
+	if len(g.window) == gateSlots && now()-g.admittedAt > stallTime && g.held.Load()+gateSlots <= g.heldMax {
 		g.window = make(chan struct{}, gateSlots)
 	}
 	return g.window
@@ -78,7 +73,7 @@ func (g *gate) put(c *call, places func() chan struct{}, interval time.Duration)
 	default:
 	}
 	for {
-		began, timer, entered := time.Now(), time.NewTimer(shorter(interval, time.Until(c.deadline))), false
+		began, timer, entered := now(), time.NewTimer(shorter(interval, time.Until(c.deadline))), false
 		select {
 		case places() <- struct{}{}:
 			entered = true
@@ -87,8 +82,8 @@ func (g *gate) put(c *call, places func() chan struct{}, interval time.Duration)
 		case <-c.pool.ctx.Done():
 		}
 		timer.Stop()
-		if at := g.progressAt.Load(); at != nil && at.After(began) || c.pool.busy() {
-			c.deadline = c.deadline.Add(time.Since(began))
+		if g.progressAt.get() > began || c.pool.busy() {
+			c.deadline = c.deadline.Add(now() - began)
 		}
 		if entered {
 			return nil

@@ -45,7 +45,7 @@ func (p *pool) supervise(c *conn) {
 func (s *supervisor) sample(uploading bool) {
 	moved := s.conn.socket.read.Load() + s.conn.socket.written.Load()
 	if uploading || moved-s.moved > bulkBytes {
-		s.conn.markBusy()
+		s.conn.busyAt.set(now())
 	}
 	s.moved = moved
 }
@@ -67,8 +67,8 @@ func (s *supervisor) probe() {
 	for sleep(answered.Done(), shorter(grace, probeGrace)) {
 		backlog := c.socket.written.Load() - s.delivered
 		s.sample(backlog > bulkBytes)
-		if now := c.socket.read.Load(); now != read {
-			read, silence = now, 0
+		if total := c.socket.read.Load(); total != read {
+			read, silence = total, 0
 			continue
 		}
 		silence += probeGrace
@@ -93,13 +93,8 @@ func (s *supervisor) probe() {
 func (s *supervisor) findOther(ctx context.Context) *conn {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second+4*s.conn.rtt)
 	defer cancel()
-	endpoints, _ := s.pool.resolve(ctx, s.pool.names)
-	other, serving, _ := s.pool.race(ctx, startAfter(endpoints, s.conn.address), nil)
-	if other != nil && !serving {
-		other.close("it was a probe")
-		return nil
-	}
-	return other
+	endpoints, _ := s.pool.resolve(ctx)
+	return s.pool.findServing(ctx, startAfter(endpoints, s.conn.address))
 }
 
 // checkFrozen abandons the node if another responds while it does not, even on a new connection.

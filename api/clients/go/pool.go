@@ -16,7 +16,6 @@ const (
 	dialStagger      = 250 * time.Millisecond // until the next address is dialed too
 	firstDialStagger = time.Second            // longer, because the first node chooses the cluster
 	searchPause      = 50 * time.Millisecond  // after a search that found no node
-	returnInterval   = 3 * time.Second        // between looks for a nearer node
 	lookupTimeout    = 5 * time.Second
 )
 
@@ -27,6 +26,7 @@ type pool struct {
 	credentials *credentials // nil for plaintext
 	lookup      func(ctx context.Context, host string) ([]string, error)
 	cluster     *atomic.Pointer[string] // the first ID seen, in hex
+	chosen      atomic.Pointer[string]  // the address that spreading has made the first choice
 
 	ctx    context.Context // ends at close
 	cancel context.CancelFunc
@@ -36,7 +36,8 @@ type pool struct {
 	current   *conn
 	left      string  // the address that failed last, which a search tries last
 	searching *search // for a current connection
-	returning bool    // a look for a nearer node is in progress
+	moving    bool    // considerMove is looking for a node
+	calls     int     // on the first node
 	lookedAt  time.Time
 }
 
@@ -86,6 +87,12 @@ func (p *pool) spawnLocked(task func()) bool {
 
 func (p *pool) close() {
 	p.mu.Lock()
+	c := p.current
+	p.mu.Unlock()
+	if c != nil {
+		c.endBatch()
+	}
+	p.mu.Lock()
 	p.cancel()
 	p.mu.Unlock()
 	p.tasks.Wait()
@@ -116,7 +123,7 @@ func (p *pool) take(ctx context.Context, deadline time.Time) (*conn, *Error) {
 		}
 		if c := p.current; c != nil && c.usable() && (c.config == nil || c.config == config) {
 			c.users++
-			p.considerReturn(c)
+			p.considerMove(c)
 			p.mu.Unlock()
 			return c, nil
 		}
@@ -183,7 +190,7 @@ func (p *pool) startSearch() *search {
 	s, left := &search{done: make(chan struct{})}, p.left
 	p.searching = s
 	p.spawnLocked(func() {
-		endpoints, failures := p.resolve(p.ctx, p.names)
+		endpoints, failures := p.resolve(p.ctx)
 		c, _, err := p.race(p.ctx, startAfter(endpoints, left), failures)
 		if err != nil {
 			sleep(p.ctx.Done(), searchPause)
@@ -199,33 +206,13 @@ func (p *pool) startSearch() *search {
 	return s
 }
 
-// considerReturn needs mu. It moves to a node that is listed earlier, once that serves again.
-func (p *pool) considerReturn(from *conn) {
-	if from.rank == 0 || p.returning || time.Since(p.lookedAt) < returnInterval {
-		return
-	}
-	p.returning = p.spawnLocked(func() {
-		endpoints, _ := p.resolve(p.ctx, p.names[:from.rank])
-		c, serving, _ := p.race(p.ctx, endpoints, nil)
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.returning, p.lookedAt = false, time.Now()
-		if serving && p.current == from {
-			p.left = ""
-			p.setCurrent(c)
-		} else if c != nil {
-			c.close("it was a probe")
-		}
-	})
-}
-
-// resolve expands each name to all of its addresses.
-func (p *pool) resolve(ctx context.Context, names []string) (endpoints []endpoint, failures []*Error) {
+// resolve expands each name to all of its addresses, in order of rank.
+func (p *pool) resolve(ctx context.Context) (endpoints []endpoint, failures []*Error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	hosts, errs := make([][]string, len(names)), make([]error, len(names))
+	hosts, errs := make([][]string, len(p.names)), make([]error, len(p.names))
 	var lookups sync.WaitGroup
-	for i, name := range names {
+	for i, name := range p.names {
 		lookups.Add(1)
 		go func(i int, name string) {
 			defer lookups.Done()
@@ -234,13 +221,18 @@ func (p *pool) resolve(ctx context.Context, names []string) (endpoints []endpoin
 		}(i, name)
 	}
 	lookups.Wait()
-	for i, name := range names {
+	for i, name := range p.names {
 		if errs[i] != nil {
 			failures = append(failures, nodeError(ErrUnavailable, name, "%v", errs[i]))
 		}
 		_, port, _ := net.SplitHostPort(name)
 		for _, host := range hosts[i] {
-			endpoints = append(endpoints, endpoint{name, net.JoinHostPort(host, port), i})
+			address := net.JoinHostPort(host, port)
+			if chosen := p.chosen.Load(); chosen != nil && *chosen == address {
+				endpoints = append([]endpoint{{name, address, -1}}, endpoints...)
+			} else {
+				endpoints = append(endpoints, endpoint{name, address, i})
+			}
 		}
 	}
 	return endpoints, failures

@@ -5,6 +5,7 @@ package lightcone
 import (
 	"context"
 	"encoding/json"
+	"sync"
 	"time"
 
 	"lightcone/internal/pb"
@@ -145,18 +146,27 @@ func (db *DB) GetRow(ctx context.Context, key string, options ...ReadOption) (*R
 	return firstRow(db.GetRows(ctx, []string{key}, options...))
 }
 
+// reading is recycled, because allocation is much of the cost of a batched read.
+type reading struct {
+	request  pb.ReadRequest
+	response pb.ReadResponse
+}
+
+var readings = sync.Pool{New: func() any { return new(reading) }}
+
 // GetRows reads up to 1000 keys at one snapshot. The row of a key without a value is nil.
 func (db *DB) GetRows(ctx context.Context, keys []string, options ...ReadOption) ([]*Row, error) {
 	s, err := chooseSnapshot(options)
 	if err != nil || len(keys) == 0 {
 		return nil, public(err)
 	}
-	request := &pb.ReadRequest{Keys: toBytes(keys), Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
-	response := new(pb.ReadResponse)
-	if err := db.newCall(ctx).ask("Data/Read", request, response); err != nil {
+	r := readings.Get().(*reading)
+	defer func() { r.request.Keys, r.response.Rows = nil, nil; readings.Put(r) }()
+	r.request = pb.ReadRequest{Keys: toBytes(keys), Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
+	if err := db.newCall(ctx).ask("Data/Read", &r.request, &r.response); err != nil {
 		return nil, err
 	}
-	return toRows(keys, response.Rows), nil
+	return toRows(keys, r.response.Rows), nil
 }
 
 // Count returns the number of keys in a range, without transferring them.

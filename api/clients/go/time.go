@@ -4,6 +4,7 @@ package lightcone
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -54,6 +55,30 @@ func millis(name string, d, limit time.Duration) (uint64, *Error) {
 		return 0, invalid("%s must be at most %v, not %v", name, limit, d)
 	}
 	return uint64((d + time.Millisecond - 1) / time.Millisecond), nil
+}
+
+// instant is a reading of the monotonic clock, which is cheaper than a time.Time. Zero is long ago.
+type instant = time.Duration
+
+var started = time.Now()
+
+func now() instant { return time.Since(started) + time.Hour }
+
+// moment is an atomic instant.
+type moment struct{ value atomic.Int64 }
+
+func (m *moment) get() instant   { return instant(m.value.Load()) }
+func (m *moment) set(at instant) { m.value.Store(int64(at)) }
+
+// timeLeft returns the time until the context's deadline, in the range of a BatchItem's timeout.
+func timeLeft(ctx context.Context, otherwise time.Duration) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return otherwise
+	} else if left := time.Until(deadline); left > time.Millisecond {
+		return shorter(left, 1<<31*time.Millisecond)
+	}
+	return time.Millisecond
 }
 
 func shorter(a, b time.Duration) time.Duration {

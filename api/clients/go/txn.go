@@ -30,8 +30,8 @@ type Txn struct {
 
 	exchanging sync.Mutex // guards the next four fields, and is taken before mu
 	call       *call
-	stream     *stream
-	retry      []byte // the node's token for the next attempt
+	roundTrip  roundTrip // nil until the first exchange
+	retry      []byte    // the node's token for the next attempt
 	commitSent bool
 
 	mu         sync.Mutex
@@ -51,10 +51,12 @@ type Txn struct {
 // fn returns an error, nothing is written and Transact returns that error.
 func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, error) {
 	c, id := db.newCall(ctx), NewTxnID()
-	exit, refusal := db.txns.enter(c, 1)
+	slots, refusal := db.txns.enter(c, 1, nil)
 	if refusal != nil {
 		return 0, refusal
 	}
+	var once sync.Once
+	exit := func() { once.Do(func() { db.txns.exit(slots) }) }
 	defer exit()
 	var retry []byte
 	for {
@@ -141,7 +143,7 @@ func (t *Txn) fail(err *Error) *Error {
 
 func (t *Txn) commit() (*pb.CommitResponse, *Error) {
 	// If the node is unreachable or rejects a bulk write, the outcome should not be in doubt.
-	if t.stream == nil || t.writeBytes > writeBytesMax {
+	if t.roundTrip == nil || t.writeBytes > writeBytesMax {
 		if _, err := t.exchange(t.call.ctx, nil); err != nil {
 			return nil, err
 		}
@@ -205,34 +207,26 @@ func (t *Txn) exchange(ctx context.Context, last *pb.TransactRequest) (response 
 	if time.Now().After(c.deadline) && !c.db.pool.busy() {
 		return nil, errorf(ErrDeadlineExceeded, "the transaction took longer than its timeout of %v", c.timeout)
 	}
-	if t.stream == nil {
-		if t.stream, err = c.open("Data/Transact"); err != nil {
-			return nil, err
-		}
-		begin := &pb.TransactBegin{TxnId: t.id[:], Retry: t.retry}
-		c.address(begin)
-		requests = append([]*pb.TransactRequest{{Request: &pb.TransactRequest_Begin{Begin: begin}}}, requests...)
-	}
 	if last != nil {
 		requests = append(requests, last)
 	}
-	limits := c.limits()
-	limits.ctx = ctx
-	for _, request := range requests {
-		data, err := encode(request)
-		if err != nil {
+	if t.roundTrip == nil {
+		begin := &pb.TransactBegin{TxnId: t.id[:], Retry: t.retry}
+		c.address(begin)
+		requests = append([]*pb.TransactRequest{{Request: &pb.TransactRequest_Begin{Begin: begin}}}, requests...)
+		if t.roundTrip, err = t.open(requests); err != nil {
 			return nil, err
 		}
-		t.commitSent = request.GetCommit() != nil
-		t.stream.send(data, limits)
 	}
-	for range requests {
-		response = new(pb.TransactResponse)
-		if err = t.stream.expect(response, limits); err == nil && response.GetError() != nil {
-			err = fromDetail(response.GetError(), t.stream.conn.address)
-		}
-		for _, token := range [][]byte{response.GetBegun().GetRetry(), response.GetError().GetRetry()} {
-			if len(token) > 0 {
+	limits := c.limits()
+	for limits.ctx = ctx; len(requests) > 0; {
+		responses, err := t.roundTrip(requests, limits)
+		requests = requests[len(responses):]
+		for _, response = range responses {
+			if response.GetError() != nil {
+				err = fromDetail(response.GetError(), c.conn.address)
+			}
+			if token := append(response.GetBegun().GetRetry(), response.GetError().GetRetry()...); len(token) > 0 {
 				t.retry = token
 			}
 		}

@@ -21,6 +21,8 @@ const (
 	streamWait   = time.Second     // until a connection counts as full
 	overtakeMin  = 2 * time.Second // see queued
 	busyDiscount = 20              // how much slower patience runs out while the connection is busy
+
+	tooSlow = "the node did not respond in time"
 )
 
 // limits says how long to wait for a node.
@@ -28,6 +30,16 @@ type limits struct {
 	patience time.Duration
 	deadline time.Time       // does not apply while the stream is queued
 	ctx      context.Context // optional, in addition to the stream's own
+	spent    time.Duration   // of the patience
+}
+
+// exceeded accounts for one tick of a watchdog.
+func (l *limits) exceeded(tick time.Duration, queued bool) bool {
+	if queued {
+		tick /= busyDiscount
+	}
+	l.spent += tick
+	return l.spent > l.patience || !queued && time.Now().After(l.deadline) || l.ctx != nil && l.ctx.Err() != nil
 }
 
 // stream is one gRPC call of any kind. Its errors have ACTION_RESOLVE if it may have reached the
@@ -37,15 +49,8 @@ type stream struct {
 	grpc    grpc.ClientStream
 	ctx     context.Context
 	cancel  context.CancelFunc
-	stalled atomic.Pointer[Error]
-	sentAt  atomic.Pointer[time.Time] // of a small unary request, until its response begins
-}
-
-// queued reports whether the connection's backlog can explain the wait. It cannot once a much later
-// call has succeeded, unless this one is transferring data itself.
-func (s *stream) queued() bool {
-	sent, served := s.sentAt.Load(), s.conn.served.Load()
-	return s.conn.busy() && (sent == nil || served == nil || served.Sub(*sent) < overtakeMin)
+	stalled atomic.Bool
+	sentAt  moment // of a small unary request, until its response begins
 }
 
 // endOfStream is the result of receive when the node has closed the stream with OK.
@@ -76,15 +81,11 @@ func (p *pool) open(ctx context.Context, c *conn, method string) (*stream, *Erro
 	s.grpc, err = c.grpc.NewStream(s.ctx, bidirectional, "/lightcone.v1."+method)
 	if !full.Stop() {
 		c.stale.Store(true)
-		e := nodeError(ErrUnavailable, c.address, "the connection accepts no more calls")
-		e.action = pb.Action_ACTION_SAME_NODE
-		return nil, e
+		return nil, nodeError(ErrUnavailable, c.address, "the connection accepts no more calls").then(pb.Action_ACTION_SAME_NODE)
 	}
 	if err != nil {
 		s.cancel()
-		e := s.failure(err, nil)
-		e.action = pb.Action_ACTION_NEXT_NODE // Nothing was sent.
-		return nil, e
+		return nil, s.failure(err, nil).then(pb.Action_ACTION_NEXT_NODE) // Nothing was sent.
 	}
 	return s, nil
 }
@@ -96,8 +97,7 @@ func (s *stream) watch(l *limits) (stop func()) {
 	}
 	var mu sync.Mutex
 	var timer *time.Timer
-	var spent time.Duration
-	tick := watchdogTick
+	left, tick := *l, watchdogTick
 	if quiet := shorter(l.patience, time.Until(l.deadline)); l.ctx == nil && quiet > 2*heartbeat {
 		tick = heartbeat * 3 / 4 // Thousands of healthy watches must cost no ticks.
 	}
@@ -109,12 +109,8 @@ func (s *stream) watch(l *limits) (stop func()) {
 		if timer == nil {
 			return
 		}
-		busy := s.queued()
-		if spent += tick / busyDiscount; !busy {
-			spent += tick - tick/busyDiscount
-		}
-		if spent > l.patience || !busy && time.Now().After(l.deadline) || l.ctx != nil && l.ctx.Err() != nil {
-			s.stalled.Store(nodeError(ErrDeadlineExceeded, s.conn.address, "the node did not respond in time"))
+		if left.exceeded(tick, s.conn.queued(s.sentAt.get())) {
+			s.stalled.Store(true)
 			s.cancel()
 			return
 		}
@@ -136,8 +132,8 @@ func (s *stream) failure(err error, trailer metadata.MD) *Error {
 	if e.detail != nil || !e.inDoubt() {
 		return e
 	}
-	if stalled := s.stalled.Load(); stalled != nil {
-		e.Status, e.Message = stalled.Status, stalled.Message
+	if s.stalled.Load() {
+		e.Status, e.Message = ErrDeadlineExceeded, tooSlow
 	} else if reason := s.conn.reason.Load(); reason != nil {
 		e.Status, e.Message = ErrUnavailable, *reason
 	}
@@ -150,7 +146,7 @@ func (s *stream) send(request []byte, l *limits) {
 	_ = s.grpc.SendMsg(request)
 }
 
-func (s *stream) receive(response proto.Message, l *limits) *Error {
+func (s *stream) receive(response any, l *limits) *Error {
 	defer s.watch(l)()
 	switch err := s.grpc.RecvMsg(response); err {
 	case nil:
@@ -163,17 +159,15 @@ func (s *stream) receive(response proto.Message, l *limits) *Error {
 }
 
 // expect is receive where the stream must not end.
-func (s *stream) expect(response proto.Message, l *limits) *Error {
+func (s *stream) expect(response any, l *limits) *Error {
 	err := s.receive(response, l)
 	if err == endOfStream {
-		err = nodeError(err.Status, s.conn.address, "%s", err.Message)
-		err.action = pb.Action_ACTION_RESOLVE
+		err = nodeError(err.Status, s.conn.address, "%s", err.Message).then(pb.Action_ACTION_RESOLVE)
 	}
 	return err
 }
 
-// unary makes one attempt of a call. Every unary request leaves the client here, so this is the
-// place to multiplex them on a connection's Batch stream.
+// unary makes one attempt on a stream of its own.
 func (p *pool) unary(ctx context.Context, c *conn, method string, request []byte, response proto.Message, l *limits) *Error {
 	s, err := p.open(ctx, c, method)
 	if err != nil {
@@ -183,10 +177,10 @@ func (p *pool) unary(ctx context.Context, c *conn, method string, request []byte
 	defer s.watch(l)()
 	s.send(request, nil)
 	_ = s.grpc.CloseSend()
-	if now := time.Now(); len(request) <= slotBytes {
-		s.sentAt.Store(&now)
+	if len(request) <= slotBytes {
+		s.sentAt.set(now())
 		_, _ = s.grpc.Header()
-		s.sentAt.Store(nil)
+		s.sentAt.set(0)
 	}
 	if err := s.expect(response, nil); err != nil {
 		return err

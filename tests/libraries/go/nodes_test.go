@@ -107,6 +107,7 @@ func TestAHomeIsChosenOnce(t *testing.T) {
 
 // Regression: the tail of a burst moves few bytes, so its calls were abandoned while others completed.
 func TestCallsBehindASlowQueueAreNotResent(t *testing.T) {
+	t.Setenv("LIGHTCONE_BATCH", "never")
 	fresh(t)
 	const count = 50
 	var commits atomic.Int32
@@ -200,6 +201,7 @@ func TestALockIsRenewedWhileWatchesFillTheConnections(t *testing.T) {
 
 // Regression: the traffic of other calls kept an attempt waiting for 20 times its patience.
 func TestAStuckCallTimesOutOnABusyConnection(t *testing.T) {
+	t.Setenv("LIGHTCONE_BATCH", "never")
 	fresh(t)
 	db := open(t, proxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
 		stuck := strings.HasSuffix(r.URL.Path, "/Read")
