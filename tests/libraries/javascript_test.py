@@ -31,6 +31,12 @@ class JavaScriptTest(JobCase):
     def test_api(self):
         self.assertRegex(self.node(self.url(), "api.mjs"), r"(?m)^\S+ pass [1-9]")
 
+    def test_batching(self) -> None:
+        self.assertRegex(self.node(self.url(), "batching.mjs"), r"(?m)^\S+ pass [1-9]")
+
+    def test_codec(self) -> None:
+        self.assertRegex(self.node(self.url(), "codec.mjs"), r"(?m)^\S+ pass [1-9]")
+
     def test_idioms(self):
         self.assertRegex(self.node(self.url(), "idioms.mjs"), r"(?m)^\S+ pass [1-9]")
 

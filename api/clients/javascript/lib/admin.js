@@ -38,7 +38,7 @@ async function createKeyspace(call, name, options) {
   if (shards && splits.length > 0) throw new InvalidArgument('createKeyspace takes shards or splits, not both');
   const isCreated = await change(call, 'KeyspaceCreate', request, 'ALREADY_EXISTS');
   const keyspace = await find(call, 'KeyspaceList', {}, ({ keyspaces }) => keyspaces.find((it) => it.name === name && !it.deletion));
-  const actual = { ttlMs: keyspace.ttlMs, replicas: keyspace.policy?.voters || keyspace.replicas };
+  const actual = { ttlMs: String(keyspace.ttlMs), replicas: keyspace.policy?.voters || keyspace.replicas };
   for (const [setting, value] of Object.entries(actual)) {
     if ((request[setting] ?? value) === value) continue;
     throw new FailedPrecondition(`keyspace ${name} exists with ${setting} ${value}, not ${request[setting]}; see \`lightcone keyspace alter\``);

@@ -32,7 +32,7 @@ async function* pages(call, request) {
 async function* letters(call, request) {
   for await (const page of pages(call, request)) {
     for (const { effect: { key, payload, headers }, id, position, timestamp, buried, reason } of page) {
-      yield serializable({ topic: request.topic, key, payload, headers, id, position, timestamp: BigInt(timestamp), deadAt: BigInt(buried), reason });
+      yield serializable({ topic: request.topic, key, payload, headers, id, position, timestamp, deadAt: buried, reason });
     }
   }
 }

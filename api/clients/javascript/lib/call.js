@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One call of the program, over all its tries: the deadline, the pauses, and which errors allow another try.
 'use strict';
+const batched = require('./batch_calls.js');
 const homes = require('./homes.js');
 const wire = require('./wire.js');
 const { sleep } = require('./abort.js');
@@ -39,11 +40,12 @@ class Call {
   isInDoubt = false; // a commit was sent, and may have been applied
   goesFirst = false; // it waits at the head of the queue
   serverWaitMs = 0; // how long the request asks the node to wait
+  mayBatch;
   #headers;
   #link;
   #overtaken; // a timeout while other calls got responses, which is no reason to leave the link
   #failures = 0;
-  #reasons = new Map(); // by address, the latest one last
+  #reasons; // by address, the latest one last
   #patienceMs;
   #deadline;
 
@@ -56,7 +58,8 @@ class Call {
     this.isStrict = isStrict; // the timeout includes the time behind a queue that is moving
     this.isUrgent = isUrgent; // it bypasses the queue, so that a burst cannot cost a lock
     // W3C Trace Context asks to ignore a malformed value, which mostly comes from outside the program.
-    this.#headers = typeof traceparent === 'string' && TRACEPARENT.test(traceparent) ? { traceparent } : {};
+    this.#headers = typeof traceparent === 'string' && TRACEPARENT.test(traceparent) ? { traceparent } : undefined;
+    this.mayBatch = !isUrgent && !this.#headers;
     this.#patienceMs = Math.min(PATIENCE_MS, timeoutMs / 3);
     this.renew();
   }
@@ -64,7 +67,7 @@ class Call {
   // Starts the timeout anew: a stream has made progress.
   renew() {
     this.#deadline = performance.now() + this.timeoutMs;
-    this.#reasons.clear();
+    this.#reasons?.clear();
   }
 
   // Returns a call with a new deadline, and the same settings except for `changes`.
@@ -87,17 +90,17 @@ class Call {
     this.#patienceMs = Math.min(this.timeoutMs, DAY_MS);
   }
 
-  left() {
-    return this.#deadline - performance.now();
+  left(now = performance.now()) {
+    return this.#deadline - now;
   }
 
-  patience() {
-    return Math.max(1, Math.min(this.#patienceMs, this.left()));
+  patience(now = performance.now()) {
+    return Math.max(1, Math.min(this.#patienceMs, this.left(now)));
   }
 
   // Returns how long an attempt may last on a link that makes progress. That leaves time to try another node.
-  limit() {
-    return Math.max(this.patience(), Math.min(this.left() / 2, PATIENCE_MAX_MS));
+  limit(now = performance.now()) {
+    return Math.max(this.patience(now), Math.min(this.left(now) / 2, PATIENCE_MAX_MS));
   }
 
   get isNodeLegacy() {
@@ -105,11 +108,14 @@ class Call {
   }
 
   // Calls `use` with a link to the right cluster. A node that was never reached thus leaves no doubt.
-  async #connected(use) {
+  #connected(use) {
     this.signal?.throwIfAborted();
     const link = this.nodes.link();
     this.#link = link;
-    if (link.isGreeted) return use(link);
+    return link.isGreeted ? use(link) : this.#greeted(link, use);
+  }
+
+  async #greeted(link, use) {
     const hold = { cancel() {} };
     link.calls.add(hold);
     try {
@@ -121,16 +127,22 @@ class Call {
     }
   }
 
+  #sharedStream(link, method, size, now) {
+    return this.mayBatch ? link.batcher.streamFor(this.nodes, link, method, size, now) : undefined;
+  }
+
   async #send(link, method, request) {
     const { throttles } = this.nodes;
+    const began = performance.now();
     const wantedMs = SLOW_METHODS.includes(method) ? DAY_MS : this.#patienceMs + this.serverWaitMs + request.length / BYTES_PER_MS;
-    const aloneMs = Math.max(1, Math.min(wantedMs, this.left())); // A call on its own needs no more time, and gets the node's verdict sooner.
-    const timeoutMs = throttles.calls > 1 ? Math.max(aloneMs, this.limit()) : aloneMs;
+    const aloneMs = Math.max(1, Math.min(wantedMs, this.left(began))); // A call on its own needs no more time, and gets the node's verdict sooner.
+    const timeoutMs = throttles.calls > 1 ? Math.max(aloneMs, this.limit(began)) : aloneMs;
     // HTTP/2 interleaves requests, so none may finish before those that were sent later.
     const silenceMs = timeoutMs > aloneMs && (() => Math.max(aloneMs, this.#patienceMs + throttles.bytes / BYTES_PER_MS));
-    const began = performance.now();
+    const options = { began, timeoutMs, silenceMs, headers: this.#headers, signal: this.signal };
+    const shared = this.#sharedStream(link, method, request.length, began);
     try {
-      return await wire.unary(this.nodes, link, method, request, { timeoutMs, silenceMs, headers: this.#headers, signal: this.signal });
+      return await (shared ? batched.unary(shared, link, method, request, options) : wire.unary(this.nodes, link, method, request, options));
     } catch (error) {
       if (error instanceof DeadlineExceeded && !error.fromNode && link.progressAt > began) this.#overtaken = error;
       const isUnread = isAny(error, ResourceExhausted, NotSupported); // a proxy's 413, or an unknown method
@@ -158,7 +170,7 @@ class Call {
       response = await this.#connected(send);
       return response;
     } finally {
-      slot.leave(response !== undefined && response.token !== '0');
+      slot.leave(response !== undefined && response.token !== 0n);
     }
   }
 
@@ -174,8 +186,8 @@ class Call {
     }
   }
 
-  // Builds the request once the node is known. Without one, the stream is bidirectional.
-  async open(method, build) {
+  // Builds the request once the node is known. Without one, the stream is bidirectional, and starts with about `size` bytes.
+  async open(method, build, size = 0) {
     const { transactions } = this.nodes.throttles;
     const throttle = this.nodes.throttles.of(method, 0);
     const place = method === 'Transact' ? transactions.tryEnter(0) ?? await this.#queue(transactions, 0) : undefined;
@@ -183,9 +195,13 @@ class Call {
     try {
       if (['Transact', 'Scan'].includes(method)) slot = throttle.tryEnter(0) ?? await this.#queue(throttle, 0);
       return await this.#connected((link) => {
-        const timeoutMs = method === 'Transact' && this.left() < DAY_MS ? Math.max(1, this.left()) : Infinity;
-        const options = { timeoutMs, headers: this.#headers, signal: this.signal, slot, place };
-        return new wire.Stream(this.nodes, link, method, build && this.addressed(build()), options);
+        const now = performance.now();
+        const timeoutMs = method === 'Transact' && this.left(now) < DAY_MS ? Math.max(1, this.left(now)) : Infinity;
+        const options = { timeoutMs, headers: this.#headers, signal: this.signal, slot, place, size };
+        const request = build && wire.encode(method, this.addressed(build()));
+        const shared = this.#sharedStream(link, method, request?.length ?? size, now);
+        if (!shared) return new wire.Stream(this.nodes, link, method, request, options);
+        return request ? new batched.FirstPage(shared, link, request, options) : new batched.Steps(shared, link, throttle, options);
       });
     } catch (error) {
       slot?.leave();
@@ -209,6 +225,8 @@ class Call {
   async recover(failure) {
     this.signal?.throwIfAborted();
     if (!mayRepeat(failure)) throw failure;
+    this.mayBatch &&= failure.fromNode; // Sharing may be the cause, as when transactions together exceed a proxy's limit.
+    this.#reasons ??= new Map();
     const cause = failure instanceof Unavailable && !failure.fromNode && this.#link && await this.nodes.examine(this.#link, this.patience());
     this.signal?.throwIfAborted();
     if (wantsFailover(failure) && failure !== this.#overtaken) this.leaveNode();

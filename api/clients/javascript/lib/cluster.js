@@ -19,6 +19,8 @@ async function lookUp(name) {
 class Cluster {
   id = ''; // in hex, of the first cluster that was reached; it never changes
   foreign = new Set(); // addresses that last led to another cluster
+  preferred; // the address that spreading chose, which ranks first
+  #lookups = 0; // in progress
   #resolved;
   #nextLookup; // by name; infinite during a lookup
 
@@ -33,13 +35,13 @@ class Cluster {
   }
 
   get mayHaveSeveral() {
-    return this.addresses.length > 1 || [...this.#nextLookup.values()].includes(Infinity);
+    return this.addresses.length > 1 || this.#lookups > 0;
   }
 
   // Returns the other addresses, in the order of failover.
   others(address) {
     const { addresses } = this;
-    const at = addresses.includes(address) ? addresses.indexOf(address) : this.earlier(address).length;
+    const at = addresses.includes(address) ? addresses.indexOf(address) : this.#listedBefore(address).length;
     return [...addresses.slice(at), ...addresses.slice(0, at)].filter((other) => other !== address);
   }
 
@@ -47,8 +49,14 @@ class Cluster {
     return this.others(address).filter((other) => !this.foreign.has(other));
   }
 
-  // Returns the addresses that the URL lists before this one. Those of one name rank equally.
+  // Returns the addresses that rank before this one.
   earlier(address) {
+    if (!this.addresses.includes(this.preferred)) return this.#listedBefore(address);
+    return address === this.preferred ? [] : [...new Set([this.preferred, ...this.#listedBefore(address)])];
+  }
+
+  // Returns the addresses that the URL lists before this one. Those of one name rank equally.
+  #listedBefore(address) {
     const found = [];
     for (const [name, addresses] of this.#resolved) {
       if (address === name || addresses.includes(address)) break;
@@ -67,7 +75,9 @@ class Cluster {
   async #resolve(name) {
     const old = this.#resolved.get(name);
     this.#nextLookup.set(name, Infinity);
+    this.#lookups += 1;
     const found = await lookUp(name).catch(() => old); // The last answer stands. If there is none, gRPC reports why.
+    this.#lookups -= 1;
     // Resolvers rotate their answers, which would make failover skip addresses.
     this.#resolved.set(name, [...new Set([...old.filter((it) => found.includes(it)), ...found])]);
     this.addresses = [...new Set([...this.#resolved.values()].flat())];

@@ -12,6 +12,7 @@ const lock = require('./lock.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const transaction = require('./transaction.js');
+const { batchMode } = require('./batching.js');
 const { Call, checkCallOptions } = require('./call.js');
 const { clear } = require('./clearing.js');
 const { Cluster } = require('./cluster.js');
@@ -21,10 +22,10 @@ const { InvalidArgument } = require('./errors.js');
 const { toTime } = require('./expiry.js');
 const { Mirror } = require('./mirror.js');
 const { Nodes } = require('./nodes.js');
-const { CALL, checkCallback, checkType, isRecord, optionsOf, pick, toFlag } = require('./options.js');
+const { CALL, NO_OPTIONS, checkCallback, checkType, isRecord, optionsOf, pick, toFlag } = require('./options.js');
 const { PARTIAL, partialOf, partialRows } = require('./partial.js');
 const { RANGE, SCAN, Cursor, isEmpty, rangeOf, rangeOfKey } = require('./range.js');
-const { rowsOf } = require('./row.js');
+const { rowsOf, valuesOf } = require('./row.js');
 const { rows } = require('./scan.js');
 const { parse } = require('./url.js');
 const { toBytes, toKey, toKeys } = require('./values.js');
@@ -39,7 +40,7 @@ const LOCK_METHODS = ['lock', 'campaign', 'leader', 'observe'];
 function whyNoBareName(method, { txnId, atLeast, after }) {
   if (LOCK_METHODS.includes(method)) return homes.NO_LOCKS;
   if (method === 'settle' || txnId !== undefined) return homes.needsFullName('a transaction ID');
-  if (method.startsWith('watch') && after > 1n) return homes.needsFullName('a watch position (after)');
+  if (after !== undefined && method.startsWith('watch') && after > 1n) return homes.needsFullName('a watch position (after)');
   return atLeast ? homes.needsFullName('a session token (atLeast)') : undefined;
 }
 
@@ -73,12 +74,13 @@ class Database {
 
   // Returns the call and the options of a method. `known` lists its own options.
   #call(name, rest, known = []) {
-    const options = checkCallOptions(optionsOf(name, rest, [...known, ...CALL]));
+    const options = rest.length === 0 ? NO_OPTIONS : checkCallOptions(optionsOf(name, rest, [...known, ...CALL]));
     const { timeoutMs = this.#timeoutMs, traceparent, signal } = options;
     const noBareName = whyNoBareName(name, options);
     if (noBareName === homes.NO_LOCKS && this.keyspace.includes('@')) throw homes.refusal(this.keyspace, noBareName);
-    const queueing = { isStrict: options.timeoutMs !== undefined, isUrgent: LOCK_METHODS.includes(name) };
-    return [new Call({ nodes: this.#nodes, keyspace: this.keyspace, timeoutMs, traceparent, signal, noBareName, ...queueing }), options];
+    const isStrict = options.timeoutMs !== undefined;
+    const isUrgent = noBareName === homes.NO_LOCKS;
+    return [new Call({ nodes: this.#nodes, keyspace: this.keyspace, timeoutMs, traceparent, signal, noBareName, isStrict, isUrgent }), options];
   }
 
   async home(...rest) {
@@ -91,41 +93,39 @@ class Database {
     return call.fullName.includes('@') ? call.fullName : undefined;
   }
 
-  #request(fields) {
-    return { keyspace: this.keyspace, hlc: String(this.#nodes.newest), ...fields };
-  }
-
   #readRequest(options, fields) {
-    return this.#request({ ...snapshotOf(options, this.#nodes.newest), ...fields });
+    const hlc = this.#nodes.newest;
+    const { at, atLeast, consistency, maxStalenessUs } = snapshotOf(options, hlc);
+    return Object.assign({ keyspace: this.keyspace, hlc, at, atLeast, consistency, maxStalenessUs }, fields);
   }
 
-  async #read(name, keys, rest) {
+  async #read(name, keys, rest, convert = valuesOf) {
     const [call, options] = this.#call(name, rest, SNAPSHOT);
     const request = this.#readRequest(options, { keys: toKeys(keys) });
     if (keys.length === 0) return [];
     const answer = await call.ask('Read', request);
     this.#nodes.observe(answer.header.certificate.timestamp);
-    return rowsOf(request.keys, answer.rows);
+    return convert(request.keys, answer.rows);
   }
 
   async get(key, ...rest) {
-    return (await this.#read('get', [key], rest))[0]?.value;
+    return (await this.#read('get', [key], rest))[0];
   }
 
   async getJson(key, ...rest) {
-    return json.decode((await this.#read('getJson', [key], rest))[0]?.value, toKey(key));
+    return json.decode((await this.#read('getJson', [key], rest))[0], toKey(key));
   }
 
   async getMany(keys, ...rest) {
-    return (await this.#read('getMany', keys, rest)).map((row) => row?.value);
+    return this.#read('getMany', keys, rest);
   }
 
   async getRow(key, ...rest) {
-    return (await this.#read('getRow', [key], rest))[0];
+    return (await this.#read('getRow', [key], rest, rowsOf))[0];
   }
 
   async getRows(keys, ...rest) {
-    return this.#read('getRows', keys, rest);
+    return this.#read('getRows', keys, rest, rowsOf);
   }
 
   scan(prefix, ...rest) {
@@ -138,7 +138,7 @@ class Database {
     const request = this.#readRequest(options, { keys: toKeys(keys), ...partialOf(call, options) });
     if (keys.length === 0) return [];
     const answer = await call.ask('Read', request);
-    this.#nodes.observe(answer.header.certificate?.timestamp ?? '0');
+    this.#nodes.observe(answer.header.certificate?.timestamp ?? 0n);
     return partialRows(request.keys, answer);
   }
 
@@ -162,8 +162,10 @@ class Database {
     const { txnId, when } = options;
     const id = txnId === undefined ? outcome.newTxnId() : toBytes(txnId, 'txnId');
     if (id.length !== 16) throw new InvalidArgument(`txnId has ${id.length} bytes instead of 16`);
-    const request = this.#request({ txnId: id, mutations: build(pick(options, own)), conditions: mutations.toConditions(when) });
-    if (request.mutations.length + request.conditions.length > 0) return send(call, { ...request, inOrder: request.mutations.length > 1 }, txnId === undefined);
+    const list = build(pick(options, own));
+    const conditions = mutations.toConditions(when);
+    const request = { keyspace: this.keyspace, hlc: this.#nodes.newest, txnId: id, mutations: list, conditions, inOrder: list.length > 1 };
+    if (list.length + conditions.length > 0) return send(call, request, txnId === undefined);
     call.signal?.throwIfAborted();
     this.#nodes.checkOpen();
     return this.#nodes.newest;
@@ -223,7 +225,7 @@ class Database {
     const [call] = this.#call('settle', rest);
     const told = await outcome.settle(call, toBytes(txnId, 'txnId'), toKey(key));
     this.#nodes.observe(told.timestamp);
-    return told.result === outcome.COMMITTED ? BigInt(told.timestamp) : undefined;
+    return told.result === outcome.COMMITTED ? told.timestamp : undefined;
   }
 
   consume(topic, ...rest) {
@@ -321,7 +323,7 @@ class Database {
 async function connect(url = process.env.LIGHTCONE_URL, ...rest) {
   const { timeoutMs = 30000, certs, token } = checkCallOptions(optionsOf('connect', rest, ['timeoutMs', 'certs', 'token']));
   const { addresses, keyspace, tls } = parse(url);
-  return new Database(new Nodes(new Cluster(addresses), credentials.choose(certs || tls, token)), keyspace, timeoutMs);
+  return new Database(new Nodes(new Cluster(addresses), credentials.choose(certs || tls, token), batchMode()), keyspace, timeoutMs);
 }
 
 module.exports = { connect };

@@ -24,7 +24,7 @@ class Effect {
 
   constructor(subscription, lease, overdue = new AbortController()) {
     const { effect: { key, payload, headers }, id, position, timestamp, tries } = lease.delivery;
-    Object.assign(this, { topic: subscription.topic, key: Buffer.from(key), payload, headers, id, position, timestamp: BigInt(timestamp), tries });
+    Object.assign(this, { topic: subscription.topic, key: Buffer.from(key), payload, headers, id, position, timestamp, tries });
     this.#answer = (outcome) => subscription.answer(lease, outcome);
     this.#overdue = overdue;
   }

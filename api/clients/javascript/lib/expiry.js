@@ -18,6 +18,7 @@ function fromDate(date, name) {
 
 // Converts a Date or a timestamp. No Date may become 0 or 1, which have special meanings.
 function toTime(time, name) {
+  if (time === undefined) return '0';
   if (isDate(time) && time.getTime() < 1000) throw new InvalidArgument(`${name} is before 2001`);
   return toTimestamp(isDate(time) ? fromDate(time, name) : time);
 }

@@ -9,11 +9,11 @@ const { serializable } = require('./json.js');
 const POLL_MS = 100; // between reads, with a node that has neither Acquire nor Observe
 const VALUE = /^([0-9a-f]{32})(?: (.*))?$/s;
 
-const leaderOf = (holder) => (holder ? serializable({ owner: holder.owner, text: String(holder.text), expiresAt: BigInt(holder.expiresAt) }) : undefined);
+const leaderOf = (holder) => (holder ? serializable({ owner: holder.owner, text: String(holder.text), expiresAt: holder.expiresAt }) : undefined);
 
 async function read(call, key) {
   call.renew();
-  const { header, rows: [row] } = await call.ask('Read', { keyspace: call.keyspace, keys: [key], hlc: String(call.nodes.newest) });
+  const { header, rows: [row] } = await call.ask('Read', { keyspace: call.keyspace, keys: [key], hlc: call.nodes.newest });
   call.nodes.observe(header.certificate.timestamp);
   if (!row.found) return undefined;
   const [, owner, text = ''] = VALUE.exec(String(row.value)) ?? [];
@@ -25,10 +25,10 @@ async function* streamed(call, key) {
   for (;;) {
     let stream;
     try {
-      stream = await call.open('Observe', () => ({ keyspace: call.keyspace, key, hlc: String(call.nodes.newest) }));
+      stream = await call.open('Observe', () => ({ keyspace: call.keyspace, key, hlc: call.nodes.newest }));
       for (;;) {
         const { header, holder } = await stream.receive(call.patience() + HEARTBEAT_MS);
-        call.nodes.observe(header?.certificate?.timestamp ?? '0');
+        call.nodes.observe(header?.certificate?.timestamp ?? 0n);
         yield leaderOf(holder);
         call.renew();
       }

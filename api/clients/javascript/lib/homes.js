@@ -11,7 +11,7 @@ const TYPES = {
 };
 
 function othersOf(values) {
-  return values?.length > 0 ? values.map(({ value, type, home, timestamp }) => serializable({ value, type: TYPES[type], home, timestamp: BigInt(timestamp) })) : NONE;
+  return values?.length > 0 ? values.map(({ value, type, home, timestamp }) => serializable({ value, type: TYPES[type], home, timestamp })) : NONE;
 }
 
 const needsFullName = (what) => `${what} is valid in one home only, so use that home's full name`;

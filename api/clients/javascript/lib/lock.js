@@ -93,7 +93,7 @@ class Lock {
 
   #commit(mutation, condition, options, txnId = outcome.newTxnId()) {
     const { keyspace, nodes } = this.#call;
-    const request = { keyspace, txnId, mutations: [mutation], conditions: [condition], hlc: String(nodes.newest) };
+    const request = { keyspace, txnId, mutations: [mutation], conditions: [condition], hlc: nodes.newest };
     return outcome.commit(this.#call.sequel(options), request, false);
   }
 
@@ -117,9 +117,9 @@ class Lock {
     const owner = Buffer.from(this.owner.slice(0, -MARK.length), 'hex');
     const request = { keyspace: call.keyspace, key: this.key, owner, text: Buffer.from(this.#text), ttlMs: Math.ceil(this.#ttlMs), waitMs, txnId };
     call.serverWaitMs = waitMs;
-    const response = await call.ask('Acquire', { ...request, hlc: String(call.nodes.newest) });
+    const response = await call.ask('Acquire', { ...request, hlc: call.nodes.newest });
     call.nodes.observe(response.token);
-    this.token = BigInt(response.token);
+    this.token = response.token;
     return holder.leaderOf(response.holder);
   }
 

@@ -178,7 +178,7 @@ class Mirror {
   // The watch may start before an acknowledged write, so the scan takes its own, later snapshot.
   async #load(start) {
     const table = new Table();
-    const request = { keyspace: this.#call.keyspace, at: '0', atLeast: String(start), hlc: String(this.#call.nodes.newest) };
+    const request = { keyspace: this.#call.keyspace, at: '0', atLeast: String(start), hlc: this.#call.nodes.newest };
     for await (const row of rows(this.#call.sequel(), new Cursor('', this.#range), request)) table.apply(row);
     table.timestamp = BigInt(request.at);
     return table;

@@ -113,7 +113,7 @@ const isOneOf = (names) => (fields) => fields.length === 1 && names.includes(fie
 
 const toMutations = (items) => toList(items, isOneOf(KINDS), 'commit expects an array of mutations, such as [put(key, value)]');
 
-const toConditions = (items) => toList(items ?? [], isOneOf(TESTS), '`when` must be an array of conditions, such as [absent(key)]');
+const toConditions = (items) => (items == null ? [] : toList(items, isOneOf(TESTS), '`when` must be an array of conditions, such as [absent(key)]'));
 
 // Returns the key of a mutation, or the start of its range.
 function keyOf(mutation) {

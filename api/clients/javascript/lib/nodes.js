@@ -4,12 +4,15 @@
 const grpc = require('@grpc/grpc-js');
 const liveness = require('./liveness.js');
 const probe = require('./probe.js');
+const spreading = require('./spreading.js');
+const { Batcher } = require('./batching.js');
 const { HOST } = require('./credentials.js');
 const { Cancelled } = require('./errors.js');
 const { Failback } = require('./failback.js');
 const { secureCredentials } = require('./handshake.js');
 const { Throttles } = require('./throttle.js');
 
+const SPREAD_CALLS = 1000; // A client that makes fewer adds little load, and opens no second connection.
 const OPTIONS = {
   'grpc.max_receive_message_length': 20 << 20,
   'grpc.use_local_subchannel_pool': 1, // A new channel dials at once, whatever befell the one before.
@@ -18,11 +21,12 @@ const OPTIONS = {
 };
 
 // Returns a connection to one node; without files a plain one.
-function makeLink(address, files, token) {
+function makeLink(address, files, token, batchMode) {
   const shown = files ? secureCredentials(files.context) : grpc.credentials.createInsecure();
   const client = new grpc.Client(`dns:///${address}`, shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
   const state = {
     calls: new Set(),
+    batcher: new Batcher(batchMode),
     hasAnswered: false,
     answers: 0,
     progressAt: -Infinity, // when the last response to a request arrived; heartbeats do not count
@@ -46,20 +50,24 @@ class Nodes {
   homes = new Map(); // by bare name; an entry never changes
   throttles = new Throttles();
   #credentials;
+  #batchMode;
+  #callsUntilSpread = SPREAD_CALLS;
   #address; // of the present or next link
   #failback = new Failback();
   #present;
   #links = new Set();
 
-  constructor(cluster, credentials) {
+  constructor(cluster, credentials, batchMode) {
     this.cluster = cluster;
     [this.#address] = cluster.addresses;
     this.#credentials = credentials;
+    this.#batchMode = batchMode;
   }
 
   // Returns an independent connection that starts at the current address.
   clone() {
-    const other = new Nodes(this.cluster, this.#credentials);
+    const other = new Nodes(this.cluster, this.#credentials, this.#batchMode);
+    other.#callsUntilSpread = Infinity;
     other.#address = this.#address;
     other.roundTripsMs = this.roundTripsMs;
     other.homes = this.homes;
@@ -67,7 +75,7 @@ class Nodes {
   }
 
   observe(timestamp) {
-    if (BigInt(timestamp) > this.newest) this.newest = BigInt(timestamp);
+    if (timestamp > this.newest) this.newest = timestamp;
   }
 
   checkOpen() {
@@ -83,8 +91,26 @@ class Nodes {
     if (!link || (link.files && link.files !== files) || (link.isGreeted && !isConnected(link))) this.#dial(files);
     if (!this.#present.isGreeted) this.cluster.refresh();
     if (this.#failback.startsProbe(performance.now())) this.#failBack(this.#present);
+    this.#callsUntilSpread -= 1;
+    if (this.#callsUntilSpread === 0) this.#spread(this.#present, files);
     liveness.monitor(this, this.#present);
     return this.#present;
+  }
+
+  // Moves to a link that is already connected, so that no call waits. After a failover, the current node says nothing about what is near.
+  async #spread(link, files) {
+    const { cluster } = this;
+    const isReady = link.isGreeted && !link.isLegacy && cluster.addresses.length > 1 && cluster.earlier(link.address).length === 0;
+    const chosen = isReady ? await spreading.choose(this, link, (address) => makeLink(address, files, this.#credentials?.token, this.#batchMode)) : undefined;
+    if (!isReady || link !== this.#present) {
+      this.#callsUntilSpread = SPREAD_CALLS;
+      chosen?.client.close();
+    } else if (chosen) {
+      chosen.isGreeted = true;
+      [this.#present, this.#address, cluster.preferred] = [chosen, chosen.address, chosen.address];
+      this.#links.add(chosen);
+      this.release(link);
+    }
   }
 
   async #failBack(link) {
@@ -96,13 +122,13 @@ class Nodes {
 
   // Returns a link to another node, with the same certificates and no token.
   sibling(link, address) {
-    return makeLink(address, link.files, '');
+    return makeLink(address, link.files, '', 'never');
   }
 
   // Replaces the present link, at the present address.
   #dial(files) {
     const old = this.#present;
-    this.#present = makeLink(this.#address, files, this.#credentials?.token);
+    this.#present = makeLink(this.#address, files, this.#credentials?.token, this.#batchMode);
     this.#links.add(this.#present);
     if (old) this.release(old);
   }

@@ -6,6 +6,7 @@ const { isGeneratorFunction } = require('node:util').types;
 const { InvalidArgument } = require('./errors.js');
 
 const CALL = ['timeoutMs', 'traceparent', 'signal'];
+const NO_OPTIONS = Object.freeze({}); // Most calls have none, and skip the checks.
 
 function kindOf(value) {
   if (value === null) return 'null';
@@ -15,22 +16,24 @@ function kindOf(value) {
 
 const isRecord = (value) => kindOf(value) === 'Object';
 
+const expected = (known) => (known.length > 0 ? `its options are ${known.join(', ')}` : 'it has no options');
+
 // Returns the options of the function `name`. `rest` holds the arguments after its positional ones.
 function optionsOf(name, rest, known = []) {
+  if (rest.length === 0 || rest[0] === NO_OPTIONS) return NO_OPTIONS;
   const isArrayCallback = rest.length === 2 && Number.isInteger(rest[0]) && Array.isArray(rest[1]); // as in keys.map(absent)
   const isSignalListener = typeof rest[0] === 'string' && Object.hasOwn(signals, rest[0]); // as in process.on('SIGTERM', lock.release.bind(lock))
   if (isArrayCallback || isSignalListener || rest[0] instanceof Event) return {};
   const options = rest[0] ?? {};
-  const expected = known.length > 0 ? `its options are ${known.join(', ')}` : 'it has no options';
-  if (rest.slice(1).some((surplus) => surplus !== undefined)) throw new TypeError(`${name} got too many arguments; ${expected}`);
-  if (!isRecord(options)) throw new TypeError(`${name} got an unexpected ${kindOf(options)} argument; ${expected}`);
+  if (rest.slice(1).some((surplus) => surplus !== undefined)) throw new TypeError(`${name} got too many arguments; ${expected(known)}`);
+  if (!isRecord(options)) throw new TypeError(`${name} got an unexpected ${kindOf(options)} argument; ${expected(known)}`);
   for (const option in options) {
-    if (!known.includes(option)) throw new TypeError(`${name} has no option "${option}"; ${expected}`);
+    if (!known.includes(option)) throw new TypeError(`${name} has no option "${option}"; ${expected(known)}`);
   }
   return options;
 }
 
-const pick = (options, names) => Object.fromEntries(names.map((name) => [name, options[name]]));
+const pick = (options, names) => (options === NO_OPTIONS ? options : Object.fromEntries(names.map((name) => [name, options[name]])));
 
 function checkType(value, type, name) {
   if (typeof value !== type) throw new TypeError(`${name} must be a ${type}, not ${kindOf(value)}`);
@@ -52,4 +55,4 @@ function toInteger(value, name, min, max = Number.MAX_SAFE_INTEGER) {
   throw new InvalidArgument(`${name} must be an integer ${bounds}, not ${value}`);
 }
 
-module.exports = { CALL, checkCallback, checkType, isRecord, kindOf, optionsOf, pick, toFlag, toInteger };
+module.exports = { CALL, NO_OPTIONS, checkCallback, checkType, isRecord, kindOf, optionsOf, pick, toFlag, toInteger };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Commits, and what became of one whose answer was lost.
 'use strict';
-const { randomBytes } = require('node:crypto');
+const { randomFillSync } = require('node:crypto');
 const warn = require('./warn.js');
 const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
@@ -10,6 +10,11 @@ const { keyOf } = require('./mutations.js');
 
 const COMMITTED = 'COMMIT_RESULT_COMMITTED';
 const ABORTED = 'COMMIT_RESULT_ABORTED';
+const TIME_BYTES = 6; // of a transaction ID
+
+const entropy = Buffer.alloc(640); // Each call for random bytes has a high fixed cost.
+let entropyLeft = 0;
+let entropyMs; // It serves one millisecond only, so that clones of a virtual machine do not share it.
 
 // Returns the key whose shard keeps the outcome: the first one written, else that of the first effect, else the first one tested.
 function homeOf(mutations, conditions) {
@@ -39,7 +44,7 @@ async function settle(call, txnId, key) {
 // Settles a commit that is in doubt, within a timeout of its own.
 // Its `request` returns the whole outcome. TxnStatus also works with released nodes, and if the request itself cannot get through.
 async function resolve(call, txnId, key, request) {
-  const sequel = Object.assign(call.sequel(), { goesFirst: true });
+  const sequel = Object.assign(call.sequel(), { goesFirst: true, mayBatch: false });
   const whole = request && !call.isNodeLegacy
     && await sequel.once('Commit', wire.encode('Commit', sequel.addressed({ ...request, settle: true }))).catch(() => {});
   return whole || settle(sequel, txnId, key).catch((error) => { throw unknown(call, txnId, key, error); });
@@ -50,9 +55,9 @@ function withoutDoubt(error) {
   return error instanceof UnknownOutcome ? new DeadlineExceeded('the commit timed out and was aborted', { address: error.address }) : error;
 }
 
-function conditionFailed({ failedCondition: position, failedKey, stockElsewhere = '0' }, { conditions = [], mutations = [] } = {}) {
-  const shortage = stockElsewhere === '0' ? '' : `this home's share of the stock is too small, and it could not borrow enough; other homes hold ${stockElsewhere}`;
-  const failed = (key, what) => new ConditionFailed(`"${key}": ${shortage || what}`, { key, stockElsewhere: BigInt(stockElsewhere) });
+function conditionFailed({ failedCondition: position, failedKey, stockElsewhere = 0n }, { conditions = [], mutations = [] } = {}) {
+  const shortage = stockElsewhere === 0n ? '' : `this home's share of the stock is too small, and it could not borrow enough; other homes hold ${stockElsewhere}`;
+  const failed = (key, what) => new ConditionFailed(`"${key}": ${shortage || what}`, { key, stockElsewhere });
   if (position < conditions.length) return failed(conditions[position].key, 'the condition does not hold');
   const mutation = mutations[position - conditions.length];
   if (mutation) return failed(failedKey?.length > 0 ? failedKey : keyOf(mutation), mutation.consume ? 'the outbox message was already consumed' : 'the counter would go out of bounds');
@@ -63,7 +68,7 @@ function conditionFailed({ failedCondition: position, failedKey, stockElsewhere 
 // Returns the timestamp of what was committed, or throws why it was not.
 function timestampOf(call, outcome, request) {
   call.nodes.observe(outcome.timestamp);
-  if (outcome.result === COMMITTED) return BigInt(outcome.timestamp);
+  if (outcome.result === COMMITTED) return outcome.timestamp;
   if (outcome.result === 'COMMIT_RESULT_CONDITION_FAILED') throw conditionFailed(outcome, request);
   throw new FailedPrecondition('the commit was rejected: a key holds a value of another type, or a range delete covers too many keys');
 }
@@ -96,13 +101,19 @@ async function increment(call, request, maySettle) {
   };
   // TxnStatus returns no values. Resending the commit returns them without applying it again.
   const { counters: [counter] } = outcome.counters ? outcome : await call.sequel().ask('Commit', request).catch(lost);
-  return counter ? BigInt(counter.value) : lost();
+  return counter ? counter.value : lost();
 }
 
 // Starts with the time, because nodes store outcomes in ID order. A wrong clock only makes that slower.
 function newTxnId() {
-  const id = randomBytes(16);
-  id.writeUIntBE(Math.abs(Date.now()) % 2 ** 48, 0, 6);
+  const id = Buffer.alloc(16);
+  const now = Date.now();
+  if (now !== entropyMs) [entropyMs, entropyLeft] = [now, 0];
+  for (let i = TIME_BYTES; i < id.length; i += 1) {
+    entropyLeft = (entropyLeft || randomFillSync(entropy).length) - 1;
+    id[i] = entropy[entropyLeft];
+  }
+  id.writeUIntBE(Math.abs(now) % 2 ** 48, 0, TIME_BYTES);
   return id;
 }
 

@@ -8,16 +8,22 @@ const { optionsOf } = require('./options.js');
 const { toBytes } = require('./values.js');
 
 function fieldsOf(key, { value, expiresAt, version, others }) {
-  return { key, value, expiresAt: BigInt(expiresAt), version: BigInt(version), others: othersOf(others) };
+  return { key, value, expiresAt, version, others: othersOf(others) };
 }
 
 const rowsOf = (keys, rows) => rows.map((row, i) => (row.found ? serializable(fieldsOf(keys[i], row)) : undefined));
 
+const valuesOf = (keys, rows) => rows.map((row) => (row.found ? row.value : undefined));
+
 // The fields are not enumerable, so that the pair compares and prints as [key, value].
-function pairOf(row) {
-  const pair = [row.key, row.value];
-  for (const [name, value] of Object.entries(fieldsOf(row.key, row))) Object.defineProperty(pair, name, { value });
-  return pair;
+// A subclass with getters would be far cheaper, but deepStrictEqual would tell it from an array.
+function pairOf({ key, value, expiresAt, version, others }) {
+  const pair = [key, value];
+  Object.defineProperty(pair, 'key', { value: key });
+  Object.defineProperty(pair, 'value', { value });
+  Object.defineProperty(pair, 'expiresAt', { value: expiresAt });
+  Object.defineProperty(pair, 'version', { value: version });
+  return Object.defineProperty(pair, 'others', { value: othersOf(others) });
 }
 
 function elements(value = '', ...surplus) {
@@ -34,4 +40,4 @@ function elements(value = '', ...surplus) {
   return found;
 }
 
-module.exports = { rowsOf, pairOf, elements };
+module.exports = { rowsOf, valuesOf, pairOf, elements };

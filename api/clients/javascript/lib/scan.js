@@ -13,7 +13,7 @@ async function* pages(call, cursor, request) {
   function resume() {
     isResumed = token?.length > 0;
     if (isResumed) return { ...sent, cursor: token, partialToken: request.partialToken };
-    sent = { ...request, ...cursor.range, limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true };
+    sent = Object.assign({ limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true }, request, cursor.range);
     return sent;
   }
   call.signal?.throwIfAborted();
@@ -24,14 +24,16 @@ async function* pages(call, cursor, request) {
       stream = await call.open('Scan', resume);
       while (!cursor.isDone) {
         const page = await stream.receive(call.patience(), call.limit());
+        call.mayBatch = false; // Later pages need the flow control of a stream of their own.
         token = page.cursor;
         if (isResumed && token.length === 0) break; // The node has ignored it. Behind a proxy, the greeting cannot tell.
         cursor.advance(page.rows.length, page);
-        if (request.at === '0') request.at = page.header.certificate?.timestamp ?? '0';
-        call.nodes.observe(request.at);
+        if (request.at === '0') request.at = page.header.certificate?.timestamp || '0';
+        call.nodes.observe(BigInt(request.at));
         if (page.partialToken?.length > 0) request.partialToken = page.partialToken;
         yield page;
         call.renew();
+        if (stream.isSinglePage) break;
       }
     } catch (error) {
       await call.recover(error);
@@ -41,14 +43,57 @@ async function* pages(call, cursor, request) {
   }
 }
 
-async function* rows(call, cursor, request) {
-  for await (const page of pages(call, cursor, request)) {
-    if (page.missing) yield new Missing(page.missing);
-    for (const row of page.rows) {
-      call.signal?.throwIfAborted();
-      yield pairOf(row);
+// An async generator with a shortcut: within a page, `next` does not resume it, which would cost three times as much.
+class Rows {
+  #generator;
+  #signal;
+  #page = [];
+  #index = 0;
+  #requests = 0; // that the generator is working on; the shortcut must not overtake them
+
+  constructor(call, cursor, request) {
+    this.#signal = call.signal;
+    this.#generator = this.#generate(pages(call, cursor, request));
+  }
+
+  async* #generate(source) {
+    try {
+      for await (const page of source) {
+        if (page.missing) yield new Missing(page.missing);
+        for (this.#page = page.rows, this.#index = 0; this.#index < this.#page.length;) {
+          this.#signal?.throwIfAborted();
+          yield pairOf(this.#page.at(this.#index++));
+        }
+      }
+    } finally {
+      this.#page = [];
     }
   }
+
+  async #resume(method, argument) {
+    this.#requests += 1;
+    try {
+      return await this.#generator[method](argument);
+    } finally {
+      this.#requests -= 1;
+    }
+  }
+
+  next() {
+    if (this.#requests > 0 || this.#index >= this.#page.length || this.#signal?.aborted) return this.#resume('next');
+    return Promise.resolve({ value: pairOf(this.#page.at(this.#index++)), done: false });
+  }
+
+  return(value) {
+    return this.#resume('return', value);
+  }
+
+  throw(error) {
+    return this.#resume('throw', error);
+  }
 }
+Object.setPrototypeOf(Rows.prototype, Object.getPrototypeOf(pages.prototype));
+
+const rows = (call, cursor, request) => new Rows(call, cursor, request);
 
 module.exports = { pages, rows };

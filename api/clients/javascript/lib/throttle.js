@@ -78,6 +78,7 @@ class Throttle {
       this.#latencyMs = Math.max(this.progressAt - slot.began, this.#latencyMs * DECAY);
     }
     if (this.#moving.delete(slot) || this.#stalled.delete(slot)) this.bytes -= slot.size;
+    if (!this.#ticker && this.#moving.size < this.#movingMax / 2) return; // Nothing waits, or is about to.
     this.#first.delete(slot);
     this.#waiting.delete(slot);
     this.#wake();

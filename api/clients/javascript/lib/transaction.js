@@ -5,11 +5,12 @@ const json = require('./json.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const warn = require('./warn.js');
+const wire = require('./wire.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
 const { AbortedRetry, DeadlineExceeded, FailedPrecondition, ResourceExhausted, fromDetail, retryOf } = require('./errors.js');
 const { optionsOf, toFlag } = require('./options.js');
 const { Cursor, RANGE, SCAN } = require('./range.js');
-const { pairOf, rowsOf } = require('./row.js');
+const { pairOf, rowsOf, valuesOf } = require('./row.js');
 const { toKey, toKeys } = require('./values.js');
 
 const UNSENT_BYTES_MAX = 1 << 20;
@@ -105,9 +106,13 @@ class Attempt {
     return (await responses).get(request);
   }
 
-  async #read(response) {
+  async #read(responses, request) {
     this.#readers += 1;
-    return (await response.finally(() => { this.#readers -= 1; })).rows;
+    try {
+      return (await responses).get(request).rows;
+    } finally {
+      this.#readers -= 1;
+    }
   }
 
   // Merges adjacent reads into one request, because the node handles requests one at a time.
@@ -120,7 +125,7 @@ class Attempt {
     const request = requests.at(-1);
     const offset = request.get.keys.length;
     for (const key of keys) request.get.keys.push(key);
-    return (await this.#read(responses.then((all) => all.get(request)))).rows.slice(offset, offset + keys.length);
+    return (await this.#read(responses, request)).rows.slice(offset, offset + keys.length);
   }
 
   async* scan(cursor) {
@@ -129,7 +134,9 @@ class Attempt {
       const number = this.#scans;
       this.#scans += 1;
       this.#used.set(number, 0);
-      const page = await this.#read(this.#ask({ scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } }));
+      const { requests, responses } = this.#openBatch();
+      requests.push({ scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } });
+      const page = await this.#read(responses, requests.at(-1));
       cursor.advance(page.scanned.length, page);
       for (const row of page.scanned) {
         this.#checkReadable();
@@ -146,10 +153,10 @@ class Attempt {
     if (this.#hasReturned && (this.isCommitSent || !this.#isOver)) this.#checkOpen();
   }
 
-  async #open() {
-    this.#stream = await this.#call.open('Transact');
+  async #open(size) {
+    this.#stream = await this.#call.open('Transact', undefined, size);
     const { txnId, begin, retry } = this.#tries;
-    return { begin: this.#call.addressed({ keyspace: this.#call.keyspace, txnId, begin, retry, hlc: String(this.#call.nodes.newest) }) };
+    return { begin: this.#call.addressed({ keyspace: this.#call.keyspace, txnId, begin, retry, hlc: this.#call.nodes.newest }) };
   }
 
   // Returns the responses by request.
@@ -158,17 +165,22 @@ class Attempt {
     this.#call.signal?.throwIfAborted();
     if (this.failure) throw this.failure;
     if (this.#call.left() <= 0) throw new DeadlineExceeded('the transaction took longer than its timeout');
-    if (!this.#stream) requests.unshift(await this.#open());
+    const encoded = requests.map((request) => wire.encode('Transact', request));
+    if (!this.#stream) {
+      requests.unshift(await this.#open(encoded.reduce((size, data) => size + data.length, 0)));
+      encoded.unshift(wire.encode('Transact', requests[0]));
+    }
     const commits = 'commit' in requests.at(-1);
     if (commits) this.#check();
-    requests.forEach((request) => this.#stream.send(request));
+    for (const data of encoded) this.#stream.write(data);
     this.isCommitSent = commits;
     const responses = new Map();
     for (const request of requests) {
-      const response = await this.#stream.receive(this.#call.patience(), this.#call.limit());
+      const now = performance.now();
+      const response = await this.#stream.receive(this.#call.patience(now), this.#call.limit(now));
       if (response.error) throw fromDetail(response.error, this.#stream.link.address);
       if (response.begun) Object.assign(this.#tries, { begin: this.#tries.begin ?? response.begun.begin, retry: response.begun.retry });
-      this.#call.nodes.observe(response.rows?.snapshot ?? 0);
+      this.#call.nodes.observe(response.rows?.snapshot ?? 0n);
       responses.set(request, response);
     }
     return responses;
@@ -208,30 +220,30 @@ class Transaction {
     this.#attempt = attempt;
   }
 
-  async #read(name, keys, rest) {
+  async #read(name, keys, rest, convert = valuesOf) {
     const forUpdate = toFlag(optionsOf(name, rest, ['forUpdate']).forUpdate, 'forUpdate');
     const wanted = toKeys(keys);
-    return wanted.length === 0 ? [] : rowsOf(wanted, await this.#attempt.get(wanted, forUpdate));
+    return wanted.length === 0 ? [] : convert(wanted, await this.#attempt.get(wanted, forUpdate));
   }
 
   async get(key, ...rest) {
-    return (await this.#read('txn.get', [key], rest))[0]?.value;
+    return (await this.#read('txn.get', [key], rest))[0];
   }
 
   async getJson(key, ...rest) {
-    return json.decode((await this.#read('txn.getJson', [key], rest))[0]?.value, toKey(key));
+    return json.decode((await this.#read('txn.getJson', [key], rest))[0], toKey(key));
   }
 
   async getMany(keys, ...rest) {
-    return (await this.#read('txn.getMany', keys, rest)).map((row) => row?.value);
+    return this.#read('txn.getMany', keys, rest);
   }
 
   async getRow(key, ...rest) {
-    return (await this.#read('txn.getRow', [key], rest))[0];
+    return (await this.#read('txn.getRow', [key], rest, rowsOf))[0];
   }
 
   async getRows(keys, ...rest) {
-    return this.#read('txn.getRows', keys, rest);
+    return this.#read('txn.getRows', keys, rest, rowsOf);
   }
 
   scan(prefix, ...rest) {

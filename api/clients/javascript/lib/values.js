@@ -25,10 +25,10 @@ function toKey(key, name = 'key') {
 
 function toKeys(keys) {
   if (!Array.isArray(keys)) throw new TypeError('the keys must be an array');
-  return Array.from(keys, (key) => toKey(key));
+  return [...keys].map((key) => toKey(key));
 }
 
-// Numbers of 64 bits cross the schema's loader as decimal text.
+// Mutations and conditions hold 64-bit numbers as decimal text, which JSON.stringify accepts.
 function toInt64(number, name) {
   if (typeof number !== 'bigint' && !Number.isSafeInteger(number)) throw new TypeError(`the ${name} must be a safe integer or a BigInt`);
   if (BigInt.asIntN(64, BigInt(number)) !== BigInt(number)) throw new InvalidArgument(`the ${name} does not fit in 64 bits`);

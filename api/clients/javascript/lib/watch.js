@@ -11,8 +11,8 @@ const { optionsOf } = require('./options.js');
 
 // Fields at their defaults are not enumerable, so a plain change compares and prints as its key, value and timestamp.
 function toChange({ key, deleted, value, timestamp, expiresAt, expired, old, others }) {
-  return Object.defineProperties(serializable({ key, value: deleted ? undefined : value, timestamp: BigInt(timestamp) }), {
-    expiresAt: { value: BigInt(expiresAt), enumerable: expiresAt !== '0' },
+  return Object.defineProperties(serializable({ key, value: deleted ? undefined : value, timestamp }), {
+    expiresAt: { value: expiresAt, enumerable: expiresAt !== 0n },
     expired: { value: expired, enumerable: expired },
     others: { value: othersOf(others), enumerable: others.length > 0 },
     oldValue: { value: old?.found ? old.value : undefined, enumerable: Boolean(old?.found) },
@@ -31,8 +31,8 @@ async function* follow(call, request) {
       for (const held = []; ;) { // a part of one timestamp or restore; it comes again after a break
         const message = await stream.receive(call.patience() + HEARTBEAT_MS);
         // Releases up to 0.3 resume by `after` alone.
-        if (message.cursor.length > 0 || BigInt(message.resolved) > resolved) request.cursor = message.cursor;
-        if (BigInt(message.resolved) > resolved) resolved = BigInt(message.resolved);
+        if (message.cursor.length > 0 || message.resolved > resolved) request.cursor = message.cursor;
+        if (message.resolved > resolved) resolved = message.resolved;
         for (const change of message.changes) held.push(toChange(change));
         const end = held.findIndex((change) => change.timestamp > resolved);
         expirations ||= message.expirations;

@@ -2,29 +2,28 @@
 // Single gRPC calls at one node. Each failure leaves here as a LightconeError.
 'use strict';
 const grpc = require('@grpc/grpc-js');
-const protobuf = require('protobufjs');
 const liveness = require('./liveness.js');
-const schema = require('./schema.js');
 const warn = require('./warn.js');
 const { onAbort } = require('./abort.js');
+const { SCHEMA, codecOf } = require('./codec.js');
 const { Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, fromDetail } = require('./errors.js');
 
 const MESSAGE_MAX = 17 << 20; // A node's gRPC refuses more without a detail, which would look like a lost answer.
-const GRACE_MS = 10;
+const GRACE_MS = 10; // After a blocked event loop, timers fire before the messages that arrived meanwhile are read.
 const OPTIONAL = ['Count', 'Hello', 'Acquire', 'Observe', 'Tally', 'Amend']; // Some releases lack them, and some Admin methods.
 const PROXY_LIMIT = 1 << 20; // nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 const TOO_LARGE = /http.*status\D{0,8}413\b/i;
-const SCHEMA = protobuf.parse(schema).root.resolveAll().lookup('lightcone.v1');
+const DETAIL = codecOf('ErrorDetail');
 const same = (bytes) => bytes;
-const decode = (type, bytes) => type.toObject(type.decode(bytes), { longs: String, enums: String, defaults: true, oneofs: true });
 
 const METHODS = { Check: { path: '/grpc.health.v1.Health/Check', responseDeserialize: same } };
 for (const service of ['Data', 'Outbox', 'Admin']) {
-  for (const { name, resolvedRequestType: request, resolvedResponseType: response } of SCHEMA.lookupService(service).methodsArray) {
+  for (const { name, requestType, responseType } of SCHEMA.lookupService(service).methodsArray) {
     METHODS[name] = {
       path: `/lightcone.v1.${service}/${name}`,
-      requestSerialize: (fields) => request.encode(request.fromObject(fields)).finish(),
-      responseDeserialize: (bytes) => decode(response, bytes),
+      isAdmin: service === 'Admin',
+      requestSerialize: codecOf(requestType).encode,
+      responseDeserialize: codecOf(responseType).decode,
     };
   }
 }
@@ -35,7 +34,7 @@ function encode(method, request) {
   return data;
 }
 
-const isAdmin = (method) => METHODS[method].path.includes('.Admin/');
+const isAdmin = (method) => METHODS[method].isAdmin;
 
 const silence = ({ address }) => new DeadlineExceeded('the node did not respond in time', { address });
 
@@ -47,7 +46,7 @@ function watchProgress(link, silenceMs, limitMs, giveUp) {
     const leftMs = Math.min(Math.max(began, link.progressAt) + silenceMs(), began + limitMs) - performance.now();
     if (leftMs > 0) alarm = setTimeout(arm, Math.ceil(leftMs), false);
     else if (isGrace) giveUp();
-    else alarm = setTimeout(arm, GRACE_MS, true); // After a blocked event loop, timers fire before the messages that arrived meanwhile are read.
+    else alarm = setTimeout(arm, GRACE_MS, true);
   }
   arm(false);
   return () => clearTimeout(alarm);
@@ -56,7 +55,7 @@ function watchProgress(link, silenceMs, limitMs, giveUp) {
 function translate(nodes, link, method, error, signal) {
   const [detail] = error.metadata?.get('lightcone-error-bin') ?? [];
   if (detail) {
-    const fields = decode(SCHEMA.lookupType('ErrorDetail'), detail);
+    const fields = DETAIL.decode(detail);
     // A node cannot know that this package repeats only idempotent changes.
     if ((isAdmin(method) || method === 'Amend') && fields.action === 'ACTION_GIVE_UP') delete fields.action;
     const told = fromDetail(fields, link.address);
@@ -115,6 +114,10 @@ async function unary(nodes, link, method, request, options) {
   }
 }
 
+function duplex(nodes, link, method, options) {
+  return link.client.makeBidiStreamRequest(METHODS[method].path, same, METHODS[method].responseDeserialize, ...settings(nodes, link, options));
+}
+
 // A call that streams its answers. Without a `request` it streams its requests too.
 class Stream {
   isComplete = false; // the node closed it with OK
@@ -138,8 +141,8 @@ class Stream {
     this.#slot = options.slot;
     this.#place = options.place;
     this.#call = request
-      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, encode(method, request), ...settings(nodes, link, options))
-      : link.client.makeBidiStreamRequest(name, same, responseDeserialize, ...settings(nodes, link, options));
+      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, request, ...settings(nodes, link, options))
+      : duplex(nodes, link, method, options);
     // grpc-js emits an error without destroying the stream, so it would miss an iterator that has not begun.
     this.#call.on('error', (error) => this.#call.destroy(error));
     this.#messages = this.#call[Symbol.asyncIterator]();
@@ -150,7 +153,10 @@ class Stream {
   }
 
   send(request) {
-    const data = encode(this.#method, request);
+    this.write(encode(this.#method, request));
+  }
+
+  write(data) {
     if (this.#call.writable) this.#call.write(data);
     this.#sent += data.length;
   }
@@ -198,4 +204,4 @@ class Stream {
   }
 }
 
-module.exports = { encode, isAdmin, unary, Stream };
+module.exports = { GRACE_MS, duplex, encode, isAdmin, silence, translate, unary, Stream };

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads, commits, scans and transactions as items of a Batch stream. They behave like their counterparts in `wire`.
+'use strict';
+const warn = require('./warn.js');
+const { onAbort } = require('./abort.js');
+const { newItem } = require('./batch_stream.js');
+const { fromDetail } = require('./errors.js');
+
+const STEP_REQUESTS = 64; // A node answers no more per item.
+const STEP_BYTES = 1 << 20; // Only a single request can be larger.
+const MARGIN_MIN_MS = 2;
+const MARGIN_MAX_MS = 500;
+
+// Leaves time for the node's verdict to arrive, as the node does for a call of its own.
+const withMargin = (ms) => Math.ceil(ms - Math.min(Math.max(ms / 10, MARGIN_MIN_MS), MARGIN_MAX_MS, ms / 2));
+
+async function unary(stream, link, method, request, options) {
+  const item = newItem(withMargin(options.timeoutMs));
+  item.acceptsParts = method === 'Read';
+  if (method === 'Read') item.read = request;
+  else item.commit = request;
+  const { error, read, commit } = await stream.ask(item, request.length, options);
+  if (error) throw fromDetail(error, link.address);
+  if (read) warn.fromNode(read);
+  return read ?? commit;
+}
+
+const waiting = (patienceMs, limitMs, signal) => ({ began: performance.now(), timeoutMs: Math.max(patienceMs, limitMs), silenceMs: () => patienceMs, signal });
+
+// Behind a proxy, the stream may have reached a release that cannot batch scans and transactions.
+function rejection(link, detail) {
+  if (detail.status !== 'INVALID_ARGUMENT' || detail.field !== 'request') return fromDetail(detail, link.address);
+  link.batcher.stop();
+  return fromDetail({ ...detail, status: 'UNAVAILABLE', action: 'ACTION_SAME_NODE' }, link.address);
+}
+
+class FirstPage {
+  isSinglePage = true;
+  #stream;
+  #request;
+  #options;
+
+  constructor(stream, link, request, options) {
+    this.link = link;
+    this.#stream = stream;
+    this.#request = request;
+    this.#options = options;
+    stream.hold(request.length);
+  }
+
+  async receive(patienceMs, limitMs) {
+    const item = newItem(0);
+    let reply;
+    item.scan = this.#request;
+    try {
+      reply = await this.#stream.ask(item, item.scan.length, waiting(patienceMs, limitMs, this.#options.signal));
+    } finally {
+      this.#options.slot.leave(reply?.scan !== undefined);
+      this.close();
+    }
+    if (reply.error) throw rejection(this.link, reply.error);
+    return reply.scan;
+  }
+
+  close() {
+    this.#options.slot.leave();
+    this.#stream?.release(this.#request.length);
+    this.#stream = undefined;
+  }
+}
+
+class Steps {
+  #stream;
+  #throttle;
+  #options;
+  #id; // 0 once the transaction has left the stream
+  #slot; // held until the first reply
+  #unsubscribe;
+  #requests = []; // those without a response
+  #responses = [];
+  #hasResponded = false; // to the last item
+  #hasCommitted = false;
+
+  constructor(stream, link, throttle, options) {
+    this.link = link;
+    this.#stream = stream;
+    this.#throttle = throttle;
+    this.#options = options;
+    this.#slot = options.slot;
+    this.#id = stream.hold(options.size);
+    this.#unsubscribe = onAbort(options.signal, () => this.#leave());
+  }
+
+  // Throws if the stream has ended, so that a commit is not in doubt.
+  write(request) {
+    if (this.#stream.explain) throw this.#stream.explain();
+    this.#requests.push(request);
+  }
+
+  // Returns the next response, or a promise of it.
+  receive(patienceMs, limitMs) {
+    return this.#responses.shift() ?? this.#exchange(patienceMs, limitMs);
+  }
+
+  async #exchange(patienceMs, limitMs) {
+    const { timeoutMs, signal } = this.#options;
+    const item = newItem(this.#slot && timeoutMs < Infinity ? Math.ceil(timeoutMs) : 0);
+    const requests = [];
+    let size = 0;
+    for (const request of this.#requests) {
+      if (requests.length === STEP_REQUESTS || (size > 0 && size + request.length > STEP_BYTES)) break;
+      requests.push(request);
+      size += request.length + 2;
+    }
+    item.transact = { id: this.#id, requests };
+    const slot = this.#slot ?? this.#throttle.skipQueue();
+    this.#slot = undefined;
+    this.#hasResponded = false;
+    try {
+      const { error, transact } = await this.#stream.ask(item, size, waiting(patienceMs, limitMs, signal));
+      if (error) throw rejection(this.link, error);
+      this.#hasResponded = true;
+      this.#responses = transact.responses;
+    } finally {
+      slot.leave(this.#hasResponded);
+    }
+    this.#requests = this.#requests.slice(this.#responses.length);
+    this.#hasCommitted = this.#responses.at(-1).committed !== undefined;
+    return this.#responses.shift();
+  }
+
+  #leave() {
+    if (this.#id === 0) return;
+    if (!this.#hasCommitted) this.#stream.abandon(this.#id);
+    this.#id = 0;
+    this.#stream.release(this.#options.size);
+  }
+
+  close() {
+    this.#unsubscribe();
+    this.#slot?.leave();
+    this.#options.place.leave(this.#hasResponded);
+    this.#leave();
+  }
+}
+
+module.exports = { FirstPage, Steps, unary };
