@@ -20,7 +20,7 @@
 #include <time.h>
 
 enum { BUSY_CALLS = 32, FIRST_ITEM_SIZE_MAX = 64 << 10, STREAM_SIZE_MAX = 512 << 10 };
-enum { ITEM_OVERHEAD = 32 };
+enum { ITEM_OVERHEAD = 32, NODE_MESSAGE_SIZE_MAX = 17 << 20 };
 static const uint64_t MS = UINT64_C(1000000);
 static const uint64_t SECOND = UINT64_C(1000000000);
 static const uint64_t BUSY_GAP_NS = UINT64_C(250000000);
@@ -355,6 +355,11 @@ static struct lc_guest_reply reply_of(const struct lc_guest *self) {
                slice_equal(out.error.field, SLICE_LITERAL("request"))) {
         out.outcome = LC_GUEST_UNSUPPORTED;
         stop_sharing(self->shared);
+    } else if (out.error.status == STATUS_CANCELLED && out.error.action == PROTO_ACTION_RESOLVE) {
+        // To the caller, CANCELLED means that the transaction was settled.
+        out.error.status =
+            lc__now_ns() < self->deadline_ns ? STATUS_UNAVAILABLE : STATUS_DEADLINE_EXCEEDED;
+        out.error.message = SLICE_EMPTY;
     }
     return out;
 }
@@ -368,7 +373,9 @@ static struct lc_guest_reply loss_of(const struct lc_guest *self, const char *wh
     if (shared->is_over) {
         lc__error_of_call(&shared->stream->ending, &out.error);
         out.told = lc__was_told(&shared->stream->ending);
-        if (shared->stream->refused || (out.told && lc__error_may_retry(&out.error))) {
+        const bool is_cause =
+            out.error.too_large && bytes_slice(self->body).size > NODE_MESSAGE_SIZE_MAX;
+        if (is_cause || shared->stream->refused || (out.told && lc__error_may_retry(&out.error))) {
             return out;
         }
         why = "the connection to the node was lost";
