@@ -92,6 +92,14 @@ class ChoiceTest(BatchCase):
             self.connect().transact(increment)
         self.assert_all_batched()
 
+    # Regression: KeyboardInterrupt in Condition.__exit__ left the channel locked, and the threads of its streams hung.
+    def test_the_channels_lock_is_released_without_interruptible_code(self):
+        channel, frames = self.db._core.nodes.take().channel, []
+        sys.setprofile(lambda frame, *_: frames.append(frame.f_code.co_name))
+        channel.is_connected()
+        sys.setprofile(None)
+        self.assertEqual({"is_connected", "__enter__", "__exit__"} & set(frames), {"is_connected"})
+
     def test_locks_traces_and_large_requests_keep_their_own_calls(self):
         db = self.connect()
         db.lock("lock", ttl=600).release()

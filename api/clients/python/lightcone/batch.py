@@ -7,6 +7,7 @@ sets its outcome. Where two threads can race, each writes its own field before i
 import itertools
 import math
 import time
+import weakref
 from typing import TYPE_CHECKING, Any
 
 from google.protobuf.message import DecodeError  # type: ignore[import]
@@ -48,7 +49,7 @@ class Batch:
         self.status: Status | None = None  # set at the end
         self.ended = Flag(runtime.monitor())
         self._is_solo = is_solo
-        self._users: set[object] = set()  # calls and transactions
+        self._users: set[weakref.ref[object]] = set()  # calls and transactions; an interrupted one may never leave
         self._pending: dict[int, Item] = {}
         self._dropped: set[int] = set()  # tags whose replies are outstanding but unwanted
         self._parts = bytearray()
@@ -58,14 +59,14 @@ class Batch:
         self.pipe = link.channel.pipe(metadata, self, is_solo)
 
     def join(self, user: object) -> bool:
-        self._users.add(user)
+        self._users.add(weakref.ref(user))
         if (self._is_solo and len(self._users) > 1) or self.is_retired:
             self.leave(user)
             return False
         return True
 
     def leave(self, user: object) -> None:
-        self._users.discard(user)
+        self._users.discard(weakref.ref(user))
         if self.is_retired:
             self.retire()
 
@@ -144,6 +145,7 @@ class Batch:
                 pause = min(pause, left)
             else:
                 self.drop(item, TIMED_OUT)
+        self._users.difference_update([user for user in self._users.copy() if user() is None])
         if now > self._cancel_at:
             self.pipe.cancel()
         elif now - self._opened_at > _AGE_MAX or (now - self._used_at > IDLE and not self._users):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from .batch import IDLE, Batch
 from .errors import InvalidArgument
+from .pipe import CLOSED
 
 if TYPE_CHECKING:
     from .nodes import Link, Nodes
@@ -70,6 +71,7 @@ class Batcher:
         except BaseException as error:
             if batch is not None:
                 batch.pipe.cancel()
+                batch.on_end(CLOSED)
             if not isinstance(error, (ValueError, ConnectionAbortedError, RuntimeError)):  # The channel is closed, or no thread can start.
                 raise
             if not isinstance(error, NotImplementedError):

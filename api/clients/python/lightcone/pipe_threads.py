@@ -57,7 +57,9 @@ class Shared(_Pipe):
     def __init__(self, channel: Any, metadata: Metadata, listener: Listener) -> None:
         super().__init__(listener)
         self._has_more: queue.SimpleQueue[bool] = queue.SimpleQueue()
-        self._call = fork.protect(channel.stream_stream(PATH)(self._messages(), metadata=metadata))
+        self._method, self._metadata = channel.stream_stream(PATH), metadata
+        self._call: Any = None  # The reader starts it, because an interrupt during that would wedge the channel.
+        self._is_canceled = False
 
     def send(self, item: bytes) -> None:
         self._queued.append(item)
@@ -78,7 +80,9 @@ class Shared(_Pipe):
         self._has_more.put(False)
 
     def cancel(self) -> None:
-        self._call.cancel()
+        self._is_canceled = True
+        if self._call is not None:
+            self._call.cancel()
         self.half_close()
 
     def _messages(self) -> Iterator[bytes]:
@@ -89,11 +93,16 @@ class Shared(_Pipe):
     def _read(self) -> None:
         status = CLOSED
         try:
+            self._call = fork.protect(self._method(self._messages(), metadata=self._metadata))
+            if self._is_canceled:
+                return
             for message in self._call:
                 self._listener.on_message(message)
             status = FINISHED
         except grpc.RpcError as error:
             status = status_of(error)
+        except (ValueError, RuntimeError):  # The channel is closed, or no thread can start.
+            pass
         finally:
             self._end(status)
 

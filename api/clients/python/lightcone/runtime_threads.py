@@ -3,8 +3,10 @@
 import atexit
 import contextlib
 import functools
+import gc
 import inspect
 import math
+import operator
 import queue
 import sys
 import threading
@@ -55,6 +57,18 @@ def _adapt_to_gevent() -> bool:
         _enable_gevent()
         return True
     return False
+
+
+# A Condition is entered and left in Python code, where KeyboardInterrupt can leave it locked. This one goes straight to its lock.
+_AtomicCondition = type("_AtomicCondition", (threading.Condition,),
+                        {name: property(operator.attrgetter(f"_lock.{name}")) for name in ("__enter__", "__exit__")})
+
+
+def _guard_against_interrupts(channel: Any) -> None:
+    """gRPC sends while it holds the channel's Condition, so a signal at that time would block all other threads forever."""
+    for held in gc.get_referents(*gc.get_referents(getattr(channel, "_channel", None))):
+        if type(held) is threading.Condition and hasattr(held, "_lock"):
+            held.__class__ = _AtomicCondition
 
 
 class _Monitor(Monitor):
@@ -161,6 +175,7 @@ class _HealthCheck:
 
 class _Channel:
     def __init__(self, channel: Any, has_gevent: bool) -> None:
+        _guard_against_interrupts(channel)
         self.hands_off, self.has_solo_pipes = True, not has_gevent  # gevent polls on other threads in any case.
         self._channel, self._watchdog = fork.protect(channel), _Watchdog()
         self._methods: dict[str, Any] = {}
