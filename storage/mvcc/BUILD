@@ -8,12 +8,16 @@ lightcone_cc_library(
         "mvcc_encode.c",
         "mvcc_gc.c",
         "mvcc_internal.h",
+        "mvcc_invariants.c",
         "mvcc_read.c",
         "mvcc_scan.c",
+        "mvcc_skip.c",
+        "mvcc_skip_internal.h",
     ],
     hdrs = [
         "mvcc.h",
         "mvcc_gc.h",
+        "mvcc_skip.h",
     ],
     visibility = ["//visibility:public"],
     deps = [
@@ -22,5 +26,6 @@ lightcone_cc_library(
         "//dataplane/hlc",
         "//dataplane/shard",
         "//storage/engine",
+        "//storage/spans",
     ],
 )

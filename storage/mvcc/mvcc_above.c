@@ -4,8 +4,10 @@
 // cursor; of each key the newest versions come first, so it is over when the first one at or below
 // the timestamp comes.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/mvcc_internal.h"
+#include "storage/mvcc/mvcc_skip_internal.h"
 
 #include <string.h>
 
@@ -16,6 +18,8 @@ struct climb {
     struct engine_cursor *cursor;
     const struct mvcc_above *above;
     struct slice bound;  // prefix that ends the walk; no data = none
+    struct mvcc_skip skip;
+    size_t newer_size;  // of the prefix in reader->current, if the last version was visited
 };
 
 static bool is_beyond(const struct climb *self, struct slice prefix) {
@@ -49,15 +53,16 @@ static void leave_key(struct climb *self, struct slice prefix) {
 }
 
 // The cursor is at the version that a read at the timestamp finds.
-static enum status note_expiry(const struct climb *self, struct hlc_ts ts) {
+static enum status note_visible(struct climb *self, struct slice prefix, struct hlc_ts ts,
+                                bool newest) {
     struct hlc_ts *soonest = self->above->soonest;
     struct mvcc_version version;
-    if (soonest == NULL) { return STATUS_OK; }
     const enum status st = mvcc_version_decode(engine_cursor_value(self->cursor), ts, &version);
-    if (st == STATUS_OK && hlc_before(self->above->ts, version.expires)) {
-        *soonest = mvcc_sooner(*soonest, version.expires);
-    }
-    return st;
+    if (st != STATUS_OK) { return st; }
+    mvcc_expire(&version, self->above->ts);
+    if (soonest != NULL) { *soonest = mvcc_sooner(*soonest, version.expires); }
+    if (newest || MUTANT(SPAN_HIDES_NEWER)) { mvcc__skip_note(&self->skip, prefix, &version); }
+    return STATUS_OK;
 }
 
 // One step; *out_ended when the walk is over.
@@ -71,9 +76,12 @@ static enum status climb_step(struct climb *self, bool *out_ended) {
         *out_ended = true;
         return STATUS_OK;
     }
+    const bool newest = !slice_equal(prefix, slice_make(self->reader->current, self->newer_size));
+    self->newer_size = 0;
+    if (newest && mvcc__skip_jump(&self->skip, prefix)) { return STATUS_OK; }
     const struct hlc_ts ts = mvcc__ts_decode(key.data + prefix.size);
     if (ts.v <= self->above->ts.v) {
-        const enum status noted = note_expiry(self, ts);
+        const enum status noted = note_visible(self, prefix, ts, newest);
         *out_ended = self->above->alone;
         if (!*out_ended) { leave_key(self, prefix); }
         return noted;
@@ -81,18 +89,25 @@ static enum status climb_step(struct climb *self, bool *out_ended) {
     struct mvcc_version version;
     const enum status st = mvcc_version_decode(engine_cursor_value(self->cursor), ts, &version);
     if (st != STATUS_OK) { return st; }
+    mvcc__skip_note(&self->skip, prefix, NULL);
+    memcpy(self->reader->current, prefix.data, prefix.size);
+    self->newer_size = prefix.size;
     *out_ended = !self->above->visit(self->above->ctx, &version);
     engine_cursor_next(self->cursor);
     return STATUS_OK;
 }
 
-static struct engine_cursor *open_cursor(const struct climb *self) {
+static struct engine_cursor *open_cursor(struct climb *self, struct slice start) {
     if (!self->above->alone || self->bound.data == NULL) {
-        return mvcc__scan_cursor(self->reader, self->bound, false);
+        const struct span_query query = {start, self->bound, .ts = self->above->ts};
+        return mvcc__skip_begin(&self->skip, self->reader, query);
     }
     // Timestamp zero sorts last, and is above no other.
     const size_t size = mvcc_key_encode(self->above->start, HLC_ZERO, self->reader->seek);
-    return mvcc__scan_cursor(self->reader, slice_make(self->reader->seek, size), false);
+    struct engine_cursor *cursor =
+        mvcc__scan_cursor(self->reader, slice_make(self->reader->seek, size), false);
+    engine_cursor_seek(cursor, start);
+    return cursor;
 }
 
 enum status mvcc_above(struct mvcc_reader *self, const struct mvcc_above *above) {
@@ -103,13 +118,14 @@ enum status mvcc_above(struct mvcc_reader *self, const struct mvcc_above *above)
     if (end.size > 0) {
         climb.bound = slice_make(self->bound, mvcc__prefix_encode(end, self->bound));
     }
-    climb.cursor = open_cursor(&climb);
-    const size_t size = mvcc_key_encode(above->start, HLC_MAX, self->seek);
-    engine_cursor_seek(climb.cursor, slice_make(self->seek, size));
+    uint8_t start[MVCC_KEY_SIZE_MAX];
+    climb.cursor = open_cursor(&climb, slice_make(start, mvcc__prefix_encode(above->start, start)));
     bool ended = false;
-    while (!ended && engine_cursor_valid(climb.cursor)) {
-        const enum status st = climb_step(&climb, &ended);
-        if (st != STATUS_OK) { return st; }
+    enum status st = STATUS_OK;
+    while (st == STATUS_OK && !ended && engine_cursor_valid(climb.cursor)) {
+        st = climb_step(&climb, &ended);
     }
-    return ended ? STATUS_OK : engine_cursor_status(climb.cursor);
+    if (st == STATUS_OK && !ended) { st = engine_cursor_status(climb.cursor); }
+    mvcc__skip_end(&climb.skip, st == STATUS_OK && climb.newer_size == 0);
+    return st;
 }

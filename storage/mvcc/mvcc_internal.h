@@ -8,12 +8,15 @@
 #pragma once
 
 #include "storage/mvcc/mvcc.h"
+#include "storage/spans/spans.h"
 
 struct mvcc_reader {
     struct engine *engine;
     struct engine_cursor *point;  // for mvcc_read
     struct engine_cursor *scan;   // for mvcc_scan; NULL until the first one
     bool bounded;                 // each scan replaces that cursor
+    struct engine *spans;         // the span cache; may be NULL
+    struct spans_guard guard;     // of the scan cursor
     bool point_stale;
     bool scan_stale;
     struct buf value;                     // reverse scans: the candidate left behind

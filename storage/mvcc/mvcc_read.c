@@ -44,6 +44,9 @@ void mvcc_reader_renew(struct mvcc_reader *self) {
 
 struct engine_cursor *mvcc__scan_cursor(struct mvcc_reader *self, struct slice bound,
                                         bool reverse) {
+    if (self->spans != NULL && !self->bounded && (self->scan == NULL || self->scan_stale)) {
+        spans_guard_start(self->spans, &self->guard);
+    }
     if (self->bounded) {
         if (self->scan != NULL) { engine_cursor_destroy(self->scan); }
         self->scan = reverse || bound.size == 0

@@ -9,12 +9,14 @@
 // the value is put aside before each step; after a few steps one seek goes to the visible version
 // directly, and another back to where the walk goes on.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/mvcc_internal.h"
+#include "storage/mvcc/mvcc_skip_internal.h"
 
 #include <string.h>
 
-enum { STEPS_MAX = 4, LAST_BYTE = 0xff };
+enum { STEPS_MAX = 4 };
 
 // One scan under way.
 struct walk {
@@ -25,6 +27,7 @@ struct walk {
     struct slice current;  // prefix of the key the walk is at
     struct hlc_ts at_ts;   // timestamp of the version under the cursor
     bool stopped;          // by visit
+    struct mvcc_skip skip;
 };
 
 // Splits the key under the cursor; STATUS_CORRUPT when it cannot be a version's.
@@ -69,11 +72,13 @@ static void seek_current(struct walk *self, struct hlc_ts ts) {
 }
 
 // Shows a stored value as the visible version of the current key, unless it is a delete by now.
-static enum status show(struct walk *self, struct slice stored, struct hlc_ts ts) {
+static enum status show(struct walk *self, struct slice stored, struct hlc_ts ts, bool newest) {
     struct mvcc_version version;
     enum status st = mvcc_version_decode(stored, ts, &version);
     if (st != STATUS_OK) { return st; }
     mvcc_expire(&version, self->scan->ts);
+    newest = newest || MUTANT(SPAN_HIDES_NEWER);
+    mvcc__skip_note(&self->skip, self->current, newest ? &version : NULL);
     if (version.kind == MVCC_DELETE && !(version.retained && self->scan->tombstones)) {
         return STATUS_OK;
     }
@@ -103,10 +108,9 @@ static bool reach_visible(struct walk *self) {
 // Moves to the first version of the next key.
 static void leave_forwards(struct walk *self) {
     for (int steps = 0; steps < STEPS_MAX; steps++) {
-        if (!at_current(self)) { return; }
         engine_cursor_next(self->cursor);
+        if (!at_current(self)) { return; }
     }
-    if (!at_current(self)) { return; }
     // Eight bytes of 255 are the key of the version of timestamp zero: nothing of this key sorts
     // after it, and nothing of another key in between, since no key goes on after a terminator.
     seek_current(self, HLC_ZERO);
@@ -114,15 +118,17 @@ static void leave_forwards(struct walk *self) {
 }
 
 static enum status walk_forwards(struct walk *self) {
-    struct mvcc_reader *reader = self->reader;
-    const size_t size = mvcc_key_encode(self->scan->start, HLC_MAX, reader->seek);
-    engine_cursor_seek(self->cursor, slice_make(reader->seek, size));
     while (engine_cursor_valid(self->cursor) && !self->stopped) {
         enum status st = enter(self);
         if (st != STATUS_OK) { return st; }
         if (self->bound.data != NULL && slice_compare(self->current, self->bound) >= 0) { break; }
-        if (!reach_visible(self)) { continue; }
-        st = show(self, engine_cursor_value(self->cursor), self->at_ts);
+        if (mvcc__skip_jump(&self->skip, self->current)) { continue; }
+        const bool newest = self->at_ts.v <= self->scan->ts.v;
+        if (!newest && !reach_visible(self)) {
+            mvcc__skip_note(&self->skip, self->current, NULL);
+            continue;
+        }
+        st = show(self, engine_cursor_value(self->cursor), self->at_ts, newest);
         if (st != STATUS_OK) { return st; }
         leave_forwards(self);
     }
@@ -159,7 +165,6 @@ static enum status show_backwards(struct walk *self) {
         }
         ts = self->at_ts;
         found = true;
-        if (steps == STEPS_MAX) { break; }
         engine_cursor_prev(self->cursor);
     }
     // An error under way is not the end of the key: what was put aside may not be the visible one.
@@ -167,24 +172,18 @@ static enum status show_backwards(struct walk *self) {
         const enum status st = engine_cursor_status(self->cursor);
         if (st != STATUS_OK) { return st; }
     }
-    const enum status st = found ? show(self, buf_slice(value), ts) : STATUS_OK;
+    if (!found) { mvcc__skip_note(&self->skip, self->current, NULL); }
+    const enum status st = found ? show(self, buf_slice(value), ts, !at_current(self)) : STATUS_OK;
     if (st == STATUS_OK) { leave_backwards(self); }
     return st;
 }
 
 static enum status walk_backwards(struct walk *self, struct slice start_prefix) {
-    struct mvcc_reader *reader = self->reader;
-    if (self->bound.data != NULL) {
-        engine_cursor_seek_for_prev(self->cursor, self->bound);
-    } else {
-        // Longer than any run of 255 in a valid key, so it sorts after all of them.
-        memset(reader->seek, LAST_BYTE, sizeof(reader->seek));
-        engine_cursor_seek_for_prev(self->cursor, slice_make(reader->seek, sizeof(reader->seek)));
-    }
     while (engine_cursor_valid(self->cursor) && !self->stopped) {
         enum status st = enter(self);
         if (st != STATUS_OK) { return st; }
         if (slice_compare(self->current, start_prefix) < 0) { break; }
+        if (mvcc__skip_jump(&self->skip, self->current)) { continue; }
         st = show_backwards(self);
         if (st != STATUS_OK) { return st; }
     }
@@ -199,12 +198,11 @@ enum status mvcc_scan(struct mvcc_reader *self, const struct mvcc_scan *scan) {
     if (scan->end.size > 0) {
         walk.bound = slice_make(self->bound, mvcc__prefix_encode(scan->end, self->bound));
     }
-    if (!scan->reverse) {
-        walk.cursor = mvcc__scan_cursor(self, walk.bound, false);
-        return walk_forwards(&walk);
-    }
     uint8_t start[MVCC_KEY_SIZE_MAX];
     const struct slice prefix = slice_make(start, mvcc__prefix_encode(scan->start, start));
-    walk.cursor = mvcc__scan_cursor(self, prefix, true);
-    return walk_backwards(&walk, prefix);
+    const struct span_query query = {prefix, walk.bound, scan->ts, scan->reverse, scan->tombstones};
+    walk.cursor = mvcc__skip_begin(&walk.skip, self, query);
+    const enum status st = scan->reverse ? walk_backwards(&walk, prefix) : walk_forwards(&walk);
+    mvcc__skip_end(&walk.skip, st == STATUS_OK && !walk.stopped);
+    return st;
 }

@@ -268,7 +268,8 @@ static void give_back(void *ctx, struct replica *replica) {
     look(self, replica);
     compare(self, replica);
     if (holds_rows(replica)) {
-        (void)copy(self->store, self->node->data, replica_descriptor(replica), HLC_MAX);
+        struct engine *data = apply_store(node_core_apply(self->node->core));
+        (void)copy(self->store, data, replica_descriptor(replica), HLC_MAX);
     }
 }
 

@@ -577,6 +577,7 @@ void sim_checks_turn(struct sim_checks *self, struct sim_node *node) {
     if (version > self->catalog_version) { self->catalog_version = version; }
     if (self->moved && self->moves++ % CHECK_ONE_OF == 0) {
         replica_table_check(node_core_table(node->core));
+        sim_invariants_check_spans(node);
     }
     if (self->moved && self->moves % SWEEP_ONE_OF == 0) { sim_invariants_check(node); }
     check_clock(self, node);

@@ -2,6 +2,7 @@
 #include "tests/sim/invariants.h"
 
 #include "storage/engine/write_buffer.h"
+#include "storage/mvcc/mvcc_skip.h"
 #include "tests/sim/disk/sim_log.h"
 #include "tests/sim/world.h"
 #include "txn/homes/homes.h"
@@ -10,6 +11,10 @@ static void report(struct sim_node *node, const char *part, const char *violatio
     if (violation != NULL) {
         sim_fail(node->world, "node %u, %s: %s", node->id.v, part, violation);
     }
+}
+
+void sim_invariants_check_spans(struct sim_node *node) {
+    report(node, "span cache", mvcc_spans_violation(apply_store(node_core_apply(node->core))));
 }
 
 void sim_invariants_check(struct sim_node *node) {

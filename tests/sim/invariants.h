@@ -9,3 +9,5 @@
 #include "tests/sim/node.h"
 
 void sim_invariants_check(struct sim_node *node);
+// Compares the span cache with the store. A wrong span may be short-lived, so call it often.
+void sim_invariants_check_spans(struct sim_node *node);

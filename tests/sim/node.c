@@ -13,6 +13,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_room.h"
+#include "storage/spans/spans.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/data_loss.h"
 #include "tests/sim/disk/sim_engine.h"
@@ -559,6 +560,11 @@ void sim_node_start(struct sim_node *self) {
     }
     if (world->plan.kept_us != 0) {
         apply_set_kept(node_core_apply(self->core), world->plan.kept_us);
+    }
+    // The workloads have few rows. Each node caches differently, and all must still agree.
+    if (world->plan.id >= SIM_PLAN_V12_SWAPS) {
+        const struct spans_limits limits = {(size_t)256 << self->id.v, 1 + (self->id.v == 3)};
+        spans_set_limits(apply_store(node_core_apply(self->core)), limits);
     }
     sim_wall_clocks_boot(self);
     // A third of the boots has no room for a snapshot beside a state.

@@ -84,6 +84,7 @@ lightcone_cc_library(
         "//storage/engine:skip_cache",
         "//storage/mvcc",
         "//storage/snapshot",
+        "//storage/spans",
         "//txn/command",
         "//txn/crdt",
         "//txn/lock",

@@ -14,6 +14,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "storage/spans/spans.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
@@ -164,8 +165,8 @@ static void port_remove(void *ctx, struct shard_id id) {
 struct apply *apply_create(struct engine *engine) {
     ASSERT(engine != NULL);
     struct apply *self = mem_alloc(sizeof(*self));
-    self->engine = engine;
-    self->batch = engine_batch_create(engine);
+    self->engine = spans_create(engine);  // every write of a version must go through it
+    self->batch = engine_batch_create(self->engine);
     self->reader = mvcc_reader_create(engine);
     self->budget.skips = skip_cache_create(engine, self->batch);
     apply_touched_init(&self->touched);
@@ -210,6 +211,7 @@ void apply_destroy(struct apply *self) {
     mvcc_reader_destroy(self->budget.reader);
     skip_cache_destroy(self->budget.skips);
     engine_batch_destroy(self->batch);
+    engine_close(self->engine);
     mem_free(self);
 }
 

@@ -12,6 +12,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
+#include "storage/mvcc/mvcc_skip.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -53,6 +54,7 @@ static void run(struct job *job) {
     engine_view_init(&view, self->store, ENGINE_REACH_BULK);
     view.stop = &job->abandoned;
     struct mvcc_reader *reader = mvcc_reader_create_bounded(&view.base);
+    mvcc_reader_use_spans(reader, self->store);
     uint32_t keys = 0;
     for (struct cached_read *it = self->reads; it != NULL; it = it->hh.next) {
         if (it->state == READ_BY_JOB) { continue; }
@@ -131,6 +133,7 @@ void apply_begin_turn(struct apply *self, uint32_t steps) {
         engine_view_init(&budget->view, self->engine, ENGINE_REACH_DISK);
         budget->view.counts_skips = true;
         budget->reader = mvcc_reader_create(&budget->view.base);
+        mvcc_reader_use_spans(budget->reader, self->engine);
     }
     budget->view.steps = MUTANT(TURN_UNBOUNDED) ? UINT64_MAX : steps;
     budget->view.bytes = (uint64_t)steps * BYTES_PER_STEP;

@@ -11,6 +11,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
+#include "storage/spans/spans.h"
 #include "txn/apply/apply_home.h"
 
 #include <string.h>
@@ -98,7 +99,7 @@ static struct hlc_ts next_due(const struct apply_garbage *garbage, struct hlc_ts
 static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shard) {
     struct apply_garbage *garbage = &shard->garbage;
     struct apply_sweep *sweep = mem_alloc(sizeof(*sweep));
-    sweep->engine = self->engine;
+    sweep->engine = spans_store(self->engine);
     sweep->shard = shard->id;
     sweep->life = shard->hollow ? 0 : apply_life(self, shard->id);
     apply__spans(shard, &sweep->spans);

@@ -15,6 +15,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "storage/mvcc/mvcc_skip.h"
 
 #include <string.h>
 
@@ -42,6 +43,7 @@ static void run(struct job *job) {
         view.counts_skips = true;
     }
     self->walk.reader = mvcc_reader_create_bounded(&view.base);
+    mvcc_reader_use_spans(self->walk.reader, self->store);
     participant__walk(&self->walk);
     mvcc_reader_destroy(self->walk.reader);
     job->result_size = self->walk.rows.size;
@@ -177,6 +179,7 @@ struct mvcc_reader *participant__loop_reader(struct participant *self) {
     if (self->cache_reader == NULL) {
         engine_view_init(&self->cache, store, ENGINE_REACH_CACHE);
         self->cache_reader = mvcc_reader_create(&self->cache.base);
+        mvcc_reader_use_spans(self->cache_reader, store);
     }
     participant__allow_little(&self->cache);
     mvcc_reader_refresh(self->cache_reader);

@@ -5,7 +5,7 @@
 // and the next page is routed by itself. So the caller of a scan needs no map. Each
 // page has its own snapshot.
 // LIMIT: a page passes over deleted keys without counting them; a range full of deletes is one long
-// walk until the retention has passed.
+// walk, after which the span cache lets scans skip it.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"

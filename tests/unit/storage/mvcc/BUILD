@@ -33,3 +33,17 @@ lightcone_cc_test(
         "//tests/sim/disk",
     ],
 )
+
+lightcone_cc_test(
+    name = "mvcc_skip_test",
+    srcs = ["mvcc_skip_test.c"],
+    deps = [
+        "//dataplane/base",
+        "//storage/engine",
+        "//storage/engine:rocksdb_engine",
+        "//storage/engine:write_buffer",
+        "//storage/mvcc",
+        "//tests/sim/disk",
+        "//tests/unit/storage/engine:scratch_dir",
+    ],
+)

@@ -7,6 +7,7 @@
 #include "storage/engine/engine_view.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/write_buffer.h"
+#include "storage/mvcc/mvcc_skip.h"
 #include "tests/lib/fake_jobs.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
@@ -224,7 +225,7 @@ static void test_point_read_over_collected_versions_waits_for_a_job(void **state
 
 static void test_prepare_and_commit_each_wait_for_their_walk(void **state) {
     (void)state;
-    add_garbage(ENGINE_VERSION, DELETED_KEYS);
+    add_garbage(ENGINE_VERSION, TOMBSTONES);
     (void)fixture_run(&f, 1, OPS(PUT("i", "1")));
     assert_int_equal(apply_by_job(prepare(OPS(DELETE_RANGE("a", "y")))), STATUS_OK);
     assert_int_equal(apply_by_job(resolve(f.clock)), STATUS_OK);
@@ -300,7 +301,7 @@ static void test_absorb_waits_for_the_walk_of_a_crossing_commit(void **state) {
     const struct shard_id right = {2};
     uint8_t cede[SHARD_MERGE_ENTRY_SIZE_MAX];
     apply_set_range(f.apply, right, KEY("z"), KEY("zz"));
-    add_garbage(ENGINE_VERSION, DELETED_KEYS);
+    add_garbage(ENGINE_VERSION, TOMBSTONES);
     (void)fixture_run(&f, 1, OPS(PUT("i", "1")));
     assert_int_equal(apply_by_job(prepare(OPS(DELETE_RANGE("a", "y")))), STATUS_OK);
     assert_int_equal(fixture_apply(&f, 2, prepare(OPS(PUT("z", "1")))).status, STATUS_OK);
@@ -395,7 +396,7 @@ static void test_scan_reports_an_error_behind_tombstones(void **state) {
     const struct command_effect effect = {
         KEY("a"), 1, {fixture_run(&leader, 1, OPS(EMIT("a", "1", 0))).timestamp, 0}};
     uint8_t key[OUTBOX_KEY_SIZE_MAX];
-    assert_int_equal(sim_engine_corrupt(apply_store(leader.apply), ENGINE_EFFECT,
+    assert_int_equal(sim_engine_corrupt(spans_store(apply_store(leader.apply)), ENGINE_EFFECT,
                                         outbox_key_encode(&effect, key)),
                      STATUS_OK);
     sim_engine_set_tombstones(leader.engine, 1);
@@ -562,6 +563,56 @@ static void test_stage_is_moved_past_the_tombstones_of_an_earlier_one(void **sta
     expect_equal_replicas();
 }
 
+// --- Dead spans ---
+
+static struct slice validate(struct hlc_ts snapshot) {
+    const struct command_span span = {KEY("a"), KEY("y")};
+    struct codec_writer w = codec_rewrite(&message);
+    command_commit_encode(&w, &(struct command_commit){.txn = fixture_id(++f.next_id),
+                                                       .snapshot = snapshot,
+                                                       .read_count = 1,
+                                                       .reads = &span});
+    return buf_slice(&message);
+}
+
+static void cache_dead_span(void) {
+    add_garbage(ENGINE_VERSION, DELETED_KEYS);
+    assert_int_equal(apply_by_job(validate(f.clock)), STATUS_OK);
+    assert_int_equal(fixture_apply(&f, 1, validate(f.clock)).status, STATUS_OK);
+}
+
+static void test_validation_skips_dead_rows_but_not_a_late_commit(void **state) {
+    (void)state;
+    cache_dead_span();
+    const struct hlc_ts before = f.clock;
+    assert_int_equal(fixture_apply(&f, 1, prepare(OPS(PUT("g\5", "1")))).status, STATUS_OK);
+    assert_int_equal(fixture_apply(&f, 1, resolve(f.clock)).status, STATUS_OK);
+    assert_int_equal(fixture_apply(&f, 1, validate(before)).status, STATUS_ABORTED_RETRY);
+    assert_int_equal(fixture_run(&f, 1, OPS(DELETE_RANGE("a", "y"))).status, STATUS_OK);
+    assert_string_equal(fixture_get(&f, "g\5"), "-");
+    // The row is in a span again, but that must not hide it from the older snapshot.
+    assert_int_equal(fixture_apply(&f, 1, validate(f.clock)).status, STATUS_OK);
+    assert_int_equal(fixture_apply(&f, 1, validate(before)).status, STATUS_ABORTED_RETRY);
+}
+
+static void test_snapshot_cuts_dead_spans(void **state) {
+    for (int staged = 0; staged < 2; staged++) {
+        (void)teardown(state);
+        (void)setup(state);
+        cache_dead_span();
+        for (int i = 0; i < 3; i++) {
+            (void)fixture_run(&leader, 1, OPS(PUT("i", "1")));
+        }
+        if (staged) {
+            (void)install_staged();
+        } else {
+            install_snapshot();
+        }
+        assert_string_equal(fixture_get(&f, "i"), "1");
+        assert_null(mvcc_spans_violation(apply_store(f.apply)));
+    }
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -585,6 +636,8 @@ int main(void) {
         CASE(test_snapshot_replaces_what_lies_behind_tombstones),
         CASE(test_stage_is_moved_past_the_tombstones_of_an_earlier_one),
         CASE(test_staged_snapshot_is_installed_before_the_first_turn),
+        CASE(test_validation_skips_dead_rows_but_not_a_late_commit),
+        CASE(test_snapshot_cuts_dead_spans),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

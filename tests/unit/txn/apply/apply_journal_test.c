@@ -2,6 +2,7 @@
 // The effects and outcomes that a backup gets from a shard, and what a restore makes of them.
 #include "dataplane/base/checksum.h"
 #include "dataplane/shard/shard_merge.h"
+#include "storage/spans/spans.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_act.h"
 
@@ -201,8 +202,8 @@ static uint64_t digest(const struct fixture *of) {
 }
 
 static bool journal_is_empty(struct fixture *of) {
-    return sim_engine_digest_range(apply_store(of->apply), ENGINE_LOCAL, SLICE_LITERAL("\x1C"),
-                                   SLICE_LITERAL("\x1D")) == 0;
+    return sim_engine_digest_range(spans_store(apply_store(of->apply)), ENGINE_LOCAL,
+                                   SLICE_LITERAL("\x1C"), SLICE_LITERAL("\x1D")) == 0;
 }
 
 // --- Cases

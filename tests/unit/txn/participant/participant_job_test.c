@@ -104,7 +104,7 @@ static void read_cold(uint32_t gateway, struct command_snapshot snapshot) {
 
 // Puts keys b0000 and on into the store of node 1.
 static void load(uint32_t count, bool deleted) {
-    struct engine_batch *batch = engine_batch_create(node(1)->engine);
+    struct engine_batch *batch = engine_batch_create(apply_store(node(1)->apply));
     for (uint32_t i = 0; i < count; i++) {
         char key[24] = {0, 0, 0, 1};
         const int size = 4 + snprintf(key + 4, sizeof(key) - 4, "b%04u", i);
@@ -112,7 +112,7 @@ static void load(uint32_t count, bool deleted) {
                          &(struct mvcc_version){
                              .ts = {5}, .prepared = {5}, .kind = deleted ? MVCC_DELETE : MVCC_PUT});
     }
-    assert_int_equal(engine_write(node(1)->engine, batch, false), STATUS_OK);
+    assert_int_equal(engine_write(apply_store(node(1)->apply), batch, false), STATUS_OK);
     engine_batch_destroy(batch);
 }
 
@@ -238,7 +238,11 @@ static void test_deleted_keys_count_as_a_long_walk(void **state) {
     load(3000, true);
     scan_takes(10, false, 1, 1);
     cold = false;
+    load(3000, true);
     scan_takes(10, false, 0, 1);
+    // The job has filled the span cache.
+    scan_takes(10, false, 0, 0);
+    scan_takes(10, true, 0, 0);
 }
 
 static void read_corrupt_row(void) {
