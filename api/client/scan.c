@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The scan iterator: a stream of pages, read on the caller's thread, one page at a time. When the
 // stream breaks, another one begins behind the last row that was handed out; so each row comes once
-// and in order, though from snapshots of different pages. A short scan may get its first page from a
-// shared stream, and then continues in the same way.
+// and in order, though from snapshots of different pages. A short scan may get its first page from
+// a shared stream, and then continues in the same way.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/home_state.h"

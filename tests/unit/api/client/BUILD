@@ -10,6 +10,7 @@ lightcone_cc_library(
     hdrs = ["world.h"],
     deps = [
         "//api/client",
+        "//api/rpc",
         "//dataplane/base",
         "//tests/unit/api/data:fake_node",
     ],

@@ -2,6 +2,7 @@
 // Small on purpose: what every test of the client needs, nothing of what one of them tests.
 #include "tests/unit/api/client/world.h"
 
+#include "api/rpc/cluster.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -35,7 +36,9 @@ int world_setup_unary(void **state) {
 
 int world_setup_shared(void **state) {
     (void)setenv("LIGHTCONE_BATCH", "always", 1);
-    return world_setup(state, fake_node_create_greeting(), LC_BATCH);
+    struct fake_node *node = fake_node_create_greeting();
+    rpc_cluster_set(fake_node_server(node), (uint8_t[RPC_CLUSTER_ID_SIZE]){1}, 1);
+    return world_setup(state, node, LC_BATCH);
 }
 
 int world_teardown(void **state) {

@@ -648,10 +648,7 @@ static struct fake_node *fake_create(uint32_t items_max, struct rpc_config confi
     struct loop_config loop = {.name = "fake", .hooks = {.ctx = self, .on_turn = fake_on_turn}};
     if (loop_create(&loop, &self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
     fake_serve(self, items_max, config);
-    if (greets) {
-        rpc_hello_register(self->server, "east");
-        rpc_cluster_set(self->server, (uint8_t[RPC_CLUSTER_ID_SIZE]){1}, 1);
-    }
+    if (greets) { rpc_hello_register(self->server, "east"); }
     if (loop_start(self->loop, &err) != STATUS_OK) { FATAL("%s", err.message); }
     rpc_start(self->server);
     (void)snprintf(self->address, sizeof(self->address), "127.0.0.1:%u", rpc_port(self->server));
