@@ -184,7 +184,7 @@ class Calls(Released):
         for key, attempts in ((b"i2", 1), (b"i1", 2), (b"i0a", 2)):
             changes = [key]
             self.assertEqual(db.transact(body)[1], attempts, key)
-        self.assertEqual(sum(request.HasField("begin") for request in relay.requests("Transact")), 5)
+        self.assertEqual(sum(step.HasField("begin") for it in relay.messages if it.is_request for step in it.steps()), 5)
 
     def test_a_queue_shows_its_length_and_dead_letters(self):
         db = self.connect()
