@@ -22,6 +22,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
@@ -114,11 +115,13 @@ static bool data_reply_is_too_much(struct data_stream *stream, const struct data
     return waiting > 0 && waiting + size > DATA_REPLIES_MAX;
 }
 
-// Small replies are charged together, which saves a lock for most.
+// Small replies are charged together, which saves a lock for most. Nested calls and parts raise
+// `charged` without asking the pool, so this shortcut ends once a backlog forms.
 static bool data_reply_charge(struct data_stream *stream, const struct data_answer *answer) {
     if (answer == NULL || answer->kind != COMMAND_READ) { return true; }
     const size_t size = stream->out.size + answer->result->payload.size;
-    return size <= stream->charged + RPC_SMALL_SIZE ||
+    const bool has_backlog = size > DATA_PART_SIZE && !MUTANT(SMALL_READS_PASS_POOL);
+    return (!has_backlog && size <= stream->charged + RPC_SMALL_SIZE) ||
            rpc_pool_try_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, size);
 }
 
@@ -332,9 +335,7 @@ static bool data_stream_fits(struct data_stream *stream, size_t size) {
 static bool data_stream_takes(struct data_stream *stream, size_t size) {
     if (data_stream_fits(stream, size)) { return true; }
     atomic_store(&stream->waiting, true);
-    if (!data_stream_fits(stream, size)) { return false; }
-    atomic_store(&stream->waiting, false);
-    return true;
+    return data_stream_fits(stream, size);  // `waiting` stays set: queued parts may need it too
 }
 
 // A loop that is busy with reads leaves the system call to the poller. For a few reads, and for
@@ -362,6 +363,7 @@ static void data_stream_send(struct data_stream *stream) {
 
 static void data_stream_flush(struct data_stream *stream) {
     rpc_pool_resize(rpc_call_of(stream), RPC_POOL_BATCH_ITEMS, &stream->answered, 0);
+    stream->turn_size = 0;
     data__parts_add(stream);
     if (stream->out.size > 0 && !stream->overflow) {
         struct proto_writer w;

@@ -56,8 +56,9 @@ struct data_stream {
     struct data_nested *transactions;  // those of them that accept items, by id
     struct data_large_reply *large_replies;
     struct buf out;
-    uint64_t charged;   // for `out`, in RPC_POOL_REPLIES
-    uint64_t answered;  // items to release from RPC_POOL_BATCH_ITEMS at the next flush
+    uint64_t charged;    // for `out`, in RPC_POOL_REPLIES
+    uint64_t answered;   // items to release from RPC_POOL_BATCH_ITEMS at the next flush
+    uint64_t turn_size;  // the work of its transactions since the last flush, in bytes
     bool flushing;
     struct data_stream *next_flushing;
 };

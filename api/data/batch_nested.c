@@ -17,6 +17,9 @@ enum {
     // A reply ends after this much, which bounds its memory and the loop's work for it.
     RESPONSES_MAX = 64,
     RESPONSES_SIZE = 1 << 20,
+    // A stream's transactions yield after this much. Buffering tiny writes takes 0.1 ms per KiB.
+    TURN_SIZE = 128 << 10,
+    REQUEST_OVERHEAD = 32,
     FIELD_ID = 1,  // of BatchTransact
     FIELD_REQUESTS = 2,
 };
@@ -122,21 +125,44 @@ static void take_response(struct data_nested *self) {
     if (w.status != STATUS_OK || self->item->nested_field == DATA_FIELD_SCAN) { cancel(self); }
 }
 
+static void on_changed(void *ctx) {
+    struct data_nested *self = ctx;
+    if (atomic_exchange(&self->is_posted, true)) { return; }
+    loop_post_completion(self->stream->data->config.loop, &self->task);
+}
+
+// Returns false if the request has to wait for the next turn.
+static bool deliver(struct data_nested *self, struct slice request) {
+    struct data_stream *stream = self->stream;
+    if (stream->turn_size >= TURN_SIZE && !MUTANT(STEPS_IN_ONE_TURN)) {
+        data__stream_wants_flush(stream);
+        on_changed(self);
+        return false;
+    }
+    self->awaits_response = true;
+    rpc_nested_send(self->call, request);
+    stream->turn_size += REQUEST_OVERHEAD + request.size + rpc_gathered(self->call);
+    return true;
+}
+
 static void advance(struct data_nested *self) {
     while (self->item != NULL) {
         struct slice error;
         struct slice request;
+        struct proto_reader rest = self->requests;
         const bool has_finished = rpc_nested_has_finished(self->call, &error);
         take_response(self);
         if (has_finished) {
+            // If the call ended before the item's first request, its error is the response.
+            self->awaits_response |= self->response_count == 0 && !MUTANT(UNSTARTED_STEP_SUCCEEDS);
             cancel(self);
             reply(self, error);
         } else if (self->awaits_response || rpc_call_is_cancelled(self->call)) {
             return;
         } else if (self->response_count < RESPONSES_MAX && self->responses.size < RESPONSES_SIZE &&
-                   next_request(&self->requests, &request)) {
-            self->awaits_response = true;
-            rpc_nested_send(self->call, request);
+                   next_request(&rest, &request)) {
+            if (!deliver(self, request)) { return; }
+            self->requests = rest;
         } else {
             reply(self, SLICE_EMPTY);
         }
@@ -157,12 +183,6 @@ static void on_task(struct loop_task *task) {
     mem_free(self);
 }
 
-static void on_changed(void *ctx) {
-    struct data_nested *self = ctx;
-    if (atomic_exchange(&self->is_posted, true)) { return; }
-    loop_post_completion(self->stream->data->config.loop, &self->task);
-}
-
 static struct data_nested *create(const struct data_item *item, const char *path,
                                   struct slice request) {
     struct data_stream *stream = item->batch->stream;
@@ -180,13 +200,10 @@ static struct data_nested *create(const struct data_item *item, const char *path
 }
 
 static void run(struct data_nested *self, struct data_item *item) {
-    struct slice error;
     ASSERT(self->item == NULL);
     self->item = item;
     self->response_count = 0;
-    // The error of a call that has already finished is its response.
-    self->awaits_response =
-        item->nested_field == DATA_FIELD_SCAN || rpc_nested_has_finished(self->call, &error);
+    self->awaits_response = item->nested_field == DATA_FIELD_SCAN;
     buf_init(&self->responses, DATA_RESPONSE_SIZE_MAX + 2 * RESPONSES_SIZE);
     proto_reader_init(&self->requests, item->call.payload);
     advance(self);

@@ -8,6 +8,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 
@@ -139,20 +140,32 @@ bool rpc_refuse_reply(struct rpc_call *call, uint64_t size) {
 
 // --- Charges ---
 
+// The replies of nested calls outlive them, so the pool of calls does not bound their number. They
+// count in the parent's `held` too, and share its allowance of RPC_SMALL_SIZE.
+static bool counts_in_parent(const struct rpc_call *call, enum rpc_pool pool) {
+    return pool == RPC_POOL_REPLIES && rpc_call_is_nested(call) &&
+           !MUTANT(NESTED_REPLIES_PASS_POOL);
+}
+
 static bool admits(const struct rpc_call *call, enum rpc_pool pool, uint64_t amount) {
-    return (pool >= RPC_POOL_REQUESTS && call->held[pool] + amount <= RPC_SMALL_SIZE) ||
+    const struct rpc_call *holder = counts_in_parent(call, pool) ? call->nesting.parent : call;
+    return (pool >= RPC_POOL_REQUESTS && holder->held[pool] + amount <= RPC_SMALL_SIZE) ||
            fair_pool_admits(&call->server->admission->pools[pool], call->owner, amount);
 }
 
 static void charge(struct rpc_call *call, enum rpc_pool pool, uint64_t amount) {
     fair_pool_charge(&call->server->admission->pools[pool], call->owner, amount);
     call->held[pool] += amount;
+    if (counts_in_parent(call, pool)) { call->nesting.parent->held[pool] += amount; }
 }
 
 static void release(struct rpc_call *call, enum rpc_pool pool, uint64_t amount) {
     ASSERT(call->held[pool] >= amount);
     fair_pool_release(&call->server->admission->pools[pool], call->owner, amount);
     call->held[pool] -= amount;
+    if (!counts_in_parent(call, pool)) { return; }
+    ASSERT(call->nesting.parent->held[pool] >= amount);
+    call->nesting.parent->held[pool] -= amount;
 }
 
 bool rpc_pool_admits(struct rpc_call *call, enum rpc_pool pool, uint64_t amount) {

@@ -886,3 +886,8 @@ X(CANCELED_STEP_LEAVES_NO_DOUBT, 64, "a canceled item of a transaction is report
 X(REFUSED_STEP_KEEPS_TRANSACTION, 64, "a batched transaction can commit without a refused item")
 X(HALF_CLOSE_CANCELS_STEPS, 64, "half-closing a Batch stream cancels its running transactions")
 X(NESTED_CALL_NEVER_EXPIRES, 64, "an idle batched transaction outlives its timeout")
+X(NESTED_REQUEST_CHARGED_TWICE, 64, "a batched transaction's request counts twice in the pool")
+X(NESTED_REPLIES_PASS_POOL, 64, "each nested call may add a small reply to a full pool")
+X(SMALL_READS_PASS_POOL, 64, "small reads on a Batch stream add up beyond a full pool")
+X(STEPS_IN_ONE_TURN, 64, "a stream's transactions decode all their requests in one turn")
+X(UNSTARTED_STEP_SUCCEEDS, 64, "an item whose transaction ended first gets an empty reply")

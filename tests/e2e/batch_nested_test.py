@@ -9,6 +9,7 @@ import grpc
 
 from batch_stream import BatchStream
 from cluster import Cluster, get, put, wait
+from scrape import series
 from secure import SecureCluster
 from stubs import pb, rpc
 
@@ -145,6 +146,48 @@ class NestedTest(Case):
         large, small = self.stream.send(step(1, read(self.key)), step(2, BEGIN))
         self.stream.reply(large)
         self.assertEqual(list(self.stream.replies)[-2:], [small, large])
+
+    def test_a_long_item_takes_several_turns(self):
+        long, short = self.stream.send(step(1, BEGIN, *[write(self.key, bytes(100000))] * 9), step(2))
+        self.assertEqual(kinds(self.stream.reply(long)), ["begun"] + ["written"] * 9)
+        self.assertEqual(list(self.stream.replies), [short, long])
+
+    def test_an_item_that_never_got_its_turn_fails(self):
+        _, waiting, _ = self.stream.send(step(1, BEGIN, write(self.key, bytes(MIB))), step(2, BEGIN), step(2))
+        self.assertEqual(kinds(self.stream.reply(waiting)), ["CANCELLED"])
+
+
+class MemoryTest(Case):
+    """The pools of requests and replies hold 24 MiB each."""
+
+    def setUp(self):
+        self.node = self.enterContext(Cluster(1, "  memory_mb: 512", http=True)).found().create("t", 1, 1).nodes[0]
+
+    def test_a_write_can_take_most_of_the_pool(self):
+        mutations = [{"put": {"key": b"%d" % i, "value": bytes(MIB)}} for i in range(15)]
+        self.assertEqual(kinds(self.open().ask(step(1, BEGIN, {"write": {"mutations": mutations}}))), ["begun", "written"])
+
+    def wait_for_replies(self, count):
+        names = ('rpc_requests_total{method="Data.Read"', 'rpc_requests_total{method="Data.Scan"')
+        wait(lambda: sum(value for name, value in series(self.node).items() if name.startswith(names)) >= count)
+
+    def check_unread(self, *items):
+        put(self.node, "t", b"large", bytes(MIB))
+        put(self.node, "t", b"small", bytes(3800))
+        # Without probing, the window stays small, so unread replies remain on the node.
+        stub = rpc.DataStub(self.enterContext(grpc.insecure_channel(self.node.rpc, [("grpc.http2.bdp_probe", 0)])))
+        self.open(stub).send(*[{"read": {"keyspace": "t", "keys": [b"large"]}, "accepts_parts": True}] * 30)
+        self.wait_for_replies(30)
+        stream = self.open(stub)
+        tags = stream.send(*items * 2000)
+        self.wait_for_replies(2030)
+        self.assertLess(sum(stream.reply(tag).ByteSize() for tag in tags), 4 * MIB)
+
+    def test_small_scans_do_not_add_up_beyond_the_pool(self):
+        self.check_unread({"scan": {"keyspace": "t", "start": b"small"}})
+
+    def test_small_reads_do_not_add_up_beyond_the_pool(self):
+        self.check_unread({"read": {"keyspace": "t", "keys": [b"small"]}, "accepts_parts": True}, step(1))
 
 
 class GrantTest(Case):
