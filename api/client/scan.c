@@ -243,6 +243,7 @@ static enum status lc_scan_note(struct lc_scan *self) {
     buf_reset(bound);
     enum status st = buf_append(bound, self->row.key);
     self->seen = true;
+    self->finished |= self->options.reverse && slice_equal(self->row.key, buf_slice(&self->start));
     if (self->left != UINT64_MAX) { self->left--; }
     self->failures = 0;
     return st;

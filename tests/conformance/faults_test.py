@@ -372,6 +372,19 @@ class LargeCommits:
         self.assertEqual(self.stored.get(b"x"), bytes(MIB))
 
 
+class ResumingByKey:
+    # Regression: liblightcone resumed with an empty range, which the node rejects.
+    def test_a_reverse_scan_that_breaks_after_its_first_key_is_complete(self):
+        def cut_short(message):
+            message.body.more, message.body.resume = True, b"a"
+            message.forward()
+            message.call.end(grpc.StatusCode.UNAVAILABLE)
+        self.stored.write({b"a": b"", b"ab": b""})
+        db = self.connect(self.relay(plan := Plan(("Scan", "response", 1), cut_short)))
+        self.assertEqual((db.scan(b"a", reverse=True), plan.has_harmed), ([(b"ab", b""), (b"a", b"")], True))
+
+
 for_clients(globals(), Faults)
+for_clients(globals(), ResumingByKey, ("C",), "ResumingByKey")
 for_clients(globals(), Calls, BATCHED)
 for_clients(globals(), LargeCommits, ("C",), "LargeCommits")
