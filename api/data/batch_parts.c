@@ -53,7 +53,10 @@ void data__parts_add(struct data_stream *stream) {
     if (stream->large_replies == NULL) { return; }
     // A write is in flight after this flush in any case, and its end brings the next part.
     atomic_store(&stream->waiting, true);
-    if (rpc_gathered(rpc_call_of(stream)) >= DATA_PART_SIZE) { return; }
+    if (rpc_gathered(rpc_call_of(stream)) >= DATA_PART_SIZE ||
+        stream->out.size > DATA_MESSAGE_SIZE) {
+        return;
+    }
     struct proto_writer w;
     proto_writer_init(&w, &stream->out);
     for (size_t added = 0; stream->large_replies != NULL && added < DATA_PART_SIZE;) {
