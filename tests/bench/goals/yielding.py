@@ -31,14 +31,14 @@ def with_client(peer: Ours, work: Callable[[], Result | None]) -> Result:
 
 
 def run_jobs(rows: Rows, seconds: float, paced: bool) -> dict[str, Result]:
-    """Starts a new cluster, so that the jobs meet the same data with and without the client."""
+    """Starts a new cluster, so that the jobs meet the same data with and without the client. Alone, they do not yield."""
     with Ours(empty=True, cache_mb=NODE_CACHE_MB) as peer:
         peer.create(PLAIN.name, KEYS)
         cli(peer, "keyspace", "create", "original")
         backups = f"{peer.cluster.directory.name}/backups"
-        jobs = {"import": lambda run: cli(peer, "kv", "import", "original", rows.path),
+        jobs = {"import": lambda run: cli(peer, "kv", "import", "original", rows.path, *([] if paced else ["--outstanding=4096"])),
                 "backup": lambda run: cli(peer, "backup", "create", "original", "--to", backups),
-                "restore": lambda run: cli(peer, "backup", "restore", backups, f"--into=restored{run}")}
+                "restore": lambda run: cli(peer, "backup", "restore", backups, f"--into=restored{run}", *([] if paced else ["--rate=0"]))}
         results = {"idle": with_client(peer, lambda: time.sleep(3 * seconds))} if paced else {}
         for name, job in jobs.items():
             settle(peer.pids, 5 * seconds)
