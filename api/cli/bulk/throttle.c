@@ -15,6 +15,7 @@ enum {
     SLOW_MARGIN_NS = 8000000,  // more than the job's own queue explains
     SLOW_PERIOD_NS = 500000000,
     SLOW_COUNT_MIN = 4,
+    NEAR_NS = 16000000,  // below this latency, the window regrows quickly
 };
 
 static uint64_t window_of(const struct throttle *self) {
@@ -62,7 +63,15 @@ void throttle_observe(struct throttle *self, struct throttle_commit commit, uint
     ASSERT(commit.cost <= self->flying);
     ASSERT(commit.sent_ns <= now_ns);
     const uint64_t latency_ns = max_u64(now_ns - commit.sent_ns, 1);
+    const bool is_first = commit.path->base_ns == 0;
     update_base(commit.path, latency_ns, now_ns);
+    // A shard's first latency includes the job's own queue. Drain it, or every further shard would
+    // tolerate a longer one.
+    if (is_first && (latency_ns < NEAR_NS || MUTANT(BULK_DRAINS_LONG_LINKS)) &&
+        !MUTANT(BULK_QUEUE_GROWS_PER_SHARD)) {
+        self->extra = 0;
+        return;
+    }
     // Each commit updates its own share of the window.
     const uint64_t window = window_of(self);
     const uint64_t share = min_u64(commit.cost, window);

@@ -14,14 +14,16 @@
 
 #define MS UINT64_C(1000000)
 
-enum { SLOTS = 128, TICK_NS = 100000, SERVICE_NS = 1000000 };
+enum { SLOTS = 128, SHARDS_MAX = 64, TICK_NS = 100000, SERVICE_NS = 1000000 };
 
 struct model {
-    uint64_t delay_ms[2];  // of two shards, which take turns
+    uint64_t delay_ms[2];   // of the even and the odd shards
+    uint32_t shards;        // which take turns; 0 = two
+    uint32_t turn_commits;  // 0 = one
     uint64_t jitter_ms;
     uint32_t flying_max;  // the job's own limit; 0 = SLOTS
     struct throttle throttle;
-    struct throttle_path paths[2];
+    struct throttle_path paths[SHARDS_MAX];
     struct throttle_commit commits[SLOTS];
     uint64_t reply_ns[SLOTS];  // 0 = the slot is free
     uint64_t now_ns;
@@ -52,12 +54,13 @@ static struct outcome run(struct model *self, uint64_t duration_ms) {
         deliver_replies(self);
         for (uint32_t i = 0; i < slots && throttle_due_ns(&self->throttle) <= self->now_ns; i++) {
             if (self->reply_ns[i] != 0) { continue; }
-            const uint64_t shard = outcome.commits++ % 2;
+            const uint64_t shard =
+                outcome.commits++ / max_u64(self->turn_commits, 1) % max_u64(self->shards, 2);
             self->commits[i] =
                 (struct throttle_commit){&self->paths[shard], THROTTLE_COMMIT_COST, self->now_ns};
             throttle_begin(&self->throttle, self->commits[i]);
             self->busy_until_ns = max_u64(self->busy_until_ns, self->now_ns) + SERVICE_NS;
-            self->reply_ns[i] = self->busy_until_ns + self->delay_ms[shard] * MS +
+            self->reply_ns[i] = self->busy_until_ns + self->delay_ms[shard % 2] * MS +
                                 prng_below(&prng, self->jitter_ms * MS + 1);
             outcome.queue_max_ns =
                 max_u64(outcome.queue_max_ns, self->busy_until_ns - self->now_ns);
@@ -71,6 +74,20 @@ static void test_throttle_keeps_a_near_node_busy_with_a_short_queue(void **state
     const struct outcome outcome = run(&(struct model){.delay_ms = {1, 1}}, 5000);
     assert_in_range(outcome.commits, 4900, 5100);
     assert_in_range(outcome.queue_max_ns, 0, 5 * SERVICE_NS);
+}
+
+// Goal: the job's own queue does not count as the distance of each further shard, whether the keys
+// come in random order or sorted.
+static void test_throttle_keeps_the_queue_short_over_many_shards(void **state) {
+    (void)state;
+    for (uint32_t turn = 1; turn <= 100; turn *= 10) {
+        struct model model = {.delay_ms = {1, 1}, .shards = SHARDS_MAX, .turn_commits = turn};
+        const struct outcome outcome = run(&model, 5000);
+        assert_in_range(outcome.queue_max_ns, 0, 8 * SERVICE_NS);
+        assert_in_range(outcome.commits, 4800, 5100);
+    }
+    struct model distant = {.delay_ms = {80, 80}, .shards = SHARDS_MAX};
+    assert_true(run(&distant, 3000).commits > 2200);
 }
 
 static void test_throttle_fills_long_links(void **state) {
@@ -115,6 +132,7 @@ static void test_throttle_recovers_from_a_slow_start(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_throttle_keeps_a_near_node_busy_with_a_short_queue),
+        cmocka_unit_test(test_throttle_keeps_the_queue_short_over_many_shards),
         cmocka_unit_test(test_throttle_fills_long_links),
         cmocka_unit_test(test_throttle_sends_no_burst),
         cmocka_unit_test(test_throttle_follows_a_leader_that_moves),
