@@ -8,6 +8,7 @@ import subprocess
 import sys
 import textwrap
 import threading
+import time
 import unittest
 from unittest import mock
 
@@ -85,6 +86,21 @@ class SharedTest(SoloTest):
         super().setUp()
         self.enterContext(mock.patch("lightcone.pipe_threads.Solo", side_effect=AttributeError))
 
+    # Regression: canceling discarded the commit's reply, but kept the node's trailers, which say that what has no reply was not applied.
+    def test_a_commit_whose_reply_is_unread_at_close_is_in_doubt(self):
+        db, closed, calls = self.connect(), threading.Event(), []
+        self.enterContext(mock.patch("lightcone.call._PATIENCE", 60))
+        self.enterContext(mock.patch("lightcone.batch.Batch.on_message", lambda *_: closed.wait(60)))
+        self.proxy.rules["Batch"] = iter([self.proxy.passes, self.proxy.passes, self.proxy.overloaded(0)])
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            for call in (db.get, db.increment, db.get):
+                calls.append(pool.submit(call, "n"))
+                wait(lambda: sum(step.name == "Batch" for step in self.proxy.steps) == len(calls), 60, "the reply")
+            time.sleep(0.2)  # for the trailers
+            db.close()
+            closed.set()
+        self.assertEqual((self.db.get("n"), type(calls[1].exception())), (b"1", lightcone.UnknownOutcome))
+
 
 class ChoiceTest(BatchCase):
     def test_a_lone_caller_needs_no_shared_stream(self):
@@ -146,6 +162,33 @@ class AsyncioTest(BatchCase):
         canceled = threading.Event()
         asyncio.run(main())
         self.assert_all_batched()
+
+    # Regression: canceled calls piled up until the node stopped reading their stream.
+    def test_later_calls_do_not_wait_behind_a_canceled_one(self):
+        async def main():
+            async with aio.connect(self.url(self.proxy.address), timeout=600) as db, asyncio.timeout(30):
+                stuck = asyncio.ensure_future(db.get("a"))
+                await asyncio.to_thread(wait, lambda: self.proxy.harms, 30, "the read")
+                stuck.cancel()
+                await asyncio.wait([stuck])
+                self.assertIsNone(await db.get("b"))
+        self.proxy.rules["Batch"] = iter([self.proxy.freezes])
+        with mock.patch("lightcone.call._PATIENCE", 200):
+            asyncio.run(main())
+
+    def test_a_reply_that_arrives_while_the_loop_is_blocked_is_in_time(self):
+        async def main():
+            async with aio.connect(self.url(self.proxy.address), timeout=60) as db:
+                read = asyncio.ensure_future(db.get("a"))
+                await asyncio.to_thread(wait, lambda: any(step.name == "Batch" for step in self.proxy.steps), 60, "the reply")
+                blocked.set()
+                time.sleep(0.5)
+                self.assertEqual((await read, self.proxy.calls["Batch"]), (None, 1))
+        blocked = threading.Event()
+        self.proxy.rules["Batch"] = iter([lambda forward, _: blocked.wait(60) and forward()])
+        self.enterContext(mock.patch("lightcone.wire._patience", return_value=lambda: 0 if blocked.is_set() else 60))
+        self.enterContext(mock.patch("lightcone.runtime_asyncio._GRACE", 60))
+        asyncio.run(main())
 
 
 class ProcessTest(BatchCase):

@@ -103,10 +103,10 @@ class Batch:
         return item
 
     def drop(self, item: Item, status: Status = CLOSED) -> None:
+        """Also retires the stream: only its end stops the node's work, and the node stops reading a stream that has too much."""
         if item.tag in self._pending:
             self._dropped.add(item.tag)
-            if self._is_solo or status is TIMED_OUT:
-                self.is_retired = True
+            self.is_retired = True
             self._finish(item.tag, status)
 
     def _finish(self, tag: int, outcome: Any) -> None:

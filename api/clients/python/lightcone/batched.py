@@ -47,7 +47,8 @@ def _response(batch: Batch, item: Item, name: str) -> Any:
         # A proxy's 413 may be due to another item, so it does not prove that this one was not applied.
         if reply.code == grpc.StatusCode.UNIMPLEMENTED or TOO_LARGE.search(reply.details):
             raise _stop_batching(batch, reply.details)
-        raise _Failure(reply)
+        # Canceling discards unread replies, but not the trailers behind them, which claim that an item without a reply was not applied.
+        raise _Failure(reply._replace(trailers=()) if reply.code == CLOSED.code else reply)
     if reply.HasField(name):
         return getattr(reply, name)
     if not reply.HasField("error"):

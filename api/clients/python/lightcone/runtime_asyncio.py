@@ -23,6 +23,8 @@ from .values import check_callable
 
 _EXIT_WAIT = 1.0  # seconds for background tasks to notice that the database is closed
 _CANCEL_WAIT = 0.01  # gRPC logs an error if a canceled call completes after its loop has closed.
+_LATE = 0.05  # A timer this late shows that the loop was blocked.
+_GRACE = 0.02  # The replies that arrived meanwhile then get this long to be read.
 _tasks: set[asyncio.Task[Any]] = set()  # The event loop keeps only weak references.
 
 
@@ -139,7 +141,7 @@ class _Pipe:
     def start(self) -> None:
         self._runtime.serve(self._read).add_done_callback(lambda _: self._end(CLOSED))
         self._runtime.serve(self._write).add_done_callback(lambda task: task.cancelled() and self._call.cancel())
-        self._tick()
+        self._tick(math.inf)
 
     def send(self, item: bytes) -> None:
         self._queued.append(item)
@@ -160,7 +162,7 @@ class _Pipe:
     def fire_timer(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-            self._timer = self._loop.call_later(0, self._tick)
+            self._set_timer(0)
 
     def half_close(self) -> None:
         self._is_closing = True
@@ -169,8 +171,14 @@ class _Pipe:
     def cancel(self) -> None:
         _on_loop(self._loop, self._call.cancel)
 
-    def _tick(self) -> None:
-        self._timer = self._loop.call_later(self._listener.on_timer(), self._tick)
+    def _set_timer(self, pause: float) -> None:
+        self._timer = self._loop.call_later(pause, self._tick, self._loop.time() + pause + _LATE)
+
+    def _tick(self, late_at: float) -> None:
+        if self._loop.time() > late_at:
+            self._timer = self._loop.call_later(_GRACE, self._tick, math.inf)
+        else:
+            self._set_timer(self._listener.on_timer())
 
     def _wake_writer(self) -> None:
         _resolve(self._has_more)
