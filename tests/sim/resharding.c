@@ -2,6 +2,7 @@
 // The stores overstate their sizes, so that a few kilobytes exceed the smallest limit.
 #include "tests/sim/resharding.h"
 
+#include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/mark.h"
@@ -89,6 +90,14 @@ static bool all_have_split(struct sim_world *world) {
     return true;
 }
 
+// The right shard takes the left one's voters, so neither may have a lost one that has to stay.
+static bool can_merge(const struct sim_world *world, const struct catalog *catalog,
+                      const struct shard_descriptor *right) {
+    const struct shard_descriptor *left = catalog_shard_before(catalog, bytes_slice(right->start));
+    return sim_homes_irreplaceable(world, catalog, right) == 0 &&
+           (left == NULL || sim_homes_irreplaceable(world, catalog, left) == 0);
+}
+
 static bool all_have_merged(struct sim_world *world) {
     const struct catalog *catalog = sim_newest_catalog(world);
     if (catalog == NULL || !sim_splits_are_settled(world)) { return false; }
@@ -98,7 +107,7 @@ static bool all_have_merged(struct sim_world *world) {
         const struct catalog_keyspace *keyspace =
             catalog_keyspace_by_id(catalog, sim_shard_keyspace(shard));
         if (shard->split_off && keyspace != NULL && !catalog_keyspace_is_deleted(keyspace) &&
-            sim_homes_irreplaceable(world, catalog, shard) == 0) {
+            can_merge(world, catalog, shard)) {
             return false;
         }
         count += sim_shard_keyspace(shard) == world->keyspace;
