@@ -216,6 +216,19 @@ class ProcessTest(BatchCase):
             store.db.put("a", "early")
             atexit.register(store.db.put, "a", "late")""", "late")
 
+    # Regression: the interpreter stopped a stream's thread while it held the channel's lock, and a call in a finalizer hung.
+    def test_a_stopped_thread_does_not_block_a_finalizer(self):
+        self.check("""
+            class Store:
+                def __del__(self):
+                    print(self.db.get("a"))
+            store = Store()
+            store.db = lightcone.connect()
+            store.db.get("a")
+            holder = threading.Thread(target=store.db._core.nodes.take().channel._conditions[0].acquire)
+            holder.start()
+            holder.join()""", "None", "import threading")
+
     def test_a_loop_ends_quietly_with_an_open_stream(self):
         for runner in ("asyncio.run", "asyncio.new_event_loop().run_until_complete"):
             self.check(f"print({runner}(lightcone.aio.connect().get('a')))", "None")

@@ -64,11 +64,13 @@ _AtomicCondition = type("_AtomicCondition", (threading.Condition,),
                         {name: property(operator.attrgetter(f"_lock.{name}")) for name in ("__enter__", "__exit__")})
 
 
-def _guard_against_interrupts(channel: Any) -> None:
+def _guard_against_interrupts(channel: Any) -> list[threading.Condition]:
     """gRPC sends while it holds the channel's Condition, so a signal at that time would block all other threads forever."""
-    for held in gc.get_referents(*gc.get_referents(getattr(channel, "_channel", None))):
-        if type(held) is threading.Condition and hasattr(held, "_lock"):
-            held.__class__ = _AtomicCondition
+    held = gc.get_referents(*gc.get_referents(getattr(channel, "_channel", None)))
+    conditions = [it for it in held if type(it) is threading.Condition and hasattr(it, "_lock")]
+    for condition in conditions:
+        condition.__class__ = _AtomicCondition
+    return conditions
 
 
 class _Monitor(Monitor):
@@ -175,7 +177,7 @@ class _HealthCheck:
 
 class _Channel:
     def __init__(self, channel: Any, has_gevent: bool) -> None:
-        _guard_against_interrupts(channel)
+        self._conditions = _guard_against_interrupts(channel)
         self.hands_off, self.has_solo_pipes = True, not has_gevent  # gevent polls on other threads in any case.
         self._channel, self._watchdog = fork.protect(channel), _Watchdog()
         self._methods: dict[str, Any] = {}
@@ -214,6 +216,9 @@ class _Channel:
         return _HealthCheck(self._channel.unary_unary(HEALTH_CHECK).future(request, metadata=metadata))
 
     def is_connected(self) -> bool:
+        if sys.is_finalizing():  # Each call begins here. Other threads have been stopped, possibly while they held the channel's lock.
+            for condition in self._conditions:
+                threading.Condition.__init__(condition)
         try:  # The public API would need a polling thread.
             return bool(self._channel._channel.check_connectivity_state(False) == _READY)
         except AttributeError:
