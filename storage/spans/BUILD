@@ -16,7 +16,6 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
-        "//dataplane/codec",
         "//dataplane/hlc",
         "//storage/engine",
     ],

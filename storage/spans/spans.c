@@ -6,8 +6,9 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/codec/codec.h"
 #include "storage/spans/spans_internal.h"
+
+#include <string.h>
 
 static void lock(struct spans *self) {
     const int rc = pthread_mutex_lock(&self->mutex);
@@ -101,21 +102,26 @@ void spans_add(struct engine *cache, const struct spans_guard *guard, const stru
 
 // --- Invalidating ---
 
+// Every put comes here, and the list stays in memory, so it skips the codec.
 void spans__note(struct buf *changes, struct slice key, struct slice end) {
-    struct codec_writer w;
-    codec_writer_init(&w, changes);
-    codec_put_slice(&w, key);
-    codec_put_slice(&w, end);
-    if (w.status != STATUS_OK) { FATAL("out of memory for the keys of a batch"); }
+    const uint32_t sizes[2] = {(uint32_t)key.size, (uint32_t)end.size};
+    const size_t size = sizeof(sizes) + key.size + end.size;
+    if (buf_reserve(changes, size) != STATUS_OK) { FATAL("out of memory for the keys of a batch"); }
+    uint8_t *at = changes->data + changes->size;
+    memcpy(at, sizes, sizeof(sizes));
+    if (key.size > 0) { memcpy(at + sizeof(sizes), key.data, key.size); }
+    if (end.size > 0) { memcpy(at + sizeof(sizes) + key.size, end.data, end.size); }
+    buf_filled(changes, size);
 }
 
 static void invalidate(struct span_set *set, struct slice changes) {
-    struct codec_reader r;
-    codec_reader_init(&r, changes);
-    while (set->count > 0 && codec_remaining(&r) > 0) {
-        const struct slice key = codec_get_slice(&r, changes.size);
-        const struct slice end = codec_get_slice(&r, changes.size);
-        ASSERT(r.status == STATUS_OK);
+    for (size_t at = 0; set->count > 0 && at < changes.size;) {
+        uint32_t sizes[2];
+        memcpy(sizes, changes.data + at, sizeof(sizes));
+        const struct slice key = slice_make(changes.data + at + sizeof(sizes), sizes[0]);
+        const struct slice end = slice_make(key.data + key.size, sizes[1]);
+        at += sizeof(sizes) + key.size + end.size;
+        ASSERT(at <= changes.size);
         if (end.size > 0) {
             span_set_drop(set, key, end);
         } else {
