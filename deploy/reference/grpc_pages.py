@@ -14,9 +14,10 @@ SOURCE = "api/proto/lightcone.proto"
 TOPICS = {
     "common": ("Headers and errors", "Data.Hello ResponseHeader ErrorDetail"),
     "reads": ("Reads and scans", "Data.Read Data.Scan Data.Count"),
-    "commits": ("Commits and batches", "Data.Commit Data.TxnStatus Data.Batch"),
+    "commits": ("Commits", "Data.Commit Data.TxnStatus"),
     "mutations": ("Conditions and mutations", "Condition Mutation MergeType"),
     "transactions": ("Interactive transactions", "Data.Transact"),
+    "batches": ("Batches", "Data.Batch"),
     "watch": ("Change streams and key history", "Data.Watch Admin.KeyHistory"),
     "locks": ("Locks", "Data.Acquire Data.Observe"),
     "outbox": ("Outbox delivery", "Outbox.*"),
