@@ -220,7 +220,8 @@ class StopTest(Case):
         for _ in range(40):
             stream, tags = self.open(), []
             for _ in range(10):
-                tags += stream.send(*(step(rng.randrange(12), *[BEGIN] * rng.randrange(2), *rng.choices(requests, k=rng.randrange(4))) for _ in range(5)),
+                tags += stream.send(*(step(rng.randrange(12), *[BEGIN] * rng.randrange(2), *rng.choices(requests, k=rng.randrange(4)))
+                                      for _ in range(5)),
                                     {"scan": {"keyspace": "t", "start": b"large", "page_rows": 1}})
                 if rng.random() < 0.5:
                     stream.reply(tags[-1])
