@@ -101,10 +101,9 @@ static void reply(struct data_nested *self, struct slice error) {
     rpc_pool_resize(self->call, RPC_POOL_REPLIES, &self->charged, 0);
     if (!self->awaits_response) {
         answer(item, item->nested_field, body_of(self, item->nested_field));
-    } else if (error.size > 0 &&
-               (!rpc_call_is_cancelled(self->call) || MUTANT(CANCELED_STEP_LEAVES_NO_DOUBT))) {
+    } else if (error.size > 0) {
         answer(item, DATA_FIELD_ERROR, error);
-    } else {
+    } else {  // There was no memory for the response.
         const struct rpc_error doubt = {STATUS_CANCELLED, .action = PROTO_ACTION_RESOLVE};
         data__item_refused(item, &doubt);
     }

@@ -181,7 +181,8 @@ class MemoryTest(Case):
         stream = self.open(stub)
         tags = stream.send(*items * 2000)
         self.wait_for_replies(2030)
-        self.assertLess(sum(stream.reply(tag).ByteSize() for tag in tags), 4 * MIB)
+        excess = max(0, sum(stream.reply(tag).ByteSize() for tag in tags) - 4 * MIB)
+        self.assertEqual(excess, 0)
 
     def test_small_scans_do_not_add_up_beyond_the_pool(self):
         self.check_unread({"scan": {"keyspace": "t", "start": b"small"}})
