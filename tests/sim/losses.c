@@ -9,6 +9,7 @@
 #include "dataplane/replica/replica_merge.h"
 #include "dataplane/replica/replica_recover.h"
 #include "tests/sim/damage.h"
+#include "tests/sim/lasting.h"
 #include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
 
@@ -130,6 +131,8 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
         if (catalog_node_at(catalog, i)->state == CATALOG_NODE_LEAVING) { return false; }
     }
+    // The catalog must keep a quorum, which the two ends of a broken link cannot form alone.
+    if (!sim_lasting_stay_connected(world, catalog, lost)) { return false; }
     bool strikes = false;
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
