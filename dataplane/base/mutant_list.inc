@@ -517,6 +517,7 @@ X(STAGE_KEEPS_OTHER_RANGE, 51, "a stage keeps the records of a snapshot with a w
 X(STAGE_TRUSTS_NEIGHBOR, 51, "a stage omits the records that another shard holds")
 X(SPLIT_PREPARED, 51, "a SPLIT counts while a transaction is prepared")
 X(SPLIT_PAUSE_FIXED, 51, "the pause before a split ignores round trips")
+X(SPLIT_IN_MOVE, 51, "a split ignores a move that began during its pause")
 X(SPLIT_NO_BACKOFF, 51, "a split by size is retried at once after it failed")
 X(RECORDS_LEFT, 51, "the right half knows no outcome from before its SPLIT")
 X(HOME_BY_SMALLEST, 51, "the home of a transaction is named by its smallest key")

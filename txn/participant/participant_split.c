@@ -95,12 +95,23 @@ static bool is_prepared(const struct participant_exec *self) {
     return !MUTANT(SPLIT_PREPARED) && participant__has_prepared(self);
 }
 
+// A move may have begun during the pause. The right half would inherit its learners but not its
+// targets, and keep them forever.
+static bool catalog_forbids(const struct participant_config *config, const struct replica *replica,
+                            struct shard_id right, struct err *err) {
+    uint64_t pause_ns = 0;
+    return config->may_split != NULL && !MUTANT(SPLIT_IN_MOVE) &&
+           config->may_split(config->ctx, replica_descriptor(replica), right, &pause_ns, err) ==
+               STATUS_FAILED_PRECONDITION;
+}
+
 static bool propose(struct participant_exec *self, struct replica *replica,
                     const struct participant_pause *pause, struct command_response *out) {
     ASSERT(shard_id_equal(pause->shard, replica_shard(replica)));
     ASSERT(!is_prepared(self));
     struct err err;
-    if (replica_may_split(replica, &err) != STATUS_OK) {
+    if (replica_may_split(replica, &err) != STATUS_OK ||
+        catalog_forbids(&self->participant->config, replica, pause->right, &err)) {
         participant__end_pause(self->participant, self->shard);
         return refuse(self, &err, out);
     }

@@ -251,6 +251,45 @@ static void test_node_split_backs_off_while_a_transaction_is_stuck(void **state)
     assert_true(replica_descriptor(fleet_replica(fleet, 1, LEFT))->epoch > 2);
 }
 
+// Regression: only the start of the pause checked for a move, so the right half inherited the
+// move's learner and kept it forever.
+static void test_node_split_yields_to_a_move_during_its_pause(void **state) {
+    (void)state;
+    split();
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_set_encode(
+        &w, &(struct catalog_set){
+                2, {{CATALOG_KEY_BALANCE, 0}, {CATALOG_KEY_RANGES_PAUSE_MAX_MS, 10000}}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    lagging = 4;
+    stalled = RIGHT;
+    assert_int_equal(put_pair(1, KEY("f"), KEY("y")), STATUS_UNKNOWN_OUTCOME);
+    static struct node_split_call call;
+    call = (struct node_split_call){KEY("c"), .deadline_ns = fleet->now_ns + UINT64_C(15000000000),
+                                    .done = on_split};
+    split_status = STATUS_COUNT;
+    node_core_split(fleet->nodes[1].core, &call);
+    fleet->nodes[1].touched = true;
+    fleet_run(fleet, 200);
+
+    const struct catalog_place_shard place = {
+        {LEFT}, 1, 3, {{{1}, SHARD_VOTER}, {{2}, SHARD_VOTER}, {{4}, SHARD_VOTER}}};
+    w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w, &place);
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, 500);
+    assert_int_equal(replica_descriptor(fleet_replica(fleet, 1, LEFT))->replica_count, 4);
+    assert_int_equal(split_status, STATUS_COUNT);
+
+    stalled = 0;
+    fleet_run(fleet, 15 * SECOND);
+    assert_int_equal(split_status, STATUS_FAILED_PRECONDITION);
+    assert_int_equal(mark_count("participant.split_given_up"), 0);
+    assert_int_equal(replica_descriptor(fleet_replica(fleet, 1, LEFT))->epoch, 2);
+    assert_int_equal(put_pair(2, KEY("f"), KEY("y")), STATUS_OK);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_node_split_is_replayed_before_a_snapshot, setup,
@@ -263,6 +302,8 @@ int main(void) {
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_node_split_backs_off_while_a_transaction_is_stuck,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(test_node_split_yields_to_a_move_during_its_pause, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
