@@ -53,6 +53,7 @@ test_suite(
     tests = [
         "//tests/clients:data_test",
         "//tests/clients:txn_test",
+        "//tests/e2e:batch_nested_test",
         "//tests/e2e:busy_test",
     ],
 )
