@@ -3,7 +3,10 @@
 // and only the right secret learns that its token has expired.
 #include "api/access/access_internal.h"
 #include "api/rpc/metadata.h"
+#include "api/rpc/nested.h"
 #include "api/rpc/peer.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 
 #include <openssl/crypto.h>
@@ -93,6 +96,14 @@ static void identify_token(struct access_pass *pass, struct access *access) {
 }
 
 bool access__identify(struct access_pass *pass, struct access *access) {
+    struct rpc_call *parent = rpc_call_parent(pass->call);
+    if (parent != NULL) {  // Each view still checks the grants, and that a token is valid.
+        const struct access_pass *known = rpc_call_pass(parent);
+        ASSERT(known->method->access != PROTO_ACCESS_PUBLIC);  // or it was never identified
+        if (!MUTANT(NESTED_CALLER_LOST)) { pass->caller = known->caller; }
+        pass->fault = known->fault;
+        return pass->caller.proof != ACCESS_PLAIN;
+    }
     struct tls_name name;
     const enum rpc_proof proof = rpc_call_peer(pass->call, &name);
     if (proof == RPC_PLAIN) { return false; }

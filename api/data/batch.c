@@ -19,6 +19,7 @@
 // in pieces below that. One piece gathers while another is on its way; the rest stays in
 // stream->out until the transport has taken both, and then `writable` posts `resume`.
 #include "api/data/batch_internal.h"
+#include "api/rpc/nested.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -83,26 +84,57 @@ static void data_put_error(struct proto_writer *w, const struct rpc_error *error
     proto_close(w, mark);
 }
 
-// A BatchReply around an error, or around the answer when error is NULL.
-static enum status data_put_reply(struct data_stream *stream, const struct data_item *item,
-                                  const struct data_answer *answer, const struct rpc_error *error) {
+// The contents of a BatchReply: an error, or else an answer, or else an encoded body.
+struct data_reply {
+    const struct rpc_error *error;
+    const struct data_answer *answer;
+    uint32_t field;  // of the body
+    struct slice body;
+};
+
+// Appends the whole reply or nothing.
+static enum status data_put_reply(struct buf *out, const struct data_item *item,
+                                  const struct data_reply *reply) {
     static const uint32_t fields[COMMAND_KIND_COUNT] = {
         [COMMAND_READ] = 3, [COMMAND_COMMIT] = 4, [COMMAND_TXN_STATUS] = 5};
+    const struct data_answer *answer = reply->answer;
+    const size_t before = out->size;
+    const size_t hint =
+        DATA_REPLY_HINT + (answer != NULL ? answer->result->payload.size : reply->body.size);
     struct proto_writer w;
     enum status st = STATUS_OK;
-    size_t hint = answer == NULL ? DATA_REPLY_HINT : answer->result->payload.size + DATA_REPLY_HINT;
-    proto_writer_init(&w, &stream->out);
-    size_t reply = proto_open(&w, 1, hint);
+    proto_writer_init(&w, out);
+    const size_t whole = proto_open(&w, 1, hint);
     proto_put_uint(&w, 1, item->tag);
-    if (error != NULL) {
-        data_put_error(&w, error);
-    } else {
-        size_t mark = proto_open(&w, fields[answer->kind], hint);
-        st = data__encode(stream->data, &w, answer);
+    if (reply->error != NULL) {
+        data_put_error(&w, reply->error);
+    } else if (answer != NULL) {
+        const size_t mark = proto_open(&w, fields[answer->kind], hint);
+        st = data__encode(item->batch->stream->data, &w, answer);
         proto_close(&w, mark);
+    } else {
+        proto_put_bytes_always(&w, reply->field, reply->body);
     }
-    proto_close(&w, reply);
-    return st != STATUS_OK ? st : w.status;
+    proto_close(&w, whole);
+    if (st == STATUS_OK) { st = w.status; }
+    if (st != STATUS_OK) { out->size = before; }
+    return st;
+}
+
+static void data_stream_append(struct data_stream *stream, const struct data_item *item,
+                               const struct data_reply *reply) {
+    const size_t before = stream->out.size;
+    enum status st = data_put_reply(&stream->out, item, reply);
+    if (st != STATUS_OK && reply->error == NULL && reply->answer != NULL) {
+        const struct rpc_error failure = data__encode_error(reply->answer, st);
+        st = data_put_reply(&stream->out, item, &(struct data_reply){.error = &failure});
+    }
+    if (st != STATUS_OK) {
+        stream->overflow = true;  // A reply that is left out must end the stream.
+    } else if (item->accepts_parts || item->nested_field != 0) {
+        data__parts_divert(stream, item->tag, before);
+    }
+    data__stream_wants_flush(stream);
 }
 
 // Whether what was read has to be asked for again: a reader gets at most DATA_REPLIES_MAX ahead of
@@ -115,19 +147,22 @@ static bool data_reply_is_too_much(struct data_stream *stream, const struct data
     return waiting > 0 && waiting + size > DATA_REPLIES_MAX;
 }
 
-// Small replies are charged together, which saves a lock for most. Nested calls and parts raise
-// `charged` without asking the pool, so this shortcut ends once a backlog forms.
+// Small reads ask the pool together, which saves a lock for most.
 static bool data_reply_charge(struct data_stream *stream, const struct data_answer *answer) {
     if (answer == NULL || answer->kind != COMMAND_READ) { return true; }
-    const size_t size = stream->out.size + answer->result->payload.size;
-    const bool has_backlog = size > DATA_PART_SIZE && !MUTANT(SMALL_READS_PASS_POOL);
-    return (!has_backlog && size <= stream->charged + RPC_SMALL_SIZE) ||
-           rpc_pool_try_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, size);
+    const size_t size = answer->result->payload.size;
+    if (stream->unasked + size <= RPC_SMALL_SIZE) {
+        stream->unasked += MUTANT(SMALL_READS_PASS_POOL) ? 0 : size;
+        return true;
+    }
+    const bool admitted = rpc_pool_try_resize(rpc_call_of(stream), RPC_POOL_REPLIES,
+                                              &stream->charged, stream->out.size + size);
+    if (admitted) { stream->unasked = 0; }
+    return admitted;
 }
 
 static void data_stream_reply(struct data_stream *stream, const struct data_item *item,
                               const struct data_answer *answer, const struct rpc_error *error) {
-    const size_t before = stream->out.size;
     struct rpc_error later = {.status = STATUS_OVERLOADED,
                               .limit = DATA_REPLIES_MAX,
                               .retry_after_ms = DATA_RETRY_AFTER_MS,
@@ -139,25 +174,11 @@ static void data_stream_reply(struct data_stream *stream, const struct data_item
         later = rpc_pool_error(rpc_call_of(stream), RPC_POOL_REPLIES);
         error = &later;
     }
-    enum status st = data_put_reply(stream, item, answer, error);
-    if (st != STATUS_OK && error == NULL) {
-        // Half a reply is taken back, and the failure told in its place.
-        stream->out.size = before;
-        const struct rpc_error failure = data__encode_error(answer, st);
-        st = data_put_reply(stream, item, NULL, &failure);
-    }
-    if (st != STATUS_OK) {
-        // No room even for that: a reply that is left out must end the stream.
-        stream->out.size = before;
-        stream->overflow = true;
-    } else if (item->accepts_parts) {
-        data__parts_divert(stream, item->tag, before);
-    }
+    data_stream_append(stream, item, &(struct data_reply){.error = error, .answer = answer});
     stream->data->turn_reads += item->call.kind == COMMAND_READ;
     struct rpc_meter *meter = &stream->data->meters[item->call.kind];
     rpc_meter_count(meter, error != NULL ? error->status : STATUS_OK);
     rpc_meter_time(meter, loop_monotonic_ns() - item->batch->arrived_ns);
-    data__stream_wants_flush(stream);
 }
 
 static void data_batch_drop(struct data_batch *batch) {
@@ -218,6 +239,13 @@ static void data_item_done(struct router_call *call, const struct router_result 
         struct rpc_error error = data__result_error(&answer);
         data_stream_reply(stream, item, &answer, &error);
     }
+    data__item_ended(item);
+}
+
+void data__item_answered(struct data_item *item, uint32_t field, struct slice body) {
+    struct data_stream *stream = item->batch->stream;
+    data_stream_append(stream, item, &(struct data_reply){.field = field, .body = body});
+    rpc_pool_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, stream->out.size);
     data__item_ended(item);
 }
 
@@ -361,9 +389,17 @@ static void data_stream_send(struct data_stream *stream) {
     stream->out.size = rest.size;
 }
 
+// On any thread.
+static void data_stream_resume(struct data_stream *stream) {
+    if (atomic_exchange(&stream->resuming, true)) { return; }
+    rpc_call_ref(rpc_call_of(stream));
+    loop_post_completion(stream->data->config.loop, &stream->resume);
+}
+
 static void data_stream_flush(struct data_stream *stream) {
     rpc_pool_resize(rpc_call_of(stream), RPC_POOL_BATCH_ITEMS, &stream->answered, 0);
     stream->turn_size = 0;
+    if (stream->waiting_scans != NULL) { data_stream_resume(stream); }
     data__parts_add(stream);
     if (stream->out.size > 0 && !stream->overflow) {
         struct proto_writer w;
@@ -384,6 +420,7 @@ static void data_stream_flush(struct data_stream *stream) {
         buf_init(&stream->out, DATA_STREAM_OUT_MAX);
     }
     rpc_pool_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, stream->out.size);
+    if (stream->out.size == 0) { stream->unasked = 0; }
     atomic_store(&stream->unsent, stream->out.size);
     data_stream_try_end(stream);
     if (!atomic_load(&stream->stopped)) { data_stream_read_on(stream); }
@@ -393,6 +430,7 @@ static void data_stream_resume_run(struct loop_task *task) {
     struct data_stream *stream =
         (struct data_stream *)(void *)((uint8_t *)task - offsetof(struct data_stream, resume));
     atomic_store(&stream->resuming, false);
+    data__nested_resume(stream);
     data__stream_wants_flush(stream);
     rpc_call_unref(rpc_call_of(stream));
 }
@@ -638,6 +676,8 @@ static void data_batch_start(void *ctx, struct rpc_call *call, struct slice requ
     (void)request;
     stream->data = ctx;
     stream->trace = data__trace(call);
+    stream->scan_method = rpc_nested_method(call, "/" RPC_DATA_SERVICE "/Scan");
+    stream->transact_method = rpc_nested_method(call, "/" RPC_DATA_SERVICE "/Transact");
     stream->resume.run = data_stream_resume_run;
     buf_init(&stream->out, DATA_STREAM_OUT_MAX);
     rpc_read(call);
@@ -670,10 +710,7 @@ static void data_batch_half_closed(void *ctx, struct rpc_call *call) {
 static void data_batch_writable(void *ctx, struct rpc_call *call) {
     struct data_stream *stream = rpc_call_state(call);
     (void)ctx;
-    if (atomic_exchange(&stream->waiting, false) && !atomic_exchange(&stream->resuming, true)) {
-        rpc_call_ref(call);
-        loop_post_completion(stream->data->config.loop, &stream->resume);
-    }
+    if (atomic_exchange(&stream->waiting, false)) { data_stream_resume(stream); }
     if (!atomic_load(&stream->stopped)) { data_stream_read_on(stream); }
 }
 
@@ -694,6 +731,7 @@ static void data_batch_released(void *ctx, struct rpc_call *call) {
     (void)ctx;
     ASSERT(stream->batches == NULL && !stream->flushing);
     ASSERT(stream->nested == NULL);
+    ASSERT(stream->waiting_scans == NULL);
     ASSERT(stream->large_replies == NULL);
     buf_deinit(&stream->out);
 }

@@ -37,12 +37,14 @@ struct data_end_task {
 struct data_stream {
     struct data *data;
     struct command_trace trace;
+    struct rpc_slot *scan_method;
+    struct rpc_slot *transact_method;
     struct data_end_task ends[DATA_END_COUNT];
     atomic_uint_fast64_t in_flight;  // requests decoded and not answered
     atomic_bool paused;
     atomic_bool stopped;          // drained, garbage or finished: nothing is read any more
     struct data_refusal garbage;  // written before DATA_END_GARBAGE is posted
-    struct loop_task resume;      // the transport takes more
+    struct loop_task resume;      // the transport takes more, or scans wait for a turn
     atomic_bool resuming;         // it is posted
     atomic_bool waiting;          // stream->out waits for `writable`
     atomic_uint_fast64_t unsent;  // the bytes of stream->out after a flush
@@ -54,11 +56,13 @@ struct data_stream {
     struct data_batch *batches;
     struct data_nested *nested;
     struct data_nested *transactions;  // those of them that accept items, by id
+    struct data_item *waiting_scans;
     struct data_large_reply *large_replies;
     struct buf out;
     uint64_t charged;    // for `out`, in RPC_POOL_REPLIES
+    uint64_t unasked;    // bytes of small reads that were added without asking that pool
     uint64_t answered;   // items to release from RPC_POOL_BATCH_ITEMS at the next flush
-    uint64_t turn_size;  // the work of its transactions since the last flush, in bytes
+    uint64_t turn_size;  // the work of its nested calls since the last flush, in bytes
     bool flushing;
     struct data_stream *next_flushing;
 };
@@ -67,6 +71,8 @@ struct data_item {
     struct router_call call;
     struct data_timer timer;
     struct data_batch *batch;
+    struct data_item *next;  // in stream->waiting_scans
+    struct data_item *prev;
     uint64_t tag;
     struct txn_id txn;
     struct hlc_ts hlc;
@@ -102,6 +108,9 @@ struct data_batch {
 void data__stream_wants_flush(struct data_stream *stream);
 // Call it after the item's reply. It may free the item.
 void data__item_ended(struct data_item *item);
+// Replies with an encoded body in that field, and ends the item. It is not refused for lack of
+// memory: its nested call has already asked the pool, and may have committed.
+void data__item_answered(struct data_item *item, uint32_t field, struct slice body);
 // Replies with the error, and ends the item.
 void data__item_refused(struct data_item *item, const struct rpc_error *error);
 
@@ -112,6 +121,8 @@ NODISCARD enum status data__nested_decode(struct data_scratch *scratch, struct s
                                           struct data_item *item, struct data_prepared *out,
                                           struct data_refusal *refusal);
 void data__nested_start(struct data_item *item);
+// Starts the waiting scans that fit into this turn.
+void data__nested_resume(struct data_stream *stream);
 // Ends the transaction of a refused item, if any, so that it cannot commit without that item.
 void data__nested_abort(const struct data_item *item);
 // The calls finish in a later turn.

@@ -17,10 +17,11 @@ enum {
     // A reply ends after this much, which bounds its memory and the loop's work for it.
     RESPONSES_MAX = 64,
     RESPONSES_SIZE = 1 << 20,
-    // A stream's transactions yield after this much. Buffering tiny writes takes 0.1 ms per KiB.
+    // A stream's nested calls yield after this much. Buffering tiny writes takes 0.1 ms per KiB.
     TURN_SIZE = 128 << 10,
     REQUEST_OVERHEAD = 32,
-    FIELD_ID = 1,  // of BatchTransact
+    SCAN_OVERHEAD = 8 << 10,  // for its walk on the loop
+    FIELD_ID = 1,             // of BatchTransact
     FIELD_REQUESTS = 2,
 };
 
@@ -38,7 +39,7 @@ struct data_nested {
     struct proto_reader requests;
     bool awaits_response;
     uint32_t response_count;
-    struct buf responses;  // each in field 1, as in a BatchTransactReply
+    struct buf responses;  // a scan's page, or a BatchTransactReply
     uint64_t charged;      // for them, in RPC_POOL_REPLIES
 };
 
@@ -60,26 +61,6 @@ static void cancel(struct data_nested *self) {
 
 // --- Replies ---
 
-// Ends the item with a BatchReply that has `body` in that field.
-static void answer(struct data_item *item, uint32_t field, struct slice body) {
-    struct data_stream *stream = item->batch->stream;
-    const size_t before = stream->out.size;
-    struct proto_writer w;
-    proto_writer_init(&w, &stream->out);
-    const size_t mark = proto_open(&w, 1, body.size);
-    proto_put_uint(&w, 1, item->tag);
-    proto_put_bytes_always(&w, field, body);
-    proto_close(&w, mark);
-    if (w.status == STATUS_OK) {
-        data__parts_divert(stream, item->tag, before);
-        rpc_pool_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, stream->out.size);
-    } else {
-        stream->overflow = true;
-    }
-    data__stream_wants_flush(stream);
-    data__item_ended(item);
-}
-
 static void refuse_unknown(struct data_item *item) {
     const struct rpc_error error = {
         STATUS_UNAVAILABLE, .action = PROTO_ACTION_SAME_NODE,
@@ -88,21 +69,15 @@ static void refuse_unknown(struct data_item *item) {
     data__item_refused(item, &error);
 }
 
-static struct slice body_of(const struct data_nested *self, uint32_t field) {
-    struct proto_fields page;
-    if (field == DATA_FIELD_TRANSACT) { return buf_slice(&self->responses); }
-    return proto_fields_of(buf_slice(&self->responses), &page) ? page.bytes[1] : SLICE_EMPTY;
-}
-
 // `error` is that of a call that has finished.
 static void reply(struct data_nested *self, struct slice error) {
     struct data_item *item = self->item;
     self->item = NULL;
     rpc_pool_resize(self->call, RPC_POOL_REPLIES, &self->charged, 0);
     if (!self->awaits_response) {
-        answer(item, item->nested_field, body_of(self, item->nested_field));
+        data__item_answered(item, item->nested_field, buf_slice(&self->responses));
     } else if (error.size > 0) {
-        answer(item, DATA_FIELD_ERROR, error);
+        data__item_answered(item, DATA_FIELD_ERROR, error);
     } else {  // There was no memory for the response.
         const struct rpc_error doubt = {STATUS_CANCELLED, .action = PROTO_ACTION_RESOLVE};
         data__item_refused(item, &doubt);
@@ -113,10 +88,18 @@ static void reply(struct data_nested *self, struct slice error) {
 // --- Driving a call ---
 
 static void take_response(struct data_nested *self) {
+    struct buf response;
+    if (!rpc_nested_take(self->call, &response)) { return; }
+    ASSERT(self->awaits_response);
     struct proto_writer w;
     proto_writer_init(&w, &self->responses);
-    if (!rpc_nested_take(self->call, &w, 1)) { return; }
-    ASSERT(self->awaits_response);
+    if (self->item->nested_field == DATA_FIELD_SCAN) {
+        ASSERT(self->responses.data == NULL);
+        self->responses = response;
+    } else {
+        proto_put_bytes(&w, 1, buf_slice(&response));
+        buf_deinit(&response);
+    }
     self->awaits_response = w.status != STATUS_OK;
     self->response_count++;
     // The handler has already asked the pool for this response.
@@ -182,7 +165,7 @@ static void on_task(struct loop_task *task) {
     mem_free(self);
 }
 
-static struct data_nested *create(const struct data_item *item, const char *path,
+static struct data_nested *create(const struct data_item *item, struct rpc_slot *method,
                                   struct slice request) {
     struct data_stream *stream = item->batch->stream;
     struct data_nested *self = mem_alloc(sizeof(*self));
@@ -193,7 +176,7 @@ static struct data_nested *create(const struct data_item *item, const char *path
         .ctx = self};
     self->task.run = on_task;
     self->stream = stream;
-    self->call = rpc_nested_start(&nesting, path, request);
+    self->call = rpc_nested_start(&nesting, method, request);
     DL_APPEND(stream->nested, self);
     return self;
 }
@@ -231,14 +214,14 @@ static void start_step(struct data_item *item) {
     proto_reader_init(&r, item->call.payload);
     if (!next_request(&r, &first)) {
         if (self != NULL) { cancel(self); }
-        answer(item, DATA_FIELD_TRANSACT, SLICE_EMPTY);
+        data__item_answered(item, DATA_FIELD_TRANSACT, SLICE_EMPTY);
     } else if (self != NULL && self->item != NULL) {
         cancel(self);  // Otherwise it could commit without the writes of this item.
         refuse_invalid(item, "wait for a transaction's reply before sending its next item");
     } else if (self != NULL) {
         run(self, item);
     } else if (is_begin(first)) {
-        self = create(item, "/" RPC_DATA_SERVICE "/Transact", SLICE_EMPTY);
+        self = create(item, stream->transact_method, SLICE_EMPTY);
         self->id = id;
         HASH_ADD(hh, stream->transactions, id, sizeof(id), self);
         run(self, item);
@@ -247,11 +230,35 @@ static void start_step(struct data_item *item) {
     }
 }
 
+static void start_scan(struct data_item *item) {
+    struct data_stream *stream = item->batch->stream;
+    if (stream->finished || stream->ended[DATA_END_CANCELLED]) {
+        data__item_ended(item);
+        return;
+    }
+    stream->turn_size += MUTANT(SCANS_IN_ONE_TURN) ? 0 : SCAN_OVERHEAD;
+    run(create(item, stream->scan_method, item->call.payload), item);
+}
+
 void data__nested_start(struct data_item *item) {
+    struct data_stream *stream = item->batch->stream;
     if (item->nested_field == DATA_FIELD_TRANSACT) {
         start_step(item);
+    } else if (stream->waiting_scans == NULL && stream->turn_size < TURN_SIZE) {
+        start_scan(item);
     } else {
-        run(create(item, "/" RPC_DATA_SERVICE "/Scan", item->call.payload), item);
+        DL_APPEND(stream->waiting_scans, item);
+        data__stream_wants_flush(stream);
+    }
+}
+
+// It starts at least one, so that transactions cannot starve them.
+void data__nested_resume(struct data_stream *stream) {
+    while (stream->waiting_scans != NULL) {
+        struct data_item *item = stream->waiting_scans;
+        DL_DELETE(stream->waiting_scans, item);
+        start_scan(item);
+        if (stream->turn_size >= TURN_SIZE) { return; }
     }
 }
 

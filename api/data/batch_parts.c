@@ -8,20 +8,39 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
+#include <string.h>
+
 enum {
     // Beyond this much unsent data, only tiny replies bypass the queue.
     BACKLOG_SIZE = 1 << 20,
     TINY_SIZE = 1024,
+    SLACK_DIVISOR = 16,  // a queued reply may keep this fraction of its size in unused memory
 };
 
 struct data_large_reply {
     struct data_large_reply *next;
     struct data_large_reply *prev;
     uint64_t tag;
-    struct bytes *reply;  // an encoded BatchReply
-    size_t offset;        // of the next part
-    uint64_t charged;     // in RPC_POOL_REPLIES
+    uint8_t *memory;
+    struct slice rest;  // of an encoded BatchReply in that memory
+    uint64_t charged;   // in RPC_POOL_REPLIES
 };
+
+// Cuts `out` at the offset. Takes its memory if large->rest nearly fills it, and otherwise a copy.
+static void detach(struct data_large_reply *large, struct buf *out, size_t offset) {
+    const size_t size = large->rest.size;
+    struct buf earlier;
+    buf_init(&earlier, out->size_max);
+    if (out->capacity - size <= size / SLACK_DIVISOR &&
+        buf_append(&earlier, slice_make(out->data, offset)) == STATUS_OK) {
+        large->memory = out->data;
+        *out = earlier;
+    } else {
+        large->memory = mem_realloc(NULL, size);
+        large->rest.data = memcpy(large->memory, large->rest.data, size);
+        out->size = offset;
+    }
+}
 
 void data__parts_divert(struct data_stream *stream, uint64_t tag, size_t offset) {
     const size_t size = stream->out.size - offset;
@@ -34,9 +53,9 @@ void data__parts_divert(struct data_stream *stream, uint64_t tag, size_t offset)
     ASSERT(is_valid);
     struct data_large_reply *large = mem_alloc(sizeof(*large));
     large->tag = tag;
-    large->reply = bytes_copy(response.bytes[1]);
+    large->rest = response.bytes[1];
+    detach(large, &stream->out, offset);
     DL_APPEND(stream->large_replies, large);
-    stream->out.size = offset;
     rpc_pool_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, offset);
     rpc_pool_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &large->charged, size);
 }
@@ -45,7 +64,7 @@ static void remove_first(struct data_stream *stream) {
     struct data_large_reply *large = stream->large_replies;
     DL_DELETE(stream->large_replies, large);
     rpc_pool_release(rpc_call_of(stream), RPC_POOL_REPLIES, large->charged);
-    bytes_unref(large->reply);
+    mem_free(large->memory);
     mem_free(large);
 }
 
@@ -61,16 +80,15 @@ void data__parts_add(struct data_stream *stream) {
     proto_writer_init(&w, &stream->out);
     for (size_t added = 0; stream->large_replies != NULL && added < DATA_PART_SIZE;) {
         struct data_large_reply *large = stream->large_replies;
-        const struct slice whole = bytes_slice(large->reply);
-        const size_t size = min_u64(whole.size - large->offset, DATA_PART_SIZE);
+        const size_t size = min_u64(large->rest.size, DATA_PART_SIZE);
         const size_t mark = proto_open(&w, 1, size);
         proto_put_uint(&w, 1, large->tag);
-        proto_put_bytes(&w, DATA_FIELD_PART, slice_make(whole.data + large->offset, size));
-        large->offset += size;
-        proto_put_uint(&w, DATA_FIELD_MORE_PARTS, large->offset < whole.size);
+        proto_put_bytes(&w, DATA_FIELD_PART, slice_make(large->rest.data, size));
+        large->rest = slice_make(large->rest.data + size, large->rest.size - size);
+        proto_put_uint(&w, DATA_FIELD_MORE_PARTS, large->rest.size > 0);
         proto_close(&w, mark);
         added += size;
-        if (large->offset == whole.size) { remove_first(stream); }
+        if (large->rest.size == 0) { remove_first(stream); }
     }
     stream->overflow |= w.status != STATUS_OK;
 }

@@ -13,17 +13,21 @@ bool rpc_call_is_nested(const struct rpc_call *call) {
     return call->nesting.parent != NULL;
 }
 
-static struct rpc_slot *slot_of(const struct rpc_server *server, const char *path) {
+struct rpc_call *rpc_call_parent(const struct rpc_call *call) {
+    return call->nesting.parent;
+}
+
+struct rpc_slot *rpc_nested_method(const struct rpc_call *call, const char *path) {
+    const struct rpc_server *server = call->server;
     for (uint32_t i = 0; i < server->slot_count; i++) {
         if (strcmp(server->slots[i]->method.path, path) == 0) { return server->slots[i]; }
     }
     FATAL("no method %s", path);
 }
 
-struct rpc_call *rpc_nested_start(const struct rpc_nesting *nesting, const char *path,
+struct rpc_call *rpc_nested_start(const struct rpc_nesting *nesting, struct rpc_slot *slot,
                                   struct slice request) {
     struct rpc_call *parent = nesting->parent;
-    struct rpc_slot *slot = slot_of(parent->server, path);
     ASSERT(slot->method.kind != RPC_UNARY);
     ASSERT(slot->method.handler->cancelled != NULL);
     struct rpc_call *call = rpc__call_create(slot);
@@ -51,12 +55,11 @@ void rpc_nested_send(struct rpc_call *call, struct slice message) {
     method->handler->message(method->ctx, call, message);
 }
 
-bool rpc_nested_take(struct rpc_call *call, struct proto_writer *w, uint32_t field) {
+bool rpc_nested_take(struct rpc_call *call, struct buf *out_message) {
     (void)pthread_mutex_lock(&call->mu);
     const bool has_message = call->gathered.size > 0;
     if (has_message) {
-        proto_put_bytes(w, field, buf_slice(&call->gathered));
-        buf_deinit(&call->gathered);
+        *out_message = call->gathered;
         buf_init(&call->gathered, call->server->config.stream_bytes_max);
         rpc_pool_resize(call, RPC_POOL_REPLIES, &call->unsent_size, 0);
     }

@@ -10,6 +10,8 @@
 
 #include "api/rpc/rpc.h"
 
+struct rpc_slot;
+
 struct rpc_nesting {
     struct rpc_call *parent;
     uint64_t deadline_ns;  // UINT64_MAX = none
@@ -18,17 +20,21 @@ struct rpc_nesting {
     void *ctx;
 };
 
-// Starts the registered method at `path`. A refusal finishes the call at once. The request, like
-// each later message, must stay valid until the call has responded to it or finished.
-struct rpc_call *rpc_nested_start(const struct rpc_nesting *nesting, const char *path,
+// Returns the method registered at `path` on the call's server.
+struct rpc_slot *rpc_nested_method(const struct rpc_call *call, const char *path);
+// Starts a call of that method. A refusal finishes the call at once. The request, like each later
+// message, must stay valid until the call has responded to it or finished.
+struct rpc_call *rpc_nested_start(const struct rpc_nesting *nesting, struct rpc_slot *slot,
                                   struct slice request);
 // Bidirectional: delivers a message, once the response to the previous one has been taken.
 void rpc_nested_send(struct rpc_call *call, struct slice message);
-// Moves the call's message into that field. Returns false if there is none.
-bool rpc_nested_take(struct rpc_call *call, struct proto_writer *w, uint32_t field);
+// Hands over the call's message, which the caller must free. Returns false if there is none.
+bool rpc_nested_take(struct rpc_call *call, struct buf *out_message);
 // The error is an encoded ErrorDetail that lives as long as the call; empty = success.
 bool rpc_nested_has_finished(struct rpc_call *call, struct slice *out_error);
 // Asks the handler to finish. Does nothing the second time, or if it already has.
 void rpc_nested_cancel(struct rpc_call *call);
 
 bool rpc_call_is_nested(const struct rpc_call *call);
+// Returns NULL unless the call is nested.
+struct rpc_call *rpc_call_parent(const struct rpc_call *call);

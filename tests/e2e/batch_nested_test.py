@@ -152,6 +152,13 @@ class NestedTest(Case):
         self.assertEqual(kinds(self.stream.reply(long)), ["begun"] + ["written"] * 9)
         self.assertEqual(list(self.stream.replies), [short, long])
 
+    def test_many_scans_take_several_turns(self):
+        scans = [{"scan": {"keyspace": "missing"}}] * 200  # Each fails as soon as it starts.
+        *tags, short = self.stream.send(*scans, step(1))
+        self.stream.half_close()
+        self.assertEqual({self.stream.reply(tag).error.status for tag in tags}, {"NOT_FOUND"})
+        self.assertIn(short, list(self.stream.replies)[:100])
+
     def test_an_item_that_never_got_its_turn_fails(self):
         _, waiting, _ = self.stream.send(step(1, BEGIN, write(self.key, bytes(MIB))), step(2, BEGIN), step(2))
         self.assertEqual(kinds(self.stream.reply(waiting)), ["CANCELLED"])
@@ -230,6 +237,8 @@ class StopTest(Case):
                 stream.half_close()
                 for tag in tags:
                     stream.reply(tag)
+            else:
+                stream.reply(stream.send(*[{"scan": {"keyspace": "t", "end": b"a"}}] * 500)[0])
             stream.close()
         self.node.process.terminate()  # It waits for all calls, and asserts that the pools are empty.
         self.assertEqual(self.node.process.wait(60), 0)
