@@ -9,6 +9,7 @@ lightcone_cc_library(
         "mvcc_gc.c",
         "mvcc_internal.h",
         "mvcc_invariants.c",
+        "mvcc_leave.c",
         "mvcc_read.c",
         "mvcc_scan.c",
         "mvcc_skip.c",

@@ -11,14 +11,13 @@
 
 #include <string.h>
 
-enum { STEPS_MAX = 4 };
-
 struct climb {
     struct mvcc_reader *reader;
     struct engine_cursor *cursor;
     const struct mvcc_above *above;
     struct slice bound;  // prefix that ends the walk; no data = none
     struct mvcc_skip skip;
+    struct mvcc_stride stride;
     size_t newer_size;  // of the prefix in reader->current, if the last version was visited
 };
 
@@ -31,25 +30,7 @@ static bool is_beyond(const struct climb *self, struct slice prefix) {
 // Over the versions of this key that are at or below the timestamp, to the next key.
 static void leave_key(struct climb *self, struct slice prefix) {
     memcpy(self->reader->current, prefix.data, prefix.size);
-    const struct slice current = slice_make(self->reader->current, prefix.size);
-    for (int steps = 0; steps <= STEPS_MAX; steps++) {
-        engine_cursor_next(self->cursor);
-        if (!engine_cursor_valid(self->cursor)) { return; }
-        const struct slice key = engine_cursor_key(self->cursor);
-        if (key.size != current.size + ENGINE_VERSION_SUFFIX_SIZE ||
-            !slice_has_prefix(key, current)) {
-            return;
-        }
-    }
-    // The version of timestamp zero would be the last of this key.
-    memcpy(self->reader->seek, current.data, current.size);
-    mvcc__ts_encode(HLC_ZERO, self->reader->seek + current.size);
-    const struct slice last =
-        slice_make(self->reader->seek, current.size + ENGINE_VERSION_SUFFIX_SIZE);
-    engine_cursor_seek(self->cursor, last);
-    if (engine_cursor_valid(self->cursor) && slice_equal(engine_cursor_key(self->cursor), last)) {
-        engine_cursor_next(self->cursor);
-    }
+    mvcc__leave_key(self->reader, &self->stride, prefix.size);
 }
 
 // The cursor is at the version that a read at the timestamp finds.

@@ -29,6 +29,17 @@ struct mvcc_reader {
 // Returns the cursor for a scan that stops at the encoded key `bound`, unless that is empty.
 struct engine_cursor *mvcc__scan_cursor(struct mvcc_reader *self, struct slice bound, bool reverse);
 
+enum { MVCC_STEPS_MAX = 4 };  // over the versions of a key, before a seek
+
+// What a walk has learned about the length of histories. It starts as zeros.
+struct mvcc_stride {
+    uint64_t seeks_left;  // keys to leave without trying steps
+    uint64_t seeks_next;  // that number after the next failed try
+};
+
+// Moves the scan cursor from a version of the key in self->current to the next key.
+void mvcc__leave_key(struct mvcc_reader *self, struct mvcc_stride *stride, size_t prefix_size);
+
 // escape(key) | terminator; what all versions of the key start with. Returns the size.
 size_t mvcc__prefix_encode(struct slice key, uint8_t *out);
 // The last 8 bytes of a key.

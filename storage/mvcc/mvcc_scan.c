@@ -16,8 +16,6 @@
 
 #include <string.h>
 
-enum { STEPS_MAX = 4 };
-
 // One scan under way.
 struct walk {
     struct mvcc_reader *reader;
@@ -28,6 +26,7 @@ struct walk {
     struct hlc_ts at_ts;   // timestamp of the version under the cursor
     bool stopped;          // by visit
     struct mvcc_skip skip;
+    struct mvcc_stride stride;
 };
 
 // Splits the key under the cursor; STATUS_CORRUPT when it cannot be a version's.
@@ -96,7 +95,7 @@ static enum status show(struct walk *self, struct slice stored, struct hlc_ts ts
 static bool reach_visible(struct walk *self) {
     for (int steps = 0; at_current(self); steps++) {
         if (self->at_ts.v <= self->scan->ts.v) { return true; }
-        if (steps < STEPS_MAX) {
+        if (steps < MVCC_STEPS_MAX) {
             engine_cursor_next(self->cursor);
         } else {
             seek_current(self, self->scan->ts);
@@ -105,20 +104,8 @@ static bool reach_visible(struct walk *self) {
     return false;
 }
 
-// Moves to the first version of the next key.
-static void leave_forwards(struct walk *self) {
-    for (int steps = 0; steps < STEPS_MAX; steps++) {
-        engine_cursor_next(self->cursor);
-        if (!at_current(self)) { return; }
-    }
-    // Eight bytes of 255 are the key of the version of timestamp zero: nothing of this key sorts
-    // after it, and nothing of another key in between, since no key goes on after a terminator.
-    seek_current(self, HLC_ZERO);
-    if (at_current(self)) { engine_cursor_next(self->cursor); }
-}
-
 static enum status walk_forwards(struct walk *self) {
-    while (engine_cursor_valid(self->cursor) && !self->stopped) {
+    while (engine_cursor_valid(self->cursor)) {
         enum status st = enter(self);
         if (st != STATUS_OK) { return st; }
         if (self->bound.data != NULL && slice_compare(self->current, self->bound) >= 0) { break; }
@@ -129,8 +116,8 @@ static enum status walk_forwards(struct walk *self) {
             continue;
         }
         st = show(self, engine_cursor_value(self->cursor), self->at_ts, newest);
-        if (st != STATUS_OK) { return st; }
-        leave_forwards(self);
+        if (st != STATUS_OK || self->stopped) { return st; }
+        mvcc__leave_key(self->reader, &self->stride, self->current.size);
     }
     return engine_cursor_status(self->cursor);
 }
@@ -140,7 +127,7 @@ static enum status walk_forwards(struct walk *self) {
 // Moves to the last version of the previous key.
 static void leave_backwards(struct walk *self) {
     for (int steps = 0; at_current(self); steps++) {
-        if (steps < STEPS_MAX) {
+        if (steps < MVCC_STEPS_MAX) {
             engine_cursor_prev(self->cursor);
         } else {
             // The bare prefix sorts before all versions of the key.
@@ -155,7 +142,7 @@ static enum status show_backwards(struct walk *self) {
     struct hlc_ts ts = HLC_ZERO;
     bool found = false;
     for (int steps = 0; at_current(self) && self->at_ts.v <= self->scan->ts.v; steps++) {
-        if (steps == STEPS_MAX) {
+        if (steps == MVCC_STEPS_MAX) {
             seek_current(self, self->scan->ts);
             if (!at_current(self)) { return engine_cursor_status(self->cursor); }
         }

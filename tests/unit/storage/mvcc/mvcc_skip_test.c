@@ -389,6 +389,27 @@ static void test_appends_inside_a_span_keep_few_fragments(void **state) {
     close_store();
 }
 
+static void write_histories(uint64_t start, uint64_t end, int versions) {
+    for (uint64_t row = start; row < end; row++) {
+        for (int i = 0; i < versions; i++) {
+            write_row(row, MVCC_PUT, 0);
+        }
+    }
+}
+
+static void test_long_histories_cost_about_one_move_each(void **state) {
+    (void)state;
+    open_store();
+    write_histories(0, 100, 10);
+    assert_int_equal(run_within(140, everything(ABOVE)).count, 0);
+    assert_int_equal(run_within(140, everything(FORWARD)).count, 100);
+    // Short histories get steps again: two moves, but cheaper than one seek.
+    write_histories(100, 300, 2);
+    assert_int_equal(run(loop, everything(FORWARD)).count, 300);
+    assert_in_range(UINT64_MAX - view.steps, 450, 540);
+    close_store();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_random_walks_match_plain_walks),
@@ -399,6 +420,7 @@ int main(void) {
         cmocka_unit_test(test_older_snapshot_pays_only_for_its_age),
         cmocka_unit_test(test_abandoned_walk_helps_the_next),
         cmocka_unit_test(test_appends_inside_a_span_keep_few_fragments),
+        cmocka_unit_test(test_long_histories_cost_about_one_move_each),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
