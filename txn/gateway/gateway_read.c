@@ -27,7 +27,7 @@
 enum {
     REQUEST_SIZE_MAX = COMMAND_READ_KEYS_MAX * (SHARD_KEY_SIZE_MAX + 4) + 64,
     PAGES_AT_ONCE = 4,
-    PAGE_PAUSE_NS = 1000000,  // between two pages the loop serves others
+    PAGE_PAUSE_NS = 1000000,  // after pages that ran on the loop, which then serves others
 };
 
 // --- Pool ---
@@ -326,7 +326,7 @@ static void choose_closed(struct gateway_read *read) {
     }
 }
 
-static void end_round(struct gateway_read *read) {
+static void end_round(struct gateway_read *read, uint64_t pause_ns) {
     if (read->stale) {
         MARK("gateway.read_recut");
         begin_round(read, GATEWAY_READ_SPLIT);
@@ -334,7 +334,7 @@ static void end_round(struct gateway_read *read) {
     }
     for (uint32_t i = 0; i < read->part_count; i++) {
         if (read->parts[i].has_rows) { continue; }
-        read->due_ns = gateway__now(read->gateway) + PAGE_PAUSE_NS;
+        read->due_ns = gateway__now(read->gateway) + pause_ns;
         set_timer(read);
         return;
     }
@@ -419,7 +419,9 @@ static void part_done(struct router_call *call, const struct router_result *resu
                                       : "too little memory for the rows; read fewer keys at once");
         return;
     }
-    if (read->calling == 0 && !read->starting) { end_round(read); }
+    if (read->calling == 0 && !read->starting) {
+        end_round(read, MUTANT(COUNT_ALWAYS_PAUSES) ? PAGE_PAUSE_NS : 0);
+    }
 }
 
 // --- Asking ---
@@ -518,7 +520,7 @@ static void ask_all(struct gateway_read *read) {
         if (read->generation != generation) { return; }
     }
     read->starting = false;
-    if (read->calling == 0) { end_round(read); }
+    if (read->calling == 0) { end_round(read, PAGE_PAUSE_NS); }
 }
 
 // --- The beginning ---

@@ -22,7 +22,8 @@ static void on_done(struct router_call *call, const struct router_result *result
 }
 
 // Asks for a range that ends where the third shard begins.
-static void pin_start(struct pin *self, enum command_consistency consistency) {
+static void pin_start(struct pin *self, enum command_kind kind,
+                      enum command_consistency consistency) {
     const struct command_scan scan = {
         {.consistency = consistency}, KEY("c"), KEY("p"), .row_limit = 9};
     struct codec_writer w;
@@ -30,7 +31,7 @@ static void pin_start(struct pin *self, enum command_consistency consistency) {
     buf_init(&self->payload, 1024);
     codec_writer_init(&w, &self->payload);
     command_scan_encode(&w, &scan);
-    self->call = (struct router_call){.kind = COMMAND_PIN,
+    self->call = (struct router_call){.kind = kind,
                                       .payload = buf_slice(&self->payload),
                                       .deadline_ns = UINT64_MAX - 1,
                                       .done = on_done};
@@ -61,7 +62,7 @@ static void pin_end(struct pin *self, uint64_t wanted) {
 static void test_range_is_read_at_the_largest_clock_after_the_wait(void **state) {
     (void)state;
     struct pin pin;
-    pin_start(&pin, COMMAND_STRONG);
+    pin_start(&pin, COMMAND_PIN, COMMAND_STRONG);
     const uint64_t own = pin.world->hlc.last.v;
     reply(&pin, WORLD_A, own + 10);
     reply(&pin, WORLD_B, own + 20);
@@ -73,9 +74,34 @@ static void test_range_is_read_at_the_largest_clock_after_the_wait(void **state)
 static void test_range_of_any_replica_is_read_where_all_have_closed(void **state) {
     (void)state;
     struct pin pin;
-    pin_start(&pin, COMMAND_ANY);
+    pin_start(&pin, COMMAND_PIN, COMMAND_ANY);
     reply(&pin, WORLD_A, 70);
     reply(&pin, WORLD_B, 50);
+    pin_end(&pin, 50);
+}
+
+static void reply_count(struct pin *self, struct shard_id shard, struct slice resume) {
+    struct router_call *call = world_find(self->world, COMMAND_COUNT_ROWS, shard);
+    assert_non_null(call);
+    struct buf page;
+    buf_init(&page, 1024);
+    struct codec_writer w = codec_rewrite(&page);
+    codec_put_varint(&w, 1);
+    command_scan_end_encode(&w, resume.size > 0, resume);
+    world_end(self->world, call, &(struct router_result){.payload = buf_slice(&page)});
+    world_advance(self->world, 0);
+    buf_deinit(&page);
+}
+
+static void test_count_continues_at_once_after_waiting_for_a_page(void **state) {
+    (void)state;
+    struct pin pin;
+    pin_start(&pin, COMMAND_COUNT_ROWS, COMMAND_ANY);
+    reply(&pin, WORLD_A, 70);
+    reply(&pin, WORLD_B, 50);
+    reply_count(&pin, WORLD_A, KEY("d"));
+    reply_count(&pin, WORLD_B, SLICE_EMPTY);
+    reply_count(&pin, WORLD_A, SLICE_EMPTY);
     pin_end(&pin, 50);
 }
 
@@ -83,6 +109,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_range_is_read_at_the_largest_clock_after_the_wait),
         cmocka_unit_test(test_range_of_any_replica_is_read_where_all_have_closed),
+        cmocka_unit_test(test_count_continues_at_once_after_waiting_for_a_page),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
