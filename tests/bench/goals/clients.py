@@ -13,10 +13,11 @@ from measure import Result
 from peers import NODE_CACHE_MB, Ours, Postgres
 
 TABLES = {"items": "v", "accounts": str(BALANCE)}  # with the initial value of every row
+# The order matters: a scan passes the old versions that all earlier puts have left.
 GOALS: dict[tuple[str, int], dict[str, float | None]] = {
-    ("JavaScript", 64): {"get": 1.5, "put": 1.5, "transfer": 1.5, "scan": 0.6},
-    ("asyncio", 64): {"get": 2.5, "put": 2.5},
     ("Python", 1): {"get": None, "put": None, "transfer": 0.6, "scan": 0.4},
+    ("asyncio", 64): {"get": 2.5, "put": 2.5},
+    ("JavaScript", 64): {"get": 1.5, "put": 1.5, "transfer": 1.5, "scan": 0.6},
 }
 GO_GOAL = 0.7
 LONE_GOAL = 0.95  # no slower, with an allowance for noise
