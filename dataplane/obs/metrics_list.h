@@ -18,6 +18,7 @@ X(GAUGE, rpc_pool_used_percent, "Use of a pool that clients share; can exceed 10
 X(COUNTER, rpc_pool_refused_total, "Requests rejected because a pool was full.", "pool")           \
 X(COUNTER, gateway_attempts_total, "Attempts to route a request to a shard.", "result")            \
 X(COUNTER, gateway_unknown_outcomes_total, "Commits that returned UNKNOWN_OUTCOME.", NULL)         \
+X(HISTOGRAM, gateway_share_wait_duration_seconds, "Waits of commits for their fair share.", NULL)  \
 X(COUNTER, txn_commits_total, "Successful commits.", "shards")                                     \
 X(COUNTER, txn_aborts_total, "Commits that failed and changed nothing.", "reason")                 \
 X(HISTOGRAM, txn_commit_duration_seconds, "Commit latency, including failures.", "shards")         \

@@ -9,6 +9,7 @@
 //   gateway_split.c  which operation lies where
 //   gateway_admit.c  what waits for a verdict about the clock
 //   gateway_queue.c  commits that take turns on the same keys
+//   gateway_share.c  commits that wait for their keyspace's fair share
 //   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
 //   gateway_forget.c records that never got their FORGET
@@ -42,6 +43,7 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     heap_init(&self->read_timers);
     heap_init(&self->batch_timers);
     heap_init(&self->claim_timers);
+    heap_init(&self->share.timers);
     gateway__queue_init(self);
     self->txn_pool.capacity = self->read_pool.capacity = config->txns_max;
     self->row_pool = router_waiting_pool(config->router);
@@ -61,6 +63,7 @@ void gateway_destroy(struct gateway *self) {
     self->closing = true;  // calls that a callback starts now end at once
     gateway__sales_close(self);
     gateway__queue_close(self);
+    gateway__share_close(self);
     gateway__admit_close(self);
     gateway__settle_close(self);
     gateway__forget_close(self);
@@ -235,7 +238,9 @@ uint64_t gateway_deadline_ns(const struct gateway *self) {
         min_u64(self->admit.deadline_ns, timers_deadline_ns(&self->claim_timers));
     const uint64_t sends =
         min_u64(gateway__batch_deadline(self), timers_deadline_ns(&self->queue.timers));
-    return min_u64(min_u64(sends, waits), min_u64(timers, gateway__forget_deadline(self)));
+    const uint64_t others =
+        min_u64(gateway__forget_deadline(self), timers_deadline_ns(&self->share.timers));
+    return min_u64(min_u64(sends, waits), min_u64(timers, others));
 }
 
 static void fire_txns(struct gateway *self, uint64_t now_ns) {
@@ -267,6 +272,7 @@ void gateway_on_time(struct gateway *self) {
     (void)gateway__batch_flush(self, now);
     // After the batches, so that a holder's COMMIT reaches a shard before the next PREPARE.
     (void)timers_fire(&self->queue.timers, now);
+    (void)timers_fire(&self->share.timers, now);
     gateway__claims_on_time(self, now);
     gateway__forget_on_time(self);
     self->may_start = before;

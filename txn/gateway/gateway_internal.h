@@ -9,11 +9,11 @@
 // See:        txn/gateway/gateway.h
 #pragma once
 
-#include "dataplane/base/heap.h"
 #include "dataplane/base/timers.h"
 #include "txn/coordinator/coordinator.h"
 #include "txn/gateway/gateway.h"
 #include "txn/gateway/gateway_keys.h"
+#include "txn/gateway/gateway_share.h"
 #include "txn/gateway/gateway_split.h"
 
 enum {
@@ -29,8 +29,6 @@ enum {
 #define GATEWAY_RESOLVE_NS        UINT64_C(2000000000)   // until a batch counts as silent
 
 // --- Transactions, and recoveries of those of others: gateway_txn.c ---
-
-struct gateway_txn;
 
 struct gateway_member {
     struct router_call call;  // PREPARE
@@ -368,6 +366,7 @@ struct gateway {
     bool closing;
     struct gateway_stats stats;
     struct gateway_queue queue;
+    struct gateway_share share;
 };
 
 // Calls that the gateway itself holds: which one, in the id that is private to whoever holds it.
