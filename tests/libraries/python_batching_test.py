@@ -2,6 +2,9 @@
 """Batch streams in Python, with threads, signals, cancellation, fork, gevent and exit. The conformance suite covers the common rules."""
 import asyncio
 import concurrent.futures
+import contextlib
+import gc
+import itertools
 import os
 import signal
 import subprocess
@@ -16,6 +19,8 @@ import lightcone
 from cluster import wait
 from job_case import JobCase
 from lightcone import aio
+
+PYTHON = os.environ.get("LIGHTCONE_TEST_PYTHON", sys.executable)  # runs the programs of ProcessTest
 
 
 def increment(txn):
@@ -139,8 +144,64 @@ class ChoiceTest(BatchCase):
             self.assertTrue(uses(self.proxy))
             wait(lambda: uses(other), 60, "the return")
 
+    # Regression: a short-lived clone changed the first choice of its database.
+    def test_a_clone_does_not_spread(self):
+        self.enterContext(mock.patch("lightcone.spread.AFTER_CALLS", 2))
+        db = self.enterContext(lightcone.connect(self.url(self.proxy.address, self.relay().address), timeout=120))
+        original = self.enterContext(contextlib.closing(db._core.nodes))
+        for nodes, spreads in ((original, True), (original.clone(), False)):
+            db._core.nodes = nodes
+            with mock.patch.object(nodes.runtime, "spawn") as spawn:
+                self.assertEqual([db.get("a") for _ in range(4)], [None] * 4)
+            self.assertEqual(mock.call(mock.ANY, "spread") in spawn.mock_calls, spreads)
+
+
+class InterruptTest(BatchCase):
+    def interrupts(self, call):
+        """Repeats the call, and interrupts it at each point around the queues where Python could run a signal handler."""
+        def hook(frame, event, _):
+            if event in ("call", "c_return") and frame.f_globals.get("__name__") in modules and next(points) == chosen:
+                raise KeyboardInterrupt
+        modules = {f"lightcone.{name}" for name in ("throttle", "call", "wire", "runtime")}
+        call()
+        for chosen in itertools.count():
+            points = itertools.count()
+            try:
+                sys.setprofile(hook)
+                call()
+                break
+            except KeyboardInterrupt:
+                yield
+            finally:
+                sys.setprofile(None)
+        self.assertGreater(chosen, 20)
+
+    def test_a_call_frees_its_slot_at_once(self):
+        throttles = self.db._core.nodes.throttles
+        for _ in self.interrupts(lambda: self.db.get("a")):
+            self.assertEqual((throttles.calls, throttles.bytes), (0, 0))
+
+    def test_scans_and_transactions_leak_no_slot(self):
+        db = self.enterContext(lightcone.connect(self.url(), timeout=120))
+        throttles = db._core.nodes.throttles
+        for call in (lambda: list(db.scan()), lambda: db.transact(lambda txn: txn.get("a"))):
+            list(self.interrupts(call))
+            gc.collect()
+            call()
+            self.assertEqual((throttles.calls, throttles.transactions.calls), (0, 0))
+
 
 class AsyncioTest(BatchCase):
+    # Regression: a node stops reading a stream that has 4,096 pending items, so the commit that they waited for never arrived.
+    def test_a_full_stream_takes_no_more_calls(self):
+        async def main():
+            async with aio.connect(self.url(self.proxy.address), timeout=120) as db:
+                await db.put("a", "1")
+                self.assertEqual(await asyncio.gather(*(db.get("a") for _ in range(12))), [b"1"] * 12)
+        with mock.patch.multiple("lightcone.batch", _USERS_MAX=4, IDLE=60), mock.patch("lightcone.call._PATIENCE", 60):
+            asyncio.run(main())
+        self.assertEqual(self.proxy.calls, {"Hello": 1, "Batch": 3})
+
     def test_cancellation_loses_no_row_keeps_no_lock_and_spares_other_calls(self):
         async def main():
             async with aio.connect(self.url(self.proxy.address), timeout=600) as db, asyncio.timeout(120):
@@ -193,7 +254,7 @@ class AsyncioTest(BatchCase):
 
 class ProcessTest(BatchCase):
     def check(self, program, output, setup="", **environment):
-        done = subprocess.run([sys.executable, "-c", f"{setup}\nimport asyncio, atexit, os, sys, lightcone.aio\n{textwrap.dedent(program)}"],
+        done = subprocess.run([PYTHON, "-c", f"{setup}\nimport asyncio, atexit, os, sys, lightcone.aio\n{textwrap.dedent(program)}"],
                               env={**os.environ, "LIGHTCONE_URL": self.url(self.proxy.address), **environment}, capture_output=True, text=True,
                               timeout=120)
         self.assertEqual((done.returncode, done.stdout.split(), done.stderr), (0, output.split(), ""))
@@ -215,6 +276,34 @@ class ProcessTest(BatchCase):
             store = Store()
             store.db.put("a", "early")
             atexit.register(store.db.put, "a", "late")""", "late")
+
+    # Regression: on Python 3.13, protobuf returned freed objects.
+    def test_a_finalizer_gets_correct_results(self):
+        self.check("""
+            class Store:
+                def __del__(self):
+                    for number in range(20):
+                        version = self.db.commit(lightcone.put("a", str(number)), when=[lightcone.absent("b")])
+                        row, missing = self.db.get_rows(["a", "b"])
+                        assert (int(row.value), row.version, missing) == (number, version, None)
+                    print(self.db.increment("n"), self.db.count())
+            store = Store()
+            store.db = lightcone.connect()
+            store.db.get("a")""", "1 2")
+
+    # Regression: they hung, because an exiting interpreter starts no thread.
+    def test_streams_fail_in_a_finalizer(self):
+        self.check("""
+            class Store:
+                def __del__(self):
+                    for call in (lambda: list(self.db.scan()), lambda: self.db.transact(lambda txn: txn.get("a"))):
+                        try:
+                            call()
+                        except lightcone.FailedPrecondition:
+                            print("raises")
+            store = Store()
+            store.db = lightcone.connect()
+            store.db.get("a")""", "raises raises")
 
     # Regression: the interpreter stopped a stream's thread while it held the channel's lock, and a call in a finalizer hung.
     def test_a_stopped_thread_does_not_block_a_finalizer(self):

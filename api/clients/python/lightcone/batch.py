@@ -23,6 +23,7 @@ IDLE = 0.5  # seconds
 _AGE_MAX = 60.0
 _CLOSE_WAIT = 2.0  # for the node's response to a half-close
 _SENT_MAX = 512 << 10  # nginx's default cuts a stream at 1 MB.
+_USERS_MAX = 2048  # Each has one item pending at most. A node stops reading at 4,096, which would also hold up the item that releases a lock.
 _REPLY_MAX = 32 << 20
 _GARBLED = CLOSED._replace(details="its reply is malformed or too large")
 _BYTES = [bytes([number]) for number in range(256)]
@@ -63,6 +64,8 @@ class Batch:
         if (self._is_solo and len(self._users) > 1) or self.is_retired:
             self.leave(user)
             return False
+        if len(self._users) >= _USERS_MAX:
+            self.is_retired = True
         return True
 
     def leave(self, user: object) -> None:

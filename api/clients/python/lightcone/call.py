@@ -6,13 +6,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from . import batched, greeting, homes, wire
+from . import batched, fork, greeting, homes, wire
 from . import lightcone_pb2 as pb
 from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome
 from .expiry import Duration, to_seconds
 from .nodes import Link, Nodes
 from .runtime import Metadata
-from .throttle import SMALL_MAX, Slot, Throttle
+from .throttle import SMALL_MAX, Slot
 
 HEARTBEAT = 2.0  # Seconds between two messages of a watch or a subscription, at most.
 _PATIENCE = 3.0  # Seconds that a node gets for an answer. They double when they did not suffice.
@@ -142,25 +142,29 @@ class Call:
                 batch.leave(self)
             self.nodes.give_back(link)
 
-    async def _queue(self, throttle: Throttle, size: int = 0) -> Slot:
+    async def _queue(self, slot: Slot) -> None:
         self.nodes.runtime.check()
         began = time.monotonic()
-        if not (slot := await throttle.enter(size, self.left(), self.is_strict, self.goes_first)):
+        if not await slot.throttle.wait(slot, self.left(), self.is_strict, self.goes_first):
             self._link = None
             raise DeadlineExceeded("the call timed out in the client's queue, behind earlier calls")
         if not self.is_strict:
-            self._deadline += max(0, throttle.progress_at - began)
-        return slot
+            self._deadline += max(0, slot.throttle.progress_at - began)
 
     async def once(self, method: str, request: bytes) -> Any:
         if self.is_urgent and method != "Acquire":
             return await self._send(method, request)
-        slot, response = await self._queue(self.nodes.throttles.of(method, len(request)), len(request)), None
+        fork.check()
+        slot = Slot(self.nodes.throttles.of(method, len(request)), len(request))
         try:
+            if not slot.throttle.try_enter(slot):
+                await self._queue(slot)
             response = await self._send(method, request)
+            slot.leave(method != "Acquire" or response.token != 0)
             return response
-        finally:
-            slot.leave(has_succeeded=response is not None and (method != "Acquire" or response.token != 0))
+        except BaseException:  # Unlike `finally`, this also covers an interrupted `leave`.
+            slot.leave()
+            raise
 
     async def ask(self, method: str, request: Any) -> Any:
         """Sends the same request until it has an answer."""
@@ -173,9 +177,13 @@ class Call:
 
     async def open(self, method: str, build: Callable[[], Any] | None = None) -> wire.Stream:
         """Builds the request once the node is known. Without one, the stream is bidirectional."""
-        place, slot = await self._queue(self.nodes.throttles.transactions) if method == "Transact" else None, None
+        fork.check()
+        place = Slot(self.nodes.throttles.transactions) if method == "Transact" else None
+        slot = Slot(self.nodes.throttles.of(method, 0)) if method in ("Transact", "Scan") else None
         try:
-            slot = await self._queue(self.nodes.throttles.of(method, 0)) if method in ("Transact", "Scan") else None
+            for held in (place, slot):
+                if held and not held.throttle.try_enter(held):
+                    await self._queue(held)
             link = await self._connect()
             timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
             may_batch = self.may_batch and method in ("Transact", "Scan")

@@ -95,6 +95,7 @@ class Nodes:
         """Returns independent connections to the same cluster, starting at the current node."""
         other = Nodes(self.runtime, self.cluster, self._credentials)
         other._address, other.homes = self._address, self.homes
+        other._has_spread = True  # The choice belongs to the original, which shares `cluster`.
         return other
 
     def observe(self, timestamp: int) -> None:

@@ -6,9 +6,10 @@
 import abc
 import logging
 import math
+import operator
 import threading
 from collections.abc import Callable, Coroutine
-from typing import Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from . import fork
 from .pipe import Listener, Pipe
@@ -42,12 +43,17 @@ class Monitor(abc.ABC):
     def __init__(self) -> None:
         self._mutex = threading.RLock()
 
-    def __enter__(self) -> None:
-        fork.check()  # The thread that held the mutex may not exist in a child.
-        self._mutex.acquire()
+    if TYPE_CHECKING:
+        def __enter__(self) -> object: ...
 
-    def __exit__(self, *error: object) -> None:
-        self._mutex.release()
+        def __exit__(self, *error: object) -> None: ...
+    else:  # `with` gets the mutex's own methods. In Python code, KeyboardInterrupt could leave it locked.
+        @property
+        def __enter__(self) -> Callable[[], object]:
+            fork.check()  # The thread that held the mutex may not exist in a child.
+            return self._mutex.acquire
+
+        __exit__ = property(operator.attrgetter("_mutex.__exit__"))
 
     @abc.abstractmethod
     def notify(self) -> None:

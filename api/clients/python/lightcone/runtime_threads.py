@@ -185,7 +185,7 @@ class _Channel:
     async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
         if path not in self._methods:
             self._methods[path] = self._channel.unary_unary(path, response_deserializer=decode)
-        if patience is None:
+        if patience is None or sys.is_finalizing():  # A future needs a thread.
             return self._methods[path](request, timeout=timeout, metadata=metadata)
         future = fork.protect(self._methods[path].future(request, timeout=timeout, metadata=metadata))
         try:

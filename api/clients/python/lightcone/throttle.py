@@ -2,10 +2,14 @@
 """Bounds the requests in flight, and admits the rest in order. A waiting request has no connection yet, so it can take any transport.
 
 A request that is stalled, as behind a lock or an unavailable shard, gives up its place, so that it does not hold up the others.
+
+KeyboardInterrupt can strike at any function call. So no call separates updates that belong together, and a slot that is garbage collected
+gives up its place.
 """
 import collections
 import threading
 import time
+import weakref
 
 from .runtime import Flag, Runtime
 
@@ -20,25 +24,40 @@ _TICK = 0.25
 _SILENT_STEP = 32  # Requests that count as stalled per tick if none succeeds, which may also be due to overload.
 
 
+class _Entry(weakref.ref["Slot"]):
+    """What a throttle keeps of a slot."""
+    __slots__ = ("size", "began")
+    __hash__ = object.__hash__
+    size: int
+    began: float
+
+
 class Slot:
-    def __init__(self, throttle: "Throttle", size: int) -> None:
-        self.throttle, self.size = throttle, size
-        self.began = 0.0
-        self.admitted: Flag | None = None
+    __slots__ = ("throttle", "entry", "__weakref__")
+
+    def __init__(self, throttle: "Throttle", size: int = 0) -> None:
+        entry = _Entry(self, throttle.lost.add)  # Python code in a finalizer would swallow KeyboardInterrupt.
+        entry.size = size
+        self.throttle = throttle
+        self.entry: _Entry | None = entry
 
     def leave(self, has_succeeded: bool = False) -> None:
-        self.throttle.leave(self, has_succeeded)
+        """Does nothing the second time."""
+        if (entry := self.entry) is not None:
+            self.throttle.remove(entry, has_succeeded)
+            self.entry = None
 
 
 class Throttle:
     def __init__(self, runtime: Runtime, moving_max: int | None = None) -> None:
         self.calls = self.bytes = 0  # in flight
         self.progress_at = 0.0  # when a request last succeeded
+        self.lost: set[_Entry] = set()  # of slots that were collected without leaving
         self._runtime, self._moving_max = runtime, moving_max
         self._latency = 0.0  # rises at once, and falls slowly
-        self._waiting: collections.OrderedDict[Slot, None] = collections.OrderedDict()  # in order of arrival
-        self._moving: collections.OrderedDict[Slot, None] = collections.OrderedDict()  # in order of admission
-        self._stalled: set[Slot] = set()
+        self._waiting: collections.OrderedDict[_Entry, Flag] = collections.OrderedDict()  # in order of arrival
+        self._moving: collections.OrderedDict[_Entry, None] = collections.OrderedDict()  # in order of admission
+        self._stalled: collections.OrderedDict[_Entry, None] = collections.OrderedDict()
         self._is_ticking = False
         self._lock = threading.RLock()
 
@@ -46,68 +65,82 @@ class Throttle:
         calls, moving_max = self.calls, self._moving_max or CALLS_MAX
         return not calls or (len(self._moving) < moving_max and calls < WITH_STALLED_MAX and self.bytes + size <= BYTES_MAX)
 
-    def _admit(self, slot: Slot) -> Slot:
-        slot.began, self._moving[slot] = time.monotonic(), None
-        self.calls, self.bytes = len(self._moving) + len(self._stalled), self.bytes + slot.size
-        return slot
+    def _admit(self, entry: _Entry) -> None:
+        entry.began = time.monotonic()
+        if entry not in self._moving and entry not in self._stalled:
+            self._moving[entry] = None
+            self.calls += 1
+            self.bytes += entry.size
+
+    def _reclaim(self) -> None:
+        for entry in self.lost.copy():
+            self.remove(entry, False)
+            self.lost.discard(entry)
 
     def _wake(self, silent_step: int = 0) -> None:
         now = time.monotonic()
         age, count = (STALL, silent_step) if now - self.progress_at > STALL else (max(STALL, _STALL_FACTOR * self._latency), len(self._moving))
-        while count > 0 and self._moving and now - next(iter(self._moving)).began > age:
-            self._stalled.add(self._moving.popitem(last=False)[0])
+        while count > 0 and self._moving and now - (entry := next(iter(self._moving))).began > age:
+            del self._moving[entry]
+            self._stalled[entry] = None
             count -= 1
-        while self._waiting and self._has_room(next(iter(self._waiting)).size):
-            if admitted := self._admit(self._waiting.popitem(last=False)[0]).admitted:
-                admitted.set()
+        while self._waiting:
+            entry, turn = next(iter(self._waiting.items()))
+            if entry not in self._moving and entry not in self._stalled and not self._has_room(entry.size):
+                return
+            self._admit(entry)
+            turn.set()
+            self._waiting.pop(entry, None)
 
     async def _tick(self) -> None:
         while True:
             await Flag(self._runtime.monitor()).wait(_TICK)
             with self._lock:
+                self._reclaim()
                 self._wake(_SILENT_STEP)
                 self._is_ticking = bool(self._waiting)
                 if not self._is_ticking:
                     return
 
-    def skip_queue(self) -> Slot:
+    def try_enter(self, slot: Slot, skips_queue: bool = False) -> bool:
+        assert slot.entry is not None
         with self._lock:
-            return self._admit(Slot(self, 0))
+            if self.lost:
+                self._reclaim()
+            if skips_queue or (not self._waiting and self._has_room(slot.entry.size)):
+                self._admit(slot.entry)
+                return True
+            return False
 
-    async def enter(self, size: int, timeout: float, is_strict: bool, goes_first: bool) -> Slot | None:
-        """Returns None on timeout. Unless `is_strict`, the timeout restarts whenever another request succeeds."""
-        slot, left, is_admitted = Slot(self, size), timeout, False
+    async def wait(self, slot: Slot, timeout: float, is_strict: bool, goes_first: bool) -> bool:
+        """Returns False on timeout. Unless `is_strict`, that restarts whenever another request succeeds. The slot must leave either way."""
+        assert slot.entry is not None
+        turn, left = Flag(self._runtime.monitor()), timeout
         with self._lock:
-            if not self._waiting and self._has_room(size):
-                return self._admit(slot)
             if not self._is_ticking:
                 self._runtime.spawn(self._tick, "throttle")
                 self._is_ticking = True
-            turn = slot.admitted = Flag(self._runtime.monitor())
-            self._waiting[slot] = None
-            self._waiting.move_to_end(slot, last=not goes_first)
+            self._waiting[slot.entry] = turn
+            self._waiting.move_to_end(slot.entry, last=not goes_first)
             self._wake()
-        try:
-            while left > 0 and not (is_admitted := await turn.wait(left)):
-                left = 0 if is_strict else self.progress_at + timeout - time.monotonic()
-            return slot if is_admitted else None
-        finally:
-            if not is_admitted:
-                slot.leave()
+        while left > 0:
+            if await turn.wait(left):
+                return True
+            left = 0 if is_strict else self.progress_at + timeout - time.monotonic()
+        return False
 
-    def leave(self, slot: Slot, has_succeeded: bool) -> None:
-        """Does nothing the second time."""
+    def remove(self, entry: _Entry, has_succeeded: bool) -> None:
         with self._lock:
             if has_succeeded:
                 self.progress_at = time.monotonic()
-                self._latency = max(self.progress_at - slot.began, self._latency * _DECAY)
-            if slot in self._moving or slot in self._stalled:
-                self.bytes -= slot.size
-            self._waiting.pop(slot, None)
-            self._moving.pop(slot, None)
-            self._stalled.discard(slot)
-            self.calls = len(self._moving) + len(self._stalled)
+                latest, usual = self.progress_at - entry.began, self._latency * _DECAY
+                self._latency = latest if latest > usual else usual
+            if entry in (group := self._moving) or entry in (group := self._stalled):
+                del group[entry]
+                self.calls -= 1
+                self.bytes -= entry.size
             if self._waiting:
+                self._waiting.pop(entry, None)
                 self._wake()
 
 

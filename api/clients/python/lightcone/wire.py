@@ -9,10 +9,10 @@ from typing import Any
 
 import grpc
 
-from . import batched, fork, liveness, warn
+from . import batched, finalizing, fork, liveness, warn
 from . import lightcone_pb2 as pb
 from .batch import Batch
-from .errors import Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
+from .errors import Cancelled, DeadlineExceeded, FailedPrecondition, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
 from .nodes import Link, Nodes
 from .runtime import HEALTH_CHECK, Metadata, Patience, ReadTimeout
 from .runtime import Stream as RawStream
@@ -30,6 +30,8 @@ _METHODS = {method: (f"/lightcone.v1.{service}/{method}",
 _OPTIONAL = {"Count", "Hello", "Acquire", "Observe", "Tally", "Amend", *_SERVICES["Admin"]} - {"MapGet"}  # Some releases lack them.
 _PROXY_LIMIT = 1 << 20  # nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 _FAILURES = (grpc.RpcError, ReadTimeout, ConnectionAbortedError, ValueError)  # Blocking gRPC raises ValueError on a closed channel.
+
+finalizing.protect(getattr(pb, name) for name in pb.DESCRIPTOR.message_types_by_name)
 
 
 def is_admin(method: str) -> bool:
@@ -125,6 +127,8 @@ class Stream:
         self._closing = threading.Lock()  # never released, so that only the first `close` has an effect
         path, decode = _METHODS[method]
         try:
+            if sys.is_finalizing():  # gRPC would wait forever for its thread to start.
+                raise FailedPrecondition("a scan, transaction or stream cannot start while the interpreter is exiting; use atexit instead of __del__")
             data = None if request is None else encode(request)
             nested = self._nest(data, timeout) if may_batch and len(data or b"") <= SMALL_MAX else None
             self._call = nested or link.channel.stream(path, data, decode, timeout, metadata + link.metadata + nodes.cluster.metadata)
@@ -163,7 +167,8 @@ class Stream:
         self._nodes.runtime.check()
         slot, self.slot, message = self.slot, None, None
         if not slot and self._method == "Transact":  # A transaction that has begun goes ahead of new ones.
-            slot = self._nodes.throttles.steps.skip_queue()
+            slot = Slot(self._nodes.throttles.steps)
+            slot.throttle.try_enter(slot, skips_queue=True)
         try:
             message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit)))
         except _FAILURES as error:
