@@ -20,6 +20,7 @@
 #include "controlplane/catalog/catalog_topic.h"
 #include "controlplane/node/node_grants.h"
 #include "controlplane/node/node_health.h"
+#include "controlplane/node/node_share.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
@@ -27,6 +28,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_address.h"
+#include "txn/gateway/gateway_share.h"
 
 #include <netdb.h>
 #include <pthread.h>
@@ -50,6 +52,7 @@ struct daemon {
     uint64_t renew_due_ns;
     bool has_homes;
     bool has_tls;
+    bool shares_fairly;
     bool has_grants;     // loop: some have been published
     uint64_t distances;  // by which the published homes are ordered
     uint64_t distances_due_ns;
@@ -165,6 +168,7 @@ static void on_ready(void *ctx) {
     struct daemon *self = ctx;
     struct node_core *core = node_core_get(self->node);
     publish_cluster(self);
+    if (self->shares_fairly) { node_core_share_fairly(core, GATEWAY_SHARE_WINDOW_SIZE); }
     data_set_node(self->data, node_core_gateway(core), node_core_hlc(core),
                   node_self(self->node)->id);
     diagnostics_set_node(self->diagnostics, node_self(self->node)->id.v);
@@ -327,6 +331,7 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     struct node_options node = options->node;
     self->retained_log = options->retained_log;
     self->has_tls = options->node.tls != NULL;
+    self->shares_fairly = options->shares_fairly;
     node.locked = on_locked;
     node.ready = on_ready;
     node.catalog_changed = on_catalog_changed;

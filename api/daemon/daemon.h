@@ -23,6 +23,7 @@ struct daemon_options {
     uint32_t open_calls_max;    // 0 = the default
     uint32_t poller_count;
     bool dev;
+    bool shares_fairly;
     struct retained_log *retained_log;  // NULL = none; borrowed until daemon_stop
     const struct node_config *config;   // for Admin.NodeInspect; optional
 };

@@ -122,6 +122,7 @@ static void options_from(const struct node_config *config, struct daemon_options
         .http_listen = or_null(config->listen_http),
         .audit_file = or_null(config->audit_file),
         .dev = config->dev,
+        .shares_fairly = config->admission_fair_sharing,
         .commit_size_max = config->max_commit_bytes,
         .node =
             {

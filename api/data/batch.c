@@ -27,6 +27,7 @@
 #include "dataplane/base/tables.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
+#include "txn/gateway/gateway_share.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -276,7 +277,7 @@ static void data_item_start(struct data_item *item) {
     if (item->settles) { data__settle_begin(&item->settle, &item->call, item->txn); }
     data__count(data, item->call.kind);
     item->running = true;
-    gateway_start(data->config.gateway, &item->call);
+    gateway_share_start(data->config.gateway, &item->call);
 }
 
 static void data_batch_run(struct loop_task *task) {

@@ -21,6 +21,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "txn/gateway/gateway_share.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -172,7 +173,7 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
     }
     state->running = true;
     data__count(state->data, kind);
-    gateway_start(state->data->config.gateway, &state->call);
+    gateway_share_start(state->data->config.gateway, &state->call);
 }
 
 struct command_snapshot data__transact_snapshot(const struct data_transact *state) {

@@ -8,6 +8,7 @@
 #include "api/data/settle.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "txn/gateway/gateway_share.h"
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -94,7 +95,7 @@ static void data_unary_run(struct loop_task *task) {
     }
     if (state->settles) { data__settle_begin(&state->settle, &state->call, state->txn); }
     data__count(state->data, state->call.kind);
-    gateway_start(state->data->config.gateway, &state->call);
+    gateway_share_start(state->data->config.gateway, &state->call);
 }
 
 // --- On a poller ---

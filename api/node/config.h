@@ -68,6 +68,7 @@ struct node_config {
     uint64_t disk_reserve_mb;
     uint64_t admission_slow_percent;
     uint64_t admission_stop_percent;
+    bool admission_fair_sharing;
     enum log_level log_level;
     uint64_t log_slow_ms;
     uint64_t log_retain_mb;

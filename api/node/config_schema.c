@@ -134,6 +134,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {NUMBER("admission.stop_percent", admission_stop_percent, 2, 100),
      .help = "Compaction backlog at which only small writes are admitted. Must exceed "
              "`admission.slow_percent`."},
+    {SETTING(CONFIG__FLAG, "admission.fair_sharing", admission_fair_sharing, 0, 1),
+     .help = "Limits each keyspace's commits in flight while several keyspaces are active "
+             "and commits are slow."},
     {SETTING(CONFIG__LEVEL, "log.level", log_level, 0, LOG_LEVEL_COUNT - 1), .reloadable = true,
      .help = "Minimum level of the events logged to stderr."},
     {NUMBER("log.slow_ms", log_slow_ms, 0, 3600000), .reloadable = true,
@@ -168,6 +171,7 @@ void node_config_defaults(struct node_config *self) {
                                  .disk_reserve_mb = 256,
                                  .admission_slow_percent = 50,
                                  .admission_stop_percent = 90,
+                                 .admission_fair_sharing = true,
                                  .log_slow_ms = 1000,
                                  .log_retain_mb = 32,
                                  .log_level = LOG_LEVEL_INFO};

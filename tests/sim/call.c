@@ -3,6 +3,7 @@
 // answer, which tells nothing about its effect.
 #include "dataplane/base/assert.h"
 #include "tests/sim/world.h"
+#include "txn/gateway/gateway_share.h"
 
 enum { CALL_PAYLOAD_MAX = 1 << 16, CALL_KEY_MAX = 64 };
 
@@ -65,7 +66,7 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     if (may_span && self->key_high.size == 0) { span_keys(&self->call); }
     self->call.deadline_ns = sim_node_mono_ns(node) + self->budget_ns;
     self->call.done = on_done;
-    gateway_start(node_core_gateway(node->core), &self->call);
+    gateway_share_start(node_core_gateway(node->core), &self->call);
     sim_node_touch(node);
 }
 

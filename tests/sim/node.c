@@ -8,6 +8,7 @@
 // finished flush.
 #include "tests/sim/node.h"
 
+#include "controlplane/node/node_share.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
@@ -21,6 +22,7 @@
 #include "tests/sim/sectors.h"
 #include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
+#include "txn/gateway/gateway_share.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -565,6 +567,11 @@ void sim_node_start(struct sim_node *self) {
     if (world->plan.id >= SIM_PLAN_V12_SWAPS) {
         const struct spans_limits limits = {(size_t)256 << self->id.v, 1 + (self->id.v == 3)};
         spans_set_limits(apply_store(node_core_apply(self->core)), limits);
+    }
+    // With so few clients, only a tiny window fills. Not every run has a second keyspace.
+    if (world->plan.id >= SIM_PLAN_V12_SHARES) {
+        node_core_share_fairly(self->core, self->id.v % 2 == 1 ? 1 : GATEWAY_SHARE_WINDOW_SIZE);
+        gateway_share_note(node_core_gateway(self->core), UINT32_MAX);
     }
     sim_wall_clocks_boot(self);
     // A third of the boots has no room for a snapshot beside a state.

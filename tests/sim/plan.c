@@ -58,6 +58,7 @@ static const struct {
     [SIM_PLAN_V11_HOMES] = {"v11-homes", CLUSTER_VERSION_11},
     [SIM_PLAN_V12] = {"v12", CLUSTER_VERSION_12},
     [SIM_PLAN_V12_SWAPS] = {"v12-swaps", CLUSTER_VERSION_12},
+    [SIM_PLAN_V12_SHARES] = {"v12-shares", CLUSTER_VERSION_12},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {

@@ -113,6 +113,7 @@ enum sim_plan_id {
     SIM_PLAN_V11_HOMES,
     SIM_PLAN_V12,
     SIM_PLAN_V12_SWAPS,
+    SIM_PLAN_V12_SHARES,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
