@@ -6,7 +6,7 @@ import json
 import os
 import time
 
-from goals import bulk, capacity, clients, commits, queues, yielding
+from goals import bulk, capacity, clients, commits, queues, tenants, yielding
 from goals.ratio import HEADER
 from measure import Result, busy_seconds
 from peers import child_seconds
@@ -20,6 +20,7 @@ PARTS = {
     "nodes": capacity.of_more_nodes,
     "queue": queues.behind_dead_rows,
     "yield": yielding.beside_a_client,
+    "tenants": tenants.beside_a_neighbor,
 }
 
 
