@@ -218,6 +218,10 @@ NODISCARD enum status catalog__apply_steer(struct catalog *self,
 // Places or cancels, unless that would be refused (catalog_shard.c).
 void catalog__steer_shard(struct catalog *self, const struct shard_descriptor *shard,
                           const struct catalog_place_shard *place);
+// Gives `changed` targets that remove the learners which `before` is not meant to have. `before` is
+// the same shard before a report, or the shard that it was split from.
+void catalog__drop_stray_learners(const struct catalog *self, const struct shard_descriptor *before,
+                                  struct shard_descriptor *changed);
 void catalog__policy_encode(struct codec_writer *w, const struct catalog_policy *policy);
 void catalog__policy_decode(struct codec_reader *r, struct catalog_policy *out);
 // Returns the name at *list, and moves *list past its comma; to NULL after the last name.

@@ -79,6 +79,7 @@ enum status catalog__apply_report_split(struct catalog *self,
     shard_descriptor_copy(&halves[0], held);
     shard_split_describe(split, command->epoch, bytes_slice(held->end), &halves[1]);
     halves[1].origin = command->origin;
+    catalog__drop_stray_learners(self, held, &halves[1]);
     bytes_unref(halves[0].end);
     halves[0].end = bytes_ref(halves[1].start);
     halves[0].epoch = command->epoch;

@@ -13,6 +13,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 
 // --- Encoding -----------------------------------------------------------------------------------
@@ -307,13 +308,28 @@ static enum status cancel_move(struct catalog *self, const struct shard_descript
     return STATUS_OK;
 }
 
-// A planned merge ends even if it is too late to cancel the move that prepares it.
+static bool only_drops_learners(const struct shard_descriptor *shard) {
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct shard_replica *member = &shard->replicas[i];
+        const struct shard_target *target = shard_descriptor_target(shard, member->node);
+        if (member->role != (target != NULL ? target->role : SHARD_LEARNER)) { return false; }
+        kept += target != NULL;
+    }
+    return kept == shard->target_count;
+}
+
+// A planned merge ends even if it is too late to cancel the move that prepares it. A removal of
+// learners continues, because they may be strays.
 static enum status cancel(struct catalog *self, const struct shard_descriptor *shard,
                           struct err *err) {
     if (shard->merge != SHARD_MERGE_PLANNED) { return cancel_move(self, shard, err); }
     const struct shard_id id = shard->id;
     const uint64_t before = self->version;
-    (void)cancel_move(self, shard, NULL);
+    if (self->cluster_version < CLUSTER_VERSION_ORPHANS || !only_drops_learners(shard) ||
+        MUTANT(CANCEL_KEEPS_STRAY)) {
+        (void)cancel_move(self, shard, NULL);
+    }
     self->version = before;  // both changes get one version
     struct shard_descriptor changed = *catalog_shard(self, id);
     changed.merge = SHARD_MERGE_NONE;
@@ -385,10 +401,21 @@ static void end_when_reached(struct shard_descriptor *shard) {
     shard->targets_epoch = 0;
 }
 
-// A leader with an outdated catalog may resume a move that has ended. The placement controller
-// corrects the voters, but would take a learner of that move for an operator's and keep it.
-static void drop_stray_learners(const struct shard_descriptor *before,
-                                struct shard_descriptor *changed) {
+static bool wants_learner(const struct shard_descriptor *shard, struct node_id node) {
+    if (shard->target_count > 0) {
+        const struct shard_target *target = shard_descriptor_target(shard, node);
+        return target != NULL && target->role == SHARD_LEARNER;
+    }
+    const struct shard_replica *member = shard_descriptor_replica(shard, node);
+    return member != NULL && member->role == SHARD_LEARNER;
+}
+
+// A leader with an outdated catalog may resume a move that has ended, or split during one. The
+// placement controller corrects the voters, but would keep that move's learner as an operator's.
+void catalog__drop_stray_learners(const struct catalog *self, const struct shard_descriptor *before,
+                                  struct shard_descriptor *changed) {
+    ASSERT(changed->target_count == 0);
+    if (self->cluster_version < CLUSTER_VERSION_ORPHANS) { return; }
     struct catalog_place_shard back = {.shard = changed->id};
     for (uint32_t i = 0; i < changed->replica_count; i++) {
         if (changed->replicas[i].role != SHARD_VOTER) { continue; }
@@ -400,15 +427,14 @@ static void drop_stray_learners(const struct shard_descriptor *before,
     for (uint32_t i = 0; i < changed->replica_count; i++) {
         const struct shard_replica *replica = &changed->replicas[i];
         if (replica->role != SHARD_LEARNER) { continue; }
-        const struct shard_replica *known = shard_descriptor_replica(before, replica->node);
-        if (known == NULL || known->role != SHARD_LEARNER) {
+        if (!wants_learner(before, replica->node)) {
             found = true;
         } else if (back.target_count < SHARD_REPLICAS_MAX) {
             back.targets[back.target_count++] = (struct shard_target){replica->node, SHARD_LEARNER};
         }
     }
     if (found && !MUTANT(STRAY_LEARNER_STAYS)) {
-        set_targets(changed, &back, before->config_epoch);
+        set_targets(changed, &back, min_u64(before->config_epoch, changed->config_epoch));
     }
 }
 
@@ -443,9 +469,7 @@ enum status catalog__apply_report(struct catalog *self, const struct catalog_rep
             changed.leader = command->leader;
         }
         end_when_reached(&changed);
-        if (shard->target_count == 0 && self->cluster_version >= CLUSTER_VERSION_ORPHANS) {
-            drop_stray_learners(shard, &changed);
-        }
+        if (shard->target_count == 0) { catalog__drop_stray_learners(self, shard, &changed); }
     }
     replace_shard(self, &changed);
     return STATUS_OK;

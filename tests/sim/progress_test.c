@@ -3,6 +3,7 @@
 // Node 1 leads LEFT, node 2 leads RIGHT, and node 3 leads the catalog.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_operations.h"
@@ -11,6 +12,7 @@
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_merge.h"
 #include "dataplane/replica/replica_resign.h"
+#include "dataplane/replica/replica_split.h"
 #include "tests/sim/fleet.h"
 
 #include <setjmp.h>
@@ -28,7 +30,7 @@
         assert_true(waited < 30 * SECOND);                             \
         fleet_run(fleet, FLEET_STEP_MS);                               \
     }
-enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, SECOND = 1000 };
+enum { LEFT = CATALOG_FIRST_DATA_SHARD, RIGHT, THIRD, SECOND = 1000 };
 
 static struct fleet *fleet;
 
@@ -477,6 +479,77 @@ static void test_a_learner_added_after_a_cancel_is_removed(void **state) {
     assert_true(shard_descriptor_has_node(shard(LEFT), (struct node_id){4}));
 }
 
+static void ignore_result(struct replica_proposal *proposal,
+                          const struct replica_proposal_result *result) {
+    (void)proposal, (void)result;
+}
+
+// Splits THIRD off LEFT as a leader would whose catalog lacks the move from node 3 to node 5.
+// Node 4 has an operator's learner.
+static void split_during_a_move(void) {
+    join();
+    join();
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_take_id_encode(&w);
+    order();
+    struct catalog_place_shard command = {
+        {LEFT},
+        1,
+        4,
+        {{{1}, SHARD_VOTER}, {{2}, SHARD_VOTER}, {{3}, SHARD_VOTER}, {{4}, SHARD_LEARNER}}};
+    w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w, &command);
+    order();
+    AWAIT(shard(LEFT)->target_count == 0)
+    command.config_epoch = shard(LEFT)->config_epoch;
+    command.targets[2].node.v = 5;
+    fleet_stop(fleet, 5);
+    w = fleet_writer(fleet);
+    catalog_place_shard_encode(&w, &command);
+    order();
+    AWAIT(shard(LEFT)->replica_count == 5)
+    static struct replica_proposal proposal;
+    proposal = (struct replica_proposal){.shard_epoch = 1, .done = ignore_result};
+    assert_int_equal(replica_propose_split(fleet_replica(fleet, 1, LEFT), (struct shard_id){THIRD},
+                                           LOW, &proposal),
+                     STATUS_OK);
+    fleet->nodes[1].touched = true;
+    AWAIT(shard(THIRD) != NULL)
+    assert_int_equal(shard(THIRD)->replica_count, 5);
+}
+
+static void expect_only_the_operators_learner(void) {
+    fleet_start(fleet, 5);
+    AWAIT(shard(LEFT)->target_count == 0 && shard(THIRD)->target_count == 0)
+    assert_int_equal(shard(THIRD)->replica_count, 4);
+    assert_true(shard_descriptor_has_node(shard(THIRD), (struct node_id){4}));
+    assert_true(shard_descriptor_has_node(shard(LEFT), (struct node_id){5}));
+    AWAIT(fleet_replica(fleet, 5, THIRD) == NULL)
+    expect_service();
+}
+
+// Regression: the right half inherited the move's learner but not its targets, and kept it forever.
+static void test_a_split_during_a_move_leaves_no_learner(void **state) {
+    (void)state;
+    split_during_a_move();
+    expect_only_the_operators_learner();
+}
+
+static void test_a_canceled_merge_keeps_no_stray_learner(void **state) {
+    (void)state;
+    split_during_a_move();
+    fleet_stop(fleet, 1);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_plan_merge_encode(&w, (struct shard_id){THIRD}, shard(THIRD)->epoch);
+    order();
+    w = fleet_writer(fleet);
+    catalog_cancel_shard_encode(&w, &(struct catalog_cancel_shard){{THIRD}});
+    order();
+    assert_int_equal(shard(THIRD)->replica_count, 5);
+    fleet_start(fleet, 1);
+    expect_only_the_operators_learner();
+}
+
 // Regression: gateways asked only the old voter, and never the new one (v12 seed 723975).
 static void test_a_move_that_the_catalog_missed_is_routed(void **state) {
     (void)state;
@@ -524,6 +597,26 @@ static void test_a_new_home_starts_with_a_quorum_and_grows(void **state) {
     AWAIT(shard(RIGHT + 1)->replica_count == 3 && shard(RIGHT + 1)->target_count == 0)
 }
 
+// The creation and the move both commit before the failure is detected (v12-swaps seed 1020487).
+static void test_a_home_created_on_a_failed_node_moves_when_it_returns(void **state) {
+    (void)state;
+    fleet->far_from = 4;
+    join();
+    fleet_stop(fleet, 4);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_create_keyspace_encode(
+        &w, &(struct catalog_create_keyspace){"carts", .shard_count = 1, .homes = "far"});
+    order();
+    join();
+    place(THIRD, "5");
+    place(LEFT, "125");
+    AWAIT(shard(LEFT)->target_count == 0)
+    assert_int_equal(shard(THIRD)->target_count, 1);
+    fleet_start(fleet, 4);
+    AWAIT(shard(THIRD)->target_count == 0)
+    AWAIT(replica_is_ready(fleet_replica(fleet, 5, THIRD)))
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -552,8 +645,11 @@ int main(void) {
         TEST(test_a_failing_leader_resigns_while_its_shard_shrinks),
         TEST(test_a_replica_whose_addition_rolls_back_is_removed),
         TEST(test_a_learner_added_after_a_cancel_is_removed),
+        TEST(test_a_split_during_a_move_leaves_no_learner),
+        TEST(test_a_canceled_merge_keeps_no_stray_learner),
         TEST(test_a_move_that_the_catalog_missed_is_routed),
         TEST(test_a_new_home_starts_with_a_quorum_and_grows),
+        TEST(test_a_home_created_on_a_failed_node_moves_when_it_returns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
