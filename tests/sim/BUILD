@@ -344,6 +344,12 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "lasting_test",
+    srcs = ["lasting_test.c"],
+    deps = [":world"],
+)
+
+lightcone_cc_test(
     name = "coverage_test",
     srcs = ["coverage_test.c"],
     deps = [":world"],

@@ -90,6 +90,14 @@ void sim_lasting_reconnect(struct sim_world *world, const struct catalog *catalo
     world->link_ends = 0;
 }
 
+// The broken nodes leave every existing shard a quorum, but a home may be created after they were
+// drawn. Its region may have no other nodes, or their failure may still be undetected.
+bool sim_lasting_never_had_quorum(const struct sim_world *world,
+                                  const struct shard_descriptor *shard) {
+    return shard_is_home(sim_shard_keyspace(shard)) && shard->epoch == 1 &&
+           shard->config_epoch == 1 && !sim_losses_has_majority(world, shard, world->broken);
+}
+
 static bool operations_have_ended(struct sim_world *world) {
     const struct catalog *catalog = sim_newest_catalog(world);
     const bool controlled =
@@ -97,7 +105,8 @@ static bool operations_have_ended(struct sim_world *world) {
     for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
         // It takes the controller to cancel a move to a failed node.
-        if ((shard->target_count > 0 && controlled) || shard_descriptor_is_joint(shard) ||
+        const bool can_end = controlled && !sim_lasting_never_had_quorum(world, shard);
+        if ((shard->target_count > 0 && can_end) || shard_descriptor_is_joint(shard) ||
             shard->merge != SHARD_MERGE_NONE) {
             return false;
         }

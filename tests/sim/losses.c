@@ -41,9 +41,8 @@ static void propose(struct sim_losses *self, struct sim_node *gateway) {
 
 // --- The disaster ---
 
-// Counts as lost the nodes that were wiped, and those at the positions in `lost`.
-static bool has_majority(const struct sim_world *world, const struct shard_descriptor *shard,
-                         uint32_t lost) {
+bool sim_losses_has_majority(const struct sim_world *world, const struct shard_descriptor *shard,
+                             uint32_t lost) {
     int32_t margin = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct sim_node *node = sim_world_node(world, shard->replicas[i].node);
@@ -73,7 +72,7 @@ static bool is_stranded(const struct sim_world *world, const struct shard_descri
 
 bool sim_losses_needs_recovery(const struct sim_world *world,
                                const struct shard_descriptor *shard) {
-    return !has_majority(world, shard, 0) ||
+    return !sim_losses_has_majority(world, shard, 0) ||
            (world->losses.disasters > 0 && is_stranded(world, shard));
 }
 
@@ -136,13 +135,13 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
     bool strikes = false;
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
-        const bool keeps = has_majority(world, shard, lost);
+        const bool keeps = sim_losses_has_majority(world, shard, lost);
         const uint32_t region = sim_homes_region(catalog, sim_shard_keyspace(shard));
         // A home that loses a quorum is given up instead of recovered.
         if (!keeps && region == spared_region(catalog)) { return false; }
         if (!keeps && region != SIM_REGIONS_MAX) { continue; }
         if (shard->target_count > 0 || shard_descriptor_is_joint(shard) ||
-            !has_majority(world, shard, 0) || !outlives(world, shard, lost) ||
+            !sim_losses_has_majority(world, shard, 0) || !outlives(world, shard, lost) ||
             (!keeps && shard_id_equal(shard->id, SHARD_CATALOG))) {
             return false;
         }

@@ -30,6 +30,9 @@ void sim_losses_deinit(struct sim_losses *self);
 void sim_losses_start(struct sim_losses *self);
 // Tells whether every shard has a majority among the nodes that exist.
 bool sim_losses_are_recovered(struct sim_world *world);
+// Counts as lost the nodes that were wiped, and those at the positions in `lost`.
+bool sim_losses_has_majority(const struct sim_world *world, const struct shard_descriptor *shard,
+                             uint32_t lost);
 // Returns whether the shard has lost its quorum for good.
 bool sim_losses_needs_recovery(const struct sim_world *world, const struct shard_descriptor *shard);
 // Tells whether a node runs that has given its place up. A process would have stopped itself.
