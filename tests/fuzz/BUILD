@@ -85,5 +85,6 @@ script_test(
         "--jobs 1",
     ],
     data = [":fuzz"] + glob(["found/**"]),
+    shard_count = 4,
     tags = ["manual"],
 )

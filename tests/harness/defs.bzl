@@ -3,7 +3,8 @@
 
 load("//deploy/bazel:defs.bzl", "CPU_BOUND")
 
-def _test(name, src, args = [], data = [], tags = [], **kwargs):
+def waiting_test(name, src, args = [], data = [], tags = [], **kwargs):
+    """A test that mostly waits, and so takes one slot."""
     native.sh_test(
         name = name,
         timeout = "long",
@@ -17,7 +18,7 @@ def _test(name, src, args = [], data = [], tags = [], **kwargs):
 
 def script_test(name, src, tags = [], **kwargs):
     """A test that keeps a core busy. It sees only `src` and `data`, with built files under bazel-bin."""
-    _test(name, src, tags = tags + [CPU_BOUND], **kwargs)
+    waiting_test(name, src, tags = tags + [CPU_BOUND], **kwargs)
 
 def cluster_test(name, src = None, args = [], data = [], tags = [], slow = [], **kwargs):
     """A test of real nodes, which also gets the harness, the CLI and the daemon. `src` defaults to NAME.py.
@@ -26,6 +27,6 @@ def cluster_test(name, src = None, args = [], data = [], tags = [], slow = [], *
     """
     src = src or name + ".py"
     data = data + ["//tests/harness"]
-    _test(name, src, args + ["-" + case for case in slow], data, tags + ["cluster"], **kwargs)
+    waiting_test(name, src, args + ["-" + case for case in slow], data, tags + ["cluster"], **kwargs)
     if slow:
-        _test(name + "_slow", src, slow, data, tags + ["cluster", "full"])
+        waiting_test(name + "_slow", src, slow, data, tags + ["cluster", "full"])

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "COPTS")
-load("//tests/harness:defs.bzl", "script_test")
+load("//tests/harness:defs.bzl", "script_test", "waiting_test")
 
 cc_binary(
     name = "one_case.so",
@@ -179,9 +179,20 @@ TABLE = [
     "//tests/unit/txn/watch:watch_test",
 ]
 
+# Not a cluster_test, because the release build has no mutants.
+waiting_test(
+    name = "clusters_test",
+    src = "check.py",
+    args = ["--part=cluster"],
+    data = RUNNER + TABLE,
+    shard_count = 6,
+    tags = ["full"],
+)
+
 script_test(
     name = "seeds_test",
     src = "check.py",
+    args = ["--part=seeded"],
     data = RUNNER + TABLE + ["//tests/sim"],
     shard_count = 3,
     tags = ["full"],
@@ -192,7 +203,7 @@ script_test(
     src = "check.py",
     args = [
         "--directed",
-        "--quick",
+        "--part=quick",
     ],
     data = RUNNER + TABLE,
 )

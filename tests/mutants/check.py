@@ -3,6 +3,7 @@
 import argparse
 import os
 import sys
+from collections.abc import Callable
 
 import runs
 import table
@@ -27,6 +28,15 @@ def needs_cluster(mutant: table.Mutant) -> bool:
     return not mutant.seeds and mutant.cases[0].program.endswith(".py")
 
 
+# "quick" and "cluster" together have every mutant.
+PARTS: dict[str, Callable[[table.Mutant], bool]] = {
+    "all": lambda mutant: True,
+    "quick": lambda mutant: not needs_cluster(mutant),
+    "cluster": needs_cluster,
+    "seeded": lambda mutant: bool(mutant.seeds),
+}
+
+
 def shard(mutants: list[table.Mutant]) -> list[table.Mutant]:
     """Returns this Bazel shard's part. Mutants with the same seeds stay together, to share the run without a mutant."""
     groups: dict[str, list[table.Mutant]] = {}
@@ -39,10 +49,10 @@ def shard(mutants: list[table.Mutant]) -> list[table.Mutant]:
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--directed", action="store_true", help="ignore the seeds, and run every directed case")
-    parser.add_argument("--quick", action="store_true", help="skip the mutants that only a real cluster kills")
+    parser.add_argument("--part", choices=PARTS, default="all", help="cluster: those that only a real cluster kills; quick: the others")
     parser.add_argument("mutant", nargs="*", help="default: all")
     options = parser.parse_args(arguments)
-    mutants = shard([mutant for mutant in table.load(options.mutant) if not (options.quick and needs_cluster(mutant))])
+    mutants = shard(list(filter(PARTS[options.part], table.load(options.mutant))))
     passed = failed = stale = 0
     for mutant in mutants:
         try:

@@ -126,6 +126,20 @@ class RunnerTest(unittest.TestCase):
                 covered += check.shard(mutants)
         self.assertCountEqual(covered, mutants)
 
+    def test_each_part_checks_only_its_mutants(self) -> None:
+        mutants = table.parse("[p]\nA v5:1 a\nB - b\n[q.py]\nC v5:1 Q.c\nD - Q.d")
+        for part, names in (("quick", "ABC"), ("cluster", "D"), ("seeded", "AC")):
+            with mock.patch.object(table, "load", return_value=mutants), mock.patch.object(runs, "kill", return_value="a run") as kill:
+                self.expect(0, "0 failed", "--part", part)
+            self.assertCountEqual([call.args[1] for call in kill.call_args_list], names)
+
+    def test_a_search_that_runs_out_of_time_has_tried_every_mutant(self) -> None:
+        runs.baseline.cache_clear()
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            self.assertFalse(search.search({"RARE": "v5", MUTANT: "v5"}, range(7, 99), 0))
+        self.assertIn("killed by v5:7", output.getvalue())
+        self.assertIn("RARE: none of 1 seeds", output.getvalue())
+
     def test_search_replaces_a_stale_seed(self):
         row(f"v5:8 {KILLER}")
         self.expect(1, "none of 6 seeds", "--count", "6", main=search.main)
