@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Design: four libuv handles make a loop. `bell` (uv_async) empties the mailbox; `timer` keeps the
+// Design: four libuv handles make a loop. `bell` (uv_poll) empties the mailbox; `timer` keeps the
 // one deadline; `turn` (uv_prepare) runs when sockets, timers and tasks of this turn are done and
 // before the kernel is asked to block; that is where a batch belongs. The first turn comes before
 // anything has happened, so that the owner can set its first deadline there.
+//
+// The bell is an eventfd. With uv_async, libuv 1.44 spins until the sender has left uv_async_send,
+// which takes long if the loop has just preempted a sender of low priority.
 //
 // The deadline is armed in `turn`, once, whatever was asked during the turn: heap work of libuv is
 // saved, and libuv 1.44 would spin for ever on a timer that its own callback arms with 0 ms.
@@ -24,16 +27,20 @@
 
 #include <uv.h>
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 enum { THREAD_NAME_SIZE = 16, NS_PER_MS = 1000000 };
 
 struct loop {
     uv_loop_t uv;
-    uv_async_t bell;
+    uv_poll_t bell;
+    int bell_fd;
     uv_timer_t timer;
     uv_prepare_t turn;
     struct mailbox mailbox;
@@ -63,7 +70,7 @@ static void add(atomic_uint_fast64_t *counter, uint64_t n) {
 
 static void ring(struct loop *self) {
     add(&self->wakeups, 1);
-    int rc = uv_async_send(&self->bell);
+    int rc = eventfd_write(self->bell_fd, 1);
     ASSERT(rc == 0);
 }
 
@@ -99,8 +106,11 @@ uint64_t loop_work_began_ns(const struct loop *self) {
     return self->woke_ns;
 }
 
-static void on_bell(uv_async_t *bell) {
+static void on_bell(uv_poll_t *bell, int status, int events) {
     struct loop *self = bell->data;
+    ASSERT(status == 0);
+    (void)events;
+    (void)eventfd_read(self->bell_fd, &(eventfd_t){0});
     loop_note_work(self);
     // What is posted from now on rings again; one take per turn keeps a turn bounded.
     run_tasks(self, mailbox_take(&self->mailbox));
@@ -156,6 +166,8 @@ static void attach(struct loop *self) {
     ASSERT(rc == 0);
     rc = uv_prepare_start(&self->turn, on_prepare);
     ASSERT(rc == 0);
+    rc = uv_poll_start(&self->bell, UV_READABLE, on_bell);
+    ASSERT(rc == 0);
     self->bell.data = self;
     self->timer.data = self;
     self->turn.data = self;
@@ -168,8 +180,11 @@ enum status loop_create(const struct loop_config *config, struct loop **out, str
         mem_free(self);
         return err_set(err, STATUS_IO, "event loop: %s", uv_strerror(rc));
     }
-    rc = uv_async_init(&self->uv, &self->bell, on_bell);
+    self->bell_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    rc = self->bell_fd < 0 ? uv_translate_sys_error(errno)
+                           : uv_poll_init(&self->uv, &self->bell, self->bell_fd);
     if (rc != 0) {
+        if (self->bell_fd >= 0) { (void)close(self->bell_fd); }
         (void)uv_loop_close(&self->uv);
         mem_free(self);
         return err_set(err, STATUS_IO, "event loop wakeup handle: %s", uv_strerror(rc));
@@ -232,6 +247,7 @@ void loop_destroy(struct loop *self) {
     }
     int rc = uv_loop_close(&self->uv);
     ASSERT(rc == 0);
+    (void)close(self->bell_fd);
     mem_free(self);
 }
 

@@ -6,10 +6,8 @@
 // "was it empty" has no exact answer, and that answer is what saves the wake-ups.
 //
 // Memory order. A push is sequentially consistent, which contains release: what the poster wrote
-// into its task is visible to whoever takes it by the acquiring exchange. Sequential consistency is
-// wanted for the bell: the poster writes `head` and then looks at the bell's flag, the consumer
-// clears the flag and then reads `head` (store then load of two places on both sides). With
-// anything weaker both could read the old value, and the task would sleep until the next bell.
+// into its task is visible to whoever takes it by the acquiring exchange. The consumer clears the
+// bell before it reads `head`, and a poster rings after it wrote `head`, so no task is overlooked.
 #include "dataplane/loop/mailbox.h"
 
 #include "dataplane/base/assert.h"
@@ -31,9 +29,6 @@ static enum status push(struct mailbox *self, struct loop_task *task, bool *out_
         task->next = head;
     } while (!atomic_compare_exchange_weak_explicit(&self->head, &head, task, memory_order_seq_cst,
                                                     memory_order_relaxed));
-    // The success above is one side of the pair described at the head of this file; the fence
-    // orders it before the plain read of the bell's flag inside uv_async_send.
-    atomic_thread_fence(memory_order_seq_cst);
     *out_was_empty = head == NULL;
     return STATUS_OK;
 }
