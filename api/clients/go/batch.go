@@ -20,6 +20,7 @@ const (
 	batchBytesMax = 448 << 10 // per stream, which nginx cuts at 1 MB by default
 	batchAgeMax   = time.Minute
 	batchIdleMax  = time.Second
+	batchUsersMax = 1024             // with up to two items each; a node stops reading at 4,096, even an item that unlocks
 	batchItemsMax = 4096             // per message
 	itemOverhead  = 32               // bytes around a request
 	itemTimeout   = 10 * time.Second // the node's default
@@ -96,7 +97,7 @@ func (b *batch) leave() {
 
 // charge needs conn.mu.
 func (b *batch) charge(size int) {
-	if b.bytes += size + itemOverhead; b.bytes > batchBytesMax {
+	if b.bytes += size + itemOverhead; b.bytes > batchBytesMax || b.users >= batchUsersMax {
 		b.retire()
 	}
 }
@@ -192,8 +193,13 @@ func (b *batch) run(p *pool) {
 	s, err := p.open(b.ctx, b.conn, "Data/Batch")
 	if err == nil {
 		p.spawn(func() { b.write(s) })
-		if err = b.read(s); err.detail == nil { // Even a proxy's refusal may follow items that it has passed on.
+		// Even a proxy's refusal may follow items that it has passed on, and canceling may discard replies.
+		if err = b.read(s); err.detail == nil || b.ctx.Err() != nil {
 			err = err.then(pb.Action_ACTION_RESOLVE)
+		}
+		if err.detail == nil && err.Status == ErrNotSupported {
+			b.conn.unbatched.Store(true)
+			err.keepsNode = true // A new connection would batch again.
 		}
 	}
 	b.conn.mu.Lock()

@@ -195,7 +195,7 @@ func (c *call) recover(err *Error) *Error {
 		}
 		c.db.home.CompareAndSwap(nil, err.detail.Homes[0])
 	case pb.Action_ACTION_NEXT_NODE, pb.Action_ACTION_RESOLVE:
-		if c.conn != nil {
+		if c.conn != nil && !err.keepsNode {
 			c.pool.leave(c.conn)
 		}
 		if err.Status == ErrDeadlineExceeded || err.Status == ErrUnknownOutcome {

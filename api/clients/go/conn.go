@@ -50,7 +50,7 @@ type conn struct {
 	served moment // when the call that succeeded last was sent
 	users  int    // guarded by pool.mu
 
-	unbatched atomic.Bool   // an older node has rejected an item
+	unbatched atomic.Bool   // an older node has rejected an item, or a proxy the stream
 	txns      atomic.Uint64 // numbers the transactions on Batch streams
 
 	mu       sync.Mutex // guards the rest and all Batch streams, and is taken before pool.mu

@@ -67,6 +67,8 @@ type Error struct {
 	action pb.Action
 	detail *pb.ErrorDetail // nil unless a node sent the error
 	cause  error
+
+	keepsNode bool // no failover, whatever the action
 }
 
 // Error returns the status and the message.

@@ -35,8 +35,8 @@ func (p *pool) considerMove(from *conn) {
 		c := find(from, endpoints)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.moving, p.lookedAt, p.calls = false, time.Now(), 0
-		if c != nil && spreads {
+		p.moving, p.lookedAt = false, time.Now()
+		if spreads {
 			address := c.address
 			p.chosen.Store(&address)
 		}
@@ -56,7 +56,7 @@ func (p *pool) findPreferred(from *conn, endpoints []endpoint) *conn {
 	return p.findServing(p.ctx, endpoints)
 }
 
-// findPeer picks a random node that is as near as from, which may be from itself.
+// findPeer picks a random node that is as near as from, which may be from itself. The choice is final.
 func (p *pool) findPeer(from *conn, endpoints []endpoint) *conn {
 	for _, i := range rand.New(rand.NewSource(time.Now().UnixNano())).Perm(len(endpoints)) {
 		if endpoints[i].address == from.address {
@@ -71,7 +71,7 @@ func (p *pool) findPeer(from *conn, endpoints []endpoint) *conn {
 			c.close("it was a probe")
 		}
 	}
-	return nil
+	return from
 }
 
 // ping returns the shortest of several round trips.

@@ -162,7 +162,7 @@ func (t *Txn) commit() (*pb.CommitResponse, *Error) {
 // resolve settles a commit whose response was lost. A retryable error means that it was aborted.
 func (t *Txn) resolve(lost *Error) (*pb.CommitResponse, *Error) {
 	db := t.call.db
-	if t.call.interrupted() == nil {
+	if t.call.interrupted() == nil && !lost.keepsNode {
 		db.pool.leave(t.call.conn)
 	}
 	key := firstOf(lost.Key, settlingKey(t.written, t.conditions))

@@ -4,13 +4,17 @@ package idioms
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
 
 	"lightcone"
 )
@@ -109,6 +113,51 @@ func TestAStreamThatAProxyHoldsOrCutsIsReplaced(t *testing.T) {
 	equal(t, []any{must(db.Increment(ctx, "n", 1)), streams.Load() > 2}, []any{int64(1), true})
 }
 
+// Regression: a stream took any number of calls, but a node stops reading one that has too many.
+func TestStalledCallsDoNotPileUpOnOneStream(t *testing.T) {
+	batched(t)
+	var total atomic.Int32
+	var overfull atomic.Bool
+	db := open(t, proxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasSuffix(r.URL.Path, "/Batch") {
+			return false
+		}
+		for calls, header := 0, make([]byte, 5); failure(io.ReadFull(r.Body, header)) == nil; {
+			message, _ := io.ReadAll(io.LimitReader(r.Body, int64(binary.BigEndian.Uint32(header[1:]))))
+			added := strings.Count(string(message), "stalled")
+			if calls += added; calls > 1024 {
+				overfull.Store(true)
+			}
+			total.Add(int32(added))
+		}
+		return true
+	}))
+	for i := 0; i < 400; i++ { // Each kind has its own queue.
+		go db.Get(ctx, "stalled")
+		go db.Scan(ctx, lightcone.Prefix("stalled"), lightcone.Limit(1)).All()
+		go db.Transact(ctx, func(txn *lightcone.Txn) error { return failure(txn.Get(ctx, "stalled")) })
+	}
+	eventually(t, "all calls", func() bool { return total.Load() >= 1200 })
+	equal(t, overfull.Load(), false)
+}
+
+// Regression: each retry opened another Batch stream.
+func TestAProxyWithoutBatchGetsSeparateCalls(t *testing.T) {
+	direct := batched(t)
+	var streams atomic.Int32
+	address := proxy(t, func(w http.ResponseWriter, r *http.Request) bool {
+		if !strings.HasSuffix(r.URL.Path, "/Batch") || streams.Add(1) > 3 {
+			return false
+		}
+		r.Body.Read(make([]byte, 1))
+		http.NotFound(w, r) // gRPC reports UNIMPLEMENTED.
+		return true
+	})
+	must(open(t, address).Increment(ctx, "n", 1))
+	must(open(t, address).Transact(ctx, func(txn *lightcone.Txn) error { return txn.Put("k", nil) }))
+	equal(t, []any{streams.Load(), keysOf(direct)}, []any{int32(2), []string{"k", "n"}})
+}
+
 // Regression: the end of the stream counted as a failure, so each such scan moved to another node.
 func TestAScanEndsAtItsLimit(t *testing.T) {
 	must(fresh(t).Commit(ctx, lightcone.Put("a", nil), lightcone.Put("b", nil)))
@@ -120,6 +169,58 @@ func TestAScanEndsAtItsLimit(t *testing.T) {
 		return false
 	}))
 	equal(t, []any{len(must(db.Scan(ctx, lightcone.Range{}, lightcone.Limit(1)).All())), scans.Load()}, []any{1, int32(1)})
+}
+
+// spread makes enough calls for the client to look for another node, and waits for its choice.
+func spread(t *testing.T, db *lightcone.DB) {
+	results := make(chan error)
+	for i := 0; i < 1100; i++ {
+		go func() { results <- failure(db.Get(ctx, "k")) }()
+	}
+	for i := 0; i < 1100; i++ {
+		equal(t, <-results, nil)
+	}
+	eventually(t, "its choice", func() bool { return !strings.Contains(stacks(), "considerMove") })
+}
+
+const fleetingName = "nodes.test."
+
+var lookups atomic.Int32 // of fleetingName
+
+// Replaces DNS with a fake in which only the first lookup of fleetingName finds an address.
+func init() {
+	answer := func(server net.Conn) {
+		defer server.Close()
+		var m dnsmessage.Message
+		query := make([]byte, 512)
+		if size, err := server.Read(query); err != nil || m.Unpack(query[2:size]) != nil {
+			return
+		}
+		m.Response, m.Authoritative = true, true
+		if q := m.Questions[0]; q.Type == dnsmessage.TypeA && q.Name.String() == fleetingName && lookups.Add(1) == 1 {
+			header := dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class}
+			m.Answers = []dnsmessage.Resource{{Header: header, Body: &dnsmessage.AResource{A: [4]byte{127, 0, 0, 1}}}}
+		}
+		reply := must(m.Pack())
+		server.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
+	}
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go answer(server)
+		return client, nil
+	}}
+}
+
+// Regression: a search that found nothing was repeated every 1,000 calls.
+func TestAClientLooksForAPeerOnlyOnce(t *testing.T) {
+	fresh(t)
+	lookups.Store(0)
+	db := open(t, strings.Replace(newTunnel(t).address, "127.0.0.1", fleetingName, 1))
+	spread(t, db)
+	eventually(t, "a search", func() bool { return lookups.Load() > 1 })
+	before := lookups.Load()
+	spread(t, db)
+	equal(t, lookups.Load(), before)
 }
 
 func TestAClientReturnsToTheNodeThatItSpreadTo(t *testing.T) {
@@ -144,14 +245,7 @@ func TestAClientReturnsToTheNodeThatItSpreadTo(t *testing.T) {
 		db = open(t, addresses)
 		equal(t, uses("first"), true)
 		down.Store(false)
-		results := make(chan error)
-		for i := 0; i < 1100; i++ {
-			go func() { results <- failure(db.Get(ctx, "k")) }()
-		}
-		for i := 0; i < 1100; i++ {
-			equal(t, <-results, nil)
-		}
-		eventually(t, "its choice", func() bool { return !strings.Contains(stacks(), "considerMove") })
+		spread(t, db)
 		return uses("peer")
 	})
 	down.Store(true)
