@@ -47,6 +47,14 @@ test('a value does not retain the message that it came in', async () => {
   assert.deepEqual([values.length, values.filter((value) => value.buffer.byteLength > Buffer.poolSize)], [400, []]);
 });
 
+test('a scanned row is a plain pair with hidden fields', async () => {
+  await db.commit([put('pair1', 'a'), put('pair2', 'b', { ttlMs: 3600000 })]);
+  const [pairs, rows] = [await take(db.scan('pair')), await db.getRows(['pair1', 'pair2'])];
+  assert.deepEqual(pairs, rows.map(({ key, value }) => [key, value]));
+  assert.equal(structuredClone(pairs).flat().length, 4);
+  for (const name of ['key', 'value', 'expiresAt', 'version', 'others']) assert.deepEqual(pairs.map((it) => it[name]), rows.map((it) => it[name]));
+});
+
 test('a scan behaves as an async generator', async () => {
   await db.commit([...'12345'].map((n) => put(`g${n}`, n)));
   const stop = new AbortController();
@@ -87,6 +95,15 @@ test('the error of a stream is final for a commit only if nothing preceded it', 
     (stream) => stream.respond({ ':status': 413 }, { endStream: true }),
   ];
   for (const fault of faults) assert.equal(await (await openFake(t, fault)).put('k', ''), 7n);
+});
+
+test('a proxy without Batch gets separate calls', async (t) => {
+  let streams = 0;
+  const fake = await openFake(t, (stream) => {
+    streams += 1;
+    stream.respond({ ...HEADERS, 'grpc-status': 12 }, { endStream: true });
+  });
+  assert.deepEqual([await fake.put('k', ''), await fake.put('k', ''), streams], [7n, 7n, 1]);
 });
 
 test('an idle stream closes even if the node ignores its half-close', async (t) => {

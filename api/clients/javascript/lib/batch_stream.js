@@ -3,11 +3,12 @@
 // The queues of `throttle` bound what it holds.
 'use strict';
 const { setImmediate } = require('node:timers'); // An application's tests may replace the global one.
+const { status } = require('@grpc/grpc-js');
 const liveness = require('./liveness.js');
 const wire = require('./wire.js');
 const { onAbort } = require('./abort.js');
 const { codecOf } = require('./codec.js');
-const { Cancelled, ResourceExhausted, Unavailable } = require('./errors.js');
+const { Cancelled, ResourceExhausted, Unavailable, onSameNode } = require('./errors.js');
 
 const BYTES_MAX = 512 << 10; // By default, nginx cuts a stream at 1 MB.
 const ITEM_BYTES = 24; // around each request
@@ -17,7 +18,7 @@ const MESSAGE_BYTES = 256 << 10; // Only a single item can be larger.
 const MESSAGE_ITEMS = 1024;
 const REPLY_MAX = 20 << 20;
 const AGE_MAX_MS = 60000;
-const IDLE_MS = 25; // This is short because grpc-js cannot unref a stream.
+const IDLE_MS = 100; // Also the longest gap in a streak of calls. It delays an exit, because grpc-js cannot unref a stream.
 const LINGER_MS = 250; // for the node to confirm a half-close
 
 const REQUEST = codecOf('BatchRequest');
@@ -215,12 +216,14 @@ class BatchStream {
   // grpc-js can discard the replies that arrive just before an error, and a proxy may have passed on some messages before its 413.
   #failure(error) {
     const failure = wire.translate(this.#nodes, this.#link, 'Batch', error);
+    if (error.code === status.UNIMPLEMENTED && failure instanceof Unavailable) return onSameNode(failure); // A new link would batch again.
     if (!(failure.fromNode ? this.#hasHeaders : failure instanceof ResourceExhausted)) return failure;
     return new Unavailable(`the stream has ended: ${error.details}`, { address: this.#link.address });
   }
 
   #end(error) {
     if (this.explain) return;
+    if (error.code === status.UNIMPLEMENTED) this.#link.batcher.stop();
     this.explain = () => this.#failure(error);
     this.#retireAt = -Infinity;
     this.#unsent = [];

@@ -75,6 +75,11 @@ const wantsFailover = (error) => ['NEXT_NODE', 'RESOLVE'].includes(actionOf(erro
 // Returns the token for a transaction's next attempt, if the error has one.
 const retryOf = (error) => (details.get(error)?.retry?.length > 0 ? details.get(error).retry : undefined);
 
+function onSameNode(error) {
+  details.set(error, { action: 'ACTION_SAME_NODE' });
+  return error;
+}
+
 function withMessage(error, message) {
   const copy = Object.assign(new error.constructor(message), error);
   details.set(copy, details.get(error));
@@ -93,4 +98,4 @@ function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, h
   return error;
 }
 
-module.exports = { LightconeError, LockBusy, ...CLASSES, actionOf, fromDetail, retryOf, wantsFailover, withMessage };
+module.exports = { LightconeError, LockBusy, ...CLASSES, actionOf, fromDetail, onSameNode, retryOf, wantsFailover, withMessage };

@@ -102,8 +102,9 @@ class Nodes {
     const { cluster } = this;
     const isReady = link.isGreeted && !link.isLegacy && cluster.addresses.length > 1 && cluster.earlier(link.address).length === 0;
     const chosen = isReady ? await spreading.choose(this, link, (address) => makeLink(address, files, this.#credentials?.token, this.#batchMode)) : undefined;
-    if (!isReady || link !== this.#present) {
+    if (!isReady) {
       this.#callsUntilSpread = SPREAD_CALLS;
+    } else if (link !== this.#present) {
       chosen?.client.close();
     } else if (chosen) {
       chosen.isGreeted = true;

@@ -7,6 +7,10 @@ const { serializable } = require('./json.js');
 const { optionsOf } = require('./options.js');
 const { toBytes } = require('./values.js');
 
+// With these getters, a typical pair stores three fields, which V8 allocates in one step.
+const NEVER = { get: () => 0n };
+const NO_OTHERS = { get: () => othersOf() };
+
 function fieldsOf(key, { value, expiresAt, version, others }) {
   return { key, value, expiresAt, version, others: othersOf(others) };
 }
@@ -21,9 +25,9 @@ function pairOf({ key, value, expiresAt, version, others }) {
   const pair = [key, value];
   Object.defineProperty(pair, 'key', { value: key });
   Object.defineProperty(pair, 'value', { value });
-  Object.defineProperty(pair, 'expiresAt', { value: expiresAt });
+  Object.defineProperty(pair, 'expiresAt', expiresAt === 0n ? NEVER : { value: expiresAt });
   Object.defineProperty(pair, 'version', { value: version });
-  return Object.defineProperty(pair, 'others', { value: othersOf(others) });
+  return Object.defineProperty(pair, 'others', others?.length > 0 ? { value: othersOf(others) } : NO_OTHERS);
 }
 
 function elements(value = '', ...surplus) {

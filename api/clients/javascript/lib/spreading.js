@@ -8,7 +8,7 @@ const { accepts } = require('./probe.js');
 const CANDIDATES_MAX = 8;
 const SEARCH_MS = 1500;
 const ROUNDS = 3; // The first includes the handshake.
-const SLOWER_MAX = 1.5; // times the current round trip, plus SLACK_MS
+const SLOWER_MAX = 2; // times the current round trip, plus SLACK_MS
 const SLACK_MS = 2;
 
 // Returns the node's greeting with its shortest round trip, or undefined.
