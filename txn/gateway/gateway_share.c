@@ -36,6 +36,7 @@ struct lane_key {
 struct gateway_lane {
     struct lane_key key;
     struct gateway *gateway;
+    uint64_t target_ns;
     uint64_t used_size;
     uint64_t extra_size;  // by which the window has grown
     uint32_t pass_count;
@@ -52,7 +53,6 @@ struct gateway_pass {
     struct gateway_lane *lane;
     enum pass_state state;
     uint64_t cost;
-    uint64_t target_ns;
     uint64_t since_ns;  // in this state
     struct timer timer;
     struct gateway_pass *prev;  // WAITING
@@ -78,7 +78,7 @@ static bool is_shared(const struct gateway_share *self, uint64_t now_ns) {
 // The smallest window grows with distance, so that it allows the same rate everywhere.
 static bool fits(const struct gateway_pass *pass) {
     const struct gateway_lane *lane = pass->lane;
-    const uint64_t size = lane->gateway->share.config.window_size * (pass->target_ns / TARGET_NS);
+    const uint64_t size = lane->gateway->share.config.window_size * (lane->target_ns / TARGET_NS);
     return (lane->used_size == 0 && !MUTANT(SHARE_STARVES_LARGE)) ||
            lane->used_size + pass->cost <= size + lane->extra_size;
 }
@@ -92,7 +92,7 @@ static void enter_window(struct gateway_pass *pass, uint64_t now_ns) {
     pass->since_ns = now_ns;
     pass->lane->used_size += pass->cost;
     heap_put(&gateway->share.timers, &pass->timer.node,
-             now_ns + pass->target_ns + GRACE_NS + bytes_ns);
+             now_ns + pass->lane->target_ns + GRACE_NS + bytes_ns);
     gateway_start(gateway, pass->call);
 }
 
@@ -102,7 +102,7 @@ static void leave_window(struct gateway_pass *pass, bool is_served, uint64_t now
     ASSERT(pass->state == PASS_IN_WINDOW);
     ASSERT(lane->used_size >= pass->cost);
     lane->used_size -= pass->cost;
-    if (now_ns - pass->since_ns > pass->target_ns && !MUTANT(SHARE_NEVER_SHRINKS)) {
+    if (now_ns - pass->since_ns > lane->target_ns && !MUTANT(SHARE_NEVER_SHRINKS)) {
         lane->extra_size -= min_u64(lane->extra_size, pass->cost / 2);
     } else if ((is_served && lane->waiters != NULL) || MUTANT(SHARE_GROWS_UNPROVEN)) {
         lane->extra_size += pass->cost / 2;
@@ -219,15 +219,20 @@ static void on_pass_timer(void *ctx) {
     }
 }
 
-// Allows one round trip to the leader, and one to replicate.
-static uint64_t target_ns(const struct gateway_share *self, const struct shard_descriptor *shard) {
+// Allows one round trip to the leader, and one to replicate. A full window lengthens round trips,
+// which must not widen it further.
+static void update_target(struct gateway_lane *lane, const struct shard_descriptor *shard) {
+    const struct gateway_share *self = &lane->gateway->share;
     uint64_t farthest_ns = 0;
     for (uint32_t i = 0; shard != NULL && i < shard->replica_count; i++) {
         if (shard->replicas[i].role == SHARD_LEARNER) { continue; }
         const struct node_id node = shard->replicas[i].node;
         farthest_ns = max_u64(farthest_ns, self->config.round_trip_ns(self->config.ctx, node));
     }
-    return TARGET_NS + (MUTANT(SHARE_IGNORES_DISTANCE) ? 0 : 2 * farthest_ns);
+    const uint64_t target_ns = TARGET_NS + (MUTANT(SHARE_IGNORES_DISTANCE) ? 0 : 2 * farthest_ns);
+    if (lane->waiters == NULL || target_ns < lane->target_ns || MUTANT(SHARE_TARGET_DRIFTS)) {
+        lane->target_ns = target_ns;
+    }
 }
 
 static struct gateway_pass *create_pass(struct gateway *self, struct router_call *call,
@@ -244,9 +249,9 @@ static struct gateway_pass *create_pass(struct gateway *self, struct router_call
                                   .done = call->done,
                                   .lane = lane_of(self, &key),
                                   .cost = cost,
-                                  .target_ns = target_ns(&self->share, shard),
                                   .timer = {.fire = on_pass_timer, .ctx = pass}};
     HASH_ADD_PTR(self->share.passes, call, pass);
+    update_target(pass->lane, shard);
     pass->lane->pass_count++;
     call->done = on_done;
     return pass;

@@ -18,7 +18,7 @@ enum {
 
 struct gateway_share_config {
     uint64_t window_size;  // the smallest window; 0 turns fair sharing off, as it is at first
-    // Returns the round trip to a node without queuing delays; 0 = unknown.
+    // Returns the shortest recent round trip to a node; 0 = unknown.
     uint64_t (*round_trip_ns)(void *ctx, struct node_id node);
     void *ctx;
 };

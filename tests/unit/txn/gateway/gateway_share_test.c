@@ -221,6 +221,18 @@ static void test_share_allows_for_distance(void **state) {
     assert_int_equal(serve(f, 100), 15);
 }
 
+static void test_share_target_only_falls_while_commits_wait(void **state) {
+    struct fixture *f = *state;
+    f->round_trip_ns = 10 * MS;
+    flood(f, 20);
+    f->round_trip_ns = 40 * MS;
+    flood(f, 1);
+    assert_int_equal(serve(f, 45), 2 * WINDOW);
+    f->round_trip_ns = 0;
+    flood(f, 1);
+    assert_int_equal(serve(f, 45), WINDOW);
+}
+
 static void test_share_refuses_a_waiter_before_its_deadline(void **state) {
     struct fixture *f = *state;
     flood(f, WINDOW);
@@ -268,6 +280,7 @@ int main(void) {
         CASE(test_share_window_follows_latency),
         CASE(test_share_window_grows_only_when_full_and_served),
         CASE(test_share_allows_for_distance),
+        CASE(test_share_target_only_falls_while_commits_wait),
         CASE(test_share_refuses_a_waiter_before_its_deadline),
         CASE(test_share_cancellation_makes_room),
         CASE(test_share_shutdown_ends_every_call),
