@@ -14,6 +14,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+enum { PAGE_ROWS = 4096 };
+
 struct export {
     FILE *file;
     bool tuples;
@@ -66,6 +68,7 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     progress_init(&export.progress, cli, "rows");
     struct range_walk walk = {.one_snapshot = cli->session->cluster_version >= CLUSTER_VERSION_3,
                               .read = {at != 0 ? LC_AT : LC_STRONG, .at = at},
+                              .page_rows = PAGE_ROWS,
                               .row = write_row,
                               .ctx = &export};
     struct rescue rescue = {write_plain_row, .ctx = &export};

@@ -9,6 +9,7 @@
 #include "api/cli/formats/csv.h"
 #include "api/cli/formats/rows_internal.h"
 
+#include <ctype.h>
 #include <string.h>
 
 const char *const csv_export_names[CSV_EXPORT_COUNT] = {"key", "value", "type", "expires_at",
@@ -75,8 +76,33 @@ static void write_text(struct buf *out, struct slice text) {
     if (quoted) { text_add_string(out, "\""); }
 }
 
+// True only if the text needs no quotes, escapes or base64. It tests 16 bytes at a time.
+static bool is_plain(struct slice text) {
+    if (text.size == 0 || !isalnum(text.data[0]) || text.data[text.size - 1] == ' ') {
+        return false;
+    }
+    int8_t block __attribute__((vector_size(16)));
+    uint64_t found[2] = {0};
+    for (size_t at = 0; at < text.size && (found[0] | found[1]) == 0; at += sizeof(block)) {
+        if (text.size - at >= sizeof(block)) {
+            memcpy(&block, text.data + at, sizeof(block));
+        } else {
+            memset(&block, 'a', sizeof(block));
+            memcpy(&block, text.data + at, text.size - at);
+        }
+        // Bytes outside ASCII are negative.
+        block = (block < ' ') | (block == '"') | (block == ',') | (block == ';');
+        memcpy(found, &block, sizeof(found));
+    }
+    return (found[0] | found[1]) == 0;
+}
+
 // Returns whether it used base64, which may itself start with a plus sign.
 static bool write_bytes(struct buf *out, struct slice bytes) {
+    if (is_plain(bytes)) {
+        text_add(out, bytes);
+        return false;
+    }
     if (!is_binary(bytes)) {
         write_text(out, bytes);
         return false;
@@ -112,8 +138,11 @@ void csv_export_row(struct buf *out, char delimiter, const struct rows_row *row)
     text_add(out, slice_make(&delimiter, 1));
     if (write_bytes(out, row->value)) { base64 += BASE64_VALUE; }
     if (row->expires_at != 0) { (void)text_format_timestamp(row->expires_at, expiry); }
-    text_addf(out, "%c%s%c%s%c%s", delimiter, type != NULL ? type : "", delimiter, expiry,
-              delimiter, base64_names[base64]);
+    const char *const cells[] = {type != NULL ? type : "", expiry, base64_names[base64]};
+    for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]); i++) {
+        text_add(out, slice_make(&delimiter, 1));
+        text_add_string(out, cells[i]);
+    }
 }
 
 // --- Reading

@@ -14,6 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+enum { BUFFER_SIZE = 128 << 10 };
+
 static struct output *_Atomic guarded;  // the output that a signal removes
 
 bool output_sync_folder(const char *path) {
@@ -49,6 +51,8 @@ static int open_unfinished(struct output *self) {
     if (fd < 0) { return errno; }
     self->file = fdopen(fd, "w");
     if (self->file == NULL) { FATAL("out of memory opening a stream"); }
+    self->buffer = mem_alloc(BUFFER_SIZE);
+    (void)setvbuf(self->file, self->buffer, _IOFBF, BUFFER_SIZE);
     catch_signals(self);
     return 0;
 }
@@ -97,6 +101,7 @@ int output_close(struct output *self, bool keep) {
     if (self->target[0] == '\0') { return fclose(self->file) == 0 ? 0 : errno; }
     int error = keep && (fflush(self->file) != 0 || fsync(fileno(self->file)) != 0) ? errno : 0;
     if (fclose(self->file) != 0 && error == 0) { error = errno; }
+    mem_free(self->buffer);
     if (keep && error == 0 && (!publish(self) || !output_sync_folder(self->target))) {
         error = errno;
     }

@@ -15,6 +15,7 @@ struct output {
     FILE *file;
     char target[PATH_MAX];           // private: empty = written directly
     char unfinished[PATH_MAX + 16];  // private
+    char *buffer;                    // private
     bool exclusive;                  // private
 };
 

@@ -114,6 +114,7 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
         .start = buf_slice(&range->start),
         .end = buf_slice(&range->end),
         .limit = walk->limit,
+        .page_rows = walk->page_rows,
         .reverse = walk->reverse,
         .keys_only = walk->keys_only,
         .one_snapshot = walk->one_snapshot,

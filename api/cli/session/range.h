@@ -42,6 +42,7 @@ struct range_walk {
     // Makes the scan partial (may be NULL).
     void (*missing)(void *ctx, const struct lc_missing *missing);
     uint32_t shard_timeout_ms;
+    uint32_t page_rows;  // 0 = the default
 };
 
 // In the keyspace of the session.
