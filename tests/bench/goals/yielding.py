@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Iterator
 
 from datasets import PLAIN
-from goals.commands import TIMEOUT_S, cli, expect
+from goals.commands import TIMEOUT_S, cli, expect, output_of
 from goals.ratio import Ratio, alternate, median
 from goals.rows import Rows, count_rows, generated
 from measure import Generator, Result, settle
@@ -30,6 +30,12 @@ def with_client(peer: Ours, work: Callable[[], Result | None]) -> Result:
         return {**(work() or {}), **client.stop()}
 
 
+def rest(peer: Ours, seconds: float) -> None:
+    """Keeps earlier work, such as the writeback of the input file, out of the next measurement."""
+    output_of("sync", "--file-system", peer.cluster.directory.name)
+    settle(peer.pids, 5 * seconds)
+
+
 def run_jobs(rows: Rows, seconds: float, paced: bool) -> dict[str, Result]:
     """Starts a new cluster, so that the jobs meet the same data with and without the client. Alone, they do not yield."""
     with Ours(empty=True, cache_mb=NODE_CACHE_MB) as peer:
@@ -39,9 +45,10 @@ def run_jobs(rows: Rows, seconds: float, paced: bool) -> dict[str, Result]:
         jobs = {"import": lambda run: cli(peer, "kv", "import", "original", rows.path, *([] if paced else ["--outstanding=4096"])),
                 "backup": lambda run: cli(peer, "backup", "create", "original", "--to", backups),
                 "restore": lambda run: cli(peer, "backup", "restore", backups, f"--into=restored{run}", *([] if paced else ["--rate=0"]))}
+        rest(peer, seconds)
         results = {"idle": with_client(peer, lambda: time.sleep(3 * seconds))} if paced else {}
         for name, job in jobs.items():
-            settle(peer.pids, 5 * seconds)
+            rest(peer, seconds)
             results[name] = with_client(peer, lambda: repeat(job, rows.count, 2 * seconds)) if paced else repeat(job, rows.count, 2 * seconds)
         expect("rows after import, backup and restore", count_rows(peer, "restored0"), rows.count)
     return results
