@@ -239,6 +239,26 @@ class ImportTest(CommandCase):
         self.assertEqual(json.loads(self.sh("lightcone --format json kv import $KS -", text))["retries"], 0)
         self.assertTrue(list(self.rows().values()) == [value] * 100)
 
+    def test_commits_are_small_only_beside_other_clients(self):
+        def commits():
+            return sum(self.node.admin.NodeShow(pb.NodeShowRequest(), timeout=30).traffic.commit_buckets)
+
+        def commits_for_more_rows(other_reads):
+            for _ in range(other_reads):
+                self.node.data_service.Read(pb.ReadRequest(keyspace=self.keyspace, keys=[b"x"]), timeout=30)
+            before = commits()
+            keys = [b"a%09d/%04d" % (before, it) for it in range(4096)]
+            feed.stdin.write(b"".join(key + b",v\n" for key in keys))
+            scan = pb.ScanRequest(keyspace=self.keyspace, start=keys[0])
+            wait(lambda: sum(len(page.rows) for page in self.node.data_service.Scan(scan, timeout=30)) == len(keys))
+            return commits() - before
+        with subprocess.Popen([LIGHTCONE, "kv", "import", self.keyspace, "-"], env=self.environment, bufsize=0, stdin=subprocess.PIPE,
+                              stdout=subprocess.DEVNULL) as feed:
+            feed.stdin.write(b"key,value\n")
+            wait(lambda: commits_for_more_rows(0) < 10, 60, "large commits")
+            wait(lambda: commits_for_more_rows(20) > 10, 60, "small commits")
+        self.assertEqual(feed.returncode, 0)
+
     def test_a_quiet_feed_arrives_and_fails_in_time(self):
         with subprocess.Popen([LIGHTCONE, "kv", "import", self.keyspace, "-"], env=self.environment, bufsize=0, stdin=subprocess.PIPE,
                               stderr=subprocess.DEVNULL) as feed:
@@ -284,6 +304,12 @@ class ExportTest(CommandCase):
         for name in "old.csv.gz", "old.xlsx":
             self.assertEqual(self.sh(f"lightcone kv export $KS {name} --format jsonl --compression none; cat {name}"), line)
             self.assertRegex(self.sh(f"lightcone kv import $KS {name}"), b"1 rows.*\nread as JSON lines")
+
+    def test_a_special_byte_is_found_at_any_position(self):
+        values = [b"a" * before + bytes([byte]) + b"a" * after for byte in b'",;\n\x1f\xff' for before in range(1, 34) for after in (0, 20)]
+        self.commit([pb.Mutation(put=pb.Put(key=b"%03d" % number, value=value)) for number, value in enumerate(values)])
+        text = self.sh("lightcone kv export $KS --format csv")
+        self.assertEqual(len(re.findall(rb'\n\d{3},(?:"|\S*,value(?=\n))', text)), len(values))
 
     def test_every_format_reads_back_and_has_no_formulas(self):
         rng = random.Random(1)

@@ -32,6 +32,7 @@ enum status bulk_create(const struct cli *cli, const struct session *session,
     if (map == NULL) { return err->status; }
     struct slice *cuts = admin_json_split_keys(map, session->keyspace, &options.cut_count);
     options.look = look;
+    options.count = neighbors_count;
     options.cuts = cuts;
     options.client = session->client;
     options.keyspace = session->keyspace;

@@ -31,6 +31,7 @@ enum {
     LINGER_NS = 20000000,
     PAUSE_NS = 100000000,
     LOOK_MS = 3000,
+    WATCH_DELAY_MS = 30,  // a shorter job does not look for neighbors
 };
 
 struct lane {
@@ -63,11 +64,13 @@ struct pipeline {
     struct pipeline_options options;
     uint32_t commit_rows_max;
     pthread_t sender;
+    pthread_t watcher;
     struct lc_mutation mutations[COMMIT_ROWS_MAX];  // the sender's
     uint64_t look_ns;                               // the caller's
     pthread_mutex_t mu;                             // guards all below
     pthread_cond_t work;                            // wakes the sender
     pthread_cond_t room;                            // wakes the caller
+    pthread_cond_t finish;                          // wakes the watcher
     struct lane **lanes;                            // by their keys
     size_t lane_count;
     struct commit *commits;
@@ -75,6 +78,8 @@ struct pipeline {
     struct amount held;
     struct amount window;
     struct throttle throttle;
+    uint64_t attempts_sent;
+    uint64_t attempts_ended;
     bool waits;  // the caller does, for room or for the end
     bool finishing;
     struct keyset skipped;    // keys whose first row was skipped
@@ -204,10 +209,13 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
     const bool passes = result->outcome == LC_UNKNOWN || status_is_retryable(result->status) ||
                         result->status == STATUS_DEADLINE_EXCEEDED;
     commit->flying = false;
+    self->attempts_ended++;
     commit->maybe_applied |= result->outcome == LC_UNKNOWN;
     commit->due_ns = progress_now_ns() + PAUSE_NS;
     if (result->outcome == LC_COMMITTED) {
-        throttle_observe(&self->throttle, load_of(commit), progress_now_ns());
+        if (self->stats.yields) {
+            throttle_observe(&self->throttle, load_of(commit), progress_now_ns());
+        }
         count_committed(self, &commit->batch, result->timestamp);
         release(self, commit);
     } else if (result->status == STATUS_CONDITION_FAILED &&
@@ -245,7 +253,7 @@ static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake
     struct commit *commit = NULL;
     struct commit *next = NULL;
     const uint64_t allowed_ns =
-        self->options.yields && !MUTANT(BULK_UNTHROTTLED) ? throttle_due_ns(&self->throttle) : 0;
+        self->stats.yields && !MUTANT(BULK_UNTHROTTLED) ? throttle_due_ns(&self->throttle) : 0;
     bool full = allowed_ns > now;
     if (full) { *wake_ns = min_u64(*wake_ns, allowed_ns); }
     self->walks++;
@@ -277,6 +285,7 @@ static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
         lc_txn_id_make(commit->txn);
     }
     commit->flying = true;
+    self->attempts_sent++;
     (void)pthread_mutex_unlock(&self->mu);
     const struct lc_condition deadline = batch_deadline(&commit->batch);
     const struct lc_commit body = {
@@ -293,6 +302,11 @@ static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
     (void)pthread_mutex_lock(&self->mu);
 }
 
+static void wait_until(struct pipeline *self, pthread_cond_t *event, uint64_t wake_ns) {
+    const struct timespec at = {(time_t)(wake_ns / 1000000000), (long)(wake_ns % 1000000000)};
+    (void)pthread_cond_clockwait(event, &self->mu, CLOCK_MONOTONIC, &at);
+}
+
 static void *run_sender(void *ctx) {
     struct pipeline *self = ctx;
     (void)pthread_mutex_lock(&self->mu);
@@ -305,8 +319,36 @@ static void *run_sender(void *ctx) {
             continue;
         }
         if (self->finishing && self->commits == NULL) { break; }
-        const struct timespec at = {(time_t)(wake_ns / 1000000000), (long)(wake_ns % 1000000000)};
-        (void)pthread_cond_clockwait(&self->work, &self->mu, CLOCK_MONOTONIC, &at);
+        wait_until(self, &self->work, wake_ns);
+    }
+    (void)pthread_mutex_unlock(&self->mu);
+    return NULL;
+}
+
+// --- The watcher
+
+static bool has_watcher(const struct pipeline *self) {
+    return self->options.yields && self->options.count != NULL;
+}
+
+static void *run_watcher(void *ctx) {
+    struct pipeline *self = ctx;
+    struct neighbors neighbors = {0};
+    uint64_t due_ns = progress_now_ns() + WATCH_DELAY_MS * UINT64_C(1000000);
+    (void)pthread_mutex_lock(&self->mu);
+    while (!self->finishing || self->commits != NULL) {
+        if (progress_now_ns() < due_ns) {
+            wait_until(self, &self->finish, due_ns);
+            continue;
+        }
+        struct neighbors_sample sample = {.own_ended = self->attempts_ended};
+        (void)pthread_mutex_unlock(&self->mu);
+        self->options.count(self->options.client, &sample);
+        (void)pthread_mutex_lock(&self->mu);
+        sample.own_sent = self->attempts_sent;
+        const struct neighbors_verdict verdict = neighbors_judge(&neighbors, sample);
+        self->stats.yields = !verdict.is_alone || MUTANT(BULK_YIELDS_ALONE);
+        due_ns = progress_now_ns() + verdict.valid_ms * UINT64_C(1000000);
     }
     (void)pthread_mutex_unlock(&self->mu);
     return NULL;
@@ -364,6 +406,7 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     ASSERT(options->outstanding_max > 0 && options->outstanding_max <= PIPELINE_OUTSTANDING_MAX);
     struct pipeline *self = mem_alloc(sizeof(*self));
     self->options = *options;
+    self->stats.yields = options->yields;
     self->look_ns = next_look_ns();
     if (options->commit == NULL) { self->options.commit = lc_commit; }
     self->commit_rows_max = (options->outstanding_max + COMMITS_A_WINDOW - 1) / COMMITS_A_WINDOW;
@@ -377,7 +420,9 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     (void)pthread_mutex_init(&self->mu, NULL);
     (void)pthread_cond_init(&self->work, NULL);
     (void)pthread_cond_init(&self->room, NULL);
-    if (pthread_create(&self->sender, NULL, run_sender, self) != 0) {
+    (void)pthread_cond_init(&self->finish, NULL);
+    if (pthread_create(&self->sender, NULL, run_sender, self) != 0 ||
+        (has_watcher(self) && pthread_create(&self->watcher, NULL, run_watcher, self) != 0)) {
         FATAL("cannot start a thread");
     }
     return self;
@@ -392,6 +437,7 @@ void pipeline_destroy(struct pipeline *self) {
     }
     (void)pthread_cond_destroy(&self->work);
     (void)pthread_cond_destroy(&self->room);
+    (void)pthread_cond_destroy(&self->finish);
     (void)pthread_mutex_destroy(&self->mu);
     keyset_deinit(&self->skipped);
     keyset_deinit(&self->rewritten);
@@ -402,7 +448,7 @@ void pipeline_destroy(struct pipeline *self) {
 // Commits that repeat keys take a round trip each, so they stay large.
 static bool is_complete(const struct pipeline *self, const struct commit *commit) {
     const struct batch *batch = &commit->batch;
-    const bool small = self->options.yields && !batch->repeats && !MUTANT(BULK_COMMITS_LARGE);
+    const bool small = self->stats.yields && !batch->repeats && !MUTANT(BULK_COMMITS_LARGE);
     return batch->count >= self->commit_rows_max || batch->bytes.size >= COMMIT_SIZE_MAX ||
            (small && load_of(commit).cost >= THROTTLE_COMMIT_COST);
 }
@@ -422,9 +468,10 @@ static void gather(struct pipeline *self, struct lane *lane, const struct pipeli
 }
 
 bool pipeline_put(struct pipeline *self, const struct pipeline_row *row) {
-    const size_t rows_max = (size_t)HELD_WINDOWS_MAX * self->options.outstanding_max;
     look_on_time(self);
     (void)pthread_mutex_lock(&self->mu);
+    const size_t rows_max =
+        min_u64(self->lane_count + 1, HELD_WINDOWS_MAX) * self->options.outstanding_max;
     while (!self->stats.failed &&
            (self->held.rows >= rows_max || self->held.size >= HELD_SIZE_MAX)) {
         self->waits = true;
@@ -458,6 +505,8 @@ bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure
     (void)pthread_cond_signal(&self->work);
     (void)pthread_mutex_unlock(&self->mu);
     (void)pthread_join(self->sender, NULL);
+    (void)pthread_cond_signal(&self->finish);
+    if (has_watcher(self)) { (void)pthread_join(self->watcher, NULL); }
     *out_failure = self->failure;
     return !self->stats.failed;
 }

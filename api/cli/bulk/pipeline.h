@@ -9,6 +9,7 @@
 // See:        api/cli/bulk/README.md; tests/unit/api/cli/pipeline_test.c
 #pragma once
 
+#include "api/cli/bulk/neighbors.h"
 #include "api/cli/session/lifetime.h"
 #include "api/client/lightcone.h"
 
@@ -31,6 +32,8 @@ struct pipeline_options {
     enum status (*commit)(struct lc_client *client, const struct lc_commit *commit,
                           const struct lc_call *call);
     bool yields;  // to other clients: commits are small, and throttle.h decides when they are sent
+    // Runs on its own thread, and suspends yielding while the job is alone. May be NULL.
+    void (*count)(struct lc_client *client, struct neighbors_sample *sample);
 };
 
 struct pipeline_row {
@@ -56,6 +59,7 @@ struct pipeline_stats {
     uint64_t skipped_keys;  // had only such rows
     uint64_t late_rows;     // had no deadline, and committed after they expired
     bool failed;
+    bool yields;  // at present
 };
 
 struct pipeline_failure {

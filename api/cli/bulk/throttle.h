@@ -2,7 +2,7 @@
 // throttle.h - decides when a bulk job may send its next commit, so that it builds no queue in
 //              front of other clients. Sans-IO: the caller supplies the time.
 // Invariants: I1 with nothing in flight, a commit may be sent at once. I2 the window has room for
-//             at least two commits.
+//             at least one commit.
 // Ownership:  the caller owns both structs, which start zeroed.
 // Thread:     one at a time.
 // See:        api/cli/bulk/README.md; tests/unit/api/cli/throttle_test.c
@@ -21,6 +21,8 @@ struct throttle_path {
     uint64_t base_ns;      // without a queue; 0 = unknown
     uint64_t slow_min_ns;  // the lowest in the current series of slow commits
     uint64_t slow_since_ns;
+    uint64_t tolerable_ns;   // when a commit last had a tolerable latency
+    uint64_t recent_min_ns;  // the lowest latency after that
     uint32_t slow_count;
 };
 
@@ -28,6 +30,10 @@ struct throttle {
     uint64_t flying;  // the cost of the commits in flight
     uint64_t extra;   // the part of the window above its minimum
     uint64_t next_ns;
+    uint64_t round_trip_ns;  // the mean base latency of recent commits
+    uint64_t alone_ns;       // when a commit was last sent with no other in flight
+    uint64_t drain_ns;       // since when the next commit has waited for that; 0 = it does not
+    uint64_t next_drain_ns;
 };
 
 struct throttle_commit {

@@ -5,6 +5,7 @@
 #include "api/cli/bulk/throttle.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/prng.h"
+#include "dataplane/base/system_time.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -220,6 +221,44 @@ static void test_pipeline_yields_with_few_and_small_commits(void **state) {
     pipeline_destroy(pipeline);
 }
 
+static _Atomic uint32_t samples;
+static bool yielded[4];  // before each sample
+static struct pipeline *_Atomic watched;
+
+// Another client appears in the fourth sample.
+static void fake_count(struct lc_client *client, struct neighbors_sample *sample) {
+    (void)client;
+    while (watched == NULL) {
+        system_sleep_ns(1000000);
+    }
+    if (samples == 4) { return; }
+    yielded[samples] = pipeline_stats(watched).yields;
+    sample->served = sample->own_ended + (samples == 3 ? 1000 : 0);
+    sample->node_count = 1;
+    samples++;
+}
+
+static void test_pipeline_yields_only_beside_other_clients(void **state) {
+    (void)state;
+    memset(&store, 0, sizeof(store));
+    store.script = "";
+    store.rows_max = 1;
+    struct pipeline *pipeline = pipeline_create(&(struct pipeline_options){.keyspace = 5,
+                                                                           .outstanding_max = 1,
+                                                                           .commit = fake_commit,
+                                                                           .yields = true,
+                                                                           .count = fake_count});
+    watched = pipeline;
+    while (samples < 4) {
+        assert_true(put(pipeline, 1, 1, true));
+        system_sleep_ns(20000000);
+    }
+    assert_true(pipeline_finish(pipeline, &(struct pipeline_failure){0}));
+    assert_memory_equal(yielded, ((bool[]){true, true, false, false}), sizeof(yielded));
+    assert_true(pipeline_stats(pipeline).yields);
+    pipeline_destroy(pipeline);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pipeline_lets_the_last_row_of_a_key_stand),
@@ -230,6 +269,7 @@ int main(void) {
         cmocka_unit_test(test_pipeline_gives_up_with_what_is_known),
         cmocka_unit_test(test_pipeline_gives_up_when_time_is_up),
         cmocka_unit_test(test_pipeline_yields_with_few_and_small_commits),
+        cmocka_unit_test(test_pipeline_yields_only_beside_other_clients),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

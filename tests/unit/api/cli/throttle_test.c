@@ -21,7 +21,8 @@ struct model {
     uint32_t shards;        // which take turns; 0 = two
     uint32_t turn_commits;  // 0 = one
     uint64_t jitter_ms;
-    uint32_t flying_max;  // the job's own limit; 0 = SLOTS
+    uint64_t first_extra_ms;  // for shard 0
+    uint32_t flying_max;      // the job's own limit; 0 = SLOTS
     struct throttle throttle;
     struct throttle_path paths[SHARDS_MAX];
     struct throttle_commit commits[SLOTS];
@@ -61,6 +62,7 @@ static struct outcome run(struct model *self, uint64_t duration_ms) {
             throttle_begin(&self->throttle, self->commits[i]);
             self->busy_until_ns = max_u64(self->busy_until_ns, self->now_ns) + SERVICE_NS;
             self->reply_ns[i] = self->busy_until_ns + self->delay_ms[shard % 2] * MS +
+                                (shard == 0 ? self->first_extra_ms * MS : 0) +
                                 prng_below(&prng, self->jitter_ms * MS + 1);
             outcome.queue_max_ns =
                 max_u64(outcome.queue_max_ns, self->busy_until_ns - self->now_ns);
@@ -121,11 +123,37 @@ static void test_throttle_follows_a_leader_that_moves(void **state) {
     assert_in_range(run(&model, 1000).queue_max_ns, 1, 5 * SERVICE_NS);
 }
 
+static void test_throttle_follows_a_small_rise(void **state) {
+    (void)state;
+    for (uint64_t delay_ms = 2; delay_ms <= 16; delay_ms *= 2) {
+        struct model model = {.delay_ms = {1, 1}};
+        (void)run(&model, 700);
+        model.delay_ms[0] = model.delay_ms[1] = delay_ms;
+        (void)run(&model, 1500);
+        assert_in_range(run(&model, 2000).commits, 1800, 2100);
+    }
+}
+
+static void test_throttle_is_not_held_up_by_one_distant_shard(void **state) {
+    (void)state;
+    struct model model = {.delay_ms = {1, 1}, .shards = 8, .first_extra_ms = 80};
+    assert_in_range(run(&model, 5000).commits, 4500, 5100);
+}
+
+static void test_throttle_sends_one_at_a_time_during_congestion(void **state) {
+    (void)state;
+    struct model model = {.delay_ms = {4, 4}};
+    (void)run(&model, 100);
+    model.delay_ms[0] = model.delay_ms[1] = 8;
+    (void)run(&model, 300);
+    assert_int_equal(run(&model, 180).commits, 20);
+}
+
 // Goal: a first commit that waited for an election does not set the pace.
 static void test_throttle_recovers_from_a_slow_start(void **state) {
     (void)state;
     struct model model = {.delay_ms = {1, 1}, .busy_until_ns = 3000 * MS};
-    assert_int_equal(run(&model, 3000).commits, 2);
+    assert_int_equal(run(&model, 3000).commits, 1);
     assert_true(run(&model, 500).commits > 450);
 }
 
@@ -136,6 +164,9 @@ int main(void) {
         cmocka_unit_test(test_throttle_fills_long_links),
         cmocka_unit_test(test_throttle_sends_no_burst),
         cmocka_unit_test(test_throttle_follows_a_leader_that_moves),
+        cmocka_unit_test(test_throttle_follows_a_small_rise),
+        cmocka_unit_test(test_throttle_is_not_held_up_by_one_distant_shard),
+        cmocka_unit_test(test_throttle_sends_one_at_a_time_during_congestion),
         cmocka_unit_test(test_throttle_recovers_from_a_slow_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
