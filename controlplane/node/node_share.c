@@ -4,6 +4,7 @@
 
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/operations/operations_load.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_share.h"
@@ -31,6 +32,7 @@ void node_core__share_note(struct node_core *self, const struct operations *oper
         if (shard_id_equal(shard->id, SHARD_CATALOG)) { continue; }
         const struct operations_usage usage = operations_usage_of(operations, shard);
         if (usage.known && usage.rate > 0 && !MUTANT(SHARE_ONLY_LOCAL)) {
+            ASSERT(shard->start != NULL);
             gateway_share_note(self->gateway, shard_keyspace_of(bytes_slice(shard->start)));
         }
     }

@@ -90,6 +90,9 @@ class GoalsTest(unittest.TestCase):
     def test_parts_with_a_fixed_window(self):
         self.assertRegex(self.compare({"go": 2, "lone": 10, "etcd": 5, "nodes": 2, "yield": 6}, SECONDS), r"transfer, library .* etcd 3\.5\.")
 
+    def test_tenants(self):
+        self.assertIn("no fair sharing", self.compare({"tenants": 4}, 0.5))
+
 
 class GoalChecksTest(unittest.TestCase):
     @classmethod

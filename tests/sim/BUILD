@@ -753,6 +753,18 @@ lightcone_cc_test(
     ],
 )
 
+lightcone_cc_test(
+    name = "share_test",
+    srcs = ["share_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
+        "//txn/gateway",
+    ],
+)
+
 # Figures of 64 nodes, in some minutes.
 lightcone_cc_binary(
     name = "scale",
