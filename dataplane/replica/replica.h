@@ -88,6 +88,7 @@ struct replica_proposal {
     struct slice payload;  // borrowed for the call of replica_propose
     uint64_t shard_epoch;  // descriptor epoch the proposer used
     bool in_reserve;       // makes room on the disk: taken also when only the reserve is left
+    bool is_tracked;       // its proposer knows which keys it writes; see replica_read
     void (*done)(struct replica_proposal *self, const struct replica_proposal_result *result);
     enum replica_pace pace;
     uint32_t retry_after_ms;        // out: set when it is refused for debt
@@ -109,6 +110,7 @@ struct replica_read {
     struct hlc_ts at_least;   // in
     struct hlc_ts at;         // in: exactly this snapshot, which the clock has passed; zero = any
     bool read_index;          // in: confirm by a round even under a lease
+    bool passes_tracked;      // in: no tracked proposal writes its keys, so it waits for none
     struct hlc_ts timestamp;  // out: read at this snapshot
     uint64_t term;            // out
     uint64_t index;           // out: applied index of the snapshot

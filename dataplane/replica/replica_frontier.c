@@ -77,6 +77,7 @@ void replica__stamp(struct replica *self, struct log_entry *entry, bool writes) 
     struct hlc_ts now = hlc_now(hlc, wall_us);
     ASSERT(hlc_before(self->timestamp_log, now));
     entry->timestamp = writes ? now : HLC_ZERO;
+    if (writes) { self->untracked = now; }
     uint64_t window_us = self->table->config.ceiling_window_us;
     entry->ceiling = hlc_larger(self->ceiling_log, replica__ceiling_at(wall_us, now, window_us));
     entry->closed = self->closed;

@@ -133,6 +133,7 @@ struct replica {
     struct hlc_ts ceiling_committed;
     struct hlc_ts timestamp_applied;  // largest timestamp applied since the replica was opened
     struct hlc_ts timestamp_log;      // largest timestamp in the log
+    struct hlc_ts untracked;          // of the last write proposed here that reads may not pass
     uint64_t used_ns;                 // last proposal or read, for the side channel
     uint32_t active_place;            // in table->active, from 1; 0 = it is not there
     uint64_t led_term;                // latest term in which this replica led

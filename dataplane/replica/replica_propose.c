@@ -88,7 +88,9 @@ enum status replica_propose(struct replica *self, struct replica_proposal *propo
     proposal->index = raft_last_index(self->raft) + self->gathered_count + 1;
     proposal->next = NULL;
     proposal->size = proposal->payload.size;
+    const struct hlc_ts untracked = self->untracked;
     gather(self, LOG_ENTRY_COMMAND, proposal->payload);
+    if (proposal->is_tracked) { self->untracked = untracked; }
     if (self->pending_tail == NULL) {
         self->pending_head = proposal;
     } else {

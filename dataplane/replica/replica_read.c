@@ -4,9 +4,10 @@
 //
 // The snapshot timestamp r of a strong read lies below every write still in flight, so a read never
 // waits for one; every acknowledged write is applied and therefore below r. Only a read that names
-// its snapshot may lie above a write in flight, and is tried again then. r never exceeds the
-// committed ceiling. Leadership is checked AFTER the read ran (docs/internals/protocols/time.md,
-// rule 12): a pause between check and answer can then not let a newer leader's write slip past.
+// its snapshot may lie above a write in flight, and is tried again unless it may pass that write.
+// r never exceeds the committed ceiling. Leadership is checked AFTER the read ran
+// (docs/internals/protocols/time.md, rule 12): a pause between check and answer can then not let a
+// newer leader's write slip past.
 //
 // At a closed timestamp nothing commits any more, whoever leads: no lease, no round, no lock.
 
@@ -40,6 +41,10 @@ enum status replica_read_begin(struct replica *self, struct replica_read *read) 
     struct hlc_ts now = hlc_now(self->table->config.hlc, wall_us);
     struct hlc_ts in_flight = replica__min_in_flight(self);
     struct hlc_ts r = hlc_equal(in_flight, HLC_MAX) ? now : (struct hlc_ts){in_flight.v - 1};
+    if (read->passes_tracked &&
+        (hlc_before(self->untracked, in_flight) || MUTANT(READ_PASSES_UNTRACKED))) {
+        r = hlc_larger(r, hlc_smaller(now, hlc_larger(read->at_least, read->at)));
+    }
     r = hlc_smaller(r, self->ceiling_committed);
     if (hlc_before(r, read->at_least) || hlc_before(r, read->at)) { return STATUS_UNAVAILABLE; }
     if (read->at.v != 0) {

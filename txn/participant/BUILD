@@ -32,6 +32,7 @@ lightcone_cc_library(
         "participant_rows.c",
         "participant_serve.c",
         "participant_split.c",
+        "participant_stale.c",
         "participant_versions.c",
         "participant_walk.h",
         "participant_window.c",

@@ -165,8 +165,11 @@ static bool park(struct participant_exec *self, const struct participant_claim *
                  uint64_t until_ns) {
     story_holder(self->story, claim->txn);
     const struct txn_id name = name_of(slice_make(claim->key, claim->key_size));
-    return participant__park_in_line(self, WAITROOM_PASSES_BY, name,
-                                     min_u64(again_ns(self, claim), until_ns));
+    const bool may_go_stale = self->kind == COMMAND_PREPARE && !MUTANT(STALE_PREPARE_SLEEPS) &&
+                              command_commit_has_reads(command_prepare_of(self->payload).part);
+    return participant__park_in_line(self,
+                                     may_go_stale ? WAITROOM_PASSES_OR_DIES : WAITROOM_PASSES_BY,
+                                     name, min_u64(again_ns(self, claim), until_ns));
 }
 
 static bool outranks(const struct participant_exec *self, const struct participant_claim *claim,

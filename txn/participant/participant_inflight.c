@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/lock/lock_table.h"
 
 static struct participant_write *add_write(struct participant_proposed *proposed,
@@ -108,4 +109,11 @@ bool participant_inflight_overwrites(const struct participant_inflight *self, st
         }
     }
     return participant_inflight_first(self, PARTICIPANT_OVERWRITE, key) != NULL;
+}
+
+bool participant_inflight_writes(const struct participant_inflight *self, struct slice key) {
+    if (participant_inflight_overwrites(self, key)) { return !MUTANT(READ_PASSES_PUT); }
+    return (participant_inflight_first(self, PARTICIPANT_MERGE_OF_COMMIT, key) != NULL ||
+            participant_inflight_first(self, PARTICIPANT_MERGE_OF_PREPARE, key) != NULL) &&
+           !MUTANT(READ_PASSES_MERGE);
 }

@@ -58,3 +58,5 @@ const struct participant_write *participant_inflight_first(const struct particip
 const struct participant_write *participant_inflight_next(const struct participant_write *write);
 // Returns whether an overwrite or a range delete may replace the key's value.
 bool participant_inflight_overwrites(const struct participant_inflight *self, struct slice key);
+// Returns whether a write of any kind may change the key's value.
+bool participant_inflight_writes(const struct participant_inflight *self, struct slice key);

@@ -290,6 +290,13 @@ bool participant__read_blocked(struct participant_exec *self,
                                const struct shard_descriptor *descriptor, struct hlc_ts limit,
                                struct lock_conflict *out);
 
+// --- participant_stale.c ---
+
+// Returns true, and the answer, if the prepare has read a contended key that has changed since.
+bool participant__is_stale(const struct participant_exec *self,
+                           const struct command_prepare_view *prepare,
+                           struct command_txn_answer *out);
+
 // --- participant_outbox.c ---
 
 NODISCARD bool participant__exec_acts(struct participant_exec *self, struct replica *replica,

@@ -209,8 +209,8 @@ void participant__note_proposed(struct participant_exec *self) {
     if (!self->lasting && self->kept.data == NULL) { self->payload = SLICE_EMPTY; }
 }
 
-bool participant__propose(struct participant_exec *self, struct replica *replica,
-                          struct command_response *out) {
+static bool propose(struct participant_exec *self, struct replica *replica, bool is_tracked,
+                    struct command_response *out) {
     const char *too_new =
         command_too_new(self->kind, self->payload, env_version(self->participant->config.env));
     if (too_new != NULL) {
@@ -220,6 +220,7 @@ bool participant__propose(struct participant_exec *self, struct replica *replica
     const bool as_it_is = self->entry.size == 0;
     self->proposal = (struct replica_proposal){.payload = as_it_is ? self->payload : self->entry,
                                                .shard_epoch = replica_descriptor(replica)->epoch,
+                                               .is_tracked = is_tracked,
                                                .done = on_proposed,
                                                .pace = pace_of(self)};
     self->proposal.in_reserve = replica_space_refusal(replica) != NULL && may_use_reserve(self);
@@ -233,13 +234,16 @@ bool participant__propose(struct participant_exec *self, struct replica *replica
     return false;
 }
 
-// The same, of one transaction, which shows in its trace.
-static bool propose_of(struct participant_exec *self, struct replica *replica,
-                       const struct txn_id *txn, struct trace_event event,
-                       struct command_response *out) {
-    const struct txn_id id = *txn;
-    self->proposed_txn = id;
-    const bool ended = participant__propose(self, replica, out);
+bool participant__propose(struct participant_exec *self, struct replica *replica,
+                          struct command_response *out) {
+    return propose(self, replica, self->kind == COMMAND_RESOLVE, out);
+}
+
+// The same for the transaction `proposed_txn`, in whose trace it shows.
+static bool propose_of(struct participant_exec *self, struct replica *replica, bool is_tracked,
+                       struct trace_event event, struct command_response *out) {
+    const struct txn_id id = self->proposed_txn;
+    const bool ended = propose(self, replica, is_tracked, out);
     if (!ended) {
         event.kind = TRACE_PROPOSED;
         event.shard = self->shard.v;
@@ -418,8 +422,9 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     }
     struct buf entry = participant__buf_take(self->participant);
     name_request(self, &reader, &entry);
-    ended =
-        propose_of(self, replica, &reader.txn, (struct trace_event){.what = TRACE_ONE_PHASE}, out);
+    self->proposed_txn = reader.txn;
+    ended = propose_of(self, replica, merges != PARTICIPANT_MERGES_NO_EFFECT,
+                       (struct trace_event){.what = TRACE_ONE_PHASE}, out);
     if (!ended) { participant__track_writes(self, merges, commit, NULL); }
     participant__unreserve(self, reader.txn);
     self->entry = SLICE_EMPTY;  // the log has its own copy
@@ -429,16 +434,11 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
 
 // --- Transactions over several shards ---
 
-// Refuses the attempt as a lock would, by proposing a probe in its place. Unlike an abort, a probe
+// Refuses the attempt by proposing a probe in its place. Unlike an abort, a probe
 // spares an attempt that an earlier copy of the request has prepared.
 static bool refuse_prepare(struct participant_exec *self, struct replica *replica,
                            const struct command_prepare_view *prepare,
-                           const struct participant_blocker *blocker,
-                           struct command_response *out) {
-    const struct command_txn_answer answer = {.state = COMMAND_TXN_ABORTED,
-                                              .reason = COMMAND_REASON_LOCKED,
-                                              .holder = blocker->txn,
-                                              .key = blocker->key};
+                           const struct command_txn_answer *why, struct command_response *out) {
     const struct command_resolution probe = {.txn = prepare->txn,
                                              .attempt = prepare->attempt,
                                              .begin = prepare->begin,
@@ -448,7 +448,7 @@ static bool refuse_prepare(struct participant_exec *self, struct replica *replic
     struct codec_writer w;
     self->rows = participant__buf_take(self->participant);
     codec_writer_init(&w, &self->rows);
-    command_txn_answer_encode(&w, &answer);
+    command_txn_answer_encode(&w, why);
     if (w.status != STATUS_OK) { buf_reset(&self->rows); }  // the probe's own answer will do
     struct buf entry = participant__buf_take(self->participant);
     codec_writer_init(&w, &entry);
@@ -456,7 +456,8 @@ static bool refuse_prepare(struct participant_exec *self, struct replica *replic
     command_resolution_encode(&w, &probe);
     out->status = w.status;
     self->entry = buf_slice(&entry);
-    const bool ended = w.status != STATUS_OK || propose_of(self, replica, &probe.txn, event, out);
+    self->proposed_txn = probe.txn;
+    const bool ended = w.status != STATUS_OK || propose_of(self, replica, true, event, out);
     self->entry = SLICE_EMPTY;
     participant_recycle(self->participant, &entry);
     return ended;
@@ -509,7 +510,11 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
     }
     if (yield == PARTICIPANT_WAITS) { return false; }
     if (yield == PARTICIPANT_ABORTS) {
-        return refuse_prepare(self, replica, prepare, &blocker, out);
+        const struct command_txn_answer why = {.state = COMMAND_TXN_ABORTED,
+                                               .reason = COMMAND_REASON_LOCKED,
+                                               .holder = blocker.txn,
+                                               .key = blocker.key};
+        return refuse_prepare(self, replica, prepare, &why, out);
     }
     bool ended = false;
     if (participant__waits_for_claim(self, prepare->txn, prepare->part, out, &ended)) {
@@ -517,7 +522,10 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
     }
     const struct slice payload = self->payload;
     const struct trace_event event = {.what = TRACE_PREPARE, .attempt = prepare->attempt.tag};
-    if (propose_of(self, replica, &prepare->txn, event, out)) { return true; }
+    self->proposed_txn = prepare->txn;
+    if (propose_of(self, replica, merges != PARTICIPANT_MERGES_NO_EFFECT, event, out)) {
+        return true;
+    }
     participant__track_writes(self, merges, prepare->part, prepare);
     if (!locked) {
         latch(self, prepare, payload);
@@ -570,6 +578,10 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     if (participant__waits_for_split(self, prepare.txn, out, &ended)) { return ended; }
     if (refuses_locks(self, replica, &prepare, out)) { return true; }
     if (participant__refuses_sets(self, replica, prepare.part, out)) { return true; }
+    struct command_txn_answer why;
+    if (participant__is_stale(self, &prepare, &why)) {
+        return refuse_prepare(self, replica, &prepare, &why, out);
+    }
     return admit_prepare(self, replica, &prepare, out);
 }
 

@@ -375,12 +375,42 @@ static uint64_t again_after_ns(const struct participant_exec *self) {
     return self->read.at.v != 0 && waited < SOON_UNTIL_NS ? SOON_NS : AGAIN_NS;
 }
 
+// A write in flight may rely on a key that expires after it. Whoever has seen that key gone must
+// also see the write.
+static bool may_see_expiry(const struct participant_exec *self) {
+    struct apply *apply = self->participant->config.apply;
+    return hlc_before(apply_latest(apply, self->shard), apply_expiry_bound(apply, self->shard)) &&
+           !MUTANT(READ_PASSES_EXPIRY);
+}
+
+// Resolutions in flight need no lookup: their transactions still hold locks, or are in flight too.
+static bool avoids_writes_in_flight(const struct participant_exec *self) {
+    struct command_read_reader reader;
+    if (self->kind != COMMAND_READ || may_see_expiry(self) || MUTANT(READ_PASSES_NOTHING) ||
+        command_read_open(&reader, self->payload) != STATUS_OK) {
+        return false;
+    }
+    for (uint32_t i = 0; i < reader.key_count; i++) {
+        struct slice key;
+        if (command_read_next(&reader, &key) != STATUS_OK ||
+            participant_inflight_writes(&self->participant->inflight, key)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool exec_strong(struct participant_exec *self, struct replica *replica,
                         struct command_response *out) {
     struct participant *participant = self->participant;
     self->method = COMMAND_METHOD_NONE;
     if (self->met_expired) { self->read.at_least = hlc_larger(self->read.at_least, self->begin); }
-    const enum status st = replica_read_begin(replica, &self->read);
+    enum status st = replica_read_begin(replica, &self->read);
+    if (st == STATUS_UNAVAILABLE && avoids_writes_in_flight(self)) {
+        self->read.passes_tracked = true;
+        st = replica_read_begin(replica, &self->read);
+        if (st == STATUS_OK) { MARK("participant.read_passes_writes"); }
+    }
     if (st != STATUS_OK) {
         const bool soon =
             st == STATUS_UNAVAILABLE &&

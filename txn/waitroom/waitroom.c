@@ -271,8 +271,9 @@ void waitroom_pass(struct waitroom *self, struct shard_id shard, struct txn_id n
     for (struct waitroom_waiter *w = holder->first; w != NULL; w = next) {
         next = w->next;
         ASSERT(w->line != WAITROOM_NOT_IN_LINE);
-        const bool wakes = !taken || w->line == WAITROOM_TAKES_OR_DIES;
-        taken = taken || w->line != WAITROOM_PASSES_BY;
+        const bool wakes =
+            !taken || w->line == WAITROOM_TAKES_OR_DIES || w->line == WAITROOM_PASSES_OR_DIES;
+        taken = taken || w->line == WAITROOM_TAKES || w->line == WAITROOM_TAKES_OR_DIES;
         if (wakes) { make_ready(self, w); }
     }
     if (holder->count == 0) { drop(self, holder); }

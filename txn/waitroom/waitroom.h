@@ -46,8 +46,9 @@ enum waitroom_wake {
 enum waitroom_line {
     WAITROOM_NOT_IN_LINE,
     WAITROOM_TAKES,
-    WAITROOM_TAKES_OR_DIES,  // and has to look who got it whenever somebody else did
-    WAITROOM_PASSES_BY,      // wants only that nobody has it
+    WAITROOM_TAKES_OR_DIES,   // and has to look who got it whenever somebody else did
+    WAITROOM_PASSES_BY,       // wants only that nobody has it
+    WAITROOM_PASSES_OR_DIES,  // and is woken by every release, which may make its reads stale
 };
 
 struct waitroom_holder;

@@ -25,6 +25,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
     "participant_latch_test",
     "participant_locks_test",
     "participant_merge_test",
+    "participant_pass_test",
     "participant_room_test",
     "participant_pools_test",
     "participant_versions_test",

@@ -570,7 +570,7 @@ void world_prepare(struct world_node *node, struct world_call *call, const struc
     const struct command_commit commit = {.txn = world_txn_id(part->id),
                                           .snapshot = part->snapshot,
                                           .reads = &read,
-                                          .read_count = part->reads ? 1 : 0,
+                                          .read_count = part->reads || part->updates ? 1 : 0,
                                           .mutations = &put,
                                           .mutation_count = part->reads ? 0 : 1};
     struct buf encoded;

@@ -146,11 +146,12 @@ struct world_part {
     struct hlc_ts begin;
     struct slice key;
     struct slice value;
-    bool reads;   // the key is read and locked, not written
-    bool emits;   // the value is an encoded emit, not that of a put
-    bool merges;  // or an encoded merge
-    bool home;    // this part is
-    bool alone;   // the attempt is nowhere else yet
+    bool reads;    // the key is read and locked, not written
+    bool updates;  // it is read and written
+    bool emits;    // the value is an encoded emit, not that of a put
+    bool merges;   // or an encoded merge
+    bool home;     // this part is
+    bool alone;    // the attempt is nowhere else yet
     struct hlc_ts snapshot;
 };
 struct txn_id world_txn_id(uint64_t id);
