@@ -308,9 +308,7 @@ static bool has_work(const struct raftlog_group *group) {
 }
 
 void raftlog_turn(struct raftlog *self) {
-    // A writer that finishes at once comes back here from inside start(): a loop, not recursion.
-    if (self->starting) { return; }
-    self->starting = true;
+    // A writer that finishes at once may have caused more work.
     while (self->writing == NULL && has_work(self->gathering)) {
         struct raftlog_group *group = self->gathering;
         struct raftlog_group *other =
@@ -321,7 +319,6 @@ void raftlog_turn(struct raftlog *self) {
         self->writing = group;
         self->config.writer.start(self->config.writer.ctx, group);
     }
-    self->starting = false;
 }
 
 static enum status write_group(struct raftlog_group *group) {
@@ -373,7 +370,6 @@ void raftlog_group_done(struct raftlog *self, struct raftlog_group *group) {
     engine_batch_clear(group->batch);
     group->count = 0;
     self->writing = NULL;
-    raftlog_turn(self);
 }
 
 // --- Life ---

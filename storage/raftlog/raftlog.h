@@ -53,7 +53,8 @@ void raftlog_turn(struct raftlog *self);
 void raftlog_group_write(struct raftlog_group *group);
 // The same, but returns STATUS_NO_SPACE on a full disk. Retry it until it succeeds.
 NODISCARD enum status raftlog_group_try_write(struct raftlog_group *group);
-// On the loop after raftlog_group_write: completions, then the next group starts.
+// On the loop after raftlog_group_write: completions. The next group starts in raftlog_turn, so
+// that it includes what they and the rest of the turn submit.
 void raftlog_group_done(struct raftlog *self, struct raftlog_group *group);
 // Every shard that has a log, for checks; calls visit for each, in the order of their ids after
 // an open. Of a removed shard only the tombstone is left: it is not visited.

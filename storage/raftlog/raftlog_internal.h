@@ -132,7 +132,6 @@ struct raftlog {
     struct buf scratch;             // a sealed record under construction
     struct raftlog_stats stats;
     bool found_unreadable;
-    bool starting;    // inside the loop of raftlog_turn
     bool delivering;  // inside the durable callback
 };
 

@@ -97,6 +97,7 @@ void finish(struct fixture *f) {
     f->waiting = NULL;
     raftlog_group_write(group);
     raftlog_group_done(f->log, group);
+    raftlog_turn(f->log);
     raftlog_check(f->log);
 }
 
