@@ -20,10 +20,10 @@
 #include <time.h>
 
 enum { BUSY_CALLS = 32, FIRST_ITEM_SIZE_MAX = 64 << 10, STREAM_SIZE_MAX = 512 << 10 };
-enum { ITEM_OVERHEAD = 32, NODE_MESSAGE_SIZE_MAX = 17 << 20 };
+enum { ITEM_OVERHEAD = 32 };
 static const uint64_t MS = UINT64_C(1000000);
 static const uint64_t SECOND = UINT64_C(1000000000);
-static const uint64_t BUSY_GAP_NS = UINT64_C(250000000);
+static const uint64_t BUSY_GAP_NS = UINT64_C(100000000);
 static const uint64_t IDLE_NS = UINT64_C(2000000000);
 static const uint64_t AGE_NS_MAX = UINT64_C(60000000000);
 
@@ -373,9 +373,7 @@ static struct lc_guest_reply loss_of(const struct lc_guest *self, const char *wh
     if (shared->is_over) {
         lc__error_of_call(&shared->stream->ending, &out.error);
         out.told = lc__was_told(&shared->stream->ending);
-        const bool is_cause =
-            out.error.too_large && bytes_slice(self->body).size > NODE_MESSAGE_SIZE_MAX;
-        if (is_cause || shared->stream->refused || (out.told && lc__error_may_retry(&out.error))) {
+        if (shared->stream->refused || (out.told && lc__error_may_retry(&out.error))) {
             return out;
         }
         why = "the connection to the node was lost";

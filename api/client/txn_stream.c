@@ -18,6 +18,8 @@
 
 enum { LC_TXN_MESSAGE_MAX = LC_MESSAGE_SIZE_MAX, LC_TXN_HINT = 96, LC_TXN_RESERVE_PARTS = 4 };
 enum { LC_TXN_QUEUED_SOFT_MAX = 1 << 20 };
+// Just below the node's limit for a message, which would end the stream for all its transactions.
+enum { LC_TXN_ITEM_SIZE_MAX = (17 << 20) - LC_MESSAGE_SIZE_SOFT_MAX };
 
 // --- Ends ---
 
@@ -228,6 +230,13 @@ static bool lc_txn_next(struct lc_txn *self) {
         return true;
     } else if (self->responses.status != STATUS_OK) {
         lc__txn_fail_status(self, STATUS_CORRUPT, "cannot decode a response");
+        return false;
+    } else if (requests.size > LC_TXN_ITEM_SIZE_MAX) {
+        self->may_have_committed = false;
+        lc__txn_fail_status(
+            self, STATUS_INVALID_ARGUMENT,
+            "the request exceeds the size limit of the node (17 MiB); split it into smaller ones");
+        lc_txn_leave(self, true);
         return false;
     } else {
         lc__guest_send(self->guest, requests);

@@ -36,6 +36,13 @@ class Batched:
         self.assertTrue(values == [value] * 3)
         self.assertLess(max(message.body.ByteSize() for message in relay.messages if message.method == "Batch"), MIB / 2)
 
+    def test_an_oversized_write_stays_off_the_shared_stream(self):
+        def body(ask):
+            ask("get", key=b"a")
+            ask("write", mutations=[put(b"a", bytes(18 * MIB))])
+        self.fails("INVALID_ARGUMENT", self.connect(relay := self.relay()).transact, body)
+        self.assertLess(max(message.body.ByteSize() for message in relay.messages if message.method == "Batch"), 17 * MIB)
+
     def test_requests_without_a_response_are_sent_again(self):
         def truncate(message):
             for item in message.items("transact"):
