@@ -18,13 +18,38 @@ from unittest import mock
 import lightcone
 from cluster import wait
 from job_case import JobCase
-from lightcone import aio
+from lightcone import aio, encoding
+from lightcone import lightcone_pb2 as pb
+from lightcone.page import Page
+from lightcone.row import row_of
 
 PYTHON = os.environ.get("LIGHTCONE_TEST_PYTHON", sys.executable)  # runs the programs of ProcessTest
 
 
 def increment(txn):
     txn.put("n", str(int(txn.get("n") or 0) + 1))
+
+
+class CodecTest(unittest.TestCase):
+    def test_requests_match_protobufs(self):
+        for size in (0, *range(115, 130), *range(16370, 16386), 1 << 21):
+            data, txn_id, hlc = b"%" * size, os.urandom(16), 2**64 - 1 - size
+            self.assertEqual(pb.ReadRequest.FromString(encoding.address("shop", 0) + encoding.get(data, hlc)),
+                             pb.ReadRequest(keyspace="shop", keys=[data], hlc=hlc))
+            for key, value in ((b"k", data), (data, b"")):
+                self.assertEqual(pb.CommitRequest.FromString(encoding.address("shop", 7) + encoding.put(key, value, txn_id, hlc)),
+                                 pb.CommitRequest(keyspace="shop", keyspace_id=7, txn_id=txn_id, mutations=[lightcone.put(key, value)], hlc=hlc))
+
+    def test_columns_match_rows_whichever_fields_are_empty(self):
+        def variants(number):
+            fields = {"value": b"v%d" % number, "version": 10 + number, "expires_at": 20 + number, "others": [pb.OtherValue(value=b"o")]}
+            return [pb.ScanRow(key=b"k%d" % number, **dict(some)) for count in range(5) for some in itertools.combinations(fields.items(), count)]
+
+        def details(rows):
+            return [(type(row), *row, row.version, row.expires_at, row.others) for row in rows]
+        for rows in ((), *itertools.product(variants(1), variants(2))):
+            page = Page(pb.ScanResponse(rows=rows, resume=b"next").SerializeToString())
+            self.assertEqual((details(page.rows), page.response.resume), (details(row_of(row.key, row) for row in rows), b"next"))
 
 
 class BatchCase(JobCase):
@@ -202,6 +227,15 @@ class AsyncioTest(BatchCase):
             asyncio.run(main())
         self.assertEqual(self.proxy.calls, {"Hello": 1, "Batch": 3})
 
+    def test_both_halves_of_a_group_of_callers_resume(self):
+        async def main():
+            async with aio.connect(self.url(), timeout=120) as db, asyncio.timeout(60):
+                await asyncio.gather(*(db.put(key, key) for key in keys))
+                self.assertEqual(await asyncio.gather(*map(db.get, keys)), keys)
+        keys = [b"k%d" % number for number in range(21)]
+        with mock.patch("lightcone.runtime_asyncio._SPLIT_MIN", 1):
+            asyncio.run(main())
+
     def test_cancellation_loses_no_row_keeps_no_lock_and_spares_other_calls(self):
         async def main():
             async with aio.connect(self.url(self.proxy.address), timeout=600) as db, asyncio.timeout(120):
@@ -254,7 +288,8 @@ class AsyncioTest(BatchCase):
 
 class ProcessTest(BatchCase):
     def check(self, program, output, setup="", **environment):
-        done = subprocess.run([PYTHON, "-c", f"{setup}\nimport asyncio, atexit, os, sys, lightcone.aio\n{textwrap.dedent(program)}"],
+        done = subprocess.run([PYTHON, "-Wignore:This process", "-c",  # Python 3.12 warns about fork with threads.
+                               f"{setup}\nimport asyncio, atexit, os, sys, lightcone.aio\n{textwrap.dedent(program)}"],
                               env={**os.environ, "LIGHTCONE_URL": self.url(self.proxy.address), **environment}, capture_output=True, text=True,
                               timeout=120)
         self.assertEqual((done.returncode, done.stdout.split(), done.stderr), (0, output.split(), ""))

@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any
 from google.protobuf.message import DecodeError  # type: ignore[import]
 
 from . import lightcone_pb2 as pb
+from .encoding import varint
+from .page import BatchReply, BatchResponse
 from .pipe import CLOSED, TIMED_OUT, Status, Ticket
 from .runtime import Flag, Metadata, Patience, Runtime
 
@@ -26,15 +28,6 @@ _SENT_MAX = 512 << 10  # nginx's default cuts a stream at 1 MB.
 _USERS_MAX = 2048  # Each has one item pending at most. A node stops reading at 4,096, which would also hold up the item that releases a lock.
 _REPLY_MAX = 32 << 20
 _GARBLED = CLOSED._replace(details="its reply is malformed or too large")
-_BYTES = [bytes([number]) for number in range(256)]
-
-
-def varint(number: int) -> bytes:
-    encoded = b""
-    while number > 127:
-        encoded += _BYTES[number & 127 | 128]
-        number >>= 7
-    return encoded + _BYTES[number]
 
 
 class Item(Ticket):
@@ -127,11 +120,11 @@ class Batch:
         self._parts += reply.part
         if not reply.more_parts:
             whole, self._parts = bytes(self._parts), bytearray()
-            self._finish(reply.tag, pb.BatchReply.FromString(whole))
+            self._finish(reply.tag, BatchReply.FromString(whole))
 
     def on_message(self, message: bytes) -> None:
         try:
-            for reply in pb.BatchResponse.FromString(message).replies:
+            for reply in BatchResponse.FromString(message).replies:
                 if reply.HasField("part"):
                     self._add_part(reply)
                 else:

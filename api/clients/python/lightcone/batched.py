@@ -7,10 +7,13 @@ import threading
 from typing import Any
 
 import grpc
+from google.protobuf.message import DecodeError  # type: ignore[import]
 
 from . import lightcone_pb2 as pb
-from .batch import Batch, Item, varint
+from .batch import Batch, Item
+from .encoding import varint
 from .errors import LightconeError, Unavailable, from_detail
+from .page import Page
 from .pipe import CLOSED, Status
 from .runtime import Patience
 
@@ -41,7 +44,7 @@ def _stop_batching(batch: Batch, reason: str) -> LightconeError:
     return error
 
 
-def _response(batch: Batch, item: Item, name: str) -> Any:
+def response_of(batch: Batch, item: Item, name: str) -> Any:
     reply = item.outcome or CLOSED
     if isinstance(reply, Status):
         # A proxy's 413 may be due to another item, so it does not prove that this one was not applied.
@@ -56,19 +59,6 @@ def _response(batch: Batch, item: Item, name: str) -> Any:
     if name in ("scan", "transact") and (reply.error.status, reply.error.field) == ("INVALID_ARGUMENT", "request"):
         raise _stop_batching(batch, reply.error.message)
     raise from_detail(reply.error, batch.link.address)
-
-
-async def unary(batch: Batch, method: str, request: bytes, timeout: float, patience: Patience, seconds_min: float) -> Any:
-    name, field = UNARY[method]
-    item = batch.expect(patience, seconds_min)
-    try:
-        # The margin lets the node's verdict arrive in time.
-        batch.send(item.tag, field, request, math.ceil(1000 * timeout - 500 if timeout > 5 else 900 * timeout))
-        await batch.pipe.wait(item)
-    except BaseException:
-        batch.drop(item)
-        raise
-    return _response(batch, item, name)
 
 
 class Nested:
@@ -108,12 +98,15 @@ class Nested:
                 self.batch.send(item.tag, field, request, self._timeout_ms)
         await self.batch.pipe.wait(item)
         self._item = None
-        return _response(self.batch, item, name)
+        return response_of(self.batch, item, name)
 
 
 class FirstPage(Nested):
     async def receive(self, patience: Patience) -> Any:
-        return await self._exchange("scan", _SCAN, self._requests[0], patience)
+        try:
+            return Page(await self._exchange("scan", _SCAN, self._requests[0], patience))
+        except DecodeError:
+            raise _stop_batching(self.batch, "the reply is malformed") from None
 
 
 class Steps(Nested):

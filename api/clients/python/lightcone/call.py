@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """One call of the program, over all its tries: the deadline, the pauses, and which errors allow another try."""
+import functools
 import random
 import re
 import time
 from collections.abc import Callable
 from typing import Any
 
-from . import batched, fork, greeting, homes, wire
+from . import batched, encoding, fork, greeting, homes, wire
 from . import lightcone_pb2 as pb
 from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome
 from .expiry import Duration, to_seconds
@@ -43,6 +44,12 @@ def may_repeat(error: LightconeError) -> bool:
     return error._action not in (pb.ACTION_GIVE_UP, pb.ACTION_NEW_ID)
 
 
+def _clamp(value: float, low: float, high: float) -> float:
+    """Equals max(low, min(value, high)), at a fraction of the cost."""
+    value = value if value < high else high
+    return value if value > low else low
+
+
 class Call:
     def __init__(self, nodes: Nodes, keyspace: str, timeout: float, traceparent: str | None, no_bare_name: str = "") -> None:
         self.nodes, self.keyspace = nodes, keyspace
@@ -60,7 +67,7 @@ class Call:
         self._overtaken: LightconeError | None = None  # a timeout while other calls got responses, which is no reason to leave the link
         self._failures = 0
         self._reasons: dict[str, LightconeError] = {}  # by address, the latest one last
-        self._patience = min(_PATIENCE, timeout / 3)
+        self._patience = _clamp(timeout / 3, 0, _PATIENCE)
         self.renew()
 
     def renew(self) -> None:
@@ -80,8 +87,11 @@ class Call:
         return self.keyspace if home is None else home.keyspace
 
     def addressed(self, request: Any) -> Any:
-        """Points a data request at the chosen home. Unlike its name, its ID survives a rename."""
-        if not self._no_bare_name and (home := self.nodes.homes.get(self.keyspace)) is not None:
+        """Points a data request at the chosen home. Unlike its name, its ID survives a rename. Also takes the results of `encoding`."""
+        home = None if self._no_bare_name else self.nodes.homes.get(self.keyspace)
+        if type(request) is bytes:
+            return (encoding.address(self.keyspace, 0) if home is None else encoding.address("", home.keyspace_id)) + request
+        if home is not None:
             request.keyspace, request.keyspace_id = "", home.keyspace_id
         return request
 
@@ -93,38 +103,38 @@ class Call:
         return self._deadline - time.monotonic()
 
     def patience(self) -> float:
-        return max(0.001, min(self._patience, self.left()))
+        return _clamp(self._patience, 0.001, self.left())
 
     def limit(self) -> float:
         """Returns how long an attempt may last on a link that makes progress. That leaves time to try another node."""
-        return max(self.patience(), min(self.left() / 2, _PATIENCE_MAX))
+        return _clamp(self.left() / 2, self.patience(), _PATIENCE_MAX)
 
     @property
     def is_node_legacy(self) -> bool:
         return self._link is not None and self._link.is_legacy
 
-    async def _connect(self) -> Link:
-        """Returns a link to the right cluster, which the caller gives back. A node that was never reached thus leaves no doubt."""
-        link = self._link = self.nodes.take()
+    async def _greet(self, link: Link) -> None:
+        """Checks the link's cluster before any request, so that a node that was never reached leaves no doubt. A failure gives the link back."""
         try:
-            if not link.is_greeted:
-                await greeting.greet(self.nodes, link, self.patience())
+            await greeting.greet(self.nodes, link, self.patience())
         except BaseException:
             self.nodes.give_back(link)
             raise
-        return link
+
+    def _silence(self, alone: float) -> float:
+        """HTTP/2 interleaves requests, so none may finish before those that were sent later."""
+        return max(alone, self._patience + self.nodes.throttles.bytes / _BYTES_PER_SECOND)
 
     async def _send(self, method: str, request: bytes) -> Any:
-        link, throttles = await self._connect(), self.nodes.throttles
+        link = self._link = self.nodes.take()
+        if not link.is_greeted:
+            await self._greet(link)
         began, batch = time.monotonic(), None
         left = self._deadline - began
-        alone = max(0.001, min(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, left))
-        calls, limit = throttles.calls, max(alone, min(left / 2, _PATIENCE_MAX))
+        alone = _clamp(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, 0.001, left)
+        calls, limit = self.nodes.throttles.calls, _clamp(left / 2, alone, _PATIENCE_MAX)
         timeout = limit if calls > 1 else alone  # A call on its own gets the node's verdict sooner.
-
-        def silence() -> float:
-            """HTTP/2 interleaves requests, so none may finish before those that were sent later."""
-            return max(alone, self._patience + throttles.bytes / _BYTES_PER_SECOND)
+        silence = functools.partial(Call._silence, self, alone)
         try:
             if self.may_batch and not self.is_urgent and method in batched.UNARY and len(request) <= SMALL_MAX:
                 batch = link.batcher.join(self.nodes, link, self, calls, is_unary=True)
@@ -184,7 +194,9 @@ class Call:
             for held in (place, slot):
                 if held and not held.throttle.try_enter(held):
                     await self._queue(held)
-            link = await self._connect()
+            link = self._link = self.nodes.take()
+            if not link.is_greeted:
+                await self._greet(link)
             timeout = max(0.001, self.left()) if method == "Transact" and self.left() < _DAY else None
             may_batch = self.may_batch and method in ("Transact", "Scan")
             stream = wire.Stream(self.nodes, link, method, build and self.addressed(build()), timeout, self._metadata, may_batch)

@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import admin, backlog, batcher, clearing, credentials, fork, holder, homes, json_values, mutations, outcome, transaction
+from . import admin, backlog, batcher, clearing, credentials, encoding, fork, holder, homes, json_values, mutations, outcome, transaction
 from . import lightcone_pb2 as pb
 from .backlog import Backlog, DeadLetter
 from .call import Call, check_timeout
@@ -27,7 +27,7 @@ from .runtime import Event, Runtime
 from .scan import Remainder, Scan
 from .subscription import Subscription
 from .url import parse
-from .values import Data, Key, expect, key_after, new_txn_id, range_of, to_int, to_key, to_keys, to_txn_id, watched_range
+from .values import Data, Key, expect, key_after, new_txn_id, range_of, to_bytes, to_int, to_key, to_keys, to_txn_id, watched_range
 from .watch import Feed
 from .worker import Worker
 
@@ -99,7 +99,9 @@ class Client:
     # --- Reads ---
 
     async def _read(self, call: Call, keys: list[bytes], *snapshot: Any) -> pb.ReadResponse:
-        request = pb.ReadRequest(keyspace=self.keyspace, keys=keys, **snapshot_fields(self.nodes.newest, *snapshot))
+        fields = snapshot_fields(self.nodes.newest, *snapshot)
+        is_plain = len(keys) == len(fields) == 1
+        request = encoding.get(keys[0], fields["hlc"]) if is_plain else pb.ReadRequest(keyspace=self.keyspace, keys=keys, **fields)
         response: pb.ReadResponse = await call.ask("Read", request) if keys else pb.ReadResponse()
         self.nodes.observe(response.header.certificate.timestamp)
         return response
@@ -183,6 +185,9 @@ class Client:
     async def put(self, key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None,
                   timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
+        if ttl is None and expires_at is None:
+            request = encoding.put(to_key(key), to_bytes(value, "value"), new_txn_id(), self.nodes.newest)
+            return (await outcome.commit(self._call(timeout, traceparent), request, may_settle=True)).timestamp
         return await self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), timeout=timeout, traceparent=traceparent)
 
     async def put_json(self, key: Key, value: object, *, ttl: Duration | None = None, expires_at: Instant | None = None,

@@ -16,7 +16,7 @@ _LEVELS = {"strong": pb.CONSISTENCY_STRONG, "read-index": pb.CONSISTENCY_STRONG_
 def snapshot_fields(newest: int, at: Instant, level: Level | None, max_staleness: Duration | None, at_least: Instant) -> dict[str, Any]:
     """Returns fields for a Read, Scan or Count request. `newest` is the latest timestamp that the client has seen."""
     if level is None and max_staleness is None and type(at) is type(at_least) is int and at == at_least == 0:
-        return {"hlc": newest, "consistency": pb.CONSISTENCY_STRONG}
+        return {"hlc": newest}
     at, at_least = to_timestamp(at, "at"), to_timestamp(at_least, "at_least")
     if level is None:
         level = "at" if at else "strong" if max_staleness is None else "bounded"

@@ -28,7 +28,10 @@ def put(key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Insta
     key, value = to_key(key), to_bytes(value, "value")
     if ttl is None:
         if expires_at is None:
-            return pb.Mutation(put=pb.Put(key=key, value=value))
+            mutation = pb.Mutation()
+            fields = mutation.put  # A constructor would copy its argument.
+            fields.key, fields.value = key, value
+            return mutation
         return pb.Mutation(put_expiring=pb.PutExpiring(key=key, value=value, expires_at=to_end(expires_at)))
     if expires_at is not None:
         raise InvalidArgument("a put takes ttl or expires_at, not both")

@@ -98,7 +98,12 @@ def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None 
     raise FailedPrecondition("the commit was rejected: a key holds a value of another type, or a range deletion covers too many keys")
 
 
-async def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> Outcome:
+def _decoded(call: Call, request: pb.CommitRequest | bytes) -> pb.CommitRequest:
+    decoded: pb.CommitRequest = pb.CommitRequest.FromString(call.addressed(request)) if isinstance(request, bytes) else request
+    return decoded
+
+
+async def commit(call: Call, request: pb.CommitRequest | bytes, may_settle: bool) -> Outcome:
     """Repeats a commit under its id until a node tells the outcome. Settling spends the id, so it comes last."""
     outcome: Outcome
     try:
@@ -106,13 +111,14 @@ async def commit(call: Call, request: pb.CommitRequest, may_settle: bool) -> Out
     except LightconeError as error:
         if not call.is_in_doubt or is_settled(error):
             raise
+        request = _decoded(call, request)
         home = home_of(request.mutations, request.conditions)
         if not may_settle:
             raise unknown(call, request.txn_id, home, error) from error
         outcome = await resolve(call, request.txn_id, home, request)
         if outcome.result == pb.COMMIT_RESULT_ABORTED:
             raise without_doubt(error) from None
-    timestamp_of(call, outcome, request)
+    timestamp_of(call, outcome, None if isinstance(request, bytes) else request)  # An encoded one has no conditions.
     return outcome
 
 

@@ -54,8 +54,8 @@ class PartialScan(Pages):
     async def next(self) -> list[Row | Missing] | None:
         if (page := await self._next_page()) is None:
             return None
-        if page.partial_token:
-            self._partial.partial_token = page.partial_token
-        if page.HasField("missing"):
-            return [_missing(page.missing)]
-        return [row_of(row.key, row) for row in page.rows]
+        if page.response.partial_token:
+            self._partial.partial_token = page.response.partial_token
+        if page.response.HasField("missing"):
+            return [_missing(page.response.missing)]
+        return [*page.rows]

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The I/O interface of a Batch stream. Each runtime has its own way to write, read, wait and keep time at little cost per request."""
 import collections
+from collections.abc import Awaitable
 from typing import Any, NamedTuple, Protocol
 
 import grpc
@@ -46,8 +47,8 @@ class Pipe(Protocol):
     def send(self, item: bytes) -> None:
         """Queues a BatchRequest with one item."""
 
-    async def wait(self, ticket: Ticket) -> None:
-        """Returns when the ticket has an outcome."""
+    def wait(self, ticket: Ticket) -> Awaitable[None]:
+        """Completes when the ticket has an outcome."""
 
     def wake(self, ticket: Ticket) -> None:
         """Reports that it has one."""

@@ -25,6 +25,7 @@ _EXIT_WAIT = 1.0  # seconds for background tasks to notice that the database is 
 _CANCEL_WAIT = 0.01  # gRPC logs an error if a canceled call completes after its loop has closed.
 _LATE = 0.05  # A timer this late shows that the loop was blocked.
 _GRACE = 0.02  # The replies that arrived meanwhile then get this long to be read.
+_SPLIT_MIN = 48  # replies in a message
 _tasks: set[asyncio.Task[Any]] = set()  # The event loop keeps only weak references.
 
 
@@ -122,9 +123,10 @@ class _Stream:
         self.send(None)
 
 
-def _resolve(future: asyncio.Future[None] | None) -> None:
-    if future is not None and not future.done():
-        future.set_result(None)
+def _resolve(*futures: asyncio.Future[None] | None) -> None:
+    for future in futures:
+        if future is not None and not future.done():
+            future.set_result(None)
 
 
 class _Pipe:
@@ -136,6 +138,7 @@ class _Pipe:
         self._queued: collections.deque[bytes] = collections.deque()
         self._has_more: asyncio.Future[None] | None = None  # set while the writer is idle
         self._timer: asyncio.TimerHandle | None = None  # None after the end
+        self._answered: list[asyncio.Future[None] | None] = []  # by the current message
         self._is_closing = False
 
     def start(self) -> None:
@@ -148,16 +151,17 @@ class _Pipe:
         if self._has_more is not None:
             _on_loop(self._loop, self._wake_writer)
 
-    async def wait(self, ticket: Ticket) -> None:
-        if ticket.outcome is None:
-            ticket.waiter = self._loop.create_future()
-            await ticket.waiter
+    def wait(self, ticket: Ticket) -> asyncio.Future[None]:
+        ticket.waiter = waiter = self._loop.create_future()
+        if ticket.outcome is not None:
+            waiter.set_result(None)
+        return waiter
 
     def wake(self, ticket: Ticket) -> None:
         if isinstance(ticket.outcome, Status):
             _on_loop(self._loop, lambda: _resolve(ticket.waiter))
         else:
-            _resolve(ticket.waiter)
+            self._answered.append(ticket.waiter)
 
     def fire_timer(self) -> None:
         if self._timer is not None:
@@ -184,6 +188,14 @@ class _Pipe:
         _resolve(self._has_more)
         self._has_more = None
 
+    def _wake_callers(self) -> None:
+        """The writer runs between the halves of a large group, so the node works on one half's next requests while the other half runs."""
+        waiters, self._answered = self._answered, []
+        count = len(waiters) if len(waiters) < _SPLIT_MIN else len(waiters) // 2
+        _resolve(*waiters[:count])
+        if count < len(waiters):
+            self._loop.call_soon(_resolve, *waiters[count:])
+
     def _end(self, status: Status) -> None:
         if self._timer is not None:
             self._timer.cancel()
@@ -206,7 +218,10 @@ class _Pipe:
     async def _read(self) -> None:
         try:
             async for message in self._call:
-                self._listener.on_message(message)
+                try:
+                    self._listener.on_message(message)
+                finally:
+                    self._wake_callers()
             self._end(FINISHED)
         except grpc.RpcError as error:
             self._end(status_of(error))

@@ -5,7 +5,8 @@ from typing import Any
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Resumable
-from .row import Row, row_of
+from .page import Page
+from .row import Row
 from .values import Key, expect, range_of, to_int
 
 
@@ -47,25 +48,26 @@ class Pages(Resumable):
                                            one_snapshot=True, **self._snapshot)
         return self._request
 
-    async def _next_page(self) -> Any:
-        if self._remainder.is_empty or (page := await self._receive()) is None:
+    async def _next_page(self) -> Page | None:
+        page: Page | None = None if self._remainder.is_empty else await self._receive()
+        if page is None:
             return None
-        self._call.may_batch = False
+        response, self._call.may_batch = page.response, False
         if (stream := self._stream) is not None and stream.is_batched:
             self._disconnect()
-        if self._request.cursor and not page.cursor:  # The node has ignored it. Behind a proxy, the greeting cannot tell.
+        if self._request.cursor and not response.cursor:  # The node has ignored it. Behind a proxy, the greeting cannot tell.
             self._cursor = b""
             self._disconnect()
             return await self._next_page()
-        self.timestamp = self.timestamp or page.header.certificate.timestamp
+        self.timestamp = self.timestamp or response.header.certificate.timestamp
         self._snapshot = {"at": self.timestamp, "hlc": self._snapshot["hlc"]}
         self._call.nodes.observe(self.timestamp)
-        self._remainder.advance(len(page.rows), page)
-        self._cursor = page.cursor
+        self._remainder.advance(len(page.rows), response)
+        self._cursor = response.cursor
         return page
 
 
 class Scan(Pages):
     async def next(self) -> list[Row] | None:
         page = await self._next_page()
-        return None if page is None else [row_of(row.key, row) for row in page.rows]
+        return None if page is None else page.rows

@@ -10,6 +10,7 @@ import collections
 import threading
 import time
 import weakref
+from typing import Any
 
 from .runtime import Flag, Runtime
 
@@ -52,7 +53,7 @@ class Throttle:
     def __init__(self, runtime: Runtime, moving_max: int | None = None) -> None:
         self.calls = self.bytes = 0  # in flight
         self.progress_at = 0.0  # when a request last succeeded
-        self.lost: set[_Entry] = set()  # of slots that were collected without leaving
+        self.lost: set[Any] = set()  # the entries of slots that were collected without leaving
         self._runtime, self._moving_max = runtime, moving_max
         self._latency = 0.0  # rises at once, and falls slowly
         self._waiting: collections.OrderedDict[_Entry, Flag] = collections.OrderedDict()  # in order of arrival

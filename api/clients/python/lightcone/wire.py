@@ -14,6 +14,7 @@ from . import lightcone_pb2 as pb
 from .batch import Batch
 from .errors import Cancelled, DeadlineExceeded, FailedPrecondition, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
 from .nodes import Link, Nodes
+from .page import Page
 from .runtime import HEALTH_CHECK, Metadata, Patience, ReadTimeout
 from .runtime import Stream as RawStream
 from .throttle import SMALL_MAX, Slot
@@ -27,6 +28,7 @@ _SERVICES = {
 _METHODS = {method: (f"/lightcone.v1.{service}/{method}",
                      getattr(pb, pb.DESCRIPTOR.services_by_name[service].methods_by_name[method].output_type.name).FromString)
             for service, methods in _SERVICES.items() for method in methods} | {"Check": (HEALTH_CHECK, bytes)}
+_METHODS["Scan"] = (_METHODS["Scan"][0], Page)
 _OPTIONAL = {"Count", "Hello", "Acquire", "Observe", "Tally", "Amend", *_SERVICES["Admin"]} - {"MapGet"}  # Some releases lack them.
 _PROXY_LIMIT = 1 << 20  # nginx's default. Once a response has begun, it resets the stream instead of sending 413.
 _FAILURES = (grpc.RpcError, ReadTimeout, ConnectionAbortedError, ValueError)  # Blocking gRPC raises ValueError on a closed channel.
@@ -39,7 +41,8 @@ def is_admin(method: str) -> bool:
 
 
 def encode(request: Any) -> bytes:
-    data: bytes = request.SerializeToString()
+    """Takes a message or its encoding. Partial serialization skips only the search for required fields."""
+    data: bytes = request if type(request) is bytes else request.SerializePartialToString()
     if len(data) > _MESSAGE_MAX:
         error = InvalidArgument(f"the request has {len(data)} bytes; the limit is {_MESSAGE_MAX}")
         error.limit = _MESSAGE_MAX
@@ -95,11 +98,18 @@ async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: 
 async def item(nodes: Nodes, batch: Batch, method: str, request: bytes, timeout: float, silence: Callable[[], float],
                bounds: tuple[float, float]) -> Any:
     """Like `unary`, on a Batch stream. `timeout` is for the node. The client's patience lies within the bounds."""
-    link, began = batch.link, time.monotonic()
+    link, began, (name, field) = batch.link, time.monotonic(), batched.UNARY[method]
+    sent = batch.expect(_patience(link, silence, bounds[1]), bounds[0])
     try:
-        answer = await batched.unary(batch, method, request, timeout, _patience(link, silence, bounds[1]), bounds[0])
-    except _FAILURES as error:
-        raise _translate(nodes, link, method, error) from None
+        # The margin lets the node's verdict arrive in time.
+        batch.send(sent.tag, field, request, math.ceil(1000 * timeout - 500 if timeout > 5 else 900 * timeout))
+        await batch.pipe.wait(sent)
+        answer = batched.response_of(batch, sent, name)
+    except BaseException as error:
+        batch.drop(sent)
+        if isinstance(error, _FAILURES):
+            raise _translate(nodes, link, method, error) from None
+        raise
     return _accept(nodes, link, answer, began)
 
 
