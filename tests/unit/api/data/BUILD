@@ -5,7 +5,10 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
 lightcone_cc_library(
     name = "fake_node",
     testonly = True,
-    srcs = ["fake_node.c"],
+    srcs = [
+        "fake_node.c",
+        "fake_share.c",
+    ],
     hdrs = ["fake_node.h"],
     alwayslink = True,
     visibility = ["//tests:__subpackages__"],

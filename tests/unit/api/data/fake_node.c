@@ -10,7 +10,6 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/loop.h"
 #include "txn/gateway/gateway_claim.h"
-#include "txn/gateway/gateway_share.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -479,10 +478,6 @@ void gateway_start(struct gateway *self, struct router_call *call) {
         return;
     }
     fake_answer(self, call);
-}
-
-void gateway_share_start(struct gateway *self, struct router_call *call) {
-    gateway_start(self, call);
 }
 
 void gateway_cancel(struct gateway *self, struct router_call *call) {
