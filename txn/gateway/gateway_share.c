@@ -30,6 +30,7 @@ enum { RESERVED_TIME_DIVISOR = 8, RETRY_AFTER_MS = 50 };
 struct lane_key {
     uint32_t keyspace;
     uint32_t leader;
+    uint32_t is_large;        // a blocked large commit can fill its window for a second
     uint32_t is_conditional;  // so that lock renewals do not wait behind bulk writes
 };
 
@@ -242,6 +243,7 @@ static struct gateway_pass *create_pass(struct gateway *self, struct router_call
     const struct lane_key key = {
         .keyspace = MUTANT(SHARE_MIXES_KEYSPACES) ? 0 : shard_keyspace_of(call->key),
         .leader = shard == NULL || MUTANT(SHARE_MIXES_LEADERS) ? 0 : shard->leader.v,
+        .is_large = cost > GATEWAY_SHARE_COST_MIN && !MUTANT(SHARE_MIXES_SIZES),
         .is_conditional =
             has_conditions && cost == GATEWAY_SHARE_COST_MIN && !MUTANT(SHARE_DELAYS_RENEWAL)};
     struct gateway_pass *pass = mem_alloc(sizeof(*pass));

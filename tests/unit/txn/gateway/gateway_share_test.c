@@ -160,22 +160,25 @@ static void test_share_lets_others_pass_a_full_window(void **state) {
     assert_true(is_running(f, put(f, (struct put){.key = KEY("h")})));
     assert_true(is_running(f, put(f, (struct put){.holds_claims = true})));
     assert_true(is_running(f, put(f, (struct put){.restore = 3})));
+    put(f, (struct put){.size = LARGE_SIZE});
     assert_false(is_running(f, put(f, (struct put){.has_condition = true, .size = LARGE_SIZE})));
     assert_true(is_running(f, put(f, (struct put){.has_condition = true})));
 }
 
 static void test_share_runs_a_large_commit_alone_and_in_order(void **state) {
     struct fixture *f = *state;
-    flood(f, 1);
+    const struct put barely_large = {.size = GATEWAY_SHARE_COST_MIN};
+    f->round_trip_ns = 10 * MS;  // so that two of those fit
+    put(f, barely_large);
     const struct client *large = put(f, (struct put){.size = LARGE_SIZE});
-    const struct client *small = put(f, (struct put){0});
+    const struct client *next = put(f, barely_large);
     assert_int_equal(f->world->call_count, 1);
     serve(f, 30);
     assert_true(is_running(f, large));
-    world_advance(f->world, 150);
-    assert_false(is_running(f, small));
+    world_advance(f->world, 170);
+    assert_false(is_running(f, next));
     world_advance(f->world, 1);
-    assert_true(is_running(f, small));
+    assert_true(is_running(f, next));
 }
 
 static void test_share_moves_on_from_blocked_commits(void **state) {
@@ -186,6 +189,13 @@ static void test_share_moves_on_from_blocked_commits(void **state) {
     world_advance(f->world, 1);
     assert_int_equal(f->world->call_count, 2 * WINDOW);
     assert_int_equal(serve(f, 30), WINDOW);
+}
+
+static void test_share_small_commits_pass_blocked_large_ones(void **state) {
+    struct fixture *f = *state;
+    put(f, (struct put){.size = LARGE_SIZE});
+    assert_false(is_running(f, put(f, (struct put){.size = LARGE_SIZE})));
+    assert_true(is_running(f, put(f, (struct put){0})));
 }
 
 static void test_share_window_follows_latency(void **state) {
@@ -277,6 +287,7 @@ int main(void) {
         CASE(test_share_lets_others_pass_a_full_window),
         CASE(test_share_runs_a_large_commit_alone_and_in_order),
         CASE(test_share_moves_on_from_blocked_commits),
+        CASE(test_share_small_commits_pass_blocked_large_ones),
         CASE(test_share_window_follows_latency),
         CASE(test_share_window_grows_only_when_full_and_served),
         CASE(test_share_allows_for_distance),
