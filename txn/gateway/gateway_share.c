@@ -23,6 +23,7 @@
 #define GRACE_NS    UINT64_C(30000000)     // after the target, until a commit is overdue
 #define BYTE_NS     UINT64_C(1000)         // more grace for each byte
 #define BYTE_NS_MAX UINT64_C(1000000000)
+#define SILENCE_NS  UINT64_C(500000000)   // after the target, until a lane counts as blocked
 #define IDLE_NS     UINT64_C(1000000000)  // until an unused lane is freed
 
 enum { RESERVED_TIME_DIVISOR = 8, RETRY_AFTER_MS = 50 };
@@ -40,6 +41,7 @@ struct gateway_lane {
     uint64_t target_ns;
     uint64_t used_size;
     uint64_t extra_size;  // by which the window has grown
+    uint64_t moved_ns;    // when a commit was last served, or the first waiter came
     uint32_t pass_count;
     struct gateway_pass *waiters;  // in order of arrival
     struct timer timer;
@@ -112,6 +114,13 @@ static void leave_window(struct gateway_pass *pass, bool is_served, uint64_t now
 
 // --- Waiting ---
 
+// An overloaded leader keeps serving commits. Silence means that they wait for a lock or another
+// shard, which those behind them may not need.
+static uint64_t blocked_at_ns(const struct gateway_lane *lane) {
+    return MUTANT(SHARE_SPREADS_OUTAGE) ? UINT64_MAX
+                                        : lane->moved_ns + lane->target_ns + SILENCE_NS;
+}
+
 // A commit that started just before its deadline would end in doubt, so some time is reserved.
 static void begin_wait(struct gateway_pass *pass, uint64_t now_ns) {
     struct gateway *gateway = pass->lane->gateway;
@@ -123,6 +132,10 @@ static void begin_wait(struct gateway_pass *pass, uint64_t now_ns) {
     call->id = GATEWAY_ID_QUEUE;
     call->recut_ctx = gateway;
     call->maybe_applied = false;
+    if (pass->lane->waiters == NULL) {
+        pass->lane->moved_ns = now_ns;
+        timer_by(&gateway->share.timers, &pass->lane->timer, blocked_at_ns(pass->lane));
+    }
     DL_APPEND(pass->lane->waiters, pass);
     heap_put(&gateway->share.timers, &pass->timer.node, now_ns + left_ns - reserved_ns);
     story_turn(call->story, now_ns, COMMAND_WAIT_OVERLOAD);
@@ -154,11 +167,13 @@ static void on_lane_timer(void *ctx) {
         destroy_lane(share, lane);
         return;
     }
-    while (lane->waiters != NULL && (fits(lane->waiters) || !is_shared(share, now_ns))) {
+    const bool starts_all = !is_shared(share, now_ns) || now_ns >= blocked_at_ns(lane);
+    while (lane->waiters != NULL && (starts_all || fits(lane->waiters))) {
         struct gateway_pass *first = lane->waiters;
         end_wait(first, now_ns);
         enter_window(first, now_ns);
     }
+    if (lane->waiters != NULL) { timer_by(&share->timers, &lane->timer, blocked_at_ns(lane)); }
 }
 
 static void schedule_lane(struct gateway_lane *lane, uint64_t now_ns) {
@@ -186,6 +201,7 @@ static void destroy_pass(struct gateway *self, struct gateway_pass *pass, bool i
     const uint64_t now_ns = gateway__now(self);
     if (pass->state == PASS_WAITING) { end_wait(pass, now_ns); }
     if (pass->state == PASS_IN_WINDOW) { leave_window(pass, is_served, now_ns); }
+    if (is_served && !MUTANT(SHARE_BUSY_AS_BLOCKED)) { pass->lane->moved_ns = now_ns; }
     pass->call->done = pass->done;
     pass->lane->pass_count--;
     schedule_lane(pass->lane, now_ns);

@@ -198,6 +198,21 @@ static void test_share_small_commits_pass_blocked_large_ones(void **state) {
     assert_true(is_running(f, put(f, (struct put){0})));
 }
 
+static void test_share_starts_all_waiters_once_none_is_served(void **state) {
+    struct fixture *f = *state;
+    const struct client *last = NULL;
+    for (int i = 0; i < 20; i++) {
+        last = put(f, (struct put){.size = LARGE_SIZE});
+    }
+    for (int i = 0; i < 10; i++) {
+        assert_int_equal(serve(f, 100), 1);
+    }
+    world_advance(f->world, 500);
+    assert_false(is_running(f, last));
+    world_advance(f->world, 30);
+    assert_true(is_running(f, last));
+}
+
 static void test_share_window_follows_latency(void **state) {
     struct fixture *f = *state;
     flood(f, 40);
@@ -288,6 +303,7 @@ int main(void) {
         CASE(test_share_runs_a_large_commit_alone_and_in_order),
         CASE(test_share_moves_on_from_blocked_commits),
         CASE(test_share_small_commits_pass_blocked_large_ones),
+        CASE(test_share_starts_all_waiters_once_none_is_served),
         CASE(test_share_window_follows_latency),
         CASE(test_share_window_grows_only_when_full_and_served),
         CASE(test_share_allows_for_distance),
