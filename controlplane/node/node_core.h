@@ -104,8 +104,8 @@ NODISCARD enum status node_core_on_message(struct node_core *self, struct node_i
 void node_core_on_durable(struct node_core *self, const struct log_completion *items,
                           uint32_t count);
 // A sync of the raft log was handed to the disk (when raftlog asks the writer to start), and has
-// ended (before raftlog_group_done, which may start the next). Whoever runs the core calls both on
-// the loop; the core does the rest at its next turn.
+// ended (before raftlog_group_done). Whoever runs the core calls both on the loop; the core does
+// the rest at its next turn.
 void node_core_on_sync_started(struct node_core *self);
 void node_core_on_sync_finished(struct node_core *self);
 

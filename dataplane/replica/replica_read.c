@@ -43,7 +43,8 @@ enum status replica_read_begin(struct replica *self, struct replica_read *read) 
     struct hlc_ts r = hlc_equal(in_flight, HLC_MAX) ? now : (struct hlc_ts){in_flight.v - 1};
     if (read->passes_tracked &&
         (hlc_before(self->untracked, in_flight) || MUTANT(READ_PASSES_UNTRACKED))) {
-        r = hlc_larger(r, hlc_smaller(now, hlc_larger(read->at_least, read->at)));
+        // Only for a given snapshot: those that the leader chooses must never decrease.
+        r = hlc_larger(r, MUTANT(READ_PASSES_UNASKED) ? now : hlc_smaller(now, read->at));
     }
     r = hlc_smaller(r, self->ceiling_committed);
     if (hlc_before(r, read->at_least) || hlc_before(r, read->at)) { return STATUS_UNAVAILABLE; }

@@ -69,7 +69,7 @@ static void hang_disks(bool hang) {
 
 static struct world_call *read_now(struct slice key) {
     struct world_call *call = next_call();
-    world_read(leader, call, key, &(struct command_read){.snapshot.at_least = now()});
+    world_read(leader, call, key, &(struct command_read){.snapshot.at = now()});
     run();
     return call;
 }
@@ -127,6 +127,18 @@ static void test_pass_only_writes_of_other_keys(void **state) {
     assert_true(has_row(of_resolved));
     assert_true(has_row(of_proposed));
     assert_false(has_row(of_range));
+}
+
+static void test_pass_keeps_timestamps_of_strong_reads_in_order(void **state) {
+    (void)state;
+    struct world_call *call = next_call();
+    hang_disks(true);
+    put(KEY("b"));
+    world_read(leader, call, KEY("a"), &(struct command_read){.snapshot.at_least = now()});
+    run();
+    assert_int_equal(call->ended, 0);  // the next plain read would be served below the put
+    hang_disks(false);
+    assert_true(has_row(call));
 }
 
 static void test_pass_no_merge_of_the_key(void **state) {
@@ -246,6 +258,7 @@ static void test_stale_prepare_of_a_committed_id_goes_to_the_log(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_pass_only_writes_of_other_keys),
+        TEST(test_pass_keeps_timestamps_of_strong_reads_in_order),
         TEST(test_pass_no_merge_of_the_key),
         TEST(test_pass_nothing_before_an_expiry),
         TEST(test_pass_no_untracked_entry),
