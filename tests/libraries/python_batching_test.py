@@ -6,6 +6,7 @@ import contextlib
 import gc
 import itertools
 import os
+import queue
 import signal
 import subprocess
 import sys
@@ -116,6 +117,31 @@ class SharedTest(SoloTest):
         super().setUp()
         self.enterContext(mock.patch("lightcone.pipe_threads.Solo", side_effect=AttributeError))
 
+    # Regression: the finalizer waited for its own thread, which held up all calls until they timed out.
+    def test_a_finalizer_can_make_a_call_on_the_thread_that_receives_replies(self):
+        class Session:
+            def __del__(self):
+                results.put(db.get("a"))
+
+        def collect(_):
+            session = Session()
+            session.cycle = session
+            del session
+            gc.collect()
+
+        def held(forward, context):
+            released.wait(60)
+            return forward()
+        db, results, released = self.connect(), queue.SimpleQueue(), threading.Event()
+        self.enterContext(mock.patch("lightcone.call._PATIENCE", 40))
+        self.enterContext(mock.patch("lightcone.throttle.Throttles.calls", 16))
+        db.put("a", "1")
+        self.proxy.rules["Hello"] = iter([held])
+        hello = db._core.nodes.take().channel._channel.unary_unary("/lightcone.v1.Data/Hello").future(b"")
+        hello.add_done_callback(collect)  # gRPC calls it on that thread.
+        released.set()
+        self.assertEqual(results.get(timeout=30), b"1")
+
     # Regression: canceling discarded the commit's reply, but kept the node's trailers, which say that what has no reply was not applied.
     def test_a_commit_whose_reply_is_unread_at_close_is_in_doubt(self):
         db, closed, calls = self.connect(), threading.Event(), []
@@ -145,6 +171,17 @@ class ChoiceTest(BatchCase):
         channel.is_connected()
         sys.setprofile(None)
         self.assertEqual({"is_connected", "__enter__", "__exit__"} & set(frames), {"is_connected"})
+
+    # Regression: the garbage collector closed a scan inside gRPC, which deadlocked with a thread that was starting a call.
+    def test_a_scan_can_end_while_a_call_waits_for_the_channels_lock(self):
+        def is_connected():
+            pool.submit(rows.close).result(20)
+            return True
+        self.db.put("a", "1")
+        rows = self.db.scan("a", traceparent=f"00-{1:032}-{1:016}-01")  # not batched
+        next(rows)
+        with concurrent.futures.ThreadPoolExecutor() as pool, mock.patch.object(self.db._core.nodes.take().channel, "is_connected", is_connected):
+            self.assertEqual(self.db.get("a"), b"1")
 
     def test_locks_traces_and_large_requests_keep_their_own_calls(self):
         db = self.connect()

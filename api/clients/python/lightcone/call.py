@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from . import batched, encoding, fork, greeting, homes, wire
+from . import batched, collector, encoding, fork, greeting, homes, wire
 from . import lightcone_pb2 as pb
 from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome
 from .expiry import Duration, to_seconds
@@ -136,6 +136,8 @@ class Call:
         timeout = limit if calls > 1 else alone  # A call on its own gets the node's verdict sooner.
         silence = functools.partial(Call._silence, self, alone)
         try:
+            if collector.is_running():  # Only a plain call needs no other thread.
+                return await wire.unary(self.nodes, link, method, request, timeout, self._metadata)
             if self.may_batch and not self.is_urgent and method in batched.UNARY and len(request) <= SMALL_MAX:
                 batch = link.batcher.join(self.nodes, link, self, calls, is_unary=True)
             if batch is not None:

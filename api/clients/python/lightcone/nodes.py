@@ -112,13 +112,16 @@ class Nodes:
     def take(self) -> Link:
         self.runtime.check()
         fork_guard.wait()
+        # Outside our lock: this takes gRPC's, whose holder may be running a finalizer that needs ours.
+        link = self._present
+        lost = link if link is not None and link.is_greeted and not link.is_closed and not link.channel.is_connected() else None
         with self._lock:
             if self.closed.is_set():
                 raise Cancelled("the database is closed")
             link = self._present
             files = self._credentials.files(at_once=link is None) if self._credentials else None
             # A channel that reconnects by itself would keep its certificates, and could reach another cluster without a greeting.
-            if link is None or link.files not in (None, files) or (link.is_greeted and not link.channel.is_connected()):
+            if link is None or link.files not in (None, files) or link is lost:
                 link = self._dial(files)
             self._users[link] += 1
             was_monitored, link.is_monitored = link.is_monitored, True

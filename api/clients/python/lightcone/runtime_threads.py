@@ -223,6 +223,8 @@ class _Channel:
             return bool(self._channel._channel.check_connectivity_state(False) == _READY)
         except AttributeError:
             return True
+        except ValueError:  # Another thread has closed it.
+            return False
 
     def close(self) -> None:
         if not sys.is_finalizing():  # With a stream open, gRPC would wait for a thread that no longer runs.
