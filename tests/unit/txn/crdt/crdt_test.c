@@ -260,7 +260,8 @@ static void test_the_largest_values_of_all_homes_can_be_joined(void **state) {
     static char name[COMMAND_MERGE_ELEMENT_SIZE_MAX];
     for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
         for (int width = 4000, i = 0; width > 0; i++) {
-            (void)snprintf(name, sizeof(name), "%x%0*d", home, width, i);
+            const int length = snprintf(name, sizeof(name), "%x%0*d", home, width, i);
+            if (length >= (int)sizeof(name)) { fail(); }
             if (element(home, name, false) != STATUS_OK) { width /= 2; }
         }
         assert_int_equal(why, COMMAND_REJECTED_HOME_LIMIT);
