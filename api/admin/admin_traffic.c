@@ -7,6 +7,12 @@ static uint64_t requests(const char *code) {
     return metrics_sum(METRIC_rpc_requests_total, "Data.", code);
 }
 
+// Clients cancel a stream once they have what they need.
+static uint64_t served(const char *method) {
+    return metrics_sum(METRIC_rpc_requests_total, method, "OK") +
+           metrics_sum(METRIC_rpc_requests_total, method, "CANCELLED");
+}
+
 static uint64_t *buckets(struct admin_call *call, enum metric_name name, const char *prefix) {
     uint64_t *counts = admin__alloc(call, METRIC_BUCKET_COUNT * sizeof(*counts));
     metrics_sum_buckets(name, prefix, counts);
@@ -23,5 +29,6 @@ Lightcone__V1__NodeTraffic *admin__traffic(struct admin_call *call) {
                   requests("DEADLINE_EXCEEDED") + requests("DATA_LOSS");
     out->refused = requests("RESOURCE_EXHAUSTED");
     out->aborted = requests("ABORTED");
+    out->other_calls = served("Data.Scan") + served("Data.Count") + served("Data.Transact");
     return out;
 }

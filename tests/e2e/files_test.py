@@ -243,15 +243,19 @@ class ImportTest(CommandCase):
         def commits():
             return sum(self.node.admin.NodeShow(pb.NodeShowRequest(), timeout=30).traffic.commit_buckets)
 
-        def commits_for_more_rows(other_reads):
-            for _ in range(other_reads):
-                self.node.data_service.Read(pb.ReadRequest(keyspace=self.keyspace, keys=[b"x"]), timeout=30)
+        def commits_for_more_rows(other_scans):
+            for _ in range(other_scans):
+                list(self.node.data_service.Scan(pb.ScanRequest(keyspace=self.keyspace, limit=1), timeout=30))
             before = commits()
             keys = [b"a%09d/%04d" % (before, it) for it in range(4096)]
             feed.stdin.write(b"".join(key + b",v\n" for key in keys))
-            scan = pb.ScanRequest(keyspace=self.keyspace, start=keys[0])
-            wait(lambda: sum(len(page.rows) for page in self.node.data_service.Scan(scan, timeout=30)) == len(keys))
+            for _ in keys:
+                next(changes)
             return commits() - before
+        watch = self.node.data_service.Watch(pb.WatchRequest(keyspace=self.keyspace), timeout=200)
+        self.addCleanup(watch.cancel)
+        next(watch)
+        changes = (change for page in watch for change in page.changes)
         with subprocess.Popen([LIGHTCONE, "kv", "import", self.keyspace, "-"], env=self.environment, bufsize=0, stdin=subprocess.PIPE,
                               stdout=subprocess.DEVNULL) as feed:
             feed.stdin.write(b"key,value\n")

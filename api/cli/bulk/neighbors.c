@@ -59,7 +59,8 @@ void neighbors_count(struct lc_client *client, struct neighbors_sample *sample) 
         const Lightcone__V1__NodeShowResponse *node = replies[i].response;
         if (node == NULL || node->traffic == NULL) { return; }
         sample->served += sum(node->traffic->read_buckets, node->traffic->n_read_buckets) +
-                          sum(node->traffic->commit_buckets, node->traffic->n_commit_buckets);
+                          sum(node->traffic->commit_buckets, node->traffic->n_commit_buckets) +
+                          node->traffic->other_calls;
     }
     sample->node_count = count;
 }

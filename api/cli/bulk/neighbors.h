@@ -16,7 +16,7 @@ struct neighbors {
 
 struct neighbors_sample {
     uint64_t own_ended;   // before the nodes were asked
-    uint64_t served;      // reads and commits
+    uint64_t served;      // reads, scans, counts, transactions and commits
     uint64_t own_sent;    // after they answered
     uint32_t node_count;  // 0 = `served` is unknown
 };

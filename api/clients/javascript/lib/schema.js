@@ -981,6 +981,7 @@ message NodeTraffic {
   uint64 failed = 3;
   uint64 refused = 4;
   uint64 aborted = 5;
+  uint64 other_calls = 6;
 }
 enum SkewState {
   SKEW_STATE_UNSPECIFIED = 0;

@@ -1531,18 +1531,20 @@ class NodeSkewResponse(_message.Message):
     def __init__(self, node: _Optional[int] = ..., state: _Optional[_Union[SkewState, str]] = ..., reason: _Optional[str] = ..., node_count: _Optional[int] = ..., agreeing_count: _Optional[int] = ..., majority: bool = ..., majority_low_us: _Optional[int] = ..., majority_high_us: _Optional[int] = ..., outside_us: _Optional[int] = ..., error_us: _Optional[int] = ..., may_coordinate: bool = ..., peers: _Optional[_Iterable[_Union[SkewPeer, _Mapping]]] = ..., kernel_known: bool = ..., kernel_synchronized: bool = ..., kernel_offset_us: _Optional[int] = ..., kernel_error_us: _Optional[int] = ..., kernel_error_max_us: _Optional[int] = ..., dev_offset_ms: _Optional[int] = ..., clock_mark: _Optional[int] = ..., unconfirmed: bool = ..., in_doubt: bool = ...) -> None: ...
 
 class NodeTraffic(_message.Message):
-    __slots__ = ["aborted", "commit_buckets", "failed", "read_buckets", "refused"]
+    __slots__ = ["aborted", "commit_buckets", "failed", "other_calls", "read_buckets", "refused"]
     ABORTED_FIELD_NUMBER: _ClassVar[int]
     COMMIT_BUCKETS_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
+    OTHER_CALLS_FIELD_NUMBER: _ClassVar[int]
     READ_BUCKETS_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
     aborted: int
     commit_buckets: _containers.RepeatedScalarFieldContainer[int]
     failed: int
+    other_calls: int
     read_buckets: _containers.RepeatedScalarFieldContainer[int]
     refused: int
-    def __init__(self, read_buckets: _Optional[_Iterable[int]] = ..., commit_buckets: _Optional[_Iterable[int]] = ..., failed: _Optional[int] = ..., refused: _Optional[int] = ..., aborted: _Optional[int] = ...) -> None: ...
+    def __init__(self, read_buckets: _Optional[_Iterable[int]] = ..., commit_buckets: _Optional[_Iterable[int]] = ..., failed: _Optional[int] = ..., refused: _Optional[int] = ..., aborted: _Optional[int] = ..., other_calls: _Optional[int] = ...) -> None: ...
 
 class NodeTrustClockRequest(_message.Message):
     __slots__ = ["node"]
