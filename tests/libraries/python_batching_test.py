@@ -62,6 +62,30 @@ class BatchCase(JobCase):
     def connect(self):
         return self.enterContext(lightcone.connect(self.url(self.proxy.address), timeout=120))
 
+    def finalize_on_receiver(self, db, finalize):
+        class Session:
+            def __del__(self):
+                results.put(finalize())
+
+        def collect(_):
+            session = Session()
+            session.cycle = session
+            del session
+            gc.collect()
+
+        def held(forward, context):
+            released.wait(60)
+            return forward()
+        results, released = queue.SimpleQueue(), threading.Event()
+        self.enterContext(mock.patch("lightcone.call._PATIENCE", 40))
+        self.enterContext(mock.patch("lightcone.throttle.Throttles.calls", 16))
+        db.put("a", "1")
+        self.proxy.rules["Hello"] = iter([held])
+        hello = db._core.nodes.take().channel._channel.unary_unary("/lightcone.v1.Data/Hello").future(b"")
+        hello.add_done_callback(collect)  # gRPC calls it on that thread.
+        released.set()
+        return results.get(timeout=30)
+
     def assert_all_batched(self):
         self.assertEqual(set(self.proxy.calls) - {"Hello"}, {"Batch"})
 
@@ -74,6 +98,8 @@ class SoloTest(BatchCase):
             db.transact(lambda txn: txn.put(key, txn.get(key) + b"!"))
             self.assertEqual((db.get(key), list(db.scan(key))), (key + b"!", [(key, key + b"!")]))
         db = self.connect()
+        self.addCleanup(gc.enable)
+        gc.disable()  # Calls that start during a collection may not be batched.
         with mock.patch("lightcone.batch._SENT_MAX", 500), concurrent.futures.ThreadPoolExecutor(8) as pool:
             list(pool.map(work, range(32)))
         self.assert_all_batched()
@@ -119,28 +145,8 @@ class SharedTest(SoloTest):
 
     # Regression: the finalizer waited for its own thread, which held up all calls until they timed out.
     def test_a_finalizer_can_make_a_call_on_the_thread_that_receives_replies(self):
-        class Session:
-            def __del__(self):
-                results.put(db.get("a"))
-
-        def collect(_):
-            session = Session()
-            session.cycle = session
-            del session
-            gc.collect()
-
-        def held(forward, context):
-            released.wait(60)
-            return forward()
-        db, results, released = self.connect(), queue.SimpleQueue(), threading.Event()
-        self.enterContext(mock.patch("lightcone.call._PATIENCE", 40))
-        self.enterContext(mock.patch("lightcone.throttle.Throttles.calls", 16))
-        db.put("a", "1")
-        self.proxy.rules["Hello"] = iter([held])
-        hello = db._core.nodes.take().channel._channel.unary_unary("/lightcone.v1.Data/Hello").future(b"")
-        hello.add_done_callback(collect)  # gRPC calls it on that thread.
-        released.set()
-        self.assertEqual(results.get(timeout=30), b"1")
+        db = self.connect()
+        self.assertEqual(self.finalize_on_receiver(db, lambda: db.get("a")), b"1")
 
     # Regression: canceling discarded the commit's reply, but kept the node's trailers, which say that what has no reply was not applied.
     def test_a_commit_whose_reply_is_unread_at_close_is_in_doubt(self):
@@ -182,6 +188,14 @@ class ChoiceTest(BatchCase):
         next(rows)
         with concurrent.futures.ThreadPoolExecutor() as pool, mock.patch.object(self.db._core.nodes.take().channel, "is_connected", is_connected):
             self.assertEqual(self.db.get("a"), b"1")
+
+    # Regression: they joined the shared stream, whose replies their own thread had to receive.
+    def test_a_finalizer_can_scan_and_transact_on_the_thread_that_receives_replies(self):
+        def finalize():
+            db.transact(increment)
+            return list(db.scan("n"))
+        db = self.connect()
+        self.assertEqual(self.finalize_on_receiver(db, finalize), [(b"n", b"1")])
 
     def test_locks_traces_and_large_requests_keep_their_own_calls(self):
         db = self.connect()

@@ -6,6 +6,7 @@ import threading
 import time
 from typing import TYPE_CHECKING
 
+from . import collector
 from .batch import IDLE, Batch
 from .errors import InvalidArgument
 from .pipe import CLOSED
@@ -41,11 +42,12 @@ class Batcher:
         is_auto = nodes.batch_mode == "auto"
         if is_auto and not self._is_busy():
             return None
-        if calls <= _SOLO_MAX and link.channel.hands_off:
+        is_collecting = collector.is_running()  # A finalizer may be running on a thread that the shared stream needs.
+        if (calls <= _SOLO_MAX or is_collecting) and link.channel.hands_off:
             for lane in range(_SOLO_MAX):
                 if link.channel.has_solo_pipes and (batch := self._join(nodes, link, user, lane)):
                     return batch
-            if is_auto and is_unary:
+            if is_collecting or (is_auto and is_unary):
                 return None
         return self._join(nodes, link, user, _SHARED)
 
