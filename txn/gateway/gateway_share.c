@@ -41,9 +41,10 @@ struct gateway_lane {
     uint64_t target_ns;
     uint64_t used_size;
     uint64_t extra_size;  // by which the window has grown
-    uint64_t moved_ns;    // when a commit was last served, or the first waiter came
+    uint64_t moved_ns;    // when it last made progress, or the first waiter came
     uint32_t pass_count;
     struct gateway_pass *waiters;  // in order of arrival
+    struct gateway_pass *started;  // the other passes, oldest first
     struct timer timer;
     UT_hash_handle hh;
 };
@@ -56,9 +57,9 @@ struct gateway_pass {
     struct gateway_lane *lane;
     enum pass_state state;
     uint64_t cost;
-    uint64_t since_ns;  // in this state
+    uint64_t since_ns;  // when it began to wait, or started
     struct timer timer;
-    struct gateway_pass *prev;  // WAITING
+    struct gateway_pass *prev;
     struct gateway_pass *next;
     UT_hash_handle hh;
 };
@@ -94,6 +95,7 @@ static void enter_window(struct gateway_pass *pass, uint64_t now_ns) {
     pass->state = PASS_IN_WINDOW;
     pass->since_ns = now_ns;
     pass->lane->used_size += pass->cost;
+    DL_APPEND(pass->lane->started, pass);
     heap_put(&gateway->share.timers, &pass->timer.node,
              now_ns + pass->lane->target_ns + GRACE_NS + bytes_ns);
     gateway_start(gateway, pass->call);
@@ -119,6 +121,12 @@ static void leave_window(struct gateway_pass *pass, bool is_served, uint64_t now
 static uint64_t blocked_at_ns(const struct gateway_lane *lane) {
     return MUTANT(SHARE_SPREADS_OUTAGE) ? UINT64_MAX
                                         : lane->moved_ns + lane->target_ns + SILENCE_NS;
+}
+
+// Overload delays all commits alike, so one that was overtaken by this much is blocked.
+static bool overtakes_blocked(const struct gateway_pass *pass) {
+    return pass->since_ns > pass->lane->started->since_ns + SILENCE_NS &&
+           !MUTANT(SHARE_HIDES_BLOCKED);
 }
 
 // A commit that started just before its deadline would end in doubt, so some time is reserved.
@@ -154,6 +162,7 @@ static void end_wait(struct gateway_pass *pass, uint64_t now_ns) {
 static void destroy_lane(struct gateway_share *self, struct gateway_lane *lane) {
     ASSERT(lane->pass_count == 0);
     ASSERT(lane->used_size == 0);
+    ASSERT(lane->started == NULL);
     timer_stop(&self->timers, &lane->timer);
     HASH_DEL(self->lanes, lane);
     mem_free(lane);
@@ -199,9 +208,15 @@ static struct gateway_lane *lane_of(struct gateway *self, const struct lane_key 
 
 static void destroy_pass(struct gateway *self, struct gateway_pass *pass, bool is_served) {
     const uint64_t now_ns = gateway__now(self);
-    if (pass->state == PASS_WAITING) { end_wait(pass, now_ns); }
     if (pass->state == PASS_IN_WINDOW) { leave_window(pass, is_served, now_ns); }
-    if (is_served && !MUTANT(SHARE_BUSY_AS_BLOCKED)) { pass->lane->moved_ns = now_ns; }
+    if (pass->state == PASS_WAITING) {
+        end_wait(pass, now_ns);
+    } else {
+        if (is_served && !overtakes_blocked(pass) && !MUTANT(SHARE_BUSY_AS_BLOCKED)) {
+            pass->lane->moved_ns = now_ns;
+        }
+        DL_DELETE(pass->lane->started, pass);
+    }
     pass->call->done = pass->done;
     pass->lane->pass_count--;
     schedule_lane(pass->lane, now_ns);

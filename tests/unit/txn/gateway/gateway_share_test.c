@@ -213,6 +213,23 @@ static void test_share_starts_all_waiters_once_none_is_served(void **state) {
     assert_true(is_running(f, last));
 }
 
+// Regression: each healthy commit hid the blocked ones, which drained at 1 MB/s.
+static void test_share_starts_all_waiters_if_only_some_are_served(void **state) {
+    struct fixture *f = *state;
+    for (int i = 0; i < 40; i++) {
+        put(f, (struct put){.size = LARGE_SIZE});
+    }
+    for (int ms = 0; ms < 1100; ms++) {
+        world_advance(f->world, 1);
+        for (uint32_t i = 1; i < f->count; i += 2) {
+            if (!is_running(f, &f->clients[i])) { continue; }
+            world_end(f->world, &f->clients[i].call,
+                      &(struct router_result){.certificate.method = COMMAND_METHOD_LOG});
+        }
+    }
+    assert_int_equal(f->world->started, f->count);
+}
+
 static void test_share_window_follows_latency(void **state) {
     struct fixture *f = *state;
     flood(f, 40);
@@ -304,6 +321,7 @@ int main(void) {
         CASE(test_share_moves_on_from_blocked_commits),
         CASE(test_share_small_commits_pass_blocked_large_ones),
         CASE(test_share_starts_all_waiters_once_none_is_served),
+        CASE(test_share_starts_all_waiters_if_only_some_are_served),
         CASE(test_share_window_follows_latency),
         CASE(test_share_window_grows_only_when_full_and_served),
         CASE(test_share_allows_for_distance),
