@@ -26,8 +26,6 @@
 #define SILENCE_NS  UINT64_C(500000000)   // after the target, until a lane counts as blocked
 #define IDLE_NS     UINT64_C(1000000000)  // until an unused lane is freed
 
-enum { RESERVED_TIME_DIVISOR = 8, RETRY_AFTER_MS = 50 };
-
 struct lane_key {
     uint32_t keyspace;
     uint32_t leader;
@@ -129,12 +127,12 @@ static bool overtakes_blocked(const struct gateway_pass *pass) {
            !MUTANT(SHARE_HIDES_BLOCKED);
 }
 
-// A commit that started just before its deadline would end in doubt, so some time is reserved.
+// A window may be too small, as on a slow disk, so a waiter starts anyway while it has time.
 static void begin_wait(struct gateway_pass *pass, uint64_t now_ns) {
     struct gateway *gateway = pass->lane->gateway;
     struct router_call *call = pass->call;
     const uint64_t left_ns = max_u64(call->deadline_ns, now_ns) - now_ns;
-    const uint64_t reserved_ns = MUTANT(SHARE_STARTS_LATE) ? 0 : left_ns / RESERVED_TIME_DIVISOR;
+    const uint64_t reserved_ns = MUTANT(SHARE_STARTS_LATE) ? 0 : left_ns / 2;
     pass->state = PASS_WAITING;
     pass->since_ns = now_ns;
     call->id = GATEWAY_ID_QUEUE;
@@ -236,15 +234,12 @@ static void on_done(struct router_call *call, const struct router_result *result
 
 static void on_pass_timer(void *ctx) {
     struct gateway_pass *pass = ctx;
+    const uint64_t now_ns = gateway__now(pass->lane->gateway);
     if (pass->state == PASS_WAITING) {
-        const struct router_result result = {
-            .status = STATUS_OVERLOADED,
-            .detail = SLICE_LITERAL("the keyspace has more commits in flight than its fair share"),
-            .retry_after_ms = RETRY_AFTER_MS};
-        on_done(pass->call, &result);
+        end_wait(pass, now_ns);
+        enter_window(pass, now_ns);
     } else if (!MUTANT(SHARE_NEVER_OVERDUE)) {
         // It may be waiting for a lock whose holder needs the window.
-        const uint64_t now_ns = gateway__now(pass->lane->gateway);
         leave_window(pass, false, now_ns);
         pass->state = PASS_OVERDUE;
         schedule_lane(pass->lane, now_ns);

@@ -25,7 +25,7 @@ struct gateway_share_config {
 
 // Call it before the first gateway_share_start.
 void gateway_share_configure(struct gateway *self, const struct gateway_share_config *config);
-// gateway_start for the call of a client. A commit may wait, and then end with OVERLOADED.
+// gateway_start for the call of a client. A commit may wait for up to half of its timeout.
 // gateway_cancel works throughout.
 void gateway_share_start(struct gateway *self, struct router_call *call);
 // Notes that a keyspace is in use, possibly through another gateway.

@@ -275,16 +275,14 @@ static void test_share_target_only_falls_while_commits_wait(void **state) {
     assert_int_equal(serve(f, 45), WINDOW);
 }
 
-static void test_share_refuses_a_waiter_before_its_deadline(void **state) {
+static void test_share_starts_a_waiter_at_half_its_timeout(void **state) {
     struct fixture *f = *state;
     flood(f, WINDOW);
     const struct client *waiter = put(f, (struct put){.timeout_ms = 40});
-    world_advance(f->world, 34);
-    assert_int_equal(waiter->ended, 0);
+    world_advance(f->world, 19);
+    assert_false(is_running(f, waiter));
     world_advance(f->world, 1);
-    assert_int_equal(waiter->result.status, STATUS_OVERLOADED);
-    assert_true(waiter->result.retry_after_ms > 0);
-    assert_int_equal(serve(f, 0), 0);
+    assert_true(is_running(f, waiter));
 }
 
 static void test_share_cancellation_makes_room(void **state) {
@@ -326,7 +324,7 @@ int main(void) {
         CASE(test_share_window_grows_only_when_full_and_served),
         CASE(test_share_allows_for_distance),
         CASE(test_share_target_only_falls_while_commits_wait),
-        CASE(test_share_refuses_a_waiter_before_its_deadline),
+        CASE(test_share_starts_a_waiter_at_half_its_timeout),
         CASE(test_share_cancellation_makes_room),
         CASE(test_share_shutdown_ends_every_call),
     };
