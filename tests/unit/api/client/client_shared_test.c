@@ -122,7 +122,7 @@ static void test_full_and_idle_streams_end_without_errors(void **state) {
     assert_int_equal(stats_of(world).cancelled, 0);
 }
 
-static void test_only_an_oversized_transaction_fails_for_good(void **state) {
+static void test_only_an_oversized_transaction_fails(void **state) {
     static uint8_t huge[18 << 20];
     struct world *world = *state;
     struct lc_reply reply;
@@ -131,8 +131,8 @@ static void test_only_an_oversized_transaction_fails_for_good(void **state) {
     assert_int_equal(lc_txn_put(txn, world_text("b"), slice_make(huge, sizeof(huge))),
                      STATUS_INVALID_ARGUMENT);
     assert_int_equal(lc_txn_put(other, world_text("a"), world_text("1")), STATUS_OK);
-    assert_int_equal(lc_txn_commit(other, NULL, 0, &reply), STATUS_UNAVAILABLE);
-    assert_int_equal(reply.result.outcome, LC_ABORTED);
+    assert_int_equal(lc_txn_commit(other, NULL, 0, &reply), STATUS_OK);
+    assert_int_equal(reply.result.outcome, LC_COMMITTED);
     lc_reply_free(&reply);
     lc_txn_close(txn);
     lc_txn_close(other);
@@ -181,7 +181,7 @@ int main(void) {
         WORLD_SHARED(test_the_environment_chooses_when_to_share),
         WORLD_SHARED(test_closing_a_transaction_releases_its_locks),
         WORLD_SHARED(test_full_and_idle_streams_end_without_errors),
-        WORLD_SHARED(test_only_an_oversized_transaction_fails_for_good),
+        WORLD_SHARED(test_only_an_oversized_transaction_fails),
         WORLD_SHARED(test_large_replies_are_joined),
         WORLD_SHARED(test_a_scan_continues_after_its_first_page),
     };
