@@ -5,15 +5,15 @@ import re
 from page_kit import Pages, c_table, page, table
 
 INTRO = """
-Each node exports these Prometheus metrics at `/metrics`. [Monitoring](../how-to/monitoring.md) explains the setup.
+Each node exports these [Prometheus metrics](../how-to/monitoring.md) at `/metrics`.
 
 Histogram buckets double from 64 us to 67 s. Gauges are refreshed every second; with 10,000 shards, shard gauges take
-4 s. A scrape never waits for the shard loop. Cardinality does not grow with the shards or keys.
+4 s. A scrape never waits for the shard loop. Cardinality does not grow with shards or keys.
 """
 # The title and notes of each section, by its first metric in metrics_list.h.
 SECTIONS = {
     "rpc_requests_total": ("Requests", """
-A request in a `Batch` is counted under its unary method, such as `Data.Commit`. A `Transact` stream is counted once,
+A request in a `Batch` counts under its own method, such as `Data.Commit`. A `Transact` stream counts once,
 under the code of its last response."""),
     "txn_commits_total": ("Transactions", """
 Commits are counted at the gateway, and `shards` is `one` or `many`. Locks are counted at the shard leader."""),
@@ -21,17 +21,17 @@ Commits are counted at the gateway, and `shards` is `one` or `many`. Locks are c
 Leaders report missing voters and replication lag, so aggregate these across nodes. Every node counts the whole cluster
 in `shards_without_leader`, so take its maximum."""),
     "clock_offset_seconds": ("Clocks and peers", "A peer's series are removed when it is decommissioned."),
-    "log_sync_duration_seconds": ("Storage", "Cache lookups on the shard loop are estimated by sampling one iteration in 16."),
+    "log_sync_duration_seconds": ("Storage", "Cache lookups on the shard loop are sampled in one turn of 16."),
     "loop_turn_duration_seconds": ("Node", "The `commit` label is `unknown` except in packaged builds."),
     "backup_lag_seconds": ("Backups and active-active keyspaces", """
 The leader of a home's first shard exports the home's gauges. `source` is the region of another home."""),
     "outbox_pending_messages": ("Outbox", """
-Pending messages include those awaiting a retry or not yet due, but not dead letters. Counting is limited to 1% of the
-shard loop's time, so a large backlog is reported with a delay.
+Pending messages include those awaiting a retry or not yet due, but not dead letters. Counting takes at most 1% of the
+shard loop, so a large backlog shows late.
 
 A message is due if it is the first of its key, its topic is not paused, and it is neither scheduled for later nor in a
 retry backoff. The wait counts from its commit, its scheduled time or the end of its backoff, whichever is latest. A
-topic has a series only while a message has been due for over a second. After 256 different topics, further ones share
+topic has a series only while a message has been due for over a second. After 256 topics, further ones share
 the label `(other)` until the node restarts."""),
 }
 
