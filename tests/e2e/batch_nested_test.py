@@ -157,7 +157,7 @@ class NestedTest(Case):
         *tags, short = self.stream.send(*scans, step(1))
         self.stream.half_close()
         self.assertEqual({self.stream.reply(tag).error.status for tag in tags}, {"NOT_FOUND"})
-        self.assertIn(short, list(self.stream.replies)[:100])
+        self.assertEqual(list(self.stream.replies)[:100].count(short), 1)
 
     def test_an_item_that_never_got_its_turn_fails(self):
         _, waiting, _ = self.stream.send(step(1, BEGIN, write(self.key, bytes(MIB))), step(2, BEGIN), step(2))
