@@ -3,6 +3,7 @@
 """A configuration service on PBFT. It tolerates f crashed or lying replicas out of 3f + 1."""
 import argparse
 import asyncio
+import contextlib
 import fcntl
 import os
 import pathlib
@@ -34,9 +35,9 @@ async def serve(directory: pathlib.Path, node: int, lie: bool) -> None:
         state = StateFile(directory, key)
         replica = PbftReplica(key, group, state.load())
         driver = Driver(Forger(replica, seed=node) if lie else replica, ports, lambda: state.store(replica.save()))
-        await driver.listen()
-        print(f"replica {node} is listening on {HOST}:{ports[node]}", file=sys.stderr)
-        await driver.run()
+        with contextlib.closing(await driver.listen()):
+            print(f"replica {node} is listening on {HOST}:{ports[node]}", file=sys.stderr)
+            await driver.run()
 
 
 def next_request_number(path: pathlib.Path) -> int:
