@@ -165,6 +165,27 @@ class SharedTest(SoloTest):
 
 
 class ChoiceTest(BatchCase):
+    def test_a_collection_on_another_thread_does_not_stop_batching(self):
+        class Session:
+            def __del__(self):
+                began.set()
+                ended.wait(60)
+
+        def collect():
+            session = Session()
+            session.cycle = session
+            del session
+            while not began.is_set():
+                gc.collect()
+        db, began, ended = self.connect(), threading.Event(), threading.Event()
+        gc.disable()
+        self.addCleanup(gc.enable)
+        self.addCleanup(ended.set)
+        threading.Thread(target=collect).start()
+        began.wait(60)
+        db.get("a")
+        self.assertNotIn("Read", [step.name for step in self.proxy.steps])
+
     def test_a_lone_caller_needs_no_shared_stream(self):
         with mock.patch("lightcone.pipe_threads.Shared", side_effect=AssertionError):
             self.connect().transact(increment)
