@@ -98,8 +98,6 @@ class SoloTest(BatchCase):
             db.transact(lambda txn: txn.put(key, txn.get(key) + b"!"))
             self.assertEqual((db.get(key), list(db.scan(key))), (key + b"!", [(key, key + b"!")]))
         db = self.connect()
-        self.addCleanup(gc.enable)
-        gc.disable()  # Calls that start during a collection may not be batched.
         with mock.patch("lightcone.batch._SENT_MAX", 500), concurrent.futures.ThreadPoolExecutor(8) as pool:
             list(pool.map(work, range(32)))
         self.assert_all_batched()
