@@ -103,4 +103,7 @@ enum cluster_version {
     CLUSTER_VERSION_ORPHANS = CLUSTER_VERSION_12,        // replicas left by a rollback are removed
 
     CLUSTER_VERSION_RANGE_RECOVERY = CLUSTER_VERSION_12,  // recovery from every survivor
+    CLUSTER_VERSION_STRICT = CLUSTER_VERSION_12,          // strict keyspaces and their ticks
+    CLUSTER_VERSION_RECORDS = CLUSTER_VERSION_12,         // record keyspaces; timestamp slots
+    CLUSTER_VERSION_WATCH_DEMAND = CLUSTER_VERSION_12,    // watches resolve a timestamp on demand
 };

@@ -14,6 +14,7 @@ lightcone_cc_library(
         "shard.h",
         "shard_home.h",
         "shard_map.h",
+        "shard_mode.h",
         "shard_merge.h",
         "shard_margin.h",
         "shard_recovery.h",
