@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//tests/harness:defs.bzl", "cluster_test")
+
+package(default_visibility = ["//tests:__subpackages__"])
+
+exports_files(glob(["*_test.py"]))
+
+filegroup(
+    name = "support",
+    srcs = glob(
+        ["*.py"],
+        exclude = ["*_test.py"],
+    ) + [
+        "//tests/bench:fetch_etcd",
+        "//txn/etcd:etcd.proto",
+    ],
+)
+
+# What a test reads besides the harness and the support files.
+DATA = {
+}
+
+# The files that only --full runs.
+FULL = [
+    "differential_test",
+    "import_test",
+    "kubernetes_test",
+    "migration_test",
+    "patroni_test",
+]
+
+# The cases of the other files that only --full runs.
+SLOW = {
+}
+
+[cluster_test(
+    name = name,
+    data = [":support"] + DATA.get(name, []),
+    slow = SLOW.get(name, []),
+    tags = ["full"] if name in FULL else [],
+) for name in [file[:-len(".py")] for file in glob(["*_test.py"])]]
