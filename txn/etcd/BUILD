@@ -16,3 +16,45 @@ lightcone_cc_library(
         "//dataplane/base",
     ],
 )
+
+exports_files(["etcd.proto"])
+
+lightcone_cc_library(
+    name = "layout",
+    srcs = ["etcd_layout.c"],
+    hdrs = ["etcd_layout.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/hlc",
+        "//dataplane/shard",
+    ],
+)
+
+lightcone_cc_library(
+    name = "etcd",
+    srcs = [
+        "etcd_error.c",
+    ],
+    hdrs = [
+        "etcd.h",
+        "etcd_error.h",
+        "etcd_kv.h",
+        "etcd_store.h",
+    ],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":call",
+        ":layout",
+        ":schema",
+        "//dataplane/base",
+        "//dataplane/codec",
+        "//dataplane/hlc",
+        "//dataplane/port",
+        "//dataplane/shard",
+        "//deploy/bazel/sys:uthash",
+        "//txn/command",
+        "//txn/gateway",
+        "//txn/router",
+    ],
+)

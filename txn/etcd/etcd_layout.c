@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+// Revisions count from 2026 and drop the bits that are zero in every commit timestamp. They so stay
+// below 2^53, where JavaScript and Lua begin to round, until 2061.
+#include "txn/etcd/etcd_layout.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
+
+#include <endian.h>
+#include <string.h>
+
+#define EPOCH    (UINT64_C(1767225600000000) << HLC_LOGICAL_BITS)
+#define RESERVED SLICE_LITERAL("\xff\xff")
+enum { REVISION_SHIFT = 9 };
+
+int64_t etcd_revision(struct hlc_ts ts) {
+    return (int64_t)max_u64((max_u64(ts.v, EPOCH) - EPOCH) >> REVISION_SHIFT, 1);
+}
+
+struct hlc_ts etcd_timestamp(int64_t revision) {
+    ASSERT(revision >= 0);
+    const uint64_t highest = (UINT64_MAX - EPOCH) >> REVISION_SHIFT;
+    return (struct hlc_ts){EPOCH + (min_u64((uint64_t)revision, highest) << REVISION_SHIFT)};
+}
+
+struct slice etcd_number_encode(int64_t number, uint8_t out[ETCD_NUMBER_SIZE]) {
+    const uint64_t big = htobe64((uint64_t)number);
+    memcpy(out, &big, sizeof(big));
+    return slice_make(out, sizeof(big));
+}
+
+int64_t etcd_number_decode(struct slice encoded) {
+    uint64_t big = 0;
+    if (encoded.size >= sizeof(big)) { memcpy(&big, encoded.data, sizeof(big)); }
+    return (int64_t)be64toh(big);
+}
+
+static struct slice append(uint8_t *out, size_t size, struct slice more) {
+    if (more.size > 0) { memcpy(out + size, more.data, more.size); }
+    return slice_make(out, size + more.size);
+}
+
+static struct slice skip(struct slice key, size_t size) {
+    return key.size > size ? slice_make(key.data + size, key.size - size) : SLICE_EMPTY;
+}
+
+bool etcd_key_is_visible(struct slice user_key) {
+    return user_key.size > 0 && user_key.size <= SHARD_USER_KEY_SIZE_MAX &&
+           !slice_has_prefix(user_key, RESERVED);
+}
+
+struct slice etcd_full_key(uint32_t keyspace, struct slice user_key, uint8_t *out) {
+    shard_keyspace_prefix(keyspace, out);
+    return append(out, SHARD_KEYSPACE_PREFIX_SIZE, user_key);
+}
+
+struct slice etcd_range_start(uint32_t keyspace, struct slice user_key, uint8_t *out) {
+    if (slice_has_prefix(user_key, RESERVED)) { return etcd_full_key(keyspace, RESERVED, out); }
+    if (user_key.size <= SHARD_USER_KEY_SIZE_MAX) { return etcd_full_key(keyspace, user_key, out); }
+    // The next key that is short enough to exist. One of the first two bytes ends the loop.
+    user_key.size = SHARD_USER_KEY_SIZE_MAX;
+    while (user_key.data[user_key.size - 1] == UINT8_MAX) {
+        user_key.size--;
+    }
+    const struct slice bound = etcd_full_key(keyspace, user_key, out);
+    out[bound.size - 1]++;
+    return bound;
+}
+
+struct slice etcd_range_end(uint32_t keyspace, struct slice range_end, uint8_t *out) {
+    const bool is_open = slice_equal(range_end, SLICE_LITERAL("\0"));
+    return etcd_range_start(keyspace, is_open ? RESERVED : range_end, out);
+}
+
+struct slice etcd_reserved_key(uint32_t keyspace, uint8_t kind,
+                               uint8_t out[ETCD_RESERVED_KEY_SIZE]) {
+    return append(out, etcd_full_key(keyspace, RESERVED, out).size, slice_make(&kind, 1));
+}
+
+struct slice etcd_lease_key(uint32_t keyspace, uint8_t kind, int64_t lease,
+                            uint8_t out[ETCD_LEASE_KEY_SIZE]) {
+    (void)etcd_number_encode(lease, out + etcd_reserved_key(keyspace, kind, out).size);
+    return slice_make(out, ETCD_LEASE_KEY_SIZE);
+}
+
+struct slice etcd_index_key(uint32_t keyspace, int64_t lease, struct slice user_key, uint8_t *out) {
+    return append(out, etcd_lease_key(keyspace, ETCD_KEY_INDEX, lease, out).size, user_key);
+}
+
+struct slice etcd_index_end(uint32_t keyspace, int64_t lease, uint8_t out[ETCD_LEASE_KEY_SIZE]) {
+    if (lease == -1) { return etcd_reserved_key(keyspace, ETCD_KEY_INDEX + 1, out); }
+    return etcd_lease_key(keyspace, ETCD_KEY_INDEX, (int64_t)((uint64_t)lease + 1), out);
+}
+
+int64_t etcd_lease_of_key(struct slice key) {
+    return etcd_number_decode(skip(key, ETCD_RESERVED_KEY_SIZE));
+}
+
+struct slice etcd_user_key_of_index(struct slice key) {
+    return skip(key, ETCD_LEASE_KEY_SIZE);
+}
