@@ -18,6 +18,7 @@ static void put_other(void *ctx, const struct crdt_value *other) {
 
 void data__put_others(struct data *self, struct proto_writer *w, struct slice key,
                       const struct command_row *row) {
+    if (shard_key_has_record(key)) { return; }
     const enum status st =
         crdt_each_other(row, put_other, &(struct others){self, w, shard_keyspace_of(key)});
     if (st != STATUS_OK) { w->status = st; }

@@ -170,10 +170,9 @@ static void on_done(struct router_call *call, const struct router_result *result
 
 static void encode_commit(const struct waiter *self, struct codec_writer *w) {
     const struct command_condition absent = {COMMAND_ABSENT, .key = key_of(self)};
-    const struct command_mutation put = {COMMAND_PUT,
-                                         key_of(self),
-                                         slice_make(self->wait.mine.data, self->wait.mine.size),
-                                         {.kind = COMMAND_EXPIRES_AFTER, .ttl_ms = self->ttl_ms}};
+    const struct command_mutation put = {
+        COMMAND_PUT, key_of(self), slice_make(self->wait.mine.data, self->wait.mine.size),
+        .expiry = {.kind = COMMAND_EXPIRES_AFTER, .ttl_ms = self->ttl_ms}};
     command_commit_encode(w, &(struct command_commit){.txn = self->txn,
                                                       .condition_count = 1,
                                                       .conditions = &absent,

@@ -195,12 +195,21 @@ static void check_ranges(struct evaluation *self, struct command_commit_reader r
     }
 }
 
+static bool puts_record(const struct command_mutation *mutation) {
+    return shard_key_has_record(mutation->key) && mutation->kind == COMMAND_PUT;
+}
+
 static bool reads_its_key(const struct command_mutation *mutation) {
-    return mutation->kind == COMMAND_MERGE || apply__is_home_write(mutation);
+    return mutation->kind == COMMAND_MERGE || apply__is_home_write(mutation) ||
+           puts_record(mutation);
 }
 
 static enum status check_write(struct evaluation *self, const struct command_mutation *mutation) {
     show_key(self->apply, mutation->key, true);
+    if (puts_record(mutation)) {
+        (void)apply__read(self->apply, mutation->key, HLC_MAX);  // while the entry can be deferred
+        return STATUS_OK;
+    }
     if (apply__is_home_write(mutation)) {
         return apply__home_check(self->apply, self->shard, mutation, self->verdict);
     }
@@ -285,6 +294,26 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
     }
 }
 
+// The write lock keeps a key's commits in timestamp order, so the previous version is final.
+static void put_record(struct apply *self, const struct command_mutation *put, struct hlc_ts ts,
+                       struct hlc_ts prepared) {
+    struct mvcc_version version;
+    apply__refresh(self);
+    const bool found = apply__value_at(self, put->key, ts, ts, &version);
+    const struct command_meta before = command_meta_of(found ? version.meta : SLICE_EMPTY);
+    if (found && before.version == 0) { FATAL("cannot decode the metadata of a record"); }
+    const struct command_meta after =
+        command_meta_next(before, put->meta, MUTANT(RECORD_CREATED_AT_PREPARE) ? prepared : ts);
+    uint8_t meta[COMMAND_META_SIZE_MAX];
+    version = (struct mvcc_version){put->value, ts, prepared, MVCC_PUT,
+                                    .meta = command_meta_store(&after, meta)};
+    mvcc_put_version(self->batch, put->key, &version);
+    note_written(self, put->key, ts, HLC_ZERO);
+    if (MUTANT(RECORD_IGNORES_BATCH) && apply_merged_has(&self->merged, put->key)) { return; }
+    version.value = SLICE_EMPTY;  // later puts in this batch need only the metadata
+    apply_merged_put(&self->merged, put->key, &version, false);
+}
+
 bool apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit) {
     struct command_commit_reader reader = command_commit_mutations(commit);
     bool reads = false;
@@ -362,6 +391,8 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
         } else if (shard_key_is_in_home(mutation.key)) {
             apply__home_write(self, &mutation, ts, prepared);
             note_written(self, mutation.key, ts, HLC_ZERO);
+        } else if (puts_record(&mutation)) {
+            put_record(self, &mutation, ts, prepared);
         } else {
             mutate(self, &mutation, ts, prepared);
         }

@@ -36,7 +36,8 @@ bool apply__has_shares(struct slice encoded_key, const struct mvcc_version *vers
     size_t size = 0;
     struct hlc_ts ts;
     if (mvcc_key_decode(encoded_key, key, &size, &ts) != STATUS_OK) { return true; }
-    if (shard_key_is_progress(slice_make(key, size))) { return false; }
+    const struct slice decoded = slice_make(key, size);
+    if (shard_key_is_progress(decoded) || shard_key_has_record(decoded)) { return false; }
     const struct command_row row = {.value = version->value, .meta = version->meta};
     struct crdt state;
     const bool has_shares = crdt_from_row(&row, 0, &state) != STATUS_OK || state.share_count > 0;

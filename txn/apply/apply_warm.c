@@ -108,7 +108,8 @@ static void gather(struct codec_writer *w, struct slice commit) {
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         if (command_commit_next_mutation(&reader, &mutation) != STATUS_OK) { return; }
-        if (mutation.kind == COMMAND_MERGE || shard_key_is_in_home(mutation.key)) {
+        if (mutation.kind == COMMAND_MERGE || shard_key_is_in_home(mutation.key) ||
+            shard_key_has_record(mutation.key)) {
             codec_put_slice(w, mutation.key);
         }
     }

@@ -18,6 +18,7 @@
 #include "txn/command/command_counters.h"
 #include "txn/command/command_expiry.h"
 #include "txn/command/command_kind.h"
+#include "txn/command/command_meta.h"
 #include "txn/command/command_origin.h"
 #include "txn/command/command_wait.h"
 
@@ -66,6 +67,7 @@ struct command_mutation {
     // command_merge; emit, consume: see command_effect.h.
     struct slice value;
     struct command_expiry expiry;  // put; from cluster version 10 on
+    struct command_meta meta;      // put, in a record keyspace
 };
 bool command_mutation_equal(const struct command_mutation *a, const struct command_mutation *b);
 
@@ -272,7 +274,7 @@ struct command_row {
     struct hlc_ts version;
     uint8_t type;           // scans with `types`: a command_merge_type, or 0 for a plain value
     struct hlc_ts expires;  // of a row that is found: above its version; zero = never
-    struct slice meta;      // in a home: as in mvcc_version, also if the row is not found
+    struct slice meta;      // as in mvcc_version; in a home, also if the row is not found
 };
 void command_read_row_encode(struct codec_writer *w, const struct command_row *row);
 NODISCARD enum status command_read_row_decode(struct codec_reader *r, struct command_row *out);

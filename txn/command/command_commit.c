@@ -3,7 +3,7 @@
 //   u8 format | 16 bytes transaction id | [varint reads | u64 snapshot] | varint conditions |
 //   varint mutations | [reads: slice start, slice end] |
 //   conditions: u8 kind, slice key [, slice value | u64 timestamp] | mutations: u8 kind, slice key
-//   [, slice value] [, expiry of a put: command_expiry.c]
+//   [, slice value] [, expiry of a put: command_expiry.c] [, u8 META_MARK, slice metadata]
 // What stands in brackets about reads is there in format 2, which has at least one.
 // The format byte is there because these bytes lie in logs that outlive a release.
 // The commit of a restore begins with u8 format | u32 restore | u64 run.
@@ -30,6 +30,7 @@ enum {
     COMMIT_FORMAT_READS = 2,
     RESTORE_FORMAT = 0x31,
     RESTORE_SIZE = 13,
+    META_MARK = 0x50,  // no mutation or expiry begins with it
     SORT_ON_STACK_MAX = 32,
     // kind and an empty key: less than any operation takes, so the bytes present bound the counts.
     OP_SIZE_MIN = 2,
@@ -70,10 +71,10 @@ static enum status condition_check(const struct command_condition *self, uint32_
     const enum status st =
         command__at(command_key_check(self->key, err), field_condition, position, err);
     if (st != STATUS_OK) { return st; }
-    if (condition_has_value(self->kind) && self->value.size > SHARD_VALUE_SIZE_MAX) {
+    if (condition_has_value(self->kind) && self->value.size > command_value_size_max(self->key)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "condition %u: value has %zu bytes; the limit is %d", position,
-                       self->value.size, SHARD_VALUE_SIZE_MAX);
+                       "condition %u: value has %zu bytes; the limit is %zu", position,
+                       self->value.size, command_value_size_max(self->key));
     }
     return STATUS_OK;
 }
@@ -97,6 +98,26 @@ static bool operation_decodes(const struct command_mutation *self) {
     return command_consume_decode(self->value, &consume) == STATUS_OK;
 }
 
+// Replicas check this too when they decode a commit, so they store nothing but records.
+static enum status record_check(const struct command_mutation *self, struct err *err) {
+    if (self->kind == COMMAND_MERGE) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, COMMAND_RECORD_MERGE_TEXT);
+    }
+    if (self->expiry.kind != COMMAND_EXPIRES_NEVER) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, COMMAND_RECORD_TTL_TEXT);
+    }
+    if (!command_meta_is_valid(&self->meta)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "a record's create revision and version must both be positive, or both 0");
+    }
+    return STATUS_OK;
+}
+
+static bool has_meta(const struct command_mutation *self) {
+    return !command_meta_is_zero(&self->meta) && self->kind == COMMAND_PUT &&
+           shard_key_has_record(self->key);
+}
+
 enum status command_mutation_check(const struct command_mutation *self, struct err *err) {
     if (self->kind < COMMAND_PUT || self->kind >= COMMAND_MUTATION_KIND_COUNT) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "unknown kind %u", (unsigned)self->kind);
@@ -112,10 +133,11 @@ enum status command_mutation_check(const struct command_mutation *self, struct e
     if (self->kind >= COMMAND_MERGE && !operation_decodes(self)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "cannot decode its operation");
     }
-    if (self->kind == COMMAND_PUT && self->value.size > SHARD_VALUE_SIZE_MAX) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "value has %zu bytes; the limit is %d",
-                       self->value.size, SHARD_VALUE_SIZE_MAX);
+    if (self->kind == COMMAND_PUT && self->value.size > command_value_size_max(self->key)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "value has %zu bytes; the limit is %zu",
+                       self->value.size, command_value_size_max(self->key));
     }
+    if (shard_key_has_record(self->key)) { return record_check(self, err); }
     return command_expiry_check(self->expiry, err);
 }
 
@@ -132,7 +154,9 @@ static size_t condition_size(const struct command_condition *self) {
 
 static size_t mutation_size(const struct command_mutation *self) {
     const size_t rest = self->kind == COMMAND_DELETE ? 0 : slice_size(self->value);
-    return 1 + slice_size(self->key) + rest + expiry_size(self->expiry);
+    uint8_t meta[COMMAND_META_SIZE_MAX];
+    return 1 + slice_size(self->key) + rest + expiry_size(self->expiry) +
+           (has_meta(self) ? 1 + slice_size(command_meta_store(&self->meta, meta)) : 0);
 }
 
 // Sorts writes first, by key; then emits and consumes, equal ones side by side.
@@ -149,7 +173,9 @@ static int compare_mutations(const void *left, const void *right) {
 
 bool command_mutation_equal(const struct command_mutation *a, const struct command_mutation *b) {
     return a->kind == b->kind && slice_equal(a->key, b->key) && slice_equal(a->value, b->value) &&
-           a->expiry.kind == b->expiry.kind && a->expiry.ttl_ms == b->expiry.ttl_ms;
+           a->expiry.kind == b->expiry.kind && a->expiry.ttl_ms == b->expiry.ttl_ms &&
+           a->meta.create_revision == b->meta.create_revision &&
+           a->meta.version == b->meta.version && a->meta.lease == b->meta.lease;
 }
 
 static bool is_addition(const struct command_mutation *mutation) {
@@ -307,6 +333,10 @@ static void mutation_encode(struct codec_writer *w, const struct command_mutatio
     codec_put_slice(w, self->key);
     if (self->kind != COMMAND_DELETE) { codec_put_slice(w, self->value); }
     command__expiry_encode(w, self->expiry);
+    if (has_meta(self)) {
+        codec_put_u8(w, META_MARK);
+        codec_put_slice(w, command_meta_store(&self->meta, (uint8_t[COMMAND_META_SIZE_MAX]){0}));
+    }
 }
 
 void command_commit_encode(struct codec_writer *w, const struct command_commit *self) {
@@ -421,7 +451,7 @@ enum status command_commit_next_condition(struct command_commit_reader *self,
                                                                     COMMAND_CONDITION_KIND_COUNT);
     condition.key = command__get_key(r);
     if (condition_has_value(condition.kind)) {
-        condition.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);
+        condition.value = codec_get_slice(r, command_value_size_max(condition.key));
     }
     if (condition_has_timestamp(condition.kind)) { condition.ts.v = codec_get_u64(r); }
     self->conditions_left--;
@@ -430,6 +460,15 @@ enum status command_commit_next_condition(struct command_commit_reader *self,
     ASSERT_SLOW(condition_check(&condition, 0, NULL) == STATUS_OK);
     *out = condition;
     return STATUS_OK;
+}
+
+static struct command_meta get_meta(struct codec_reader *r) {
+    struct codec_reader ahead = *r;
+    if (codec_get_u8(&ahead) != META_MARK) { return (struct command_meta){0}; }
+    *r = ahead;
+    const struct command_meta meta = command_meta_of(codec_get_slice(r, COMMAND_META_SIZE_MAX));
+    if (command_meta_is_zero(&meta)) { codec_fail(r); }
+    return meta;
 }
 
 enum status command_commit_next_mutation(struct command_commit_reader *self,
@@ -442,9 +481,12 @@ enum status command_commit_next_mutation(struct command_commit_reader *self,
         (enum command_mutation_kind)command__get_enum(r, COMMAND_PUT, COMMAND_MUTATION_KIND_COUNT);
     mutation.key = codec_get_slice(r, SHARD_KEY_SIZE_MAX);
     if (mutation.kind != COMMAND_DELETE) {
-        mutation.value = codec_get_slice(r, COMMAND_MERGE_SIZE_MAX);
+        mutation.value = codec_get_slice(r, COMMAND_RECORD_VALUE_SIZE_MAX);
     }
-    if (mutation.kind == COMMAND_PUT) { mutation.expiry = command__get_expiry(r); }
+    if (mutation.kind == COMMAND_PUT) {
+        mutation.expiry = command__get_expiry(r);
+        if (shard_key_has_record(mutation.key)) { mutation.meta = get_meta(r); }
+    }
     if (r->status == STATUS_OK && command_mutation_check(&mutation, NULL) != STATUS_OK) {
         codec_fail(r);
     }
@@ -500,6 +542,9 @@ static uint64_t operation_hash(uint64_t kind, struct slice key, struct slice val
 
 // Puts that never end keep the names that they had before expiry.
 static uint64_t mutation_kind_hash(const struct command_mutation *self) {
+    if (has_meta(self)) {
+        return hash64(command_meta_store(&self->meta, (uint8_t[COMMAND_META_SIZE_MAX]){0}), 0);
+    }
     const struct command_expiry expiry = self->expiry;
     if (expiry.kind == COMMAND_EXPIRES_NEVER || expiry.kind == COMMAND_EXPIRES_BY_DEFAULT) {
         return (uint64_t)self->kind;

@@ -246,7 +246,7 @@ enum status command_read_row_decode(struct codec_reader *r, struct command_row *
     if (row.type >= COMMAND_MERGE_TYPE_COUNT) { codec_fail(r); }
     row.version.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.version);
-    row.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);
+    row.value = codec_get_slice(r, COMMAND_RECORD_VALUE_SIZE_MAX);
     if ((first & ROW_HAS_META) != 0) { row.meta = get_meta(r); }
     if (!row.found && row.value.size > 0) { codec_fail(r); }
     if (r->status == STATUS_OK) { *out = row; }
@@ -300,7 +300,7 @@ enum status command_scan_row_decode(struct codec_reader *r, struct command_row *
     row.key = command__get_key(r);
     row.version.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.version);
-    row.value = codec_get_slice(r, SHARD_VALUE_SIZE_MAX);
+    row.value = codec_get_slice(r, COMMAND_RECORD_VALUE_SIZE_MAX);
     if ((first & ROW_HAS_META) != 0) { row.meta = get_meta(r); }
     if (r->status == STATUS_OK) { *out_row = row; }
     return r->status;

@@ -147,7 +147,8 @@ static void set_resume(struct page *self, struct slice key) {
 static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct page *self = ctx;
     const struct slice value = self->scan->keys_only ? SLICE_EMPTY : version->value;
-    const struct slice meta = self->scan->keys_only ? SLICE_EMPTY : version->meta;
+    const struct slice meta =
+        self->scan->keys_only && !shard_key_has_record(key) ? SLICE_EMPTY : version->meta;
     const size_t size = self->w.buf->size + key.size + value.size + meta.size + ROW_OVERHEAD;
     if (self->rows == self->scan->row_limit || (self->rows > 0 && size > COMMAND_SCAN_BYTES_MAX)) {
         // Forward the next page begins with this row; backwards it ends before the last one given.

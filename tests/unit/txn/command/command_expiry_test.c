@@ -50,7 +50,8 @@ static struct codec_reader reader(void) {
 // A put of "a", and with `count` 2 a delete of "b" behind it.
 static struct slice encode(struct command_expiry expiry, uint32_t count) {
     const struct command_mutation mutations[] = {
-        {COMMAND_PUT, KEY("a"), SLICE_LITERAL("v"), expiry}, {COMMAND_DELETE, .key = KEY("b")}};
+        {COMMAND_PUT, KEY("a"), SLICE_LITERAL("v"), .expiry = expiry},
+        {COMMAND_DELETE, .key = KEY("b")}};
     struct codec_writer w = writer(&bytes);
     command_commit_encode(
         &w, &(struct command_commit){{{1}}, .mutation_count = count, .mutations = mutations});
