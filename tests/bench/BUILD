@@ -172,6 +172,7 @@ cluster_test(
         "compare_txn.py",
         "datasets.py",
         "fetch_etcd",
+        "private_apt.bash",
         "loads.py",
         "measure.py",
         "peers.py",

@@ -12,6 +12,7 @@ filegroup(
         exclude = ["*_test.py"],
     ) + [
         "//tests/bench:fetch_etcd",
+        "//tests/bench:private_apt.bash",
         "//txn/etcd:etcd.proto",
     ],
 )
