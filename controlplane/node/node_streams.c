@@ -84,6 +84,7 @@ void node_core__sources_create(struct node_core *self) {
         .table = self->table,
         .apply = self->apply,
         .limits = self->config.changes,
+        .hlc = &self->hlc,
     });
     self->dispatch = dispatch_create(&(struct dispatch_config){
         .env = &self->streams_env,
@@ -119,6 +120,7 @@ void node_core__streams_init(struct node_core *self) {
         .map = catalog_shard_map(self->catalog),
         .prefetched.capacity = pages_size - pages_size / 4,
         .urgent.capacity = pages_size / 4,
+        .gateway = self->gateway,
     };
     self->subscriptions = (struct subscriptions){
         .env = &self->streams_env,
@@ -128,6 +130,7 @@ void node_core__streams_init(struct node_core *self) {
         .self = self->config.self.id,
         .settings = topic_settings,
         .ctx = self,
+        .gateway = self->gateway,
     };
     node_core__purge_init(self);
     node_core__reopen_init(self);

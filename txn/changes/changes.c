@@ -80,15 +80,36 @@ static void on_version(void *ctx, struct shard_id id, struct slice key, struct h
         trim_notes(shard);
     }
     if (expires.v != 0) { changes__cache_add_expiry(shard, (struct command_place){expires, key}); }
-    if (shard->awaited && !shard->urgent) {
+    if (shard->awaited && shard->on_demand) {
+        timer_by(self->config.timers, &shard->timer, TIMER_AT_ONCE);
+    } else if (shard->awaited && !shard->urgent) {
         shard->urgent = true;
         timer_by(self->config.timers, &shard->timer, env_now(self->config.env) + POLL_NS / 2);
+    }
+}
+
+static struct hlc_ts latest_of(const struct changes_shard *shard) {
+    return shard->notes.count > 0 ? changes_set_last(&shard->notes).ts : shard->floor;
+}
+
+// A leader closes nothing above its clock. If the clock refuses to follow, the feed's renewal
+// decides, as for any call of a peer.
+static void note_demand(struct changes_shard *shard, struct hlc_ts need) {
+    const struct changes_config *config = &shard->changes->config;
+    shard->on_demand = true;
+    if (hlc_observe(config->hlc, need, env_wall_us(config->env)) == STATUS_OK) {
+        shard->demanded = hlc_larger(shard->demanded, need);
     }
 }
 
 // Follows the replica's closed timestamp. Returns whether it knows a leader.
 static bool follow(struct changes_shard *shard, struct replica *replica) {
     struct replica_frontiers frontiers;
+    if (shard->on_demand &&
+        hlc_before(shard->closed, hlc_larger(shard->demanded, latest_of(shard)))) {
+        (void)!replica_read_begin(replica, &(struct replica_read){0});  // renews the ceiling
+        shard->urgent = true;
+    }
     // Has a leader close what it can, which also keeps the shard from going idle.
     if (shard->urgent) { (void)!replica_read_closed(replica, &(struct replica_read){0}); }
     replica_frontiers(replica, &frontiers);
@@ -119,11 +140,10 @@ static uint64_t tend(struct changes_reader *reader, bool led, uint64_t now_ns) {
     }
     if (reader->waits) {
         shard->awaited = true;
-        const struct hlc_ts latest =
-            shard->notes.count > 0 ? changes_set_last(&shard->notes).ts : shard->floor;
+        const struct hlc_ts latest = latest_of(shard);
         shard->urgent =
             shard->urgent || hlc_before(shard->closed, hlc_larger(latest, reader->request.need));
-        return shard->urgent ? now_ns + POLL_NS : due_ns;
+        return shard->urgent ? now_ns + (shard->on_demand ? POLL_NS / 2 : POLL_NS) : due_ns;
     }
     const uint64_t end_ns = reader->asked_ns + lifetime_ns(reader);
     if (now_ns < end_ns) { return end_ns; }
@@ -220,6 +240,7 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
             &(struct command_changes){request.feed, request.number, .next = {.ts = shard->floor}});
         return STATUS_OK;
     }
+    if (request.on_demand && !MUTANT(WATCH_DEMAND_IGNORED)) { note_demand(shard, request.need); }
     struct changes_reader *reader = reader_for(shard, from, request.feed);
     if (request.number <= reader->request.number) {
         reader->request.need = hlc_larger(reader->request.need, request.need);

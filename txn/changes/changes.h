@@ -26,6 +26,7 @@ struct changes_config {
     struct replica_table *table;
     struct apply *apply;
     struct changes_limits limits;
+    struct hlc_clock *hlc;
 };
 
 struct changes *changes_create(const struct changes_config *config);

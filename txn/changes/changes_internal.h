@@ -20,8 +20,10 @@ struct changes_shard {
     struct hlc_ts floor;
     struct hlc_ts first_floor;
     struct hlc_ts closed;
-    bool urgent;   // a reader waits for `closed` to move
-    bool awaited;  // some reader waits
+    bool urgent;             // a reader waits for `closed` to move
+    bool awaited;            // some reader waits
+    bool on_demand;          // a reader has asked for that
+    struct hlc_ts demanded;  // the highest need of such readers
     struct changes_reader *readers;
     struct changes_entry *entries;
     uint64_t asked_ns;

@@ -3,7 +3,7 @@
 
 #include "txn/command/command_internal.h"
 
-enum { WATCH_OLD_VALUES = 1, WATCH_EXPIRATIONS = 2, WATCH_MODE_SHIFT = 2 };
+enum { WATCH_OLD_VALUES = 1, WATCH_EXPIRATIONS = 2, WATCH_MODE_SHIFT = 2, WATCH_ON_DEMAND = 0x80 };
 enum { PAGE_HAS_GAP = 0x40, PAGE_HAS_EXPIRY = 0x80 };
 
 int command_place_compare(struct command_place a, struct command_place b) {
@@ -33,6 +33,7 @@ void command_watch_encode(struct codec_writer *w, const struct command_watch *se
     codec_put_u32(w, self->page_size);
     codec_put_u8(w, (uint8_t)((self->old_values ? WATCH_OLD_VALUES : 0U) |
                               (self->expirations ? WATCH_EXPIRATIONS : 0U) |
+                              (self->on_demand ? WATCH_ON_DEMAND : 0U) |
                               self->mode << WATCH_MODE_SHIFT));
 }
 
@@ -50,7 +51,8 @@ enum status command_watch_decode(struct slice encoded, struct command_watch *out
     const uint8_t flags = codec_get_u8(&r);
     out->old_values = (flags & WATCH_OLD_VALUES) != 0;
     out->expirations = (flags & WATCH_EXPIRATIONS) != 0;
-    out->mode = (enum command_watch_mode)(flags >> WATCH_MODE_SHIFT);
+    out->on_demand = (flags & WATCH_ON_DEMAND) != 0;
+    out->mode = (enum command_watch_mode)((flags & ~WATCH_ON_DEMAND) >> WATCH_MODE_SHIFT);
     if (out->mode >= COMMAND_WATCH_MODE_COUNT || out->number == 0 ||
         out->shard.v <= SHARD_CATALOG.v || out->page_size > COMMAND_WATCH_PAGE_SIZE ||
         slice_compare(out->start, out->end) >= 0) {

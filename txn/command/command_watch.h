@@ -46,6 +46,7 @@ struct command_watch {
     bool old_values;
     bool expirations;  // needs CLUSTER_VERSION_WATCH_EXPIRY
     enum command_watch_mode mode;
+    bool on_demand;  // a leader closes `need` at once; needs CLUSTER_VERSION_WATCH_DEMAND
 };
 void command_watch_encode(struct codec_writer *w, const struct command_watch *self);
 NODISCARD enum status command_watch_decode(struct slice encoded, struct command_watch *out);

@@ -7,6 +7,7 @@ lightcone_cc_library(
         "watch.c",
         "watch_feed.c",
         "watch_internal.h",
+        "watch_strict.c",
     ],
     hdrs = ["watch.h"],
     visibility = ["//visibility:public"],
@@ -15,6 +16,7 @@ lightcone_cc_library(
         "//dataplane/base:fair_pool",
         "//dataplane/shard",
         "//txn/command",
+        "//txn/gateway",
         "//txn/router",
     ],
 )

@@ -12,11 +12,16 @@ enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000, EXPIRY
 #define RETRY_NS   UINT64_C(500000000)
 
 static void choose_origin(struct watch *self) {
-    struct hlc_ts origin = self->clock;
+    const bool takes_floor = self->strict.keyspace != 0 && !MUTANT(WATCH_STARTS_AT_CLOCK);
+    struct hlc_ts origin = takes_floor ? (struct hlc_ts){1} : self->clock;
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
         origin = hlc_larger(origin, feed->after);
     }
     if (hlc_equal(origin, HLC_MAX)) { return; }
+    if (takes_floor) {
+        origin = watch__take_floor(self, origin);
+        if (origin.v == 0) { return; }
+    }
     for (struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
         watch__feed_move(feed, (struct command_place){.ts = origin});
     }
@@ -115,6 +120,7 @@ static void on_timer(void *ctx) {
     const uint64_t now_ns = env_now(self->table->env);
     follow_clock(self);
     find_origin(self, now_ns);
+    watch__publish(self);
     if (!MUTANT(EXPIRY_NOT_AWAITED)) { await_expiries(self, now_ns); }
     if (now_ns >= self->tick_ns) {
         self->need = hlc_larger(self->need, self->clock);
@@ -132,9 +138,30 @@ struct hlc_ts watch_origin(const struct watch *self) {
     return self->phase == WATCH_OPEN ? self->origin : HLC_ZERO;
 }
 
+struct watch_feed *watch__first_feed(const struct watch *self) {
+    struct watch_feed *first = (struct watch_feed *)heap_peek(&self->order);
+    if (!self->config.on_demand || MUTANT(WATCH_KEYS_UNORDERED)) { return first; }
+    struct watch_feed *feed = self->feeds;
+    while (feed->order.key != first->order.key) {
+        feed = feed->next;
+    }
+    return feed;
+}
+
+void watch_demand(struct watch *self, struct hlc_ts timestamp) {
+    if (!hlc_before(self->latest, timestamp)) { return; }
+    self->latest = timestamp;
+    self->need = hlc_larger(self->need, timestamp);
+    timer_by(self->table->timers, &self->timer, TIMER_AT_ONCE);
+}
+
+struct command_gap watch_first_restore(const struct watch *self) {
+    return self->first_restore;
+}
+
 size_t watch_pending_size(const struct watch *self) {
     if (self->urgent != NULL) { return 0; }
-    return self->size + ((const struct watch_feed *)heap_peek(&self->order))->dropped_size;
+    return self->size + watch__first_feed(self)->dropped_size;
 }
 
 bool watch_next(struct watch *self, struct command_change *out) {
@@ -143,13 +170,14 @@ bool watch_next(struct watch *self, struct command_change *out) {
         timer_by(self->table->timers, &self->timer, TIMER_AT_ONCE);
     }
     do {
-        struct watch_feed *feed = (struct watch_feed *)heap_peek(&self->order);
+        struct watch_feed *feed = watch__first_feed(self);
         // Among equals the urgent page goes first, since the others may be waiting for its memory.
         if (self->urgent != NULL && self->urgent->has_head &&
             self->urgent->order.key == feed->order.key) {
             feed = self->urgent;
         }
         if (self->phase != WATCH_OPEN || !feed->has_head) { return false; }
+        if (hlc_before(self->strict.published, feed->head.now.version)) { return false; }
         *out = feed->head;
         self->offer = WATCH_NOT_OFFERED;
         watch__feed_step(feed);
@@ -178,7 +206,8 @@ bool watch_is_stalled(const struct watch *self) {
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
         if (feed->page == NULL && now_ns - feed->good_ns > STALLED_NS) { return true; }
     }
-    return false;
+    return self->strict.waiting_since_ns != 0 &&
+           now_ns - self->strict.waiting_since_ns > STALLED_NS;
 }
 
 struct watch *watch_open(struct watches *table, const struct watch_config *config) {
@@ -186,6 +215,8 @@ struct watch *watch_open(struct watches *table, const struct watch_config *confi
     struct watch *self = mem_alloc(sizeof(*self));
     *self = (struct watch){table, *config, .phase = from_now ? WATCH_NOTING : WATCH_OPEN,
                            .origin = config->after, .timer = {.fire = on_timer, .ctx = self}};
+    if (config->on_demand) { self->tick_ns = env_now(table->env) + RETRY_NS; }
+    watch__strict_init(self, config->start);
     heap_init(&self->order);
     buf_init(&self->message, MESSAGE_SIZE_MAX);
     self->feeds =
@@ -195,6 +226,7 @@ struct watch *watch_open(struct watches *table, const struct watch_config *confi
 }
 
 void watch_close(struct watch *self) {
+    gateway_tick_cancel(&self->strict.tick);
     destroy_feeds(self);
     timer_stop(self->table->timers, &self->timer);
     heap_deinit(&self->order);

@@ -2,7 +2,7 @@
 // watch.h - the changes of a range at a gateway, over all its shards, in the order of their
 // commits.
 // Invariants: each version above the start comes once; a shard is asked again when its page has
-//             been taken.
+//             been taken. In a strict keyspace, only published changes can be taken.
 // Ownership:  the table owns its watches until they are closed.
 // Thread:     the shard loop.
 // See:        txn/watch/README.md; docs/internals/protocols/watch.md
@@ -12,6 +12,7 @@
 #include "txn/command/command_watch.h"
 #include "txn/router/router.h"
 
+struct gateway;
 struct watch;
 
 // The watches of a node.
@@ -26,6 +27,7 @@ struct watches {
     // needs next, so it always drains.
     struct fair_pool prefetched;
     struct fair_pool urgent;
+    struct gateway *gateway;  // for strict keyspaces
     // Private; zero at first.
     struct watch_feed *feeds;
 };
@@ -46,6 +48,9 @@ struct watch_config {
     bool expirations;  // needs CLUSTER_VERSION_WATCH_EXPIRY
     bool progress;     // includes the changes of a home's progress key
     uint64_t owner;    // in the pools
+    // Fetches from leaders, which answer without delay. The changes of one timestamp come in
+    // key order.
+    bool on_demand;
 };
 struct watch *watch_open(struct watches *table, const struct watch_config *config);
 void watch_close(struct watch *self);
@@ -59,6 +64,11 @@ size_t watch_pending_size(const struct watch *self);
 bool watch_next(struct watch *self, struct command_change *out);
 // Returns the timestamp up to which all changes have been taken; zero without an origin.
 struct hlc_ts watch_resolved(const struct watch *self);
+// Has all shards close a timestamp, which must be published if the keyspace is strict.
+void watch_demand(struct watch *self, struct hlc_ts timestamp);
+// Returns the interval of the first known restore that ends after the origin, or zeros. It is known
+// before the watch passes its start. It ends at HLC_MAX if the restore was still running then.
+struct command_gap watch_first_restore(const struct watch *self);
 // Returns watch_resolved or, if that may lie within a restore, a timestamp before the restore. The
 // result can decrease while shards are being fenced or reopened; earlier results stay valid.
 struct hlc_ts watch_snapshot(const struct watch *self);

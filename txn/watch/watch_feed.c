@@ -16,6 +16,7 @@ enum {
     RENEWAL_NS = 2000000000,
     WATCH_SHARE_DIVISOR = 2,  // of the pool, for the pages of one watch
 };
+#define LEADER_RETRY_NS UINT64_C(5000000000)
 
 static struct command_place place_of(const struct watch_feed *feed) {
     return (struct command_place){feed->after, bytes_slice(feed->after_key)};
@@ -50,7 +51,7 @@ static bool reserve(struct watch_feed *feed) {
         reserve_in(feed, &watch->table->prefetched, feed->dropped_size)) {
         return true;
     }
-    if (heap_peek(&watch->order) != &feed->order || watch->urgent != NULL ||
+    if (watch__first_feed(watch) != feed || watch->urgent != NULL ||
         MUTANT(WATCH_WAITS_FOR_PREFETCH)) {
         return false;
     }
@@ -149,6 +150,11 @@ static void note_gap(struct watch_feed *feed, const struct command_changes *page
         return;
     }
     feed->gap = page->gap;
+    if (hlc_before(watch->origin, page->gap.before) &&
+        (watch->first_restore.before.v == 0 ||
+         hlc_before(page->gap.after, watch->first_restore.after))) {
+        watch->first_restore = page->gap;
+    }
     if (watch->phase == WATCH_CLOSING && command_gap_contains(page->gap, watch->readable)) {
         watch->readable = page->gap.after;
     }
@@ -216,11 +222,27 @@ static void cut(struct watch_feed *feed, const struct shard_descriptor *shard) {
     feed->next = rest;
     bytes_unref(feed->end);
     feed->end = bytes_ref(shard->end);
+    feed->leader_term = 0;
     feed->first_number = feed->number + 1;
     feed->ask_ns = 0;
 }
 
+// A follower learns of commits and closed timestamps only with the next entry or heartbeat.
+static bool should_try_leader(const struct watch_feed *feed, const struct shard_descriptor *shard,
+                              uint64_t now_ns) {
+    return feed->watch->config.on_demand && !MUTANT(WATCH_STAYS_WITH_FOLLOWER) &&
+           shard_descriptor_replica(shard, shard->leader) != NULL &&
+           (feed->leader_term != shard->term || (!node_id_equal(feed->node, shard->leader) &&
+                                                 now_ns > feed->chosen_ns + LEADER_RETRY_NS));
+}
+
 static void choose(struct watch_feed *feed, const struct shard_descriptor *shard, uint64_t now_ns) {
+    if (should_try_leader(feed, shard, now_ns)) {
+        feed->node = shard->leader;
+        feed->leader_term = shard->term;
+        feed->chosen_ns = now_ns;
+        feed->refused = false;
+    }
     const struct shard_replica *present = shard_descriptor_replica(shard, feed->node);
     const bool useless = feed->refused || (now_ns > feed->good_ns + SWITCH_NS &&
                                            now_ns > feed->chosen_ns + SWITCH_NS);
@@ -235,6 +257,8 @@ static void ask(struct watch_feed *feed, struct shard_id shard, struct node_id n
                 enum command_watch_mode mode) {
     struct watch *watch = feed->watch;
     feed->need = lacks(feed, watch->need) ? watch->need : HLC_ZERO;
+    const bool on_demand = watch->config.on_demand && mode == COMMAND_WATCH_FETCH &&
+                           env_has_version(watch->table->env, CLUSTER_VERSION_WATCH_DEMAND);
     struct codec_writer w = codec_rewrite(&watch->message);
     command_watch_encode(&w, &(struct command_watch){
                                  .feed = feed->id,
@@ -248,6 +272,7 @@ static void ask(struct watch_feed *feed, struct shard_id shard, struct node_id n
                                  .old_values = watch->config.old_values,
                                  .expirations = watch->config.expirations,
                                  .mode = mode,
+                                 .on_demand = on_demand,
                              });
     if (w.status == STATUS_OK) {
         env_send(watch->table->env, node, PEER_WATCH, buf_slice(&watch->message));

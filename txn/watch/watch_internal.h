@@ -7,6 +7,7 @@
 #pragma once
 
 #include "dataplane/base/tables.h"
+#include "txn/gateway/gateway_strict.h"
 #include "txn/watch/watch.h"
 
 struct watch_feed {
@@ -35,6 +36,7 @@ struct watch_feed {
     uint64_t ask_ns;            // when the next request is due
     uint64_t good_ns;           // of the latest answer that was of use
     uint64_t chosen_ns;         // of the node
+    uint64_t leader_term;       // of the leader that it chose last
     bool refused;               // by the node
     bool too_old;               // its place lies below the shard's frontier
     bool scanning;              // the node has closed more than its place, but has to scan first
@@ -44,6 +46,15 @@ struct watch_feed {
     struct router_call renewal;
     uint64_t renew_ns;  // none begins earlier; UINT64_MAX = one is under way
     UT_hash_handle hh;
+};
+
+struct watch_strict {
+    uint32_t keyspace;          // 0 = it is not strict
+    struct hlc_ts published;    // later changes must wait
+    struct hlc_ts floor;        // for the origin; zero = none yet
+    uint64_t waiting_since_ns;  // for the first shard; 0 = not waiting
+    uint64_t retry_ns;
+    struct gateway_tick tick;
 };
 
 struct watch {
@@ -60,13 +71,26 @@ struct watch {
     struct hlc_ts origin;
     struct hlc_ts readable;  // WATCH_CLOSING: the origin, or the start of a restore that spans it
     struct hlc_ts need;      // all shards are to close this
-    struct hlc_ts latest;    // the part of `need` that comes from pages
+    struct hlc_ts latest;    // the part of `need` that comes from pages and demands
     struct hlc_ts clock;     // this node's, at the last timer
     uint64_t tick_ns;        // when that is raised to the present
     uint64_t retry_ns;       // no origin is chosen earlier
     struct timer timer;
     struct buf message;
+    struct command_gap first_restore;
+    struct watch_strict strict;
 };
+
+// watch.c
+// Returns the feed whose change has to come next.
+struct watch_feed *watch__first_feed(const struct watch *self);
+
+// watch_strict.c
+void watch__strict_init(struct watch *self, struct slice start);
+// Returns a floor, or zero while it waits for one. The watch's timer fires when the wait ends.
+struct hlc_ts watch__take_floor(struct watch *self, struct hlc_ts at_least);
+// Raises `published` toward `latest`.
+void watch__publish(struct watch *self);
 
 // watch_feed.c
 struct watch_feed *watch__feed_create(struct watch *watch, struct slice start, struct slice end,

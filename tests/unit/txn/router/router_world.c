@@ -245,9 +245,9 @@ static void create_router(struct world_node *node) {
     node->router = router_create(&config);
     node->subscriptions =
         (struct subscriptions){&node->env, &node->timers,  node->router, node->map,
-                               node->id,   topic_settings, node->world,  NULL};
+                               node->id,   topic_settings, node->world,  .gateway = NULL};
     node->changes = changes_create(&(struct changes_config){
-        &node->env, &node->timers, node->table, node->apply, {8000, 4, 1000}});
+        &node->env, &node->timers, node->table, node->apply, {8000, 4, 1000}, &node->hlc});
     node->watches = (struct watches){node->id,
                                      &node->env,
                                      &node->timers,
