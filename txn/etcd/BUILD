@@ -58,3 +58,29 @@ lightcone_cc_library(
         "//txn/router",
     ],
 )
+
+lightcone_cc_library(
+    name = "watch",
+    srcs = [
+        "etcd_cursor.c",
+        "etcd_hub.c",
+        "etcd_source.c",
+        "etcd_wait.c",
+        "etcd_watch.c",
+    ],
+    hdrs = [
+        "etcd_cursor.h",
+        "etcd_source.h",
+        "etcd_wait.h",
+        "etcd_watch.h",
+    ],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":call",
+        ":etcd",
+        "//dataplane/base",
+        "//deploy/bazel/sys:uthash",
+        "//txn/gateway",
+        "//txn/watch",
+    ],
+)
