@@ -31,7 +31,7 @@ static void log_fence(const Lightcone__V1__KeyspaceFenceRequest *request,
         step = aborted ? "aborted" : "finished";
     }
     // A restore also fences its own staging keyspace.
-    if (step == NULL || request->restore == request->keyspace_id) { return; }
+    if (step == NULL || request->restore == shard_restore_id(request->keyspace_id)) { return; }
     LOG_INFO("keyspace.restore", LOG_U64("keyspace", request->keyspace_id), LOG_STR("step", step));
 }
 
@@ -97,7 +97,7 @@ static const char *retirement_of(const struct admin_method *method) {
 }
 
 static bool changes_fence(const Lightcone__V1__KeyspaceFenceRequest *request) {
-    return request->restore != request->keyspace_id &&
+    return request->restore != shard_restore_id(request->keyspace_id) &&
            (request->action == LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FENCE ||
             request->action == LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_FINISH ||
             request->action == LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_ABORT);

@@ -101,6 +101,8 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->ttl_ms = keyspace->ttl_ms;
     out->named_at = keyspace->named_at.v;
     out->previously_named_at = keyspace->previously_named_at.v;
+    out->strict = shard_is_strict(keyspace->id);
+    out->etcd = shard_has_records(keyspace->id);
     if (!shard_is_home(keyspace->id)) { return out; }
     out->home = ADMIN_NEW(call, home);
     out->home->keyspace = admin__base_name(call, keyspace);

@@ -16,6 +16,7 @@ static Lightcone__V1__Grant *grant_of(struct admin_call *call, const struct cata
     out->role = (Lightcone__V1__Role)grant->role;
     out->keyspace_id = grant->keyspace;
     if (keyspace != NULL) {
+        if (shard_is_strict(keyspace->id)) { out->keyspace_id = keyspace->id; }
         out->keyspace = admin__base_name(call, keyspace);
         out->keyspace_deleted = catalog_keyspace_is_deleted(keyspace);
     } else if (grant->keyspace == CATALOG_ALL_KEYSPACES && grant->role <= CATALOG_ROLE_WRITER) {

@@ -201,6 +201,8 @@ static void create(struct admin_call *call) {
     struct catalog_create_keyspace command = {.replicas = request->replicas,
                                               .shard_count = request->shard_count,
                                               .ttl_ms = request->ttl_ms};
+    if (request->strict) { command.mode = SHARD_STRICT_TAG; }
+    if (request->etcd) { command.mode = SHARD_RECORD_TAG; }
     struct slice name = slice_from_string(request->name);
     if (name.size >= sizeof(command.name)) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "name", "the name is longer than 63 bytes");

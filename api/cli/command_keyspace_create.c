@@ -158,6 +158,7 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
     if (cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "keyspace %s, id %" PRIu32 ", %" PRIu32 " replica%s\n",
                       keyspace->name, keyspace->id, keyspace->replicas, plural(keyspace->replicas));
+        if (keyspace->strict) { (void)fprintf(cli->out, "mode %s\n", policy_mode(keyspace)); }
         if (with_policy) { policy_print(cli, keyspace->policy); }
         if (keyspace->ttl_ms != 0) {
             char ttl[TEXT_SIZE];
@@ -187,6 +188,11 @@ static enum status check_version(const struct session *session,
     if (request->everywhere && session->cluster_version < CLUSTER_VERSION_HOMES) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "--everywhere requires cluster version 11: run `lightcone cluster upgrade`");
+    }
+    if ((request->strict || request->etcd) && session->cluster_version < CLUSTER_VERSION_STRICT) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "--%s requires cluster version 12: run `lightcone cluster upgrade`",
+                       request->etcd ? "etcd" : "strict");
     }
     if (request->ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) {
         return STATUS_OK;
@@ -221,6 +227,8 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     request.splits = splits;
     request.n_splits = cuts->count;
     request.ttl_ms = ttl_ms;
+    request.strict = args_flag(&cli->args, "strict");
+    request.etcd = args_flag(&cli->args, "etcd");
     request.everywhere = args_flag(&cli->args, "everywhere");
     if (args_has(&cli->args, "homes")) { request.homes = (char *)args_text(&cli->args, "homes"); }
     Lightcone__V1__Policy policy;
@@ -273,6 +281,12 @@ static const struct args_option create_options[] = {
          "number of replicas per shard; must be odd (default 3, or 1 with fewer than three nodes)",
      .number_min = 1,
      .number_max = 7},
+    {.name = "strict",
+     .kind = ARGS_FLAG,
+     .help = "make the keyspace strictly serializable, at the cost of extra round trips"},
+    {.name = "etcd",
+     .kind = ARGS_FLAG,
+     .help = "create a record keyspace, which can serve the etcd API; implies --strict"},
     {.name = "everywhere",
      .kind = ARGS_FLAG,
      .help = "create an active-active keyspace, in which each region commits to its own home"},
@@ -310,13 +324,14 @@ const struct cli_command commands_keyspace_create = {
         "NAME may contain lowercase letters, digits, '_' and '-'. Shards are placed on live nodes "
         "and spread across regions. If your keys share a prefix, such as user/, use --sample or "
         "--split-at to spread them over the initial shards. A placement policy applies from the "
-        "first write.",
+        "first write. --strict and --etcd cannot be changed later, and exclude --everywhere.",
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"
         "  lightcone keyspace create sessions --ttl 30m\n"
         "  lightcone keyspace create orders --regions eu-west --survive zone --wait\n"
         "  lightcone keyspace create carts --everywhere\n"
+        "  lightcone keyspace create ledger --strict\n"
         "  apt-cache dumpavail | lightcone keyspace create packages --shards 8 --sample -\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -3,6 +3,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/homes.h"
+#include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
@@ -17,26 +18,33 @@ static bool has_ttl(const Lightcone__V1__KeyspaceListResponse *list) {
     return false;
 }
 
+static bool has_mode(const Lightcone__V1__KeyspaceListResponse *list) {
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        if (list->keyspaces[i]->strict) { return true; }
+    }
+    return false;
+}
+
 static enum cli_exit run_list(struct cli *cli) {
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    static const struct table_column columns[] = {{.title = "ID", .right = true},
-                                                  {.title = "NAME", .elastic = true},
-                                                  {.title = "REPLICAS", .right = true},
-                                                  {.title = "DELETED"},
-                                                  {.title = "BY"},
-                                                  {.title = "ERASED IN", .right = true}};
-    static const struct table_column with_ttl[] = {{.title = "ID", .right = true},
-                                                   {.title = "NAME", .elastic = true},
-                                                   {.title = "REPLICAS", .right = true},
-                                                   {.title = "TTL", .right = true}};
+    struct table_column columns[] = {{.title = "ID", .right = true},
+                                     {.title = "NAME", .elastic = true},
+                                     {.title = "REPLICAS", .right = true},
+                                     {.title = "DELETED"},
+                                     {.title = "BY"},
+                                     {.title = "ERASED IN", .right = true}};
     request.deleted = args_flag(&cli->args, "deleted");
     const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, &request, NULL);
     if (list == NULL) { return cli->failure; }
     json_t *keyspaces = json_array();
     const bool ttls = !request.deleted && !cli->quiet && has_ttl(list);
+    const bool modes = !request.deleted && !cli->quiet && has_mode(list);
+    uint32_t count = request.deleted ? 6 : 3;
+    if (ttls) { columns[count++] = (struct table_column){.title = "TTL", .right = true}; }
+    if (modes) { columns[count++] = (struct table_column){.title = "MODE"}; }
     char text[TEXT_SIZE];
     struct table table;
-    table_init(&table, ttls ? with_ttl : columns, request.deleted ? 6 : ttls ? 4 : 3);
+    table_init(&table, columns, count);
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
         // A node of a former release lists the others.
@@ -47,6 +55,7 @@ static enum cli_exit run_list(struct cli *cli) {
         table_cell(&table, "%" PRIu32,
                    keyspace->policy != NULL ? keyspace->policy->voters : keyspace->replicas);
         if (ttls) { table_cell(&table, "%s", lifetime_format_ttl(keyspace->ttl_ms, text)); }
+        if (modes) { table_cell(&table, "%s", policy_mode(keyspace)); }
         if (!request.deleted) { continue; }
         table_cell(&table, "%s", text_format_timestamp(keyspace->deletion->since, text));
         table_cell(&table, "%s", keyspace->deletion->by);

@@ -73,6 +73,7 @@ static void print_text(struct cli *cli, const struct overview *self) {
     const Lightcone__V1__Keyspace *keyspace = self->keyspace;
     char text[TEXT_SIZE];
     (void)fprintf(cli->out, "keyspace   %s, id %" PRIu32 "\n", keyspace->name, keyspace->id);
+    if (keyspace->strict) { (void)fprintf(cli->out, "mode       %s\n", policy_mode(keyspace)); }
     (void)fprintf(cli->out, "shards     %" PRIu64 "\n", self->totals.shards);
     (void)fprintf(cli->out, "size       %s\n", text_format_mib(self->totals.size_mib, text));
     (void)fprintf(cli->out, "retention  %s\n", text_format_retention(keyspace->retention_ms, text));

@@ -76,3 +76,8 @@ void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy) {
     }
     (void)fputc('\n', cli->out);
 }
+
+const char *policy_mode(const Lightcone__V1__Keyspace *keyspace) {
+    if (keyspace->etcd) { return "etcd"; }
+    return keyspace->strict ? "strict" : "-";
+}

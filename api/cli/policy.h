@@ -56,3 +56,5 @@ enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keys
                                       const struct wait *limit);
 // Prints the policy and ends the line.
 void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy);
+// Returns "etcd", "strict" or "-".
+const char *policy_mode(const Lightcone__V1__Keyspace *keyspace);

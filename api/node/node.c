@@ -506,6 +506,11 @@ void node_set_rpc_address(struct node *self, const char *address) {
     copy_text(self->self.rpc_address, sizeof(self->self.rpc_address), address);
 }
 
+void node_set_service_address(struct node *self, uint32_t service, const char *address) {
+    ASSERT(service < CATALOG_SERVICES_MAX);
+    copy_text(self->self.services[service], sizeof(self->self.services[service]), address);
+}
+
 static void doubt_address(const struct node *self, const char *setting, const char *address) {
     const char *why = node_address_doubt(address, self->options.join, self->options.join_count);
     if (why == NULL) { return; }

@@ -68,6 +68,8 @@ NODISCARD enum status node_create(const struct node_options *options, struct nod
 bool node_stored_cluster(const struct node *self, struct join_cluster *out);
 // What clients dial, told to the catalogue. Before node_start.
 void node_set_rpc_address(struct node *self, const char *address);
+// Likewise for one of catalog_node.services. The address must be host:port.
+void node_set_service_address(struct node *self, uint32_t service, const char *address);
 // Starts the core when there is an identity, and runs the shard loop on its thread.
 NODISCARD enum status node_start(struct node *self, struct err *err);
 // Gives leaderships away, stops threads in order, flushes nothing: the log holds everything.

@@ -82,3 +82,4 @@ struct proto_snapshot_fields {
 #define PROTO_SNAPSHOT_OF_KEYS  ((struct proto_snapshot_fields){4, 5, 6, 7, 8})
 #define PROTO_SNAPSHOT_OF_RANGE ((struct proto_snapshot_fields){9, 10, 11, 12, 13})
 enum { PROTO_IGNORE_FENCE = 15 };  // in both
+enum { PROTO_RAW = 21 };           // in reads, scans, watches and commits

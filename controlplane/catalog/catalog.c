@@ -142,6 +142,13 @@ bool catalog_node_takes_name(const struct catalog_node *self, const char *certif
     return is_open && certificate[0] != '\0' && strcmp(self->certificate, certificate) != 0;
 }
 
+bool catalog_node_same_services(const struct catalog_node *a, const struct catalog_node *b) {
+    for (uint32_t i = 0; i < CATALOG_SERVICES_MAX; i++) {
+        if (strcmp(a->services[i], b->services[i]) != 0) { return false; }
+    }
+    return true;
+}
+
 enum status catalog__put_node(struct catalog *self, const struct catalog_node *node) {
     ASSERT(node->id.v != 0);
     uint32_t at = catalog_node_position(self, node->id.v);

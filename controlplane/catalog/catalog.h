@@ -22,6 +22,7 @@ enum {
     CATALOG_ADDRESS_SIZE_MAX = 256,  // of the array: an address has one byte less
     CATALOG_KEYSPACE_NAME_SIZE_MAX = 63,
     CATALOG_NODES_MAX = 64,
+    CATALOG_SERVICES_MAX = 2,
     CATALOG_KEYSPACES_MAX = 1024,
     CATALOG_TOPICS_MAX = COMMAND_TOPICS_MAX,  // of a keyspace
     CATALOG_ALL_TOPICS_MAX = 4096,            // so that the catalogue fits one message
@@ -92,9 +93,14 @@ struct catalog_node {
     // The node's name in its certificate, from cluster version 9 on; empty without TLS. The first
     // name that it registers stays, but "*" gives way to a name.
     char certificate[CATALOG_CERTIFICATE_SIZE];
+    // The rest needs CLUSTER_VERSION_RECORDS.
+    uint8_t slot_shift;  // see catalog_slot.h
+    // The host:port of further client services, which the API layer numbers; empty = not served.
+    char services[CATALOG_SERVICES_MAX][CATALOG_ADDRESS_SIZE_MAX];
 };
 // Tells whether registering with this name would change the record's.
 bool catalog_node_takes_name(const struct catalog_node *self, const char *certificate);
+bool catalog_node_same_services(const struct catalog_node *a, const struct catalog_node *b);
 
 // What hides a keyspace until it is restored or erased.
 struct catalog_deletion {
@@ -247,6 +253,7 @@ struct catalog_create_keyspace {
     uint32_t unfit_count;
     struct node_id unfit[CATALOG_NODES_MAX];  // get replicas only if no other node can
     char homes[CATALOG_REGIONS_SIZE];         // the regions of an active-active keyspace, or empty
+    uint8_t mode;  // 0, SHARD_STRICT_TAG or SHARD_RECORD_TAG; needs CLUSTER_VERSION_STRICT
 };
 // Intent: the members that a shard is to have. The shard's leader goes there step by step and
 // reports; until then no other intent is taken, but for the same one again.

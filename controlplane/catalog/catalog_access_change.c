@@ -100,7 +100,7 @@ static enum status add_grant(struct catalog *self, const struct catalog_grant *g
                              struct catalog_receipt *receipt, struct err *err) {
     struct catalog__access *access = &self->access;
     if (grant->keyspace != CATALOG_ALL_KEYSPACES &&
-        (shard_is_home(grant->keyspace) ||
+        (shard_keyspace_serial(grant->keyspace) != grant->keyspace ||
          catalog_keyspace_shown(self, catalog_siblings(self, grant->keyspace).keyspaces[0]) ==
              NULL)) {
         return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");

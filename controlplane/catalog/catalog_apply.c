@@ -5,6 +5,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -58,7 +59,7 @@ static bool catalog_node_same(const struct catalog_node *a, const struct catalog
            strcmp(a->rpc_address, b->rpc_address) == 0 && strcmp(a->region, b->region) == 0 &&
            strcmp(a->zone, b->zone) == 0 && a->latitude_microdegrees == b->latitude_microdegrees &&
            a->longitude_microdegrees == b->longitude_microdegrees && a->state == b->state &&
-           strcmp(a->certificate, b->certificate) == 0;
+           strcmp(a->certificate, b->certificate) == 0 && catalog_node_same_services(a, b);
 }
 
 static enum status catalog_apply_register(struct catalog *self,
@@ -67,6 +68,9 @@ static enum status catalog_apply_register(struct catalog *self,
     enum status st = catalog_register_node_check(command, err);
     if (st == STATUS_OK && command->node.certificate[0] != '\0') {
         st = catalog__check_version(self, CLUSTER_VERSION_9, "registering a node certificate", err);
+    }
+    if (st == STATUS_OK && catalog__has_services(&command->node)) {
+        st = catalog__check_version(self, CLUSTER_VERSION_RECORDS, "advertising a service", err);
     }
     if (st != STATUS_OK) { return st; }
     const struct catalog_node *known = catalog_node_by_incarnation(self, command->node.incarnation);
@@ -79,6 +83,7 @@ static enum status catalog_apply_register(struct catalog *self,
             return catalog_refuse_former(known->id, err);
         }
         node.id = known->id;
+        node.slot_shift = MUTANT(SLOT_FORGOTTEN) ? 0 : known->slot_shift;
         if (!catalog_node_takes_name(known, node.certificate)) {
             memcpy(node.certificate, known->certificate, sizeof(node.certificate));
         }
@@ -101,6 +106,7 @@ static enum status catalog_apply_register(struct catalog *self,
     if (node.id.v == 0) { node.id.v = self->next_node++; }
     self->version++;
     node.version = self->version;
+    catalog__assign_slot(self, &node);
     *out_id = node.id.v;
     st = catalog__put_node(self, &node);
     ASSERT(st == STATUS_OK);
@@ -131,6 +137,9 @@ static enum status catalog_apply_raise(struct catalog *self,
     }
     self->version++;
     self->cluster_version = command->cluster_version;
+    for (uint32_t i = 0; i < self->node_count && !MUTANT(SLOT_NOT_UPGRADED); i++) {
+        catalog__assign_slot(self, &self->nodes[i]);
+    }
     return STATUS_OK;
 }
 

@@ -18,6 +18,7 @@ enum {
     RESULT_DETAIL_SIZE_MAX = ERR_MESSAGE_SIZE,
     CREATE_TTL_MARK = 1,        // behind the splits: a default ttl follows
     CREATE_PLACEMENT_MARK = 2,  // instead: a default ttl or 0, a policy, unfit nodes, any homes
+    CREATE_MODE_MARK = 3,       // before either: the mode
 };
 
 // --- Encoding -----------------------------------------------------------------------------------
@@ -26,15 +27,21 @@ void catalog_register_node_encode(struct codec_writer *w,
                                   const struct catalog_register_node *self) {
     codec_put_u8(w, CATALOG_REGISTER_NODE);
     catalog__put_node_self(w, &self->node);
-    if (self->node.certificate[0] == '\0') { return; }
+    const bool serves = catalog__has_services(&self->node);
+    if (self->node.certificate[0] == '\0' && !serves) { return; }
     catalog__put_text(w, self->node.certificate, sizeof(self->node.certificate));
+    if (serves) { catalog__put_services(w, &self->node); }
 }
 
 static void catalog_register_node_decode(struct codec_reader *r, struct catalog_node *out) {
     catalog__get_node_self(r, out);
     if (r->status != STATUS_OK || codec_remaining(r) == 0) { return; }
     catalog__get_text(r, out->certificate, sizeof(out->certificate));
-    if (out->certificate[0] == '\0') { codec_fail(r); }
+    if (codec_remaining(r) > 0) {
+        catalog__get_services(r, out);
+    } else if (out->certificate[0] == '\0') {
+        codec_fail(r);
+    }
 }
 
 void catalog_create_keyspace_encode(struct codec_writer *w,
@@ -46,6 +53,10 @@ void catalog_create_keyspace_encode(struct codec_writer *w,
     codec_put_varint(w, self->split_count);
     for (uint32_t i = 0; i < self->split_count; i++) {
         codec_put_slice(w, self->splits[i]);
+    }
+    if (self->mode != 0) {
+        codec_put_u8(w, CREATE_MODE_MARK);
+        codec_put_u8(w, self->mode);
     }
     const bool placed = catalog__is_placed_creation(self);
     if (self->ttl_ms == 0 && !placed) { return; }
@@ -102,7 +113,13 @@ static void catalog_create_keyspace_decode(struct codec_reader *r, struct catalo
     create->split_count = (uint32_t)count;
     create->splits = out->splits;
     if (r->status != STATUS_OK || codec_remaining(r) == 0) { return; }
-    const uint8_t mark = codec_get_u8(r);
+    uint8_t mark = codec_get_u8(r);
+    if (mark == CREATE_MODE_MARK) {
+        create->mode = codec_get_u8(r);
+        if (!shard_is_strict(shard_mode_keyspace(create->mode, 0))) { codec_fail(r); }
+        if (codec_remaining(r) == 0) { return; }
+        mark = codec_get_u8(r);
+    }
     create->ttl_ms = codec_get_varint(r);
     if (mark == CREATE_PLACEMENT_MARK) {
         decode_placement(r, create);
@@ -250,6 +267,10 @@ enum status catalog_register_node_check(const struct catalog_register_node *self
     enum status st = catalog_check_address("peer_address", node->peer_address, err);
     if (st != STATUS_OK) { return st; }
     st = catalog_check_address("rpc_address", node->rpc_address, err);
+    for (uint32_t i = 0; i < CATALOG_SERVICES_MAX && st == STATUS_OK; i++) {
+        if (node->services[i][0] == '\0') { continue; }
+        st = catalog_check_address("service address", node->services[i], err);
+    }
     if (st != STATUS_OK) { return st; }
     st = catalog_check_text("region", node->region, sizeof(node->region), err);
     if (st != STATUS_OK) { return st; }

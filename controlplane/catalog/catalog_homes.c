@@ -15,7 +15,8 @@ const struct catalog_keyspace *catalog__next_home(const struct catalog *self, ui
     const uint32_t serial = shard_keyspace_serial(keyspace);
     const uint32_t at = catalog__keyspace_position(
         self, before != NULL ? before->id + 1 : shard_home_keyspace(serial, 0));
-    return at < self->keyspace_count && shard_keyspace_serial(self->keyspaces[at].id) == serial
+    return at < self->keyspace_count && shard_is_home(self->keyspaces[at].id) &&
+                   shard_keyspace_serial(self->keyspaces[at].id) == serial
                ? &self->keyspaces[at]
                : NULL;
 }
@@ -23,6 +24,13 @@ const struct catalog_keyspace *catalog__next_home(const struct catalog *self, ui
 struct shard_homes catalog_siblings(const struct catalog *self, uint32_t keyspace) {
     if (!shard_is_home(keyspace) && catalog_keyspace_by_id(self, keyspace) != NULL) {
         return (struct shard_homes){1, .keyspaces = {keyspace}};
+    }
+    for (uint32_t tag = SHARD_STRICT_TAG;
+         tag <= SHARD_RECORD_TAG && keyspace <= SHARD_MODE_SERIAL_MAX; tag++) {
+        const uint32_t id = shard_mode_keyspace(tag, keyspace);
+        if (catalog_keyspace_by_id(self, id) != NULL) {
+            return (struct shard_homes){1, .keyspaces = {id}};
+        }
     }
     struct shard_homes homes = {0};
     for (const struct catalog_keyspace *it = NULL;

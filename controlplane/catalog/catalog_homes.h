@@ -31,7 +31,7 @@ struct shard_homes catalog_homes(const struct catalog *self, uint32_t keyspace);
 // Returns the homes of a base name such as "carts"; none unless it is an active-active keyspace.
 struct shard_homes catalog_homes_named(const struct catalog *self, struct slice name);
 // Returns every keyspace with the serial number of this id, deleted or not: all current homes, or
-// one ordinary keyspace. `keyspace` may be the serial number itself.
+// one other keyspace. `keyspace` may be the serial number itself.
 struct shard_homes catalog_siblings(const struct catalog *self, uint32_t keyspace);
 // Also knows removed homes. Returns "" for a number that this copy of the catalog has not seen.
 const char *catalog_home_region(const struct catalog *self, uint32_t keyspace, uint32_t number);

@@ -83,6 +83,12 @@ struct catalog {
 // --- Objects into the state (catalog.c) ---------------------------------------------------------
 // Each inserts or replaces by id, and reports RESOURCE_EXHAUSTED when the catalogue is full.
 NODISCARD enum status catalog__put_node(struct catalog *self, const struct catalog_node *node);
+// Moves the node to a free slot if another has its slot, and stamps it with the current version.
+void catalog__assign_slot(const struct catalog *self, struct catalog_node *node);
+bool catalog__has_services(const struct catalog_node *node);
+void catalog__put_services(struct codec_writer *w, const struct catalog_node *node);
+void catalog__get_services(struct codec_reader *r, struct catalog_node *out);
+NODISCARD enum status catalog__refuse_record_ttl(struct err *err);
 // CORRUPT when another keyspace has the name.
 NODISCARD enum status catalog__put_keyspace(struct catalog *self,
                                             const struct catalog_keyspace *keyspace);

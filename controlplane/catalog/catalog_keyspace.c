@@ -233,9 +233,33 @@ uint32_t catalog__fit_node_count(const struct catalog *self,
     return catalog_placement_nodes(self, command, 0, nodes);
 }
 
+enum status catalog__refuse_record_ttl(struct err *err) {
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "ttl: not supported in a record keyspace, because an expiry has no revision; "
+                   "attach the keys to a lease instead");
+}
+
+static enum status check_mode(const struct catalog *self,
+                              const struct catalog_create_keyspace *command, struct err *err) {
+    if (command->homes[0] != '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "an active-active keyspace cannot be strict, because its regions commit "
+                       "independently; choose one of the two");
+    }
+    if (command->mode == SHARD_RECORD_TAG && command->ttl_ms != 0) {
+        return catalog__refuse_record_ttl(err);
+    }
+    if (self->next_keyspace > SHARD_MODE_SERIAL_MAX) {
+        return err_set(err, STATUS_RESOURCE_EXHAUSTED,
+                       "the cluster has no ids left for strict keyspaces; use a new cluster");
+    }
+    return catalog__check_version(self, CLUSTER_VERSION_STRICT, "a strict keyspace", err);
+}
+
 enum status catalog_creation_check(const struct catalog *self,
                                    const struct catalog_create_keyspace *command, struct err *err) {
     enum status st = catalog_create_keyspace_check(command, err);
+    if (st == STATUS_OK && command->mode != 0) { st = check_mode(self, command, err); }
     if (st == STATUS_OK && command->homes[0] != '\0') {
         st = catalog__check_homes(self, command->homes, err);
         if (st != STATUS_OK) { return st; }
@@ -269,7 +293,8 @@ enum status catalog__apply_create(struct catalog *self,
     if (command->homes[0] != '\0') { return catalog__create_homes(self, command, out_id, err); }
     st = catalog__check_room(self, command, 1, err);
     if (st != STATUS_OK) { return st; }
-    struct catalog_keyspace keyspace = {.id = self->next_keyspace, .ttl_ms = command->ttl_ms};
+    struct catalog_keyspace keyspace = {
+        .id = shard_mode_keyspace(command->mode, self->next_keyspace), .ttl_ms = command->ttl_ms};
     st = catalog__decide_replicas(self, command, &keyspace.replicas, err);
     if (st != STATUS_OK) { return st; }
     // Decided; from here on nothing is refused.

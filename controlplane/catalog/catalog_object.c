@@ -2,6 +2,7 @@
 // Design: one encoding per object, shared by commands, deltas, digests and the store, so that a
 // field added in one place cannot be forgotten in another. Shards use shard_descriptor_encode.
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_slot.h"
 #include "dataplane/base/assert.h"
 #include "txn/command/command_expiry.h"
 
@@ -63,7 +64,32 @@ void catalog__get_node_self(struct codec_reader *r, struct catalog_node *out) {
     out->longitude_microdegrees = (int32_t)codec_get_u32(r);
 }
 
-enum { HAS_INTENT = 0x80, IS_FENCED = 0x40, HAS_CERTIFICATE = 0x20 };
+bool catalog__has_services(const struct catalog_node *node) {
+    static const struct catalog_node none;
+    return !catalog_node_same_services(node, &none);
+}
+
+void catalog__put_services(struct codec_writer *w, const struct catalog_node *node) {
+    for (uint32_t i = 0; i < CATALOG_SERVICES_MAX; i++) {
+        catalog__put_text(w, node->services[i], sizeof(node->services[i]));
+    }
+}
+
+void catalog__get_services(struct codec_reader *r, struct catalog_node *out) {
+    for (uint32_t i = 0; i < CATALOG_SERVICES_MAX; i++) {
+        catalog__get_text(r, out->services[i], sizeof(out->services[i]));
+    }
+    if (!catalog__has_services(out)) { codec_fail(r); }
+}
+
+enum {
+    HAS_INTENT = 0x80,
+    IS_FENCED = 0x40,
+    HAS_CERTIFICATE = 0x20,
+    HAS_SERVICES = 0x10,
+    HAS_SLOT_SHIFT = 0x08
+};
+_Static_assert((int)CATALOG_NODE_STATE_COUNT <= (int)HAS_SLOT_SHIFT, "they share a byte");
 
 // A node without an intent and a certificate is encoded as version 1 has it.
 void catalog__node_encode(struct codec_writer *w, const struct catalog_node *node) {
@@ -71,10 +97,15 @@ void catalog__node_encode(struct codec_writer *w, const struct catalog_node *nod
     const struct catalog_intent *intent = &node->intent;
     const bool has_intent = intent->since.v != 0 || intent->boot != 0 || intent->by[0] != '\0';
     const bool named = node->certificate[0] != '\0';
+    const bool serves = catalog__has_services(node);
     codec_put_u8(w, (uint8_t)(node->state | (has_intent ? HAS_INTENT : 0) |
-                              (node->fenced ? IS_FENCED : 0) | (named ? HAS_CERTIFICATE : 0)));
+                              (node->fenced ? IS_FENCED : 0) | (named ? HAS_CERTIFICATE : 0) |
+                              (serves ? HAS_SERVICES : 0) |
+                              (node->slot_shift != 0 ? HAS_SLOT_SHIFT : 0)));
     codec_put_varint(w, node->version);
     if (named) { catalog__put_text(w, node->certificate, sizeof(node->certificate)); }
+    if (serves) { catalog__put_services(w, node); }
+    if (node->slot_shift != 0) { codec_put_u8(w, node->slot_shift); }
     if (!has_intent) { return; }
     codec_put_u64(w, intent->since.v);
     codec_put_u32(w, intent->boot);
@@ -91,7 +122,12 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
         catalog__get_text(r, node.certificate, sizeof(node.certificate));
         if (node.certificate[0] == '\0') { codec_fail(r); }
     }
-    state &= (uint8_t) ~(IS_FENCED | HAS_CERTIFICATE);
+    if ((state & HAS_SERVICES) != 0) { catalog__get_services(r, &node); }
+    if ((state & HAS_SLOT_SHIFT) != 0) {
+        node.slot_shift = codec_get_u8(r);
+        if (node.slot_shift == 0 || node.slot_shift >= CATALOG_SLOT_COUNT) { codec_fail(r); }
+    }
+    state &= (uint8_t) ~(IS_FENCED | HAS_CERTIFICATE | HAS_SERVICES | HAS_SLOT_SHIFT);
     if ((state & HAS_INTENT) != 0) {
         state -= HAS_INTENT;
         node.intent.since.v = codec_get_u64(r);

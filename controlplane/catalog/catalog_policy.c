@@ -236,6 +236,12 @@ static const struct catalog_keyspace *name_holder(const struct catalog *catalog,
                : NULL;
 }
 
+// Clients follow the name, and would not notice that its guarantees have changed.
+static bool weakens(uint32_t old, uint32_t replacement) {
+    return (shard_is_strict(old) && !shard_is_strict(replacement)) ||
+           (shard_has_records(old) && !shard_has_records(replacement));
+}
+
 static enum status check_name(const struct catalog *catalog,
                               const struct catalog_alter_keyspace *self, struct err *err) {
     const struct catalog_keyspace *holder = name_holder(catalog, self);
@@ -244,6 +250,12 @@ static enum status check_name(const struct catalog *catalog,
     }
     if (holder != NULL && holder->id != self->replaced) {
         return err_set(err, STATUS_ALREADY_EXISTS, "another keyspace is called \"%s\"", self->name);
+    }
+    if (holder != NULL && weakens(holder->id, self->keyspace)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "%s is a %s keyspace, but its replacement is not; to give that up, delete "
+                       "it first, then rename the replacement and add the grants again",
+                       self->name, shard_has_records(holder->id) ? "record" : "strict");
     }
     // A restore has checked that no home goes on accepting writes, or was told to give it up.
     const bool restores =
@@ -286,6 +298,9 @@ static enum status check_sets(const struct catalog *catalog,
     const enum status st =
         (self->sets & READ_FIELDS) != 0 ? check_read_version(catalog, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }
+    if (self->ttl_ms != 0 && shard_has_records(self->keyspace)) {
+        return catalog__refuse_record_ttl(err);
+    }
     if ((self->sets & CATALOG_ALTER_TTL) != 0) {
         return catalog_ttl_check(catalog, self->ttl_ms, err);
     }

@@ -42,7 +42,7 @@ bool catalog_keyspace_is_erased(const struct catalog *self, uint32_t id) {
 }
 
 // The first range continues the numbering of the earlier keyspace. The second has the homes of
-// later serial numbers.
+// later serial numbers. The others have strict keyspaces and record keyspaces.
 struct catalog_gap catalog_erased_before(const struct catalog *self, uint32_t position) {
     const struct catalog_keyspace *earlier = position > 0 ? &self->keyspaces[position - 1] : NULL;
     const uint32_t end =
@@ -57,7 +57,15 @@ struct catalog_gap catalog_erased_before(const struct catalog *self, uint32_t po
         gap.high[0] = next_home(earlier);
         gap.low[1] = earlier->id - shard_home_number(earlier->id) + SHARD_HOME_NUMBERS;
     }
+    const uint32_t last_strict = (uint32_t)min_u64(self->next_keyspace - 1, SHARD_MODE_SERIAL_MAX);
+    for (uint32_t i = 2; i < CATALOG_GAP_RANGES && self->cluster_version >= CLUSTER_VERSION_STRICT;
+         i++) {
+        const uint32_t tag = i == 2 ? SHARD_STRICT_TAG : SHARD_RECORD_TAG;
+        gap.low[i] = shard_mode_keyspace(tag, 1);
+        gap.high[i] = shard_mode_keyspace(tag, last_strict) + 1;
+    }
     for (uint32_t i = 0; i < CATALOG_GAP_RANGES; i++) {
+        if (!MUTANT(GAP_COVERS_EARLIER)) { gap.low[i] = (uint32_t)max_u64(gap.low[i], gap.low[0]); }
         gap.high[i] = (uint32_t)max_u64(gap.low[i], min_u64(gap.high[i], end));
     }
     return gap;

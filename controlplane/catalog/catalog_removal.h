@@ -45,14 +45,14 @@ bool catalog_keyspace_is_erased(const struct catalog *self, uint32_t id);
 // Tells whether a full key lies in an erased keyspace.
 bool catalog_key_is_erased(const struct catalog *self, struct slice key);
 // The erased ids between two neighboring keyspaces, as half-open ranges that may be empty.
-enum { CATALOG_GAP_RANGES = 2 };
+enum { CATALOG_GAP_RANGES = 4 };
 struct catalog_gap {
     uint32_t low[CATALOG_GAP_RANGES];
     uint32_t high[CATALOG_GAP_RANGES];
 };
 // `position` is that of the later keyspace, or the keyspace count.
 struct catalog_gap catalog_erased_before(const struct catalog *self, uint32_t position);
-// Returns the id that the next keyspace gets.
+// Returns the serial number that the next keyspace gets.
 uint32_t catalog_keyspace_next(const struct catalog *self);
 
 enum { CATALOG_ERASED_SHARDS_MAX = 2 * CATALOG_SHARDS_MAX };

@@ -14,6 +14,7 @@
 #include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_readers.h"
+#include "controlplane/node/node_stamps.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -179,6 +180,7 @@ static void create_gateway(struct node_core *self) {
         .recover = on_recover,
         .may_split = node_core__may_split,
         .may_cede = node_core__may_cede,
+        .may_stamp = node_core__may_stamp,
         .read_age = node_core__read_age,
         .ctx = self,
         .tells_waits = self->config.tells_waits,
@@ -351,6 +353,7 @@ void node_core_destroy(struct node_core *self) {
     timer_stop(&self->timers, &self->status_timer);
     node_core__streams_deinit(self);
     node_core__home_status_deinit(self);
+    node_core__stamps_deinit(self);
     if (self->gateway != NULL) { gateway_destroy(self->gateway); }
     self->gateway = NULL;
     router_destroy(self->router);
@@ -404,9 +407,12 @@ static void take_catalog(struct node_core *self) {
     node_core__schedule(self, NODE_TASK_GOSSIP, soon);
     const struct catalog_node *me = catalog_node(self->catalog, self->config.self.id);
     self->registered = me != NULL && is_described_by(&self->config.self, me) &&
+                       (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_RECORDS ||
+                        catalog_node_same_services(me, &self->config.self)) &&
                        (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9 ||
                         !catalog_node_takes_name(me, self->config.self.certificate));
     if (!self->registered && !self->registering) { node_core__resume(self, NODE_TASK_REGISTER); }
+    node_core__stamps_refresh(self);
     if (self->config.catalog_changed != NULL) { self->config.catalog_changed(self->config.ctx); }
 }
 

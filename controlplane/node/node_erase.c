@@ -85,6 +85,10 @@ static void erase_range(struct step *self, uint32_t low, uint32_t high) {
     shard_keyspace_prefix(low, start);
     shard_keyspace_prefix(high, end);
     apply_erase(core->apply, slice_make(start, sizeof(start)), slice_make(end, sizeof(end)));
+    // The strict ids after the last keyspace form at most two ranges, which are usually empty.
+    if (shard_is_strict(low) && core->erase.gap == catalog_keyspace_count(core->catalog)) {
+        return;
+    }
     self->budget -= REMOVAL_COST;
 }
 

@@ -5,6 +5,8 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 
+#include <string.h>
+
 enum { REGISTER_RETRY_NS = 200000000 };
 #define REGISTER_DEADLINE_NS UINT64_C(3000000000)
 
@@ -24,6 +26,9 @@ void node_core__register_on_time(void *ctx) {
     const uint64_t now_ns = env_now(self->config.env);
     if (self->registered || self->registering) { return; }
     struct catalog_register_node command = {.node = self->config.self};
+    if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_RECORDS) {
+        memset(command.node.services, 0, sizeof(command.node.services));
+    }
     command.node.state = CATALOG_NODE_LIVE;
     if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9) {
         command.node.certificate[0] = '\0';

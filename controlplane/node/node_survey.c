@@ -141,7 +141,7 @@ static void add_fence(struct node_survey *self, struct node_core *core,
                       const struct shard_descriptor *shard) {
     const struct command_fence *fence = apply_fence(core->apply, shard->id);
     const uint32_t keyspace = shard_keyspace_of(bytes_slice(shard->start));
-    if (fence->raised && fence->restore.id != keyspace) {
+    if (fence->raised && fence->restore.id != shard_restore_id(keyspace)) {
         self->fenced_keyspace = keyspace;
         self->fenced_by = fence->restore.id;
     }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "dataplane/shard/shard.h"
+#include "dataplane/shard/shard_mode.h"
 
 // An id is: u8 SHARD_HOME_TAG | 20 bits serial number | 4 bits home number.
 enum {
@@ -26,8 +27,9 @@ static inline bool shard_is_home(uint32_t keyspace) {
     return keyspace >> 24 == SHARD_HOME_TAG;
 }
 
-// For an ordinary keyspace, returns its id.
+// Serial numbers order keyspaces by age, which ids do not. For an ordinary keyspace, returns its id.
 static inline uint32_t shard_keyspace_serial(uint32_t keyspace) {
+    if (shard_is_strict(keyspace)) { return keyspace & SHARD_MODE_SERIAL_MAX; }
     return shard_is_home(keyspace) ? keyspace >> 4 & SHARD_HOME_SERIAL_MAX : keyspace;
 }
 

@@ -16,8 +16,18 @@ enum {
     SHARD_MODE_SERIAL_MAX = (1 << 24) - 1,
 };
 
+// `tag` is 0 for an ordinary keyspace.
+static inline uint32_t shard_mode_keyspace(uint32_t tag, uint32_t serial) {
+    return tag << 24 | serial;
+}
+
 static inline bool shard_is_strict(uint32_t keyspace) {
     return keyspace >> 25 == SHARD_STRICT_TAG >> 1;
+}
+
+// Returns the id of the restore that this staging keyspace belongs to. It grows with each restore.
+static inline uint32_t shard_restore_id(uint32_t staging) {
+    return shard_is_strict(staging) ? staging & SHARD_MODE_SERIAL_MAX : staging;
 }
 
 static inline bool shard_has_records(uint32_t keyspace) {

@@ -69,7 +69,8 @@ export function drawKeyspaces() {
     return [table(['Keyspace', '>Shards', '>Size', '>Voters', '>TTL', 'Placement'], largestFirst.slice(0, KEYSPACES_SHOWN).map(
       it => h('tr', { 'data-keyspace': it.name }, h('td.strong', it.name), h('td.number', count(it.shards)),
         h('td.number', it.size_mib ? size(it.size_mib * 2 ** 20) : '0 MiB'), h('td.number.voters', voters(it, fewest)),
-        h('td.number', it.ttl_ms ? span(it.ttl_ms) : '–'), h('td.prose', it.home ? 'active-active home' : placement(it.policy))))),
+        h('td.number', it.ttl_ms ? span(it.ttl_ms) : '–'), h('td.prose', it.home ? 'active-active home' :
+          `${it.etcd ? 'etcd; ' : it.strict ? 'strict; ' : ''}${placement(it.policy)}`)))),
     keyspaces.length > KEYSPACES_SHOWN && h('p.caveat', `and ${count(keyspaces.length - KEYSPACES_SHOWN)} more`)];
   });
 }

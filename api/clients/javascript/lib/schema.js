@@ -69,6 +69,7 @@ message ReadRequest {
   bool ignore_fence = 15;
   bool partial = 16;
   uint32 shard_timeout_ms = 17;
+  bool raw = 21;
 }
 message ReadRow {
   bool found = 1;
@@ -113,6 +114,7 @@ message WatchRequest {
   bool cursors = 13;
   bytes cursor = 14;
   bool initial = 15;
+  bool raw = 21;
 }
 message Change {
   bytes key = 1;
@@ -187,6 +189,7 @@ message ScanRequest {
   bytes partial_token = 18;
   bool home_state = 19;
   bytes cursor = 20;
+  bool raw = 21;
 }
 message CountRequest {
   string keyspace = 1;
@@ -261,6 +264,7 @@ enum MergeType {
   MERGE_TYPE_GROW_SET = 3;
   MERGE_TYPE_SET = 4;
   MERGE_TYPE_REGISTER = 5;
+  MERGE_TYPE_RECORD = 6;
 }
 message MergeBound {
   sint64 value = 1;
@@ -345,6 +349,7 @@ message CommitRequest {
   fixed64 run = 10;
   bool settle = 11;
   bool in_order = 12;
+  bool raw = 21;
 }
 enum CommitResult {
   COMMIT_RESULT_UNSPECIFIED = 0;
@@ -707,6 +712,8 @@ message Keyspace {
   Home home = 9;
   fixed64 named_at = 10;
   fixed64 previously_named_at = 11;
+  bool strict = 12;
+  bool etcd = 13;
 }
 message Home {
   string keyspace = 1;
@@ -1260,6 +1267,8 @@ message KeyspaceCreateRequest {
   bool everywhere = 7;
   string homes = 8;
   bool text_keys = 9;
+  bool strict = 10;
+  bool etcd = 11;
 }
 message KeyspaceCreateResponse {
   Keyspace keyspace = 1;

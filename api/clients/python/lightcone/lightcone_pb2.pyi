@@ -67,6 +67,7 @@ LOCK_MODE_WRITE: LockMode
 MERGE_TYPE_COUNTER: MergeType
 MERGE_TYPE_GROW_COUNTER: MergeType
 MERGE_TYPE_GROW_SET: MergeType
+MERGE_TYPE_RECORD: MergeType
 MERGE_TYPE_REGISTER: MergeType
 MERGE_TYPE_SET: MergeType
 MERGE_TYPE_UNSPECIFIED: MergeType
@@ -480,13 +481,14 @@ class ClusterUpgradeResponse(_message.Message):
     def __init__(self, cluster_version: _Optional[int] = ...) -> None: ...
 
 class CommitRequest(_message.Message):
-    __slots__ = ["conditions", "hlc", "in_order", "keyspace", "keyspace_id", "mutations", "reads", "restore", "run", "settle", "snapshot", "txn_id"]
+    __slots__ = ["conditions", "hlc", "in_order", "keyspace", "keyspace_id", "mutations", "raw", "reads", "restore", "run", "settle", "snapshot", "txn_id"]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
     IN_ORDER_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     MUTATIONS_FIELD_NUMBER: _ClassVar[int]
+    RAW_FIELD_NUMBER: _ClassVar[int]
     READS_FIELD_NUMBER: _ClassVar[int]
     RESTORE_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
@@ -499,13 +501,14 @@ class CommitRequest(_message.Message):
     keyspace: str
     keyspace_id: int
     mutations: _containers.RepeatedCompositeFieldContainer[Mutation]
+    raw: bool
     reads: _containers.RepeatedCompositeFieldContainer[ReadSpan]
     restore: int
     run: int
     settle: bool
     snapshot: int
     txn_id: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ..., settle: bool = ..., in_order: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ..., settle: bool = ..., in_order: bool = ..., raw: bool = ...) -> None: ...
 
 class CommitResponse(_message.Message):
     __slots__ = ["counters", "failed_condition", "failed_key", "header", "result", "stock_elsewhere", "timestamp", "txn_id"]
@@ -991,8 +994,9 @@ class KeyVersion(_message.Message):
     def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ..., homes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["deletion", "home", "id", "name", "named_at", "policy", "previously_named_at", "replicas", "retention_ms", "ttl_ms", "version"]
+    __slots__ = ["deletion", "etcd", "home", "id", "name", "named_at", "policy", "previously_named_at", "replicas", "retention_ms", "strict", "ttl_ms", "version"]
     DELETION_FIELD_NUMBER: _ClassVar[int]
+    ETCD_FIELD_NUMBER: _ClassVar[int]
     HOME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     NAMED_AT_FIELD_NUMBER: _ClassVar[int]
@@ -1001,9 +1005,11 @@ class Keyspace(_message.Message):
     PREVIOUSLY_NAMED_AT_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     RETENTION_MS_FIELD_NUMBER: _ClassVar[int]
+    STRICT_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     deletion: Deletion
+    etcd: bool
     home: Home
     id: int
     name: str
@@ -1012,9 +1018,10 @@ class Keyspace(_message.Message):
     previously_named_at: int
     replicas: int
     retention_ms: int
+    strict: bool
     ttl_ms: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ..., previously_named_at: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ..., previously_named_at: _Optional[int] = ..., strict: bool = ..., etcd: bool = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
     __slots__ = ["by", "force", "heir", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "replaced_ids", "retention_ms", "ttl_ms"]
@@ -1059,7 +1066,8 @@ class KeyspaceAlterResponse(_message.Message):
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., homes: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceCreateRequest(_message.Message):
-    __slots__ = ["everywhere", "homes", "name", "policy", "replicas", "shard_count", "splits", "text_keys", "ttl_ms"]
+    __slots__ = ["etcd", "everywhere", "homes", "name", "policy", "replicas", "shard_count", "splits", "strict", "text_keys", "ttl_ms"]
+    ETCD_FIELD_NUMBER: _ClassVar[int]
     EVERYWHERE_FIELD_NUMBER: _ClassVar[int]
     HOMES_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -1067,8 +1075,10 @@ class KeyspaceCreateRequest(_message.Message):
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
     SPLITS_FIELD_NUMBER: _ClassVar[int]
+    STRICT_FIELD_NUMBER: _ClassVar[int]
     TEXT_KEYS_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    etcd: bool
     everywhere: bool
     homes: str
     name: str
@@ -1076,9 +1086,10 @@ class KeyspaceCreateRequest(_message.Message):
     replicas: int
     shard_count: int
     splits: _containers.RepeatedScalarFieldContainer[bytes]
+    strict: bool
     text_keys: bool
     ttl_ms: int
-    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ..., text_keys: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ..., text_keys: bool = ..., strict: bool = ..., etcd: bool = ...) -> None: ...
 
 class KeyspaceCreateResponse(_message.Message):
     __slots__ = ["homes", "keyspace", "warnings"]
@@ -1789,7 +1800,7 @@ class RangeRemains(_message.Message):
     def __init__(self, shard: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., fate: _Optional[_Union[RangeFate, str]] = ..., node: _Optional[int] = ..., complete_until: _Optional[int] = ...) -> None: ...
 
 class ReadRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "hlc", "ignore_fence", "keys", "keyspace", "keyspace_id", "max_staleness_us", "partial", "shard_timeout_ms"]
+    __slots__ = ["at", "at_least", "consistency", "hlc", "ignore_fence", "keys", "keyspace", "keyspace_id", "max_staleness_us", "partial", "raw", "shard_timeout_ms"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
@@ -1800,6 +1811,7 @@ class ReadRequest(_message.Message):
     KEYS_FIELD_NUMBER: _ClassVar[int]
     MAX_STALENESS_US_FIELD_NUMBER: _ClassVar[int]
     PARTIAL_FIELD_NUMBER: _ClassVar[int]
+    RAW_FIELD_NUMBER: _ClassVar[int]
     SHARD_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     at: int
     at_least: int
@@ -1811,8 +1823,9 @@ class ReadRequest(_message.Message):
     keyspace_id: int
     max_staleness_us: int
     partial: bool
+    raw: bool
     shard_timeout_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., raw: bool = ...) -> None: ...
 
 class ReadResponse(_message.Message):
     __slots__ = ["header", "missing", "rows"]
@@ -1965,7 +1978,7 @@ class ResponseHeader(_message.Message):
     def __init__(self, hlc: _Optional[int] = ..., certificate: _Optional[_Union[Certificate, _Mapping]] = ..., served_by: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "cursor", "end", "hlc", "home_state", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "reverse", "shard_timeout_ms", "start"]
+    __slots__ = ["at", "at_least", "consistency", "cursor", "end", "hlc", "home_state", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "raw", "reverse", "shard_timeout_ms", "start"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
@@ -1983,6 +1996,7 @@ class ScanRequest(_message.Message):
     PAGE_ROWS_FIELD_NUMBER: _ClassVar[int]
     PARTIAL_FIELD_NUMBER: _ClassVar[int]
     PARTIAL_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    RAW_FIELD_NUMBER: _ClassVar[int]
     REVERSE_FIELD_NUMBER: _ClassVar[int]
     SHARD_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
@@ -2003,10 +2017,11 @@ class ScanRequest(_message.Message):
     page_rows: int
     partial: bool
     partial_token: bytes
+    raw: bool
     reverse: bool
     shard_timeout_ms: int
     start: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ..., home_state: bool = ..., cursor: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ..., home_state: bool = ..., cursor: _Optional[bytes] = ..., raw: bool = ...) -> None: ...
 
 class ScanResponse(_message.Message):
     __slots__ = ["cursor", "header", "missing", "more", "partial_token", "resume", "rows"]
@@ -3097,7 +3112,7 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "allow_deleted", "atomic_restores", "cursor", "cursors", "end", "expirations", "home_state", "initial", "keyspace", "keyspace_id", "old_values", "resolved_interval_ms", "start", "types"]
+    __slots__ = ["after", "allow_deleted", "atomic_restores", "cursor", "cursors", "end", "expirations", "home_state", "initial", "keyspace", "keyspace_id", "old_values", "raw", "resolved_interval_ms", "start", "types"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     ALLOW_DELETED_FIELD_NUMBER: _ClassVar[int]
     ATOMIC_RESTORES_FIELD_NUMBER: _ClassVar[int]
@@ -3110,6 +3125,7 @@ class WatchRequest(_message.Message):
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
+    RAW_FIELD_NUMBER: _ClassVar[int]
     RESOLVED_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     TYPES_FIELD_NUMBER: _ClassVar[int]
@@ -3125,10 +3141,11 @@ class WatchRequest(_message.Message):
     keyspace: str
     keyspace_id: int
     old_values: bool
+    raw: bool
     resolved_interval_ms: int
     start: bytes
     types: bool
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ..., cursors: bool = ..., cursor: _Optional[bytes] = ..., initial: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ..., cursors: bool = ..., cursor: _Optional[bytes] = ..., initial: bool = ..., raw: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
     __slots__ = ["changes", "cursor", "expirations", "reset", "resolved"]
