@@ -113,6 +113,14 @@ static bool is_for_new_homes(const struct catalog *catalog, enum fence_goal goal
            slice_has_prefix(slice_from_string(staging->name), SLICE_LITERAL("restoring-"));
 }
 
+// Release 0.3 stages every restore in an ordinary keyspace, and would drop the leases of records.
+static bool is_staged_in_other_mode(const struct catalog *catalog, uint32_t target,
+                                    uint32_t restore) {
+    const struct catalog_keyspace *staging = catalog_keyspace_by_id(catalog, restore);
+    return shard_is_strict(target) && staging != NULL &&
+           slice_has_prefix(slice_from_string(staging->name), SLICE_LITERAL("restoring-"));
+}
+
 static enum status take_request(struct admin_call *call, struct fence_config *out,
                                 struct err *err) {
     // By FenceAction.
@@ -144,6 +152,11 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
     if (request->restore == 0 || request->restore >= catalog_keyspace_next(catalog)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "restore: must be the id of the staging keyspace");
+    }
+    if (is_staged_in_other_mode(catalog, out->keyspace, request->restore)) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "this CLI cannot restore a strict keyspace: delete the staging keyspace, and use the CLI of the nodes' release");
     }
     if ((request->run == 0 && out->goal != FENCE_RAISE) || request->run > INT64_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "run: must be the value returned by FENCE");

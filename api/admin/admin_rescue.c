@@ -29,6 +29,7 @@ static ProtobufCBinaryData copy_of(struct admin_call *call, struct slice bytes) 
 static bool add_row(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct page *self = ctx;
     if (shard_key_is_progress(key)) { return true; }
+    if (command_key_is_reserved(key)) { return false; }
     self->full = self->response.n_rows == ROWS_MAX || self->size >= PAGE_SIZE_MAX;
     if (self->full) {
         self->response.resume = copy_of(self->call, shard_user_key(key));
@@ -43,7 +44,7 @@ static bool add_row(void *ctx, struct slice key, const struct mvcc_version *vers
         row->type = (Lightcone__V1__MergeType)(version->kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
     }
     self->response.rows[self->response.n_rows++] = row;
-    self->response.omits_others |= version->meta.size > 0;
+    self->response.omits_others |= version->meta.size > 0 && !shard_key_has_record(key);
     self->size += key.size + version->value.size + ROW_OVERHEAD;
     return true;
 }

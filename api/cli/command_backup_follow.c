@@ -28,7 +28,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     raise_file_limit();
     const struct session_options options = {
-        .keyspace = name, .patient = true, .needs_full_name = true};
+        .raw = true, .keyspace = name, .patient = true, .needs_full_name = true};
     enum cli_exit exit = session_open(cli, &options, &session);
     if (exit == CLI_OK) {
         const struct session cluster = {.client = session.client};

@@ -26,6 +26,7 @@ static struct backup_restore order_of(const struct args *args) {
     const char *until = args_text(args, "until");
     return (struct backup_restore){
         .ignore_policy = args_flag(args, "ignore-policy"),
+        .strict = args_flag(args, "strict"),
         .into = args_text(args, "into"),
         .replicas = (uint32_t)args_number(args, "replicas"),
         .rate = args_number(args, "rate"),
@@ -255,6 +256,9 @@ static const char *misuse_of(const struct args *args) {
         return "--all --resume requires the absolute time that the first run printed, not a "
                "relative time";
     }
+    if (order.strict && (order.all || args_has(args, "homes"))) {
+        return "--strict cannot be used with --all or --homes";
+    }
     if (order.allow_empty && strcmp(args_text(args, "from"), "live") != 0) {
         return "--allow-empty requires --from live";
     }
@@ -369,6 +373,9 @@ static const struct args_option options[] = {
      .help = "number of replicas per shard of the new keyspace; must be odd",
      .number_min = 1,
      .number_max = 7},
+    {.name = "strict",
+     .kind = ARGS_FLAG,
+     .help = "make the new keyspace strictly serializable; with --replace, also use --swap"},
     {.name = "homes",
      .kind = ARGS_TEXT,
      .placeholder = "LIST",
@@ -408,7 +415,7 @@ const struct cli_command commands_backup_restore = {
     .operands = "[DIR|KEYSPACE]",
     .summary = "restore a keyspace from a backup or a past time",
     .details =
-        "The new keyspace gets the shards, settings, topics and grants of the source. Restoring "
+        "The new keyspace gets the mode, shards, settings, topics and grants of the source. Restoring "
         "from a backup also restores pending outbox messages and transaction outcomes. Keys keep "
         "their expiry times. Rows are verified before clients can see them. With --replace, the "
         "existing keyspace is unavailable while the changed rows are written. It keeps its topics, "

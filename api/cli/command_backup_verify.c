@@ -20,8 +20,8 @@ static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest 
     struct session session;
     struct digest live;
     struct err err = {0};
-    const enum cli_exit exit =
-        session_open(cli, &(struct session_options){.keyspace = backup->keyspace}, &session);
+    const enum cli_exit exit = session_open(
+        cli, &(struct session_options){.keyspace = backup->keyspace, .raw = true}, &session);
     if (exit != CLI_OK) { return exit; }
     struct backup_manifest moment = {.timestamp = backup->timestamp};
     enum status st =

@@ -10,6 +10,7 @@
 #include "api/cli/session/lifetime.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard_mode.h"
 
 #include <inttypes.h>
 
@@ -277,6 +278,7 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     if (input_status(input, &err) != STATUS_OK) {
         return rows_file_fail(cli, &self->file, &err, "nothing was imported");
     }
+    self->file.rows.options.records = shard_has_records(session->keyspace);
     self->is_home = session->home != NULL;
     enum cli_exit exit = self->is_home ? precheck_for_home(cli, self) : CLI_OK;
     if (exit == CLI_OK) { exit = bulk_open(cli, session, options, &self->pipeline); }

@@ -60,6 +60,11 @@ PROTO_METHODS(LC_ADMIN_DECLARE)
 // Unless the run is 0, its reads ignore fences. Restore 0 ends both.
 void lc_set_restore(struct lc_client *self, uint32_t restore, uint64_t run);
 
+// Sets `raw` in this client's later reads, scans, watches and commits in record keyspaces. They
+// then include the reserved keys, and rows have the type LC_RECORD, which LC_ASSIGN stores unchanged.
+void lc_set_raw(struct lc_client *self, bool raw);
+#define LC_RECORD ((enum lc_merge_type)6)
+
 // Lists effects that wait in a topic.
 NODISCARD enum status lc_outbox_show(struct lc_client *self,
                                      const Lightcone__V1__OutboxShowRequest *request,

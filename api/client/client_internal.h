@@ -211,6 +211,7 @@ struct lc_client {
     uint64_t session;   // largest timestamp of a snapshot or commit seen
     uint32_t restore;   // see lc_set_restore
     uint64_t run;
+    _Atomic bool raw;    // see lc_set_raw; read without the mutex
     struct buf message;  // being encoded
     struct lc_stats stats;
     struct lc_hot_key hot_key;
@@ -379,3 +380,5 @@ gpr_timespec lc__timespec(uint64_t monotonic_ns);
 static inline bool lc__is_of_effect(const struct lc_mutation *mutation) {
     return mutation->kind == LC_EMIT || mutation->kind == LC_CONSUME;
 }
+
+void lc__put_raw(struct proto_writer *w, const struct lc_client *self, uint32_t keyspace);

@@ -4,6 +4,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/warning.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_mode.h"
 
 #include <string.h>
 
@@ -82,6 +83,10 @@ void lc__put_snapshot(struct proto_writer *w, struct proto_snapshot_fields numbe
     proto_put_uint(w, numbers.max_staleness_us, snapshot->max_staleness_us);
 }
 
+void lc__put_raw(struct proto_writer *w, const struct lc_client *self, uint32_t keyspace) {
+    if (shard_has_records(keyspace)) { proto_put_uint(w, PROTO_RAW, self->raw); }
+}
+
 enum status lc__encode_read(struct lc_request *request, const struct lc_read *read) {
     struct proto_writer w;
     if (read->key_count == 0 || read->keys == NULL) { return STATUS_INVALID_ARGUMENT; }
@@ -96,6 +101,7 @@ enum status lc__encode_read(struct lc_request *request, const struct lc_read *re
     }
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_KEYS, &snapshot, request->hlc);
     proto_put_uint(&w, PROTO_IGNORE_FENCE, request->run != 0);
+    lc__put_raw(&w, request->client, read->keyspace);
     request->any_replica = !lc__is_strong(read->consistency);
     for (uint32_t i = 0; w.status == STATUS_OK && read->key_count > 1 && i < read->key_count; i++) {
         w.status = lc_touches(request, read->keyspace, read->keys[i]);
@@ -299,6 +305,7 @@ enum status lc__encode_commit(struct lc_request *request, const struct lc_commit
     proto_put_uint(&w, 9, request->restore);
     proto_put_fixed64(&w, 10, request->run);
     proto_put_uint(&w, 12, commit->mutation_count > 1);  // in_order
+    lc__put_raw(&w, request->client, commit->keyspace);
     const enum status st = w.status == STATUS_OK ? lc_commit_touches(request, commit) : w.status;
     return st == STATUS_OK ? lc_route(request, commit->keyspace, lc_commit_key(commit)) : st;
 }

@@ -90,6 +90,10 @@ void lc_set_restore(struct lc_client *self, uint32_t restore, uint64_t run) {
     (void)pthread_mutex_unlock(&self->mu);
 }
 
+void lc_set_raw(struct lc_client *self, bool raw) {
+    self->raw = raw;
+}
+
 static void lc_buf_trim(struct buf *buf, size_t size_max) {
     if (buf->capacity <= LC_BODY_KEPT_MAX) { return; }
     buf_deinit(buf);

@@ -47,6 +47,7 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     proto_put_uint(&w, 10, (flags & LC_WATCH_ATOMIC_RESTORES) != 0);
     proto_put_uint(&w, 11, (flags & LC_WATCH_ALLOW_DELETED) != 0);
     proto_put_uint(&w, 12, (flags & LC_WATCH_HOME_STATE) != 0);
+    lc__put_raw(&w, client, options->keyspace);
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
     lc__check_timestamp("after", options->after);
     self->is_home = shard_is_home(options->keyspace);

@@ -4,6 +4,7 @@
 #include "txn/fence/fence_survey.h"
 
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_mode.h"
 #include "dataplane/shard/shard_recovery.h"
 
 #include <inttypes.h>
@@ -61,7 +62,8 @@ enum status fence_survey_check(const struct fence_survey *self, const struct fen
     const uint32_t restore = config->order.restore.id;
     const uint32_t latest = self->ahead.restore.id;
     // A staging keyspace is fenced under its own id, and has no clients.
-    if (restore == config->keyspace || latest == config->keyspace) { return STATUS_OK; }
+    const uint32_t own = shard_restore_id(config->keyspace);
+    if (restore == own || latest == own) { return STATUS_OK; }
     if ((result->raised || restore == latest) && !MUTANT(TORN_RESTORE_ENDS) &&
         is_torn(self, &result->first, recovered_at(config->map, config->keyspace))) {
         return err_set(&result->err, STATUS_FAILED_PRECONDITION,
@@ -70,7 +72,8 @@ enum status fence_survey_check(const struct fence_survey *self, const struct fen
                        "and delete the old staging keyspace",
                        latest);
     }
-    if (decides_to_finish(config, &result->first) && recovered_at(config->map, restore).v != 0 &&
+    const uint32_t staging = config->keyspace - own + restore;  // it has the mode of its target
+    if (decides_to_finish(config, &result->first) && recovered_at(config->map, staging).v != 0 &&
         !MUTANT(RECOVERED_STAGING_USED)) {
         return err_set(&result->err, STATUS_FAILED_PRECONDITION,
                        "the staging keyspace may have lost rows in an unsafe recovery: "

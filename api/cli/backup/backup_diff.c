@@ -70,7 +70,10 @@ static bool write_row(void *ctx, const struct backup_row *from, const struct bac
     const uint64_t now = lc_session_token(diff->to->client);
     const bool removes = is_gone(from, now) || is_dropped(diff, from);
     if (removes && is_gone(to, now)) { return true; }
-    if (diff->locks != NULL && backup_locks_skip(diff->locks, from, to)) { return true; }
+    if (diff->locks != NULL && (backup_locks_skip(diff->locks, from, to) ||
+                                backup_locks_skip_record(diff->locks, from, to))) {
+        return true;
+    }
     const struct pipeline_row removal = {to->key, .deletes = true};
     const struct pipeline_row put = {from->key, from->value, .type = from->type,
                                      .lifetime = {LIFETIME_UNTIL, from->expires_at}};

@@ -82,6 +82,7 @@ static enum status check_confined(const struct backup_restore *order, struct err
 static bool is_active_active(const struct backup_restore *order, uint32_t target) {
     char name[BACKUP_NAME_SIZE];
     if (shard_is_home(target)) { return true; }
+    if (order->strict || shard_is_strict(target)) { return false; }
     return shard_is_home(order->of->keyspace_id) &&
            (order->all_homes ||
             (target == 0 && strcmp(order->into, backup_home_target(order->of, name)) == 0));

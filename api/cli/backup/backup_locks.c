@@ -4,8 +4,10 @@
 #include "api/cli/backup/backup_locks.h"
 
 #include "api/cli/base/text.h"
+#include "api/client/admin.h"
 #include "api/client/lock_value.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
@@ -45,14 +47,39 @@ bool backup_locks_skip(struct backup_locks *self, const struct backup_row *resto
     return true;
 }
 
+static bool is_reserved(const struct backup_row *row) {
+    return row->type == LC_RECORD && slice_has_prefix(row->key, SLICE_LITERAL("\xff\xff"));
+}
+
+static bool is_leased(const struct backup_row *row) {
+    if (row->type != LC_RECORD) { return false; }
+    struct codec_reader r;
+    codec_reader_init(&r, row->value);
+    (void)codec_get_varint(&r);  // the create revision
+    (void)codec_get_varint(&r);  // the version
+    return codec_get_varint(&r) != 0;
+}
+
+bool backup_locks_skip_record(struct backup_locks *self, const struct backup_row *restored,
+                              const struct backup_row *present) {
+    if (MUTANT(RESTORE_REVIVES_LEASED)) { return false; }
+    if (is_reserved(restored) || is_reserved(present)) { return true; }
+    const bool leased = is_leased(restored) || is_leased(present);
+    self->leased += leased;
+    return leased;
+}
+
 void backup_locks_reset(struct backup_locks *self) {
     json_decref(self->keys);
     self->keys = NULL;
-    self->marked = self->unmarked = 0;
+    self->marked = self->unmarked = self->leased = 0;
 }
 
 void backup_locks_print(const struct backup_locks *self, FILE *out) {
     if (self->marked > 0) { (void)fprintf(out, "locks not restored: %" PRIu64 "\n", self->marked); }
+    if (self->leased > 0) {
+        (void)fprintf(out, "keys with leases not restored: %" PRIu64 "\n", self->leased);
+    }
     if (self->unmarked == 0) { return; }
     (void)fprintf(out,
                   "keys not restored, since they look like locks of older clients: %" PRIu64
@@ -66,6 +93,7 @@ void backup_locks_print(const struct backup_locks *self, FILE *out) {
 
 void backup_locks_json(const struct backup_locks *self, json_t *object) {
     cli_json_u64(object, "locks", self->marked);
+    if (self->leased > 0) { cli_json_u64(object, "leased_keys", self->leased); }
     cli_json_u64(object, "possible_locks", self->unmarked);
     (void)json_object_set_new(object, "possible_lock_keys",
                               self->keys != NULL ? json_incref(self->keys) : json_array());

@@ -13,6 +13,7 @@ struct backup_locks {
     bool include_unmarked;  // --include-locks
     uint64_t marked;        // read-only: keys skipped
     uint64_t unmarked;      // read-only
+    uint64_t leased;        // read-only
     json_t *keys;           // private: the first unmarked ones
 };
 
@@ -20,6 +21,10 @@ bool backup_locks_is_marked(const struct backup_row *row);
 // Returns whether to leave the key alone, and counts it if so. A row without a key is absent.
 bool backup_locks_skip(struct backup_locks *self, const struct backup_row *restored,
                        const struct backup_row *present);
+// The same for an in-place restore of records. Leases stay as they are, so it skips the reserved
+// keys, and each key that has a lease on either side.
+bool backup_locks_skip_record(struct backup_locks *self, const struct backup_row *restored,
+                              const struct backup_row *present);
 // Forgets what was skipped, and frees the list.
 void backup_locks_reset(struct backup_locks *self);
 void backup_locks_print(const struct backup_locks *self, FILE *out);

@@ -15,6 +15,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc.h"
+#include "dataplane/shard/shard_mode.h"
 
 #define ACTION(name)   LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_##name
 #define DECISION(name) LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_##name
@@ -62,12 +63,12 @@ static bool has_staging(const struct run *self) {
 }
 
 static bool is_finished(const struct run *self) {
-    return self->target.fence.restore == self->restore.id &&
+    return self->target.fence.restore == shard_restore_id(self->restore.id) &&
            self->target.fence.decision == DECISION(FINISH);
 }
 
 static bool is_superseded(const struct run *self) {
-    return self->target.fence.restore > self->restore.id;
+    return self->target.fence.restore > shard_restore_id(self->restore.id);
 }
 
 // The first FENCE gives the run its number, and the plan that counts.
@@ -81,7 +82,7 @@ static enum status send_action(struct run *self, struct side *side,
     backup_plan_encode(&self->restore.plan, &note);
     request.keyspace_id = side->session.keyspace;
     request.action = action;
-    request.restore = self->restore.id;
+    request.restore = shard_restore_id(self->restore.id);
     request.run = self->number;
     request.note = (ProtobufCBinaryData){note.size, note.data};
     enum status st = retain_fence(&side->session, &request, &answer, &self->err);
@@ -89,7 +90,7 @@ static enum status send_action(struct run *self, struct side *side,
     if (st != STATUS_OK) { return st; }
     if (action == ACTION(FENCE) && self->number == 0) {
         self->number = answer->run;
-        lc_set_restore(side->session.client, self->restore.id, self->number);
+        lc_set_restore(side->session.client, shard_restore_id(self->restore.id), self->number);
         st = backup_plan_decode(slice_make(answer->note.data, answer->note.len),
                                 &self->restore.plan, &self->err);
     }
@@ -268,7 +269,7 @@ static enum status reopen(struct run *self) {
 
 static enum status overwrite(struct run *self) {
     const Lightcone__V1__KeyspaceFenceResponse *fence = &self->target.fence;
-    const bool begun = fence->restore == self->restore.id;
+    const bool begun = fence->restore == shard_restore_id(self->restore.id);
     enum status st = backup_describe(&self->target.session, &self->settings, &self->err);
     if (st == STATUS_OK && !begun && !self->order->abort && !self->order->ignore_policy &&
         !plans(self, BACKUP_PLAN_IGNORE_POLICY)) {

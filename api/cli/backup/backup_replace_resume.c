@@ -26,7 +26,7 @@ static enum state state_of(const struct session *target, const char *into,
     if (id == 0 || target->cluster_version < CLUSTER_VERSION_FENCE) { return ENDED; }
     request.keyspace_id = id;
     if (retain_fence(target, &request, &fence, &err) != STATUS_OK) { return RESUMABLE; }
-    const bool ours = fence->restore == staging->id;
+    const bool ours = fence->restore == shard_restore_id(staging->id);
     const bool finishes = fence->decision == LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_FINISH;
     const bool fenced = fence->fenced;
     if (ours && fenced) { return finishes ? RESUMABLE : ABORTABLE; }
@@ -107,7 +107,7 @@ bool backup_replace_take_over(struct cli *cli, const struct backup_restore *orde
     struct session target;
     struct err err = {0};
     if (!order->abort && (!order->replace || order->swap)) { return false; }
-    *out_exit = session_open(cli, &(struct session_options){0}, &target);
+    *out_exit = session_open(cli, &(struct session_options){.raw = true}, &target);
     if (*out_exit != CLI_OK) { return true; }
     target.notice = &(struct session_notice){cli, order->into, .advice = BACKUP_RESTORE_LOST_SHARD};
     enum status st = backup_keyspace_id(&target, order->into, &target.keyspace, &err);

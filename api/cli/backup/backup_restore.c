@@ -12,6 +12,7 @@
 #include "api/cli/backup/backup_home_peers.h"
 #include "api/cli/backup/backup_home_regions.h"
 #include "api/cli/backup/backup_home_restore.h"
+#include "api/cli/backup/backup_mode.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_replace.h"
@@ -19,11 +20,13 @@
 #include "api/cli/backup/backup_resume.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/operation.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
+#include "txn/command/command_meta.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -38,10 +41,12 @@ struct restoring {
     struct backup_manifest replaced;  // describes the target
     bool foreign;                     // the source is another keyspace than the target
     bool in_place;
+    struct backup_mode mode;
     struct backup_home_peers *peers;  // NULL unless homes are merged or created
     struct backup_report report;
     char name[BACKUP_NAME_SIZE];
     struct backup_row row;  // at which the source stands
+    struct buf record;      // its value, if add_metadata made that
     struct digest written;  // the rows before it
     uint64_t ending;        // those of them that have an end
     uint64_t ended;         // and those that are not there for that reason
@@ -59,6 +64,8 @@ static enum status create(struct restoring *self) {
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
     request.name = self->name;
     request.replicas = self->order->replicas;
+    request.strict = self->mode.strict;
+    request.etcd = self->mode.records;
     request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
     request.n_splits = backup_staging_cuts(self->order->of, 1, request.splits);
     const enum status st =
@@ -179,6 +186,27 @@ static enum status find_target(struct restoring *self) {
     return STATUS_OK;
 }
 
+static enum status choose_kind(struct restoring *self, struct backup_homes *out_regions) {
+    const struct backup_restore *order = self->order;
+    struct session target = self->session;
+    enum status st = backup_home_regions(self->cli, &self->session, order, out_regions, &self->err);
+    if (st == STATUS_OK && order->replace) {
+        st = backup_keyspace_id(&self->session, order->into, &target.keyspace, &self->err);
+    }
+    if (st != STATUS_OK) { return st; }
+    return backup_mode_choose(order, &target, out_regions->count > 0, &self->mode, &self->err);
+}
+
+// A resumed restore stays strict if its first run had --strict.
+static bool has_mode(const struct restoring *self) {
+    const uint32_t id = self->session.keyspace;
+    const uint32_t target = self->target.keyspace;
+    if (shard_has_records(id) != self->mode.records) { return false; }
+    if (!self->in_place) { return shard_is_strict(id) || !self->mode.strict; }
+    return shard_is_strict(id) == shard_is_strict(target) &&
+           self->mode.records == shard_has_records(target);
+}
+
 static enum status open_keyspace(struct restoring *self) {
     backup_staging_name(self->order, self->name);
     enum status st = create(self);
@@ -191,11 +219,35 @@ static enum status open_keyspace(struct restoring *self) {
                        "this restore was already started: use --resume, or delete keyspace %s",
                        self->name);
     }
-    if (self->in_place) { lc_set_restore(self->session.client, self->session.keyspace, 0); }
+    if (!has_mode(self)) {
+        return err_set(
+            &self->err, STATUS_FAILED_PRECONDITION,
+            "this restore was started in another mode: omit --strict, or use --abort and start again");
+    }
+    if (self->in_place) {
+        lc_set_restore(self->session.client, shard_restore_id(self->session.keyspace), 0);
+    }
     return existed ? backup_staging_check_policy(&self->session, placement(self), &self->err) : st;
 }
 
 // --- The rows
+
+// Release 0.3 saves only the bytes of a record.
+static void add_metadata(struct restoring *self) {
+    if (self->record.size == 0) {
+        cli_warn(
+            self->cli,
+            "warning: an older CLI wrote this backup, so it lacks versions and leases; keys that had a lease will not expire");
+    }
+    const struct command_meta none = {0};
+    const struct command_meta meta =
+        command_meta_next(none, none, (struct hlc_ts){self->row.version});
+    buf_reset(&self->record);
+    text_add(&self->record, command_meta_store(&meta, (uint8_t[COMMAND_META_SIZE_MAX]){0}));
+    text_add(&self->record, self->row.value);
+    self->row.value = buf_slice(&self->record);
+    self->row.type = LC_RECORD;
+}
 
 static enum status step(struct restoring *self) {
     if (self->row.key.size > 0) { backup_row_digest(&self->written, &self->row); }
@@ -208,6 +260,9 @@ static enum status step(struct restoring *self) {
               (!self->in_place &&
                backup_locks_skip(&self->report.locks, &self->row, &(struct backup_row){0}))));
     self->row.stock = false;  // here any counter can have a minimum
+    if (st == STATUS_OK && self->mode.records && self->row.key.size > 0 && self->row.type == 0) {
+        add_metadata(self);
+    }
     return st;
 }
 
@@ -406,9 +461,7 @@ static enum cli_exit restore(struct restoring *self) {
     struct pipeline *pipeline = NULL;
     struct backup_homes regions = {0};
     enum status st = check_name(self);
-    if (st == STATUS_OK) {
-        st = backup_home_regions(self->cli, &self->session, self->order, &regions, &self->err);
-    }
+    if (st == STATUS_OK) { st = choose_kind(self, &regions); }
     if (st == STATUS_OK && (regions.count > 0 || self->order->all_homes)) {
         st = backup_home_peers_open(self->cli, &self->session, self->order, &self->peers,
                                     &self->err);
@@ -455,9 +508,11 @@ enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order
         .cli = cli, .order = order, .report.locks.timestamp = order->of->timestamp};
     enum cli_exit exit = CLI_OK;
     if (backup_replace_take_over(cli, order, order->of->timestamp, &exit)) { return exit; }
-    exit = session_open(cli, &(struct session_options){0}, &self.session);
+    exit = session_open(cli, &(struct session_options){.raw = true}, &self.session);
     if (exit != CLI_OK) { return exit; }
+    buf_init(&self.record, TEXT_BUF_MAX);
     exit = restore(&self);
+    buf_deinit(&self.record);
     backup_home_peers_close(self.peers);
     backup_locks_reset(&self.report.locks);
     json_decref(self.report.other_homes);

@@ -22,6 +22,7 @@ struct backup_restore {
     json_t *other_homes;  // for the report of an in-place restore, as in backup_report
     const struct backup_key_list *concurrent;  // for the report: what the merge of homes left out
     bool ignore_policy;
+    bool strict;  // makes the new keyspace strict
     const char *into;
     uint32_t replicas;  // 0 = as for a new keyspace
     uint64_t rate;

@@ -125,8 +125,10 @@ static enum status look(const struct session *session, uint32_t keyspace,
     request.keyspace_id = keyspace;
     enum status st = retain_fence(session, &request, &fence, err);
     if (st != STATUS_OK) { return st; }
-    if (keyspace == session->keyspace ? fence->fenced : fence->restore == keyspace) {
-        out->id = fence->restore;
+    if (keyspace == session->keyspace ? fence->fenced
+                                      : fence->restore == shard_restore_id(keyspace)) {
+        // The staging keyspace of an in-place restore has the mode of its target.
+        out->id = keyspace - shard_restore_id(keyspace) + fence->restore;
         st = backup_plan_decode(slice_make(fence->note.data, fence->note.len), &out->plan, err);
         out->sealed = out->plan.target != out->id;
         // A restore into new homes has only paused this keyspace.
@@ -135,13 +137,30 @@ static enum status look(const struct session *session, uint32_t keyspace,
     return st;
 }
 
+static int by_age(const void *left, const void *right) {
+    const uint32_t a = shard_restore_id((*(Lightcone__V1__Keyspace *const *)left)->id);
+    const uint32_t b = shard_restore_id((*(Lightcone__V1__Keyspace *const *)right)->id);
+    return (a > b) - (a < b);
+}
+
+// Sorts strict keyspaces among the ordinary ones, oldest first. Homes stay last.
+static Lightcone__V1__KeyspaceListResponse *list_by_age(const struct session *session,
+                                                        struct err *err) {
+    Lightcone__V1__KeyspaceListResponse *list =
+        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
+    if (list != NULL && list->n_keyspaces > 1) {
+        qsort(list->keyspaces, list->n_keyspaces, sizeof(Lightcone__V1__Keyspace *), by_age);
+    }
+    return list;
+}
+
 enum status backup_staging_find(const struct session *target, const char *name,
                                 struct backup_staging *out, struct err *err) {
     ARENA_SCOPE;
     *out = (struct backup_staging){0};
     enum status st = look(target, target->keyspace, out, err);
     if (st != STATUS_OK) { return st; }
-    Lightcone__V1__KeyspaceListResponse *list = CALL(target, KeyspaceList, NULL, err, BACKUP_RETRY);
+    Lightcone__V1__KeyspaceListResponse *list = list_by_age(target, err);
     if (list == NULL) { return err->status; }
     for (size_t i = list->n_keyspaces; i > 0 && st == STATUS_OK; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
@@ -187,7 +206,7 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     Lightcone__V1__ShardRetainResponse *shard =
         CALL(source, ShardRetain, &request, err, BACKUP_RETRY);
     if (shard == NULL) { return err->status; }
-    Lightcone__V1__KeyspaceListResponse *list = CALL(source, KeyspaceList, NULL, err, BACKUP_RETRY);
+    Lightcone__V1__KeyspaceListResponse *list = list_by_age(source, err);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
         if (is_named_for(it->name, out->order.into)) { match_pins(shard, it->id, it->name, out); }

@@ -11,7 +11,7 @@
 #include "api/cli/backup/backup_restore.h"
 
 struct backup_staging {
-    uint32_t id;                  // also names the restore; 0 = none
+    uint32_t id;                  // see shard_restore_id; 0 = none
     char name[BACKUP_NAME_SIZE];  // empty = it was deleted
     bool sealed;
     struct backup_plan plan;  // if sealed

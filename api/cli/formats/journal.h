@@ -16,7 +16,7 @@
 
 enum {
     JOURNAL_KEY_SIZE_MAX = 4096,
-    JOURNAL_VALUE_SIZE_MAX = 1 << 20,
+    JOURNAL_VALUE_SIZE_MAX = 3 << 19,  // as in a record keyspace
     JOURNAL_LINE_SIZE_MAX = 2 * (JOURNAL_KEY_SIZE_MAX + JOURNAL_VALUE_SIZE_MAX) + 1,
 };
 

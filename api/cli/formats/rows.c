@@ -12,7 +12,7 @@
 #include <string.h>
 
 // A value in JSON may take six bytes a byte (\u0000), and its key stands beside it.
-enum { ROWS_LINE_SIZE_MAX = 6 * (ROWS_VALUE_SIZE_MAX + ROWS_KEY_SIZE_MAX) + 256 };
+enum { ROWS_LINE_SIZE_MAX = 6 * (ROWS_RECORD_SIZE_MAX + ROWS_KEY_SIZE_MAX) + 256 };
 
 static const char *const rows_names[ROWS_FORMAT_COUNT] = {"auto", "jsonl", "debian",
                                                           "json", "csv",   "tsv"};
@@ -106,10 +106,10 @@ static enum status check(const struct rows *self, struct err *err) {
                        "the key is %zu bytes; keys must be 1 to %d bytes", self->key.size,
                        ROWS_KEY_SIZE_MAX);
     }
-    if (self->value.size > ROWS_VALUE_SIZE_MAX) {
+    const int size_max = self->options.records ? ROWS_RECORD_SIZE_MAX : ROWS_VALUE_SIZE_MAX;
+    if (self->value.size > (size_t)size_max) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "the value is %zu bytes; the limit is %d bytes", self->value.size,
-                       ROWS_VALUE_SIZE_MAX);
+                       "the value is %zu bytes; the limit is %d bytes", self->value.size, size_max);
     }
     return STATUS_OK;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // rows.h - keys and values of an import file, and the JSON line of a row that reads back the same.
-// Invariants: a row has a key of 1 to 4096 bytes and a value of at most 1 MiB. A file with two
+// Invariants: a row has a key of 1 to 4096 bytes and a value of at most 1 MiB, or 1.5 MiB for records. A file with two
 //             possible meanings is refused with both.
 // Ownership:  borrows the stream and the options' texts; a row is valid until the next call.
 // Thread:     confined to its owner.
@@ -11,7 +11,7 @@
 #include "api/cli/formats/lines.h"
 #include "api/cli/formats/warnings.h"
 
-enum { ROWS_KEY_SIZE_MAX = 4096, ROWS_VALUE_SIZE_MAX = 1 << 20 };
+enum { ROWS_KEY_SIZE_MAX = 4096, ROWS_VALUE_SIZE_MAX = 1 << 20, ROWS_RECORD_SIZE_MAX = 3 << 19 };
 
 enum rows_format {
     ROWS_AUTO,
@@ -36,6 +36,7 @@ struct rows_options {
     uint64_t skip_lines;
     bool keep_spaces;  // around unquoted keys, and in aligned columns
     bool tuples;       // a CSV or TSV key that starts with ( or [ is a tuple
+    bool records;      // the rows are for a record keyspace
 };
 
 struct rows_row {

@@ -155,6 +155,7 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
         session_close(&session);
         return exit;
     }
+    lc_set_raw(session.client, options->raw);
     *out = session;
     return CLI_OK;
 }

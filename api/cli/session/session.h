@@ -44,6 +44,7 @@ struct session_options {
     const char *keyspace;  // NULL = none is needed
     bool patient;          // waits for as long as no node answers
     bool needs_full_name;  // rejects the bare name of an active-active keyspace
+    bool raw;              // see lc_set_raw
 };
 
 // What a command prints when it first retries a request.

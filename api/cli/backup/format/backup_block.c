@@ -3,6 +3,7 @@
 // a key the first block of a misplaced object is refused.
 #include "api/cli/backup/format/backup_object.h"
 #include "api/cli/base/text.h"
+#include "api/client/admin.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/codec/codec.h"
@@ -40,7 +41,7 @@ void backup_row_decode(struct codec_reader *r, struct backup_row *out) {
     out->version = codec_get_varint(r);
     out->value = codec_get_slice(r, BACKUP_BLOCK_SIZE_MAX);
     if (!out->gone && (type & BACKUP_ENDS) != 0) { out->expires_at = codec_get_varint(r); }
-    if (out->key.size == 0 || out->type > LC_REGISTER || (out->stock && out->type != LC_COUNTER)) {
+    if (out->key.size == 0 || out->type > LC_RECORD || (out->stock && out->type != LC_COUNTER)) {
         codec_fail(r);
     }
 }

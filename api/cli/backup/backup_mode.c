@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// A manifest has the id of its keyspace, and with it the mode.
+#include "api/cli/backup/backup_mode.h"
+
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/shard/shard_mode.h"
+
+static const char *conflict_of(const struct backup_restore *order, uint32_t target, bool to_homes) {
+    const bool records = shard_has_records(order->of->keyspace_id);
+    if (to_homes && (records || order->strict || shard_is_strict(target))) {
+        return "a strict or etcd keyspace cannot be active-active; restore under a new name, without --homes";
+    }
+    if (shard_has_records(target) && !records) {
+        return "the target is an etcd keyspace, but the source is not; restore under a new name, then copy the rows with `kv export` and `kv import`";
+    }
+    if (target != 0 && !order->swap &&
+        (records != shard_has_records(target) || (order->strict && !shard_is_strict(target)))) {
+        return "a keyspace cannot become a strict or etcd keyspace in place; add --swap, or restore under a new name";
+    }
+    return NULL;
+}
+
+enum status backup_mode_choose(const struct backup_restore *order, const struct session *target,
+                               bool to_homes, struct backup_mode *out, struct err *err) {
+    const char *conflict = conflict_of(order, target->keyspace, to_homes);
+    if (conflict != NULL) { return err_set(err, STATUS_FAILED_PRECONDITION, "%s", conflict); }
+    const bool follows_source = !to_homes && (target->keyspace == 0 || order->swap);
+    const bool strict = order->strict || shard_is_strict(target->keyspace) ||
+                        (follows_source && shard_is_strict(order->of->keyspace_id));
+    if (strict && target->cluster_version < CLUSTER_VERSION_STRICT) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "a strict keyspace requires cluster version 12: run `lightcone cluster upgrade`");
+    }
+    *out = (struct backup_mode){strict, shard_has_records(order->of->keyspace_id)};
+    return STATUS_OK;
+}
