@@ -24,3 +24,15 @@ script_test(
     src = "survivors.py",
     tags = ["full"],
 )
+
+script_test(
+    name = "leases_test",
+    src = "leases.py",
+    tags = ["full"],
+)
+
+script_test(
+    name = "revisions_test",
+    src = "revisions.py",
+    tags = ["full"],
+)

@@ -28,6 +28,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/hlc",
         "//dataplane/shard",
+        "//txn/command",
     ],
 )
 
@@ -35,22 +36,33 @@ lightcone_cc_library(
     name = "etcd",
     srcs = [
         "etcd_error.c",
+        "etcd_keep_alive.c",
+        "etcd_keeper.c",
+        "etcd_lease.c",
+        "etcd_lease_index.c",
+        "etcd_lease_prune.c",
+        "etcd_lease_store.c",
+        "etcd_revoke.c",
     ],
     hdrs = [
         "etcd.h",
         "etcd_error.h",
         "etcd_kv.h",
+        "etcd_lease.h",
+        "etcd_lease_internal.h",
         "etcd_store.h",
     ],
     visibility = ["//visibility:public"],
     deps = [
         ":call",
         ":layout",
+        ":lease_rows",
         ":schema",
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",
         "//dataplane/port",
+        "//dataplane/replica",
         "//dataplane/shard",
         "//deploy/bazel/sys:uthash",
         "//txn/command",
@@ -82,5 +94,37 @@ lightcone_cc_library(
         "//deploy/bazel/sys:uthash",
         "//txn/gateway",
         "//txn/watch",
+    ],
+)
+
+lightcone_cc_library(
+    name = "lease_rows",
+    srcs = ["etcd_lease_rows.c"],
+    hdrs = ["etcd_lease_rows.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":layout",
+        "//dataplane/base",
+        "//txn/command",
+    ],
+)
+
+lightcone_cc_library(
+    name = "lock",
+    srcs = [
+        "etcd_election.c",
+        "etcd_lock.c",
+        "etcd_lock_internal.h",
+        "etcd_lock_requests.c",
+        "etcd_observe.c",
+    ],
+    hdrs = ["etcd_lock.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        ":call",
+        ":etcd",
+        ":watch",
+        "//dataplane/base",
+        "//deploy/bazel/sys:uthash",
     ],
 )

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+// A blind put leaves the index row of the key's former lease behind, so only the record can tell
+// whether a key is still attached.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+#include "txn/etcd/etcd_lease_internal.h"
+
+enum {
+    BATCH_MAX = 512,
+    VALUES_SIZE_MAX = 32 << 20,  // ends a page, which might otherwise never meet its deadline
+};
+
+static void compare_next(struct etcd_index_page *self);
+
+static void resume_at(struct etcd_index_page *self, struct slice key) {
+    bytes_unref(self->resume);
+    self->resume = key.size > 0 ? bytes_copy(key) : NULL;
+}
+
+void etcd__index_release(struct etcd_index_page *self) {
+    if (self->entries == NULL) { return; }
+    fair_pool_release(&self->op.etcd->memory, self->op.owner, self->charged);
+    buf_deinit(&self->rows);
+    mem_free(self->entries);
+    self->entries = NULL;
+    self->count = 0;
+    self->op.is_required = false;
+}
+
+void etcd__index_reset(struct etcd_index_page *self) {
+    etcd_op_deinit(&self->op);
+    etcd__index_release(self);
+    resume_at(self, SLICE_EMPTY);
+}
+
+static void on_records(struct etcd_op *op) {
+    struct etcd_index_page *self = (struct etcd_index_page *)op;
+    if (op->status == STATUS_RESOURCE_EXHAUSTED && self->batch > 1) {
+        self->batch /= 8;
+        compare_next(self);
+        return;
+    }
+    if (op->status != STATUS_OK) {
+        self->done(op);
+        return;
+    }
+    for (struct etcd_row row; self->compared < self->count && etcd_op_next_row(op, &row);) {
+        struct etcd_index_entry *entry = &self->entries[self->compared++];
+        entry->is_attached =
+            row.lease == etcd_lease_of_key(entry->index_key) || MUTANT(ETCD_TRUSTS_INDEX);
+        self->values_size += row.value.size;
+    }
+    if (self->values_size >= VALUES_SIZE_MAX && self->compared < self->count) {
+        self->count = self->compared;
+        resume_at(self, self->entries[self->count].index_key);
+    }
+    compare_next(self);
+}
+
+static void compare_next(struct etcd_index_page *self) {
+    struct slice keys[BATCH_MAX];
+    const uint32_t count = (uint32_t)min_u64(self->batch, self->count - self->compared);
+    for (uint32_t i = 0; i < count; i++) {
+        keys[i] = self->entries[self->compared + i].key;
+    }
+    if (count > 0) {
+        etcd_op_read(&self->op, self->at, keys, count, on_records);
+    } else {
+        self->done(&self->op);
+    }
+}
+
+static void take_entries(struct etcd_index_page *self) {
+    struct etcd_op *op = &self->op;
+    self->rows = etcd_op_steal_rows(op);
+    // The keys follow the array. Each is shorter than its row.
+    const size_t size = op->count * sizeof(*self->entries) + self->rows.size;
+    self->entries = mem_alloc(size);
+    self->charged = size + self->rows.size;
+    fair_pool_charge(&op->etcd->memory, op->owner, self->charged);
+    op->is_required = true;  // or the page's own charge could keep it from finishing
+    uint8_t *space = (uint8_t *)(self->entries + op->count);
+    for (struct etcd_row row; etcd_op_next_row(op, &row);) {
+        ASSERT(self->count < op->count);
+        const struct slice key =
+            etcd_full_key(op->keyspace, etcd_user_key_of_index(row.key), space);
+        self->entries[self->count++] = (struct etcd_index_entry){row.key, key, false};
+        space += key.size;
+    }
+}
+
+static void on_index(struct etcd_op *op) {
+    struct etcd_index_page *self = (struct etcd_index_page *)op;
+    if (op->status != STATUS_OK) {
+        self->done(op);
+        return;
+    }
+    resume_at(self, op->more ? op->resume : SLICE_EMPTY);
+    if (op->count > 0) {
+        take_entries(self);
+        compare_next(self);
+    } else if (op->more) {
+        etcd__index_next(self, self->done);
+    } else {
+        self->done(op);
+    }
+}
+
+void etcd__index_next(struct etcd_index_page *self, etcd_op_fn done) {
+    const uint32_t keyspace = self->op.keyspace;
+    uint8_t start[ETCD_LEASE_KEY_SIZE];
+    uint8_t end[ETCD_LEASE_KEY_SIZE];
+    etcd__index_release(self);
+    self->done = done;
+    self->compared = 0;
+    self->values_size = 0;
+    self->batch = BATCH_MAX;
+    // As keys, lease ids run from 0 to -1.
+    struct command_scan scan = {
+        .snapshot.at = self->at,
+        .start = etcd_lease_key(keyspace, ETCD_KEY_INDEX, self->lease, start),
+        .end = etcd_index_end(keyspace, self->lease != 0 ? self->lease : -1, end),
+        .row_limit = self->limit,
+        .keys_only = true};
+    if (self->resume != NULL) { scan.start = bytes_slice(self->resume); }
+    etcd_op_scan(&self->op, &scan, on_index);
+}
