@@ -28,6 +28,7 @@ lightcone_cc_library(
         "partial.c",
         "partial.h",
         "permit.c",
+        "records.c",
         "scan.c",
         "scan_cursor.c",
         "scan_cursor.h",
@@ -45,6 +46,7 @@ lightcone_cc_library(
         "answers.h",
         "data.h",
         "directory.h",
+        "records.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

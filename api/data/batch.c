@@ -226,7 +226,8 @@ static void data_item_done(struct router_call *call, const struct router_result 
                                  call->payload,
                                  item->positions,
                                  .key = call->key,
-                                 .skips_default_ttl = item->skips_default_ttl};
+                                 .skips_default_ttl = item->skips_default_ttl,
+                                 .is_raw = item->is_raw};
     if (data__is_slow(stream->data, &item->timer)) {
         struct data_slow slow = data__slow_of(call, result->status);
         slow.stream = "Batch";
@@ -527,6 +528,7 @@ static void data_item_prepare(struct data_item *item, const struct data_prepared
     item->hlc = prepared->hlc;
     item->settles = prepared->settle;
     item->skips_default_ttl = prepared->skips_default_ttl;
+    item->is_raw = prepared->is_raw;
     item->positions =
         (struct slice){(const uint8_t *)prepared->positions.at, prepared->positions.size};
     item->call = (struct router_call){

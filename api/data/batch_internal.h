@@ -84,6 +84,7 @@ struct data_item {
     bool running;
     bool settles;
     bool skips_default_ttl;
+    bool is_raw;
     struct data_settle settle;
     struct data_refusal *refusal;  // NULL = to be started
 };

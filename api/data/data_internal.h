@@ -9,6 +9,7 @@
 
 #include "api/access/access_view.h"
 #include "api/data/data.h"
+#include "api/data/records.h"
 #include "api/data/slow.h"
 #include "api/homes/home_wire.h"
 #include "api/rpc/admission.h"
@@ -74,6 +75,7 @@ struct data_scratch {
     struct buf joined;         // sums of its additions to one counter
     uint32_t operation_count;  // of data__decode_operations
     bool skips_default_ttl;    // set by data__settle_ends
+    bool assigns_records;      // of the commit at hand
     struct directory *directory;
     struct access_view access;   // of the call, opened after the directory was taken
     struct command_trace trace;  // of the call; none unless the handler sets it
@@ -97,6 +99,7 @@ struct data_prepared {
     struct hlc_ts hlc;
     bool settle;  // TXN_STATUS, or a COMMIT that is then not to be sent
     bool skips_default_ttl;
+    bool is_raw;          // READ, in a record keyspace
     uint32_t partial_ms;  // as in router_call
 };
 
@@ -107,6 +110,7 @@ struct data_common {
     struct command_snapshot snapshot;
     struct hlc_ts hlc;
     bool has_partial_fields;
+    bool is_raw;
 };
 
 // A scan, which is many commands: bounds are full keys in scratch->full_keys.
@@ -119,6 +123,7 @@ struct data_scan_request {
     struct slice partial_token;  // view into the request
     struct slice cursor;         // the same
     bool one_snapshot;
+    bool shows_records;
     // Set by data__cursor_open.
     bool is_resumed;
     uint64_t hash;  // of the request as sent
@@ -265,6 +270,7 @@ struct data_answer {
     struct slice positions;  // see data_prepared
     struct slice key;        // READ: one of its full keys
     bool skips_default_ttl;  // COMMIT
+    bool is_raw;             // READ
 };
 // Writes the fields that CommitResponse and TxnStatusResponse share.
 void data__put_outcome(struct proto_writer *w, const struct command_outcome *outcome);
@@ -301,10 +307,11 @@ struct data_page {
     bool more;
     struct slice resume;  // full key; view into the result
 };
-// Writes a ScanResponse of the next rows of an answer, at most scan->row_limit. Rows are left when
+// Writes a ScanResponse of the next rows of an answer, at most its row_limit. Rows are left when
 // the reader is not at its end afterwards.
 NODISCARD enum status data__encode_page(struct data *self, struct proto_writer *w,
-                                        struct codec_reader *r, const struct command_scan *scan,
+                                        struct codec_reader *r,
+                                        const struct data_scan_request *request,
                                         struct data_page *out);
 
 // The unary methods: name, kind of command, decoder of the request, encoder of the answer.

@@ -102,6 +102,10 @@ enum status data__decode_read(struct data_scratch *scratch, struct slice request
     st = data__keyspace(scratch, common.keyspace, common.keyspace_id, &keyspace, refusal);
     if (st != STATUS_OK) { return st; }
     st = data_read_keys(scratch, keyspace, count, refusal);
+    if (st == STATUS_OK && shard_has_records(keyspace)) {
+        out->is_raw = common.is_raw;
+        st = data__guard_keys(scratch, count, common.is_raw, refusal);
+    }
     if (st == STATUS_OK) { st = data__check_snapshot(&common.snapshot, refusal); }
     if (st != STATUS_OK) { return st; }
     struct command_read read = {

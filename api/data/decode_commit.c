@@ -199,6 +199,14 @@ static enum status data_merge_decode(struct data_scratch *scratch, struct slice 
         (void)snprintf(field, sizeof(field), "mutations[%u].%s.key", position, name);
         return data__check_key(out->key, field, refusal);
     }
+    if (merge.assigns && (int)merge.type == DATA_TYPE_RECORD) {
+        *out = (struct command_mutation){COMMAND_PUT, out->key, .expiry = merge.expiry};
+        scratch->assigns_records = true;
+        if (data__split_record(merge.element, out)) { return STATUS_OK; }
+        (void)snprintf(field, sizeof(field), "mutations[%u].%s", position, name);
+        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, 0,
+                            "the value is not a record as a raw read returns it");
+    }
     const enum status st = command_merge_check(&merge, position, &refusal->err);
     if (st != STATUS_OK) {
         (void)snprintf(refusal->field, sizeof(refusal->field), "mutations[%u].%s", position, name);
@@ -216,13 +224,19 @@ static enum status data_merge_decode(struct data_scratch *scratch, struct slice 
     return STATUS_OK;
 }
 
+static enum status data_refuse_value(const char *field, size_t size, size_t size_max,
+                                     struct data_refusal *refusal) {
+    return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, size_max,
+                        "the value has %zu bytes; at most %zu are allowed", size, size_max);
+}
+
 static enum status data_mutation_check(const struct command_mutation *mutation, uint32_t position,
-                                       struct data_refusal *refusal) {
+                                       size_t value_size_max, struct data_refusal *refusal) {
     const bool range = mutation->kind == COMMAND_DELETE_RANGE;
     const bool key_fits = mutation->key.size > 0 && mutation->key.size <= SHARD_USER_KEY_SIZE_MAX;
     const bool value_fits =
         range ? mutation->value.size > 0 && mutation->value.size <= SHARD_USER_KEY_SIZE_MAX
-              : mutation->value.size <= SHARD_VALUE_SIZE_MAX;
+              : mutation->value.size <= value_size_max;
     if (key_fits && value_fits) { return STATUS_OK; }
     char field[DATA_FIELD_SIZE];
     const char *part = range ? (key_fits ? "end" : "start") : (key_fits ? "value" : "key");
@@ -231,9 +245,7 @@ static enum status data_mutation_check(const struct command_mutation *mutation, 
                    ends ? "put_expiring" : data_mutation_names[mutation->kind], part);
     if (!key_fits) { return data__check_key(mutation->key, field, refusal); }
     if (range) { return data__check_key(mutation->value, field, refusal); }
-    return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, SHARD_VALUE_SIZE_MAX,
-                        "the value has %zu bytes; at most %d are allowed", mutation->value.size,
-                        SHARD_VALUE_SIZE_MAX);
+    return data_refuse_value(field, mutation->value.size, value_size_max, refusal);
 }
 
 // Mutation{oneof kind}: the last member that is set counts.
@@ -276,7 +288,7 @@ static enum status data_mutation_decode(struct data_scratch *scratch, struct sli
         return data_merge_decode(scratch, body, position, out, refusal);
     }
     if (!data_mutation_fields(body, out)) { return data__garbage(refusal); }
-    return data_mutation_check(out, position, refusal);
+    return data_mutation_check(out, position, SIZE_MAX, refusal);
 }
 
 // One member of the oneof of Condition, numbers 2 to 7.
@@ -336,12 +348,6 @@ static enum status data_condition_decode(struct slice message, uint32_t position
     if (out->key.size == 0 || out->key.size > SHARD_USER_KEY_SIZE_MAX) {
         (void)snprintf(name, sizeof(name), "conditions[%u].key", position);
         return data__check_key(out->key, name, refusal);
-    }
-    if (out->value.size > SHARD_VALUE_SIZE_MAX) {
-        (void)snprintf(name, sizeof(name), "conditions[%u].value_equals", position);
-        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, name, SHARD_VALUE_SIZE_MAX,
-                            "the value has %zu bytes; at most %d are allowed", out->value.size,
-                            SHARD_VALUE_SIZE_MAX);
     }
     return STATUS_OK;
 }
@@ -457,6 +463,9 @@ static enum status data_commit_fields(struct data_scratch *scratch, struct slice
         case 11:
             out->settle = proto_get_bool(&r, &field);
             break;
+        case PROTO_RAW:
+            out->common.is_raw = proto_get_bool(&r, &field);
+            break;
         case 12:
             out->in_order = proto_get_bool(&r, &field);
             break;
@@ -469,6 +478,32 @@ static enum status data_commit_fields(struct data_scratch *scratch, struct slice
     if ((out->read_count > 0) != (out->snapshot.v != 0)) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "snapshot", 0,
                             "reads and their snapshot timestamp must be set together");
+    }
+    return STATUS_OK;
+}
+
+// What a value may be depends on the keyspace, which a request may name last.
+static enum status data_commit_values(const struct data_scratch *scratch, uint32_t keyspace,
+                                      const struct data_commit_fields *fields,
+                                      struct data_refusal *refusal) {
+    const bool has_records = shard_has_records(keyspace);
+    const size_t size_max = has_records ? COMMAND_RECORD_VALUE_SIZE_MAX : SHARD_VALUE_SIZE_MAX;
+    if (scratch->assigns_records && !(has_records && fields->common.is_raw)) {
+        return data__refuse(
+            refusal, STATUS_INVALID_ARGUMENT, "mutations", 0,
+            "only a raw commit to a record keyspace can assign a record; use a put");
+    }
+    for (uint32_t i = 0; i < fields->condition_count; i++) {
+        if (scratch->conditions[i].value.size <= size_max) { continue; }
+        char name[DATA_FIELD_SIZE];
+        (void)snprintf(name, sizeof(name), "conditions[%u].value_equals", i);
+        return data_refuse_value(name, scratch->conditions[i].value.size, size_max, refusal);
+    }
+    for (uint32_t i = 0; i < fields->mutation_count; i++) {
+        const struct command_mutation *mutation = &scratch->mutations[i];
+        if (mutation->value.size > size_max && mutation->kind == COMMAND_PUT) {
+            return data_mutation_check(mutation, i, size_max, refusal);
+        }
     }
     return STATUS_OK;
 }
@@ -567,6 +602,7 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
     uint32_t keyspace = 0;
     *out = (struct data_prepared){.kind = COMMAND_COMMIT};
     buf_reset(&scratch->merges);
+    scratch->assigns_records = false;
     enum status st = data_commit_fields(scratch, request, &fields, refusal);
     if (st != STATUS_OK) { return st; }
     st = data__keyspace(scratch, fields.common.keyspace, fields.common.keyspace_id, &keyspace,
@@ -580,6 +616,7 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
     }
     st = data__decode_effects(scratch, keyspace, fields.mutation_count, fields.txn.size > 0,
                               refusal);
+    if (st == STATUS_OK) { st = data_commit_values(scratch, keyspace, &fields, refusal); }
     if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
     data__settle_ends(scratch, keyspace, fields.mutation_count);
@@ -592,6 +629,11 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
                                     .mutation_count = fields.mutation_count,
                                     .conditions = scratch->conditions,
                                     .mutations = scratch->mutations};
+    if (shard_has_records(keyspace)) {
+        st = fields.common.is_raw ? data__permit_raw(scratch, keyspace, true, refusal)
+                                  : data__guard_commit(scratch, &commit, refusal);
+        if (st != STATUS_OK) { return st; }
+    }
     out->hlc = fields.common.hlc;
     out->settle = fields.settle;
     out->skips_default_ttl = scratch->skips_default_ttl;
@@ -608,6 +650,7 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     struct proto_field field;
     enum status st = STATUS_OK;
     buf_reset(&scratch->merges);
+    scratch->assigns_records = false;
     scratch->operation_count = 0;
     proto_reader_init(&r, message);
     while (st == STATUS_OK && proto_next(&r, &field)) {
@@ -619,6 +662,7 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     if (st != STATUS_OK) { return st; }
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     st = data__decode_effects(scratch, keyspace, fields.mutation_count, false, refusal);
+    if (st == STATUS_OK) { st = data_commit_values(scratch, keyspace, &fields, refusal); }
     if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);
     data__settle_ends(scratch, keyspace, fields.mutation_count);
@@ -627,5 +671,6 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
                                         .mutation_count = fields.mutation_count,
                                         .conditions = scratch->conditions,
                                         .mutations = scratch->mutations};
-    return data__permit_commit(scratch, &part, refusal);
+    if (shard_has_records(keyspace)) { st = data__guard_commit(scratch, &part, refusal); }
+    return st == STATUS_OK ? data__permit_commit(scratch, &part, refusal) : st;
 }

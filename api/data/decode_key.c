@@ -59,6 +59,7 @@ enum status data__get_common(struct proto_reader *r, const struct proto_field *f
     if (number == 1) { common->keyspace = proto_get_bytes(r, field); }
     if (number == 2) { common->keyspace_id = proto_get_uint32(r, field); }
     if (number == PROTO_IGNORE_FENCE) { snapshot->ignores_fence = proto_get_bool(r, field); }
+    if (number == PROTO_RAW) { common->is_raw = proto_get_bool(r, field); }
     if (number == numbers.hlc) { common->hlc.v = proto_get_fixed64(r, field); }
     if (number == numbers.at_least) { snapshot->at_least.v = proto_get_fixed64(r, field); }
     if (number == numbers.at) { snapshot->at.v = proto_get_fixed64(r, field); }

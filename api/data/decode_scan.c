@@ -3,6 +3,7 @@
 #include "api/data/data_internal.h"
 #include "api/data/partial.h"
 #include "dataplane/shard/shard_home.h"
+#include "dataplane/shard/shard_mode.h"
 
 struct data_scan_fields {
     struct data_common common;
@@ -78,6 +79,14 @@ static enum status data_scan_fields(struct slice request, struct data_scan_field
     return STATUS_OK;
 }
 
+static enum status data_scan_guard(struct data_scratch *scratch, uint32_t keyspace,
+                                   struct data_scan_fields *fields, struct data_refusal *refusal) {
+    if (!shard_has_records(keyspace)) { return STATUS_OK; }
+    if (!fields->common.is_raw) { return data__guard_range(fields->start, &fields->end, refusal); }
+    return data_reaches_reserved(fields->end) ? data__permit_raw(scratch, keyspace, false, refusal)
+                                              : STATUS_OK;
+}
+
 enum status data__decode_scan(struct data_scratch *scratch, struct slice request,
                               struct data_scan_request *out, struct data_refusal *refusal) {
     struct data_scan_fields fields = {.common = {.snapshot = {.consistency = COMMAND_STRONG}}};
@@ -87,12 +96,15 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
     st = data__keyspace(scratch, fields.common.keyspace, fields.common.keyspace_id, &keyspace,
                         refusal);
     if (st != STATUS_OK) { return st; }
-    if (fields.common.snapshot.consistency == COMMAND_STRICT) {
+    const bool is_strict = fields.common.snapshot.consistency == COMMAND_STRICT;
+    fields.one_snapshot |= is_strict;
+    if (is_strict && !shard_is_strict(keyspace)) {
         return data__refuse(
             refusal, STATUS_INVALID_ARGUMENT, "consistency", 0,
-            "scans do not support strict consistency, because pages are read one at a time");
+            "scans support strict consistency only in a strict keyspace; use a strong scan at one snapshot");
     }
     st = data__check_snapshot(&fields.common.snapshot, refusal);
+    if (st == STATUS_OK) { st = data_scan_guard(scratch, keyspace, &fields, refusal); }
     if (st != STATUS_OK) { return st; }
     *out = (struct data_scan_request){
         .scan = {.snapshot = fields.common.snapshot,
@@ -106,6 +118,7 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
         .hlc = fields.common.hlc,
         .cursor = fields.cursor,
         .one_snapshot = fields.one_snapshot,
+        .shows_records = fields.common.is_raw && !fields.keys_only && shard_has_records(keyspace),
     };
     if (fields.common.has_partial_fields) {
         st = data__decode_partial(request, &out->partial_ms, &out->partial_token, refusal);

@@ -57,8 +57,9 @@ static enum status data_transact_keys(struct data_scratch *scratch, uint32_t key
     const struct command_read read = {.snapshot = {.consistency = COMMAND_STRONG},
                                       .key_count = request->key_count,
                                       .keys = scratch->keys};
-    const enum status st = command_read_check(&read, &refusal->err);
+    enum status st = command_read_check(&read, &refusal->err);
     refusal->status = st;
+    if (st == STATUS_OK) { st = data__guard_keys(scratch, request->key_count, false, refusal); }
     if (st != STATUS_OK) { return st; }
     // A lock holds writers up, so it takes one.
     return data__permit_keys(scratch, request->key_count,
@@ -112,6 +113,10 @@ static enum status data_transact_bounds(struct data_scratch *scratch, uint32_t k
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "scan.limit", COMMAND_SCAN_ROWS_MAX,
                             "the limit is %u; it must be at most %d", out->limit,
                             COMMAND_SCAN_ROWS_MAX);
+    }
+    if (shard_has_records(keyspace) &&
+        data__guard_range(out->start, &out->end, refusal) != STATUS_OK) {
+        return refusal->status;
     }
     if (out->limit == 0) { out->limit = DATA_PAGE_ROWS; }
     // What was scanned is validated later, shard by shard, and a shard's part is named by a key:

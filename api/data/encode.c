@@ -59,7 +59,7 @@ void data__put_read_row(struct data *self, struct proto_writer *w, const struct 
                         const struct command_row *row) {
     size_t mark = proto_open(w, 2, row->value.size + DATA_ROW_OVERHEAD);
     proto_put_uint(w, 1, row->found ? 1 : 0);
-    proto_put_bytes(w, 2, row->value);
+    data_put_value(w, 2, row);
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_fixed64(w, 4, row->expires.v);
     proto_put_uint(w, 5, row->type);
@@ -78,6 +78,7 @@ enum status data__encode_read(struct data *self, struct proto_writer *w,
     while (codec_remaining(&r) > 0) {
         enum status st = command_read_row_decode(&r, &row);
         if (st != STATUS_OK) { return st; }
+        if (answer->is_raw) { data_show_record(&row); }
         data__put_read_row(self, w, &answer->key, &row);
     }
     return w->status;
@@ -185,7 +186,7 @@ static void put_scan_row(struct data *self, struct proto_writer *w, uint32_t fie
     ASSERT(row->key.size >= SHARD_KEYSPACE_PREFIX_SIZE);
     size_t mark = proto_open(w, field, row->key.size + row->value.size + DATA_ROW_OVERHEAD);
     proto_put_bytes(w, 1, shard_user_key(row->key));
-    proto_put_bytes(w, 2, row->value);
+    data_put_value(w, 2, row);
     proto_put_fixed64(w, 3, row->version.v);
     proto_put_uint(w, 4, row->type);
     proto_put_fixed64(w, 5, row->expires.v);
@@ -205,7 +206,8 @@ void data__put_scan_row(struct data *self, struct proto_writer *w, uint32_t fiel
 }
 
 enum status data__encode_page(struct data *self, struct proto_writer *w, struct codec_reader *r,
-                              const struct command_scan *scan, struct data_page *out) {
+                              const struct data_scan_request *request, struct data_page *out) {
+    const struct command_scan *scan = &request->scan;
     struct command_row row;
     struct slice last = SLICE_EMPTY;
     *out = (struct data_page){0};
@@ -215,6 +217,7 @@ enum status data__encode_page(struct data *self, struct proto_writer *w, struct 
         if (st != STATUS_OK) { return st; }
         if (!row.found) { break; }
         if (row.key.size < SHARD_KEYSPACE_PREFIX_SIZE) { return STATUS_CORRUPT; }
+        if (request->shows_records) { data_show_record(&row); }
         const size_t size = w->buf->size;
         if (out->rows < scan->row_limit) { put_scan_row(self, w, 2, &row, scan->tombstones); }
         if (out->rows == scan->row_limit || (w->buf->size > DATA_PAGE_SIZE_MAX && out->rows > 0)) {

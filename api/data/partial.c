@@ -60,6 +60,7 @@ enum status data__encode_partial_read(struct data *self, struct proto_writer *w,
             proto_put_uint(w, 6, 1);
             proto_close(w, mark);
         } else {
+            if (answer->is_raw) { data_show_record(&row); }
             data__put_read_row(self, w, &answer->key, &row);
         }
     }

@@ -139,7 +139,7 @@ static void data_scan_write(struct data_scan *state, struct buf *out) {
     struct data_page *page = &state->page;
     struct proto_writer w;
     proto_writer_init(&w, out);
-    state->status = data__encode_page(state->data, &w, &state->rows, &state->request.scan, page);
+    state->status = data__encode_page(state->data, &w, &state->rows, &state->request, page);
     if (state->status == STATUS_OK && state->request.partial_ms != 0) {
         data__partial_continue(&state->partial, page, &w);
         state->status = w.status;

@@ -26,6 +26,7 @@ struct data_unary {
     struct slice positions;  // see data_prepared
     bool settles;
     bool skips_default_ttl;
+    bool is_raw;
     struct data_settle settle;
 };
 
@@ -48,7 +49,8 @@ static void data_unary_answer(struct data_unary *state, enum command_kind kind,
                                  state->call.payload,
                                  state->positions,
                                  .key = state->call.key,
-                                 .skips_default_ttl = state->skips_default_ttl};
+                                 .skips_default_ttl = state->skips_default_ttl,
+                                 .is_raw = state->is_raw};
     struct rpc_error error;
     if (data__is_slow(data, &state->timer)) {
         struct data_slow slow = data__slow_of(&state->call, result->status);
@@ -112,6 +114,7 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
     state->hlc = prepared->hlc;
     state->settles = prepared->settle;
     state->skips_default_ttl = prepared->skips_default_ttl;
+    state->is_raw = prepared->is_raw;
     state->positions = slice_make(base + prepared->positions.at, prepared->positions.size);
     state->call = (struct router_call){
         .kind = prepared->kind,

@@ -364,6 +364,9 @@ static enum status begin(struct waiter *self, const struct request *request, enu
     if (stream__keyspace(stream, request->name, request->keyspace, &keyspace, err) != STATUS_OK) {
         return err->status;
     }
+    if (shard_has_records(keyspace->id)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, COMMAND_RECORD_TTL_TEXT);
+    }
     uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
     shard_keyspace_prefix(keyspace->id, prefix);
     buf_init(&self->payload, PAYLOAD_SIZE_MAX);

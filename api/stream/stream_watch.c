@@ -3,6 +3,7 @@
 //
 // With `initial`, the watch opens first, so that replicas buffer its changes during the scan. The
 // scan takes its own, later snapshot, because the origin may precede an acknowledged write.
+#include "api/data/records.h"
 #include "api/homes/home_wire.h"
 #include "api/stream/stream_internal.h"
 #include "api/stream/stream_rows.h"
@@ -16,6 +17,8 @@
 
 enum { INTERVAL_MS = 10000, INTERVAL_MS_MIN = 200, CHANGE_OVERHEAD = 32 };
 enum { RESCAN_PAUSE_NS = 200000000 };
+// One more change, with its key and two of the largest records, must fit in gRPC's default limit.
+enum { RECORDS_FULL_SIZE = (4 << 20) - 2 * (COMMAND_RECORD_VALUE_SIZE_MAX + SHARD_KEY_SIZE_MAX) };
 
 struct request {
     struct slice name;
@@ -26,6 +29,7 @@ struct request {
     bool allow_deleted;
     bool cursors;
     bool initial;
+    bool is_raw;
     struct watch_cursor cursor;  // zero = none
     struct watch_config config;  // with user keys
 };
@@ -81,6 +85,7 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 13) { out->cursors = proto_get_bool(&r, &field); }
         if (field.number == 14) { cursor = proto_get_bytes(&r, &field); }
         if (field.number == 15) { out->initial = proto_get_bool(&r, &field); }
+        if (field.number == PROTO_RAW) { out->is_raw = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (config->start.size > SHARD_USER_KEY_SIZE_MAX ||
@@ -154,6 +159,24 @@ static enum status check_after(struct stream *stream, struct hlc_ts after, struc
     return STATUS_OK;
 }
 
+// Checks the grant, and hides any reserved keys unless the request is raw.
+static enum status permit_range(struct watcher *self, struct err *err) {
+    struct request *request = &self->request;
+    struct watch_config *config = &request->config;
+    if (!shard_has_records(self->stream.keyspace)) {
+        request->is_raw = false;
+    } else if (data_reaches_reserved(config->end)) {
+        if (request->is_raw) {
+            return stream__permit(&self->stream, SLICE_EMPTY, SLICE_EMPTY, ACCESS_READ, err);
+        }
+        if (data_is_reserved(config->start)) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, DATA_RESERVED_TEXT);
+        }
+        config->end = DATA_RESERVED_START;
+    }
+    return stream__permit(&self->stream, config->start, config->end, ACCESS_READ, err);
+}
+
 static enum status take(struct stream *stream, struct slice message, struct err *err) {
     struct watcher *self = (struct watcher *)stream;
     struct request *request = &self->request;
@@ -167,9 +190,7 @@ static enum status take(struct stream *stream, struct slice message, struct err 
         if (request->initial) { stream__follow(stream, request->name); }
         st = stream__keyspace(stream, request->name, request->keyspace, &keyspace, err);
     }
-    if (st == STATUS_OK) {
-        st = stream__permit(stream, config->start, config->end, ACCESS_READ, err);
-    }
+    if (st == STATUS_OK) { st = permit_range(self, err); }
     if (st == STATUS_OK) { st = check_after(stream, config->after, err); }
     if (st != STATUS_OK) { return st; }
     const bool resumes = request->cursor.keyspace == keyspace->id ||
@@ -199,27 +220,31 @@ static void put_other(void *ctx, const struct crdt_value *other) {
 
 static void put_others(const struct watcher *self, struct proto_writer *w,
                        const struct command_row *row) {
-    if (row->meta.size == 0) { return; }
+    if (row->meta.size == 0 || shard_has_records(self->stream.keyspace)) { return; }
     const enum status st = crdt_each_other(row, put_other, &(struct others){&self->stream, w});
     if (st != STATUS_OK) { w->status = st; }
 }
 
 static void put_change(const struct watcher *self, struct proto_writer *w,
-                       const struct command_change *change) {
+                       struct command_change *change) {
+    if (self->request.is_raw) {
+        data_show_record(&change->now);
+        data_show_record(&change->old);
+    }
     const size_t mark = proto_open(
         w, 1, change->key.size + change->now.value.size + change->old.value.size + CHANGE_OVERHEAD);
     proto_put_bytes(w, 1, shard_user_key(change->key));
     proto_put_fixed64(w, 2, change->now.version.v);
     proto_put_uint(w, 3, !change->now.found);
-    proto_put_bytes(w, 4, change->now.value);
+    data_put_value(w, 4, &change->now);
     proto_put_fixed64(w, 6, change->now.expires.v);
-    if (self->request.types) { proto_put_uint(w, 7, change->now.type); }
+    if (self->request.types || self->request.is_raw) { proto_put_uint(w, 7, change->now.type); }
     proto_put_uint(w, 8, change->expired);
     const bool is_row = !shard_key_is_progress(change->key);
     if (self->request.config.old_values && is_row && self->phase == SENDING_CHANGES) {
         const size_t old = proto_open(w, 5, change->old.value.size);
         proto_put_uint(w, 1, change->old.found);
-        proto_put_bytes(w, 2, change->old.value);
+        data_put_value(w, 2, &change->old);
         proto_put_fixed64(w, 3, change->old.version.v);
         proto_put_fixed64(w, 4, change->old.expires.v);
         put_others(self, w, &change->old);
@@ -230,7 +255,9 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
         proto_put_uint(
             w, 10, node_core_cluster_version(self->stream.core) >= CLUSTER_VERSION_HOME_RESTORE);
     }
-    if (self->request.config.progress) { proto_put_bytes(w, 11, change->now.meta); }
+    if (self->request.config.progress && shard_is_home(self->stream.keyspace)) {
+        proto_put_bytes(w, 11, change->now.meta);
+    }
     proto_close(w, mark);
 }
 
@@ -243,7 +270,9 @@ static struct hlc_ts next_resolved(const struct watcher *self) {
 }
 
 static bool is_full(const struct watcher *self, const struct proto_writer *w) {
-    return w->buf->size >= COMMAND_WATCH_PAGE_SIZE ||
+    const size_t full_size =
+        shard_has_records(self->stream.keyspace) ? RECORDS_FULL_SIZE : COMMAND_WATCH_PAGE_SIZE;
+    return w->buf->size >= full_size ||
            (self->request.cursors &&
             watch_batch_should_end(&self->batch, next_resolved(self), watch_resolved(self->watch),
                                    w->buf->size));

@@ -19,15 +19,20 @@ struct slice command_meta_store(const struct command_meta *self,
     return slice_make(out, size);
 }
 
+struct command_meta command_meta_decode(struct codec_reader *r) {
+    struct command_meta meta;
+    meta.create_revision = (int64_t)codec_get_varint(r);
+    meta.version = (int64_t)codec_get_varint(r);
+    meta.lease = (int64_t)codec_get_varint(r);
+    if (!command_meta_is_valid(&meta)) { codec_fail(r); }
+    return meta;
+}
+
 struct command_meta command_meta_of(struct slice meta) {
     struct codec_reader r;
-    struct command_meta record;
     codec_reader_init(&r, meta);
-    record.create_revision = (int64_t)codec_get_varint(&r);
-    record.version = (int64_t)codec_get_varint(&r);
-    record.lease = (int64_t)codec_get_varint(&r);
-    const bool is_valid = codec_finish(&r) == STATUS_OK && command_meta_is_valid(&record);
-    return is_valid ? record : (struct command_meta){0};
+    const struct command_meta decoded = command_meta_decode(&r);
+    return codec_finish(&r) == STATUS_OK ? decoded : (struct command_meta){0};
 }
 
 struct command_meta command_meta_next(struct command_meta before, struct command_meta put,

@@ -46,6 +46,8 @@ static inline bool command_meta_is_zero(const struct command_meta *self) {
 bool command_meta_is_valid(const struct command_meta *self);
 struct slice command_meta_store(const struct command_meta *self,
                                 uint8_t out[COMMAND_META_SIZE_MAX]);
+// Fails the reader unless the result is valid.
+struct command_meta command_meta_decode(struct codec_reader *r);
 // Decodes the `meta` of a row from a read, a scan (even of keys only) or a change. Returns zeros if
 // it is empty, as for an absent key, or corrupt.
 struct command_meta command_meta_of(struct slice meta);

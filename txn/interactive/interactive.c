@@ -154,7 +154,8 @@ static struct interactive_entry *entry_copy(const struct command_mutation *mutat
         .kind = mutation->kind,
         .key = slice_make(entry->bytes, mutation->key.size),
         .value = slice_make(entry->bytes + mutation->key.size, mutation->value.size),
-        .expiry = mutation->expiry};
+        .expiry = mutation->expiry,
+        .meta = mutation->meta};
     return entry;
 }
 
