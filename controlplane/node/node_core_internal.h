@@ -120,6 +120,9 @@ struct node_core {
 
     // Streams.
     struct env streams_env;
+    struct node_stamps *stamps;  // by keyspace
+    uint64_t stamps_paid_ns;     // the node has used its share of unique timestamps until then
+    bool stamps_stopped;
     struct heap timers;
     struct heap task_timers;  // fire before a turn, whereas `timers` fire within it
     struct timer tasks[NODE_TASK_COUNT];

@@ -45,6 +45,16 @@ struct hlc_ts hlc_now(struct hlc_clock *self, uint64_t wall_us) {
     return self->last;
 }
 
+struct hlc_ts hlc_now_in_slot(struct hlc_clock *self, uint64_t wall_us, uint32_t slot) {
+    ASSERT(slot < HLC_SLOT_COUNT);
+    const uint64_t low_bits = MUTANT(STAMP_WITHOUT_SLOT) ? 0 : (uint64_t)slot << HLC_SLOT_SHIFT;
+    struct hlc_ts now = hlc_now(self, wall_us);
+    now.v += (low_bits - now.v) % ((uint64_t)HLC_SLOT_COUNT << HLC_SLOT_SHIFT);
+    ASSERT(!hlc_before(now, self->last));
+    if (!MUTANT(STAMP_NOT_ADOPTED)) { self->last = now; }
+    return now;
+}
+
 struct hlc_ts hlc_peek(const struct hlc_clock *self, uint64_t wall_us) {
     ASSERT(wall_us < HLC_WALL_US_END);
     return hlc_larger(self->last, hlc_from_wall(wall_us));
@@ -64,9 +74,10 @@ static bool is_near(const struct hlc_clock *self, struct hlc_ts remote, uint64_t
 
 // A token bucket, so that many small leads cannot move the clock faster than time.
 static bool take_allowance(struct hlc_clock *self, struct hlc_ts remote, uint64_t wall_us) {
-    if (!is_near(self, remote, NEAR_US)) { return false; }
+    const uint64_t allowance_us = NEAR_US + self->extra_allowance_us;
+    if (!is_near(self, remote, allowance_us)) { return false; }
     const struct hlc_ts now = hlc_from_wall(wall_us);
-    const struct hlc_ts limit = hlc_add_us(now, NEAR_US);
+    const struct hlc_ts limit = hlc_add_us(now, allowance_us);
     const uint64_t lead = remote.v - self->last.v;
     self->allowance_spent = hlc_smaller(hlc_larger(self->allowance_spent, now), limit);
     if (lead > limit.v - self->allowance_spent.v) { return false; }

@@ -52,8 +52,9 @@ struct hlc_clock {
     struct hlc_ts last;    // read-only: largest timestamp given or observed
     uint64_t lead_us_max;  // observations further ahead of the wall clock are refused
     // Set by the owner while its time is unconfirmed (hlc_time.h):
-    uint64_t lag_us;  // how far the wall clock that it passes in may be behind
-    bool in_doubt;    // it may lag too far to stamp anything that expires
+    uint64_t lag_us;              // how far the wall clock that it passes in may be behind
+    bool in_doubt;                // it may lag too far to stamp anything that expires
+    uint64_t extra_allowance_us;  // set by the owner while any node may use hlc_now_in_slot
     // Private: clients have used up their allowance until the wall clock reaches this.
     struct hlc_ts allowance_spent;
 };
@@ -64,6 +65,9 @@ void hlc_init(struct hlc_clock *self, uint64_t lead_us_max);
 // microseconds: it is one integer. A wall clock at or beyond HLC_WALL_US_END, or a clock that
 // stands at HLC_MAX, is a bug of the caller.
 struct hlc_ts hlc_now(struct hlc_clock *self, uint64_t wall_us);
+enum { HLC_SLOT_SHIFT = 9, HLC_SLOT_COUNT = 64 };
+// As hlc_now, but rounds up, by less than 8 us, until the low 15 bits are slot << HLC_SLOT_SHIFT.
+struct hlc_ts hlc_now_in_slot(struct hlc_clock *self, uint64_t wall_us, uint32_t slot);
 // The present without a step: max(last, wall << 12). Not unique: hlc_now gives later ones.
 struct hlc_ts hlc_peek(const struct hlc_clock *self, uint64_t wall_us);
 // last = max(last, remote), or STATUS_CLOCK_AHEAD, and no change, when remote is news (beyond last)

@@ -83,12 +83,19 @@ enum replica_pace {
     REPLICA_PACE_PART,  // of a transaction over several shards
 };
 
+// Asks for a timestamp that no other node assigns (hlc_now_in_slot).
+struct replica_slot {
+    uint32_t number;
+    struct hlc_ts limit;  // the proposal is UNAVAILABLE if its timestamp would be higher
+};
+
 // What a proposer hands over; embedded in its own request, alive until done is called.
 struct replica_proposal {
-    struct slice payload;  // borrowed for the call of replica_propose
-    uint64_t shard_epoch;  // descriptor epoch the proposer used
-    bool in_reserve;       // makes room on the disk: taken also when only the reserve is left
-    bool is_tracked;       // its proposer knows which keys it writes; see replica_read
+    struct slice payload;             // borrowed for the call of replica_propose
+    const struct replica_slot *slot;  // the same; NULL = any timestamp will do
+    uint64_t shard_epoch;             // descriptor epoch the proposer used
+    bool in_reserve;  // makes room on the disk: taken also when only the reserve is left
+    bool is_tracked;  // its proposer knows which keys it writes; see replica_read
     void (*done)(struct replica_proposal *self, const struct replica_proposal_result *result);
     enum replica_pace pace;
     uint32_t retry_after_ms;        // out: set when it is refused for debt

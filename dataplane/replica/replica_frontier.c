@@ -70,14 +70,16 @@ struct hlc_ts replica__ceiling_at(uint64_t wall_us, struct hlc_ts now, uint64_t 
     return hlc_larger(by_wall, hlc_add_us(now, window_us / STEPS_PER_WINDOW));
 }
 
-// Fills timestamp, ceiling and closed of an entry this leader is about to append.
-void replica__stamp(struct replica *self, struct log_entry *entry, bool writes) {
+// Fills timestamp, ceiling and closed of an entry this leader is about to append. It keeps a
+// timestamp that was just taken from the clock.
+void replica__stamp(struct replica *self, struct log_entry *entry, bool is_tracked) {
+    const bool writes = entry->kind == LOG_ENTRY_COMMAND;
     struct hlc_clock *hlc = self->table->config.hlc;
     const uint64_t wall_us = replica__wall(self);
-    struct hlc_ts now = hlc_now(hlc, wall_us);
+    struct hlc_ts now = entry->timestamp.v != 0 ? entry->timestamp : hlc_now(hlc, wall_us);
     ASSERT(hlc_before(self->timestamp_log, now));
     entry->timestamp = writes ? now : HLC_ZERO;
-    if (writes) { self->untracked = now; }
+    if (writes && !is_tracked) { self->untracked = now; }
     uint64_t window_us = self->table->config.ceiling_window_us;
     entry->ceiling = hlc_larger(self->ceiling_log, replica__ceiling_at(wall_us, now, window_us));
     entry->closed = self->closed;

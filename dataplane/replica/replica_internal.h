@@ -131,6 +131,7 @@ struct replica {
     struct hlc_ts closed;       // what this replica may rely on
     struct hlc_ts ceiling_log;  // largest ceiling in the log, committed or not
     struct hlc_ts ceiling_committed;
+    struct hlc_ts published;          // leader: the mark (replica_tick.h)
     struct hlc_ts timestamp_applied;  // largest timestamp applied since the replica was opened
     struct hlc_ts timestamp_log;      // largest timestamp in the log
     struct hlc_ts untracked;          // of the last write proposed here that reads may not pass
@@ -335,7 +336,7 @@ void replica__tell_outcomes(struct replica_table *table);
 struct hlc_ts replica__min_in_flight(
     const struct replica *self);  // HLC_MAX when nothing is in flight
 struct hlc_ts replica__ceiling_at(uint64_t wall_us, struct hlc_ts now, uint64_t window_us);
-void replica__stamp(struct replica *self, struct log_entry *entry, bool writes);
+void replica__stamp(struct replica *self, struct log_entry *entry, bool is_tracked);
 void replica__note_appended(struct replica *self, const struct log_entry *entry);
 void replica__advance_closed(struct replica *self);
 enum replica_hold replica__closed_hold(const struct replica *self);

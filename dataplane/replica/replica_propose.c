@@ -58,7 +58,8 @@ static void gather_give_back(struct replica *self) {
     table->gather_free_count++;
 }
 
-static void gather(struct replica *self, enum log_entry_kind kind, struct slice payload) {
+static void gather(struct replica *self, enum log_entry_kind kind, struct slice payload,
+                   struct hlc_ts timestamp, bool is_tracked) {
     ASSERT(self->gathered_count < REPLICA_GATHER_MAX);
     gather_room(self);
     struct log_entry *entry = &self->gathered[self->gathered_count];
@@ -68,7 +69,8 @@ static void gather(struct replica *self, enum log_entry_kind kind, struct slice 
     entry->shard_epoch = self->descriptor.epoch;
     entry->kind = kind;
     entry->payload = payload;
-    replica__stamp(self, entry, kind == LOG_ENTRY_COMMAND);
+    entry->timestamp = timestamp;
+    replica__stamp(self, entry, is_tracked);
     log_entry_seal(entry);
     replica__note_appended(self, entry);
     self->gathered_count++;
@@ -85,12 +87,16 @@ enum status replica_propose(struct replica *self, struct replica_proposal *propo
         return STATUS_OVERLOADED;
     }  // raft's ring is full, or the entries wait for a sync
     if (!replica__admits(self, proposal)) { return STATUS_OVERLOADED; }
+    struct hlc_ts unique = HLC_ZERO;
+    if (proposal->slot != NULL) {
+        unique =
+            hlc_now_in_slot(self->table->config.hlc, replica__wall(self), proposal->slot->number);
+        if (hlc_before(proposal->slot->limit, unique)) { return STATUS_UNAVAILABLE; }
+    }
     proposal->index = raft_last_index(self->raft) + self->gathered_count + 1;
     proposal->next = NULL;
     proposal->size = proposal->payload.size;
-    const struct hlc_ts untracked = self->untracked;
-    gather(self, LOG_ENTRY_COMMAND, proposal->payload);
-    if (proposal->is_tracked) { self->untracked = untracked; }
+    gather(self, LOG_ENTRY_COMMAND, proposal->payload, unique, proposal->is_tracked);
     if (self->pending_tail == NULL) {
         self->pending_head = proposal;
     } else {
@@ -107,7 +113,7 @@ enum status replica_propose(struct replica *self, struct replica_proposal *propo
 void replica__append(struct replica *self, enum log_entry_kind kind, struct slice payload) {
     if (self->gathered_count == REPLICA_GATHER_MAX) { replica__flush_gathered(self); }
     if (!raft_is_leader(self->raft) || self->gathered_count == REPLICA_GATHER_MAX) { return; }
-    gather(self, kind, payload);
+    gather(self, kind, payload, HLC_ZERO, false);
 }
 
 // A leader's first entry of its term and ceiling renewals.

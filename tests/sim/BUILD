@@ -282,6 +282,7 @@ lightcone_cc_library(
         ":home_checker",
         ":merge_checker",
         ":list_append_check",
+        ":real_time",
         ":txn_judges",
         "//api/node:node_room",
         "//controlplane/node:node_core",
@@ -775,5 +776,44 @@ lightcone_cc_binary(
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
+    name = "records_test",
+    srcs = ["records_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_library(
+    name = "real_time",
+    testonly = True,
+    srcs = ["real_time.c"],
+    hdrs = ["real_time.h"],
+    deps = [
+        "//dataplane/base",
+        "//txn/router",
+    ],
+)
+
+lightcone_cc_test(
+    name = "strict_test",
+    srcs = ["strict_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":merge_fixture",
+        ":real_time",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
+        "//txn/command",
+        "//txn/gateway",
+        "//txn/subscription",
     ],
 )

@@ -76,6 +76,9 @@ struct participant_config {
     // Returns the limit of the key's keyspace (may be NULL: none has one).
     struct participant_read_age (*read_age)(void *ctx, struct slice key);
     uint64_t memory_mb;  // the node's limit; 0 = none
+    // Admits one commit or prepare of a record keyspace, or returns why it must wait. May be NULL
+    // if there are no such keyspaces.
+    const char *(*may_stamp)(void *ctx, uint32_t keyspace, struct replica_slot *out);
 };
 
 struct participant *participant_create(const struct participant_config *config);

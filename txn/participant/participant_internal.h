@@ -183,9 +183,6 @@ struct participant_blocker {
 enum participant_merges participant__check_merges(const struct participant_exec *self,
                                                   struct slice commit,
                                                   struct participant_blocker *out);
-// Shows later checks a commit that was just proposed: the part of `prepare`, unless that is NULL.
-void participant__track_writes(struct participant_exec *self, enum participant_merges merges,
-                               struct slice commit, const struct command_prepare_view *prepare);
 
 // --- participant_claim.c: keys claimed for interactive transactions ---
 
@@ -220,6 +217,8 @@ enum participant_yield participant__yield_to_reservation(struct participant_exec
 
 // READ, SCAN and TXN_STATUS; replica may lead or not.
 NODISCARD bool participant__exec_read(struct participant_exec *self, struct replica *replica,
+                                      struct command_response *out);
+NODISCARD bool participant__exec_tick(struct participant_exec *self, struct replica *replica,
                                       struct command_response *out);
 
 // Goes on with a read whose job has made the walk, and may take its rows. Returns as above.

@@ -159,12 +159,3 @@ enum participant_merges participant__check_merges(const struct participant_exec 
     }
     return result;
 }
-
-void participant__track_writes(struct participant_exec *self, enum participant_merges merges,
-                               struct slice commit, const struct command_prepare_view *prepare) {
-    ASSERT(self->pending);
-    ASSERT(self->proposed == NULL);
-    ASSERT(merges != PARTICIPANT_MERGES_DEPEND);
-    if (merges == PARTICIPANT_MERGES_NO_EFFECT || MUTANT(MERGE_IGNORES_INFLIGHT)) { return; }
-    self->proposed = participant_inflight_add(&self->participant->inflight, commit, prepare);
-}

@@ -20,6 +20,7 @@
 #include "txn/command/command_text.h"
 #include "txn/command/command_topic_use.h"
 #include "txn/participant/participant_internal.h"
+#include "txn/participant/participant_pause.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -209,8 +210,14 @@ void participant__note_proposed(struct participant_exec *self) {
     if (!self->lasting && self->kept.data == NULL) { self->payload = SLICE_EMPTY; }
 }
 
-static bool propose(struct participant_exec *self, struct replica *replica, bool is_tracked,
-                    struct command_response *out) {
+// As in replica_proposal.
+struct stamping {
+    bool is_tracked;
+    const struct replica_slot *slot;
+};
+
+static bool propose(struct participant_exec *self, struct replica *replica,
+                    struct stamping stamping, struct command_response *out) {
     const char *too_new =
         command_too_new(self->kind, self->payload, env_version(self->participant->config.env));
     if (too_new != NULL) {
@@ -220,11 +227,13 @@ static bool propose(struct participant_exec *self, struct replica *replica, bool
     const bool as_it_is = self->entry.size == 0;
     self->proposal = (struct replica_proposal){.payload = as_it_is ? self->payload : self->entry,
                                                .shard_epoch = replica_descriptor(replica)->epoch,
-                                               .is_tracked = is_tracked,
+                                               .is_tracked = stamping.is_tracked,
+                                               .slot = stamping.slot,
                                                .done = on_proposed,
                                                .pace = pace_of(self)};
     self->proposal.in_reserve = replica_space_refusal(replica) != NULL && may_use_reserve(self);
     const enum status st = replica_propose(replica, &self->proposal);
+    self->proposal.slot = NULL;
     if (st != STATUS_OK) {
         participant__answer_route(self, st, out);
         if (self->proposal.retry_after_ms != 0) { answer_slowed(self, out); }
@@ -236,20 +245,50 @@ static bool propose(struct participant_exec *self, struct replica *replica, bool
 
 bool participant__propose(struct participant_exec *self, struct replica *replica,
                           struct command_response *out) {
-    return propose(self, replica, self->kind == COMMAND_RESOLVE, out);
+    return propose(self, replica, (struct stamping){.is_tracked = self->kind == COMMAND_RESOLVE},
+                   out);
 }
 
 // The same for the transaction `proposed_txn`, in whose trace it shows.
-static bool propose_of(struct participant_exec *self, struct replica *replica, bool is_tracked,
-                       struct trace_event event, struct command_response *out) {
+static bool propose_of(struct participant_exec *self, struct replica *replica,
+                       struct stamping stamping, struct trace_event event,
+                       struct command_response *out) {
     const struct txn_id id = self->proposed_txn;
-    const bool ended = propose(self, replica, is_tracked, out);
+    const bool ended = propose(self, replica, stamping, out);
     if (!ended) {
         event.kind = TRACE_PROPOSED;
         event.shard = self->shard.v;
         trace_note(self->participant->config.trace, &id, event);
     }
     return ended;
+}
+
+// Proposes the commit, or `prepare` unless that is NULL, and shows its writes to later checks. Only
+// these entries give a commit its timestamp. If the request has to wait for a unique one, it has
+// not ended and is not pending.
+static bool propose_writes(struct participant_exec *self, struct replica *replica,
+                           enum participant_merges merges,
+                           const struct command_prepare_view *prepare,
+                           struct command_response *out) {
+    ASSERT(merges != PARTICIPANT_MERGES_DEPEND);
+    ASSERT(self->proposed == NULL);
+    const struct participant_config *config = &self->participant->config;
+    const struct slice start = bytes_slice(replica_descriptor(replica)->start);
+    struct replica_slot slot = {0};
+    const struct stamping stamping = {.is_tracked = merges != PARTICIPANT_MERGES_NO_EFFECT,
+                                      .slot = shard_key_has_record(start) ? &slot : NULL};
+    if (stamping.slot != NULL && replica_is_ready(replica)) {
+        const char *why = config->may_stamp(config->ctx, shard_keyspace_of(start), &slot);
+        if (why != NULL) { return participant__wait_a_moment(self, why, out); }
+    }
+    const struct slice commit = prepare != NULL ? prepare->part : self->payload;
+    const struct trace_event event = {.what = prepare != NULL ? TRACE_PREPARE : TRACE_ONE_PHASE,
+                                      .attempt = prepare != NULL ? prepare->attempt.tag : 0};
+    if (propose_of(self, replica, stamping, event, out)) { return true; }
+    if (stamping.is_tracked && !MUTANT(MERGE_IGNORES_INFLIGHT)) {
+        self->proposed = participant_inflight_add(&self->participant->inflight, commit, prepare);
+    }
+    return false;
 }
 
 // --- Retries on a full disk ---
@@ -423,9 +462,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     struct buf entry = participant__buf_take(self->participant);
     name_request(self, &reader, &entry);
     self->proposed_txn = reader.txn;
-    ended = propose_of(self, replica, merges != PARTICIPANT_MERGES_NO_EFFECT,
-                       (struct trace_event){.what = TRACE_ONE_PHASE}, out);
-    if (!ended) { participant__track_writes(self, merges, commit, NULL); }
+    ended = propose_writes(self, replica, merges, NULL, out);
     participant__unreserve(self, reader.txn);
     self->entry = SLICE_EMPTY;  // the log has its own copy
     participant_recycle(self->participant, &entry);
@@ -457,7 +494,8 @@ static bool refuse_prepare(struct participant_exec *self, struct replica *replic
     out->status = w.status;
     self->entry = buf_slice(&entry);
     self->proposed_txn = probe.txn;
-    const bool ended = w.status != STATUS_OK || propose_of(self, replica, true, event, out);
+    const bool ended = w.status != STATUS_OK ||
+                       propose_of(self, replica, (struct stamping){.is_tracked = true}, event, out);
     self->entry = SLICE_EMPTY;
     participant_recycle(self->participant, &entry);
     return ended;
@@ -521,13 +559,9 @@ static bool admit_prepare(struct participant_exec *self, struct replica *replica
         return ended;
     }
     const struct slice payload = self->payload;
-    const struct trace_event event = {.what = TRACE_PREPARE, .attempt = prepare->attempt.tag};
     self->proposed_txn = prepare->txn;
-    if (propose_of(self, replica, merges != PARTICIPANT_MERGES_NO_EFFECT, event, out)) {
-        return true;
-    }
-    participant__track_writes(self, merges, prepare->part, prepare);
-    if (!locked) {
+    if (propose_writes(self, replica, merges, prepare, out)) { return true; }
+    if (self->pending && !locked) {
         latch(self, prepare, payload);
         participant__unreserve(self, prepare->txn);
     }
