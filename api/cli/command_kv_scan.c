@@ -206,10 +206,6 @@ static enum cli_exit run(struct cli *cli) {
     struct range range;
     struct lc_snapshot read;
     enum cli_exit exit = read_options_take(cli, &read);
-    if (exit == CLI_OK && read.consistency == LC_STRICT) {
-        exit = cli_usage(
-            cli, "--consistency strict does not support scans; use --at to read at one timestamp");
-    }
     if (exit == CLI_OK && args_has(&cli->args, "shard-timeout") &&
         !args_flag(&cli->args, "partial")) {
         exit = cli_usage(cli, "--shard-timeout requires --partial");

@@ -400,7 +400,7 @@ static enum status lc_scan_create(struct lc_client *self, const struct lc_partia
     struct lc_scan *scan = mem_alloc(sizeof(*scan));
     scan->client = self;
     scan->options = *options;
-    scan->options.one_snapshot |= partial->on_missing != NULL;
+    scan->options.one_snapshot |= partial->on_missing != NULL || options->consistency == LC_STRICT;
     scan->partial = *partial;
     scan->home_state = home_state;
     buf_init(&scan->token, LC_SCAN_TOKEN_MAX);

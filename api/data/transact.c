@@ -188,7 +188,10 @@ struct command_snapshot data__transact_snapshot(const struct data_transact *stat
 
 static void data_transact_take_snapshot(struct data_transact *state,
                                         const struct router_result *result) {
-    if (state->snapshot.v == 0) { state->snapshot = result->certificate.timestamp; }
+    // In a strict keyspace, the first read has taken the floor of the whole transaction.
+    if (state->snapshot.v == 0) {
+        state->snapshot = state->call.floor = result->certificate.timestamp;
+    }
     if (state->first_read_ns == 0) { state->first_read_ns = data__now(state->data); }
     state->buffer.now = hlc_larger(state->begin, state->snapshot);
 }
@@ -226,6 +229,7 @@ static void data_transact_begin(struct data_transact *state) {
     state->snapshot = request->snapshot;
     // A client that chooses the snapshot can replay the commit of an earlier stream.
     state->call.is_only_copy = request->snapshot.v == 0;
+    state->call.publishes = request->snapshot.v == 0;
     state->begin = request->begin;
     if (state->begin.v == 0) {
         state->begin = hlc_now(data->config.hlc, env_wall_us(data->config.env));

@@ -66,6 +66,7 @@ lightcone_cc_library(
         "replica_room.h",
         "replica_split.h",
         "replica_table.h",
+        "replica_tick.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

@@ -10,6 +10,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
+#include "dataplane/shard/shard_mode.h"
 
 void replica__mark_dirty(struct replica *self) {
     if (self->dirty) { return; }
@@ -145,6 +146,14 @@ static void act_send(struct replica *self, const struct raft_action *action) {
     replica__send_message(self, &action->u.send.message, action->u.send.first_index);
 }
 
+// The clock has passed the inherited ceiling. Unlike that, it is also recent in a new keyspace, and
+// after an unsafe recovery from an old log.
+static void inherit_mark(struct replica *self) {
+    const uint64_t wall_us = replica__wall(self);
+    self->published = MUTANT(MARK_FORGOTTEN) ? hlc_from_wall(wall_us)
+                                             : hlc_peek(self->table->config.hlc, wall_us);
+}
+
 static void act_role(struct replica *self, const struct raft_action *action) {
     struct replica_table *table = self->table;
     bool leads = action->u.role.role == RAFT_LEADER;
@@ -158,6 +167,7 @@ static void act_role(struct replica *self, const struct raft_action *action) {
             hlc_adopt(table->config.hlc, self->ceiling_log);
         }
         if (!MUTANT(LATE_CLOCK)) { hlc_adopt(table->config.hlc, self->timestamp_log); }
+        if (shard_key_is_strict(bytes_slice(self->descriptor.start))) { inherit_mark(self); }
     }
     // Told here, a leader's line lies above its predecessors' entries and below its own.
     replica__tell_role(self, action->u.role.role, action->u.role.term);

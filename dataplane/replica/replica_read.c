@@ -14,6 +14,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/replica/replica_tick.h"
 
 // Half of the ceiling's window is spent: the next turn appends an empty entry, so that readers
 // rarely meet a spent ceiling.
@@ -54,6 +55,30 @@ enum status replica_read_begin(struct replica *self, struct replica_read *read) 
         ASSERT(!hlc_before(r, self->closed));
     }
     read->timestamp = r;
+    read->term = raft_term(self->raft);
+    read->index = self->applied;
+    read->closed = self->closed;
+    return STATUS_OK;
+}
+
+enum status replica_tick(struct replica *self, struct replica_read *read, struct hlc_ts oldest) {
+    if (!raft_is_leader(self->raft)) { return STATUS_NOT_LEADER; }
+    const bool is_early = !replica__ready(self);
+    if (is_early && !MUTANT(TICK_BEFORE_OWN_TERM)) { return STATUS_UNAVAILABLE; }
+    const uint64_t wall_us = replica__wall(self);
+    // A floor renews too, so that the ceiling is ready when its commit is published.
+    renew_when_due(self, wall_us);
+    replica__touch(self);
+    struct hlc_ts mark = hlc_larger(self->published, read->at_least);
+    if (hlc_before(mark, oldest)) {
+        const struct hlc_ts now = hlc_peek(self->table->config.hlc, wall_us);
+        mark = hlc_larger(oldest, hlc_smaller(now, self->ceiling_committed));
+    }
+    if (hlc_before(self->ceiling_committed, mark) && !is_early && !MUTANT(MARK_ABOVE_CEILING)) {
+        return STATUS_UNAVAILABLE;
+    }
+    self->published = mark;
+    read->timestamp = mark;
     read->term = raft_term(self->raft);
     read->index = self->applied;
     read->closed = self->closed;

@@ -36,6 +36,7 @@ enum command_kind {
     COMMAND_EXPORT,  // payload: command_export; answered by a command_export_page
     COMMAND_IMPORT,  // payload: command_import; a repeat does no harm
     COMMAND_CEDE,    // payload: u8, the number of drains that timed out; a retry changes nothing
+    COMMAND_TICK,    // payload: command_tick; the certificate's timestamp is the mark
     COMMAND_KIND_COUNT
 };
 
@@ -106,6 +107,9 @@ static inline struct command_traits command_traits(enum command_kind kind) {
     case COMMAND_CEDE:
         return (struct command_traits){.version = CLUSTER_VERSION_SHARD_MERGES,
                                        .feature = "merging shards"};
+    case COMMAND_TICK:
+        return (struct command_traits){.version = CLUSTER_VERSION_STRICT,
+                                       .feature = "a strict keyspace"};
     case COMMAND_RETAIN:
         return (struct command_traits){.version = CLUSTER_VERSION_8, .feature = "pinning history"};
     case COMMAND_CATALOG:

@@ -15,6 +15,7 @@
 //   gateway_forget.c records that never got their FORGET
 //   gateway_home.c   what an active-active keyspace refuses
 //   gateway_stock.c  commits that may have to borrow stock rights
+//   gateway_strict.c calls in strict keyspaces, with gateway_tick.c and gateway_reveal.c
 #include "txn/gateway/gateway.h"
 
 #include "dataplane/base/assert.h"
@@ -45,6 +46,8 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     heap_init(&self->claim_timers);
     heap_init(&self->share.timers);
     gateway__queue_init(self);
+    gateway__ticks_init(self);
+    self->strict.pool.capacity = 2 * (uint64_t)config->txns_max;  // commits and reads
     self->txn_pool.capacity = self->read_pool.capacity = config->txns_max;
     self->row_pool = router_waiting_pool(config->router);
     const size_t slots = fair_pool_slots(config->txns_max);
@@ -61,6 +64,7 @@ void gateway_destroy(struct gateway *self) {
     if (self == NULL) { return; }
     ASSERT(!self->closing);
     self->closing = true;  // calls that a callback starts now end at once
+    gateway__strict_close(self);
     gateway__sales_close(self);
     gateway__queue_close(self);
     gateway__share_close(self);
@@ -74,6 +78,7 @@ void gateway_destroy(struct gateway *self) {
         gateway__read_close(self->reads[i]);
     }
     gateway__batch_close_all(self);
+    gateway__ticks_close(self);
     for (uint32_t i = 0; i < self->txn_count; i++) {
         gateway__txn_free(self->txns[i]);
     }
@@ -136,6 +141,11 @@ static bool is_kept_out(struct gateway *self, struct router_call *call) {
     return true;
 }
 
+static bool is_taken_as_strict(struct gateway *self, struct router_call *call) {
+    return (call->key.size == 0 || shard_key_is_strict(call->key)) &&
+           gateway__strict_start(self, call);
+}
+
 // A commit goes on without its trace where older replicas would not decode it, and where the trace
 // would make it too large.
 static void fit_trace(const struct gateway *self, struct router_call *call) {
@@ -172,6 +182,7 @@ void gateway_start(struct gateway *self, struct router_call *call) {
     call->recut_ctx = self;
     call->maybe_applied = false;
     call->ticket = NULL;
+    call->strict = NULL;
     if (call->kind == COMMAND_COMMIT && shard_key_is_in_home(call->key)) {
         gateway__home_start(self, call);
     } else {
@@ -197,8 +208,8 @@ void gateway__start(struct gateway *self, struct router_call *call) {
         gateway__end_call(call, err.status, err.message);
     } else if (too_new != NULL) {
         gateway__end_call(call, STATUS_INVALID_ARGUMENT, too_new);
-    } else if (is_kept_out(self, call)) {
-        // Ended, or started again by gateway_turn.
+    } else if (is_kept_out(self, call) || is_taken_as_strict(self, call)) {
+        // Ended, or started again later.
     } else if (call->kind == COMMAND_RESOLVE) {
         gateway__settle_start(self, call);
     } else {
@@ -220,6 +231,8 @@ void gateway_cancel(struct gateway *self, struct router_call *call) {
         gateway__settle_cancel(self, call);
     } else if (call->id == GATEWAY_ID_SALE) {
         gateway__sale_cancel(self, call);
+    } else if (call->id == GATEWAY_ID_STRICT) {
+        gateway__strict_cancel(call->strict);
     } else if (txn != NULL) {
         gateway__txn_cancel(txn);
     } else if (read != NULL) {
@@ -240,7 +253,8 @@ uint64_t gateway_deadline_ns(const struct gateway *self) {
         min_u64(gateway__batch_deadline(self), timers_deadline_ns(&self->queue.timers));
     const uint64_t others =
         min_u64(gateway__forget_deadline(self), timers_deadline_ns(&self->share.timers));
-    return min_u64(min_u64(sends, waits), min_u64(timers, others));
+    const uint64_t ticks = timers_deadline_ns(&self->strict.timers);
+    return min_u64(min_u64(min_u64(sends, waits), min_u64(timers, others)), ticks);
 }
 
 static void fire_txns(struct gateway *self, uint64_t now_ns) {
@@ -273,6 +287,7 @@ void gateway_on_time(struct gateway *self) {
     // After the batches, so that a holder's COMMIT reaches a shard before the next PREPARE.
     (void)timers_fire(&self->queue.timers, now);
     (void)timers_fire(&self->share.timers, now);
+    (void)timers_fire(&self->strict.timers, now);
     gateway__claims_on_time(self, now);
     gateway__forget_on_time(self);
     self->may_start = before;

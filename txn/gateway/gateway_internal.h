@@ -11,10 +11,10 @@
 
 #include "dataplane/base/timers.h"
 #include "txn/coordinator/coordinator.h"
-#include "txn/gateway/gateway.h"
 #include "txn/gateway/gateway_keys.h"
 #include "txn/gateway/gateway_share.h"
 #include "txn/gateway/gateway_split.h"
+#include "txn/gateway/gateway_strict_internal.h"
 
 enum {
     GATEWAY_BUCKETS = 1024,
@@ -367,6 +367,7 @@ struct gateway {
     struct gateway_stats stats;
     struct gateway_queue queue;
     struct gateway_share share;
+    struct gateway_strict strict;
 };
 
 // Calls that the gateway itself holds: which one, in the id that is private to whoever holds it.

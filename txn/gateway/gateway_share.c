@@ -256,7 +256,10 @@ static void update_target(struct gateway_lane *lane, const struct shard_descript
         const struct node_id node = shard->replicas[i].node;
         farthest_ns = max_u64(farthest_ns, self->config.round_trip_ns(self->config.ctx, node));
     }
-    const uint64_t target_ns = TARGET_NS + (MUTANT(SHARE_IGNORES_DISTANCE) ? 0 : 2 * farthest_ns);
+    // A strict keyspace adds the floor and the publication.
+    const uint64_t trips = shard != NULL && shard_key_is_strict(bytes_slice(shard->start)) ? 4 : 2;
+    const uint64_t target_ns =
+        TARGET_NS + (MUTANT(SHARE_IGNORES_DISTANCE) ? 0 : trips * farthest_ns);
     if (lane->waiters == NULL || target_ns < lane->target_ns || MUTANT(SHARE_TARGET_DRIFTS)) {
         lane->target_ns = target_ns;
     }

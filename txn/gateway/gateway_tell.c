@@ -82,7 +82,7 @@ static void end_outcome(struct gateway_txn *txn, const struct command_outcome *o
     if (outcome->status == STATUS_FAILED_PRECONDITION) {
         codec_put_slice(&w, txn->why_is_merge ? buf_slice(&txn->why_key) : SLICE_EMPTY);
     }
-    result.certificate.timestamp = outcome->timestamp;
+    if (!MUTANT(PUBLISHES_FIRST_PREPARE)) { result.certificate.timestamp = outcome->timestamp; }
     result.payload = buf_slice(&self->told);
     result.detail = slice_from_string(command_outcome_text(outcome->status));
     if (outcome->status == STATUS_CANCELLED) { result.detail = slice_from_string(text_settled); }

@@ -123,6 +123,7 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
         return true;
     }
     if (self->kind == COMMAND_CEDE) { return participant__exec_cede(self, replica, out); }
+    if (self->kind == COMMAND_TICK) { return participant__exec_tick(self, replica, out); }
     if (awaits_first_entry(self, replica)) { return false; }
     if (self->kind == COMMAND_COMMIT) { return participant__exec_commit(self, replica, out); }
     if (self->kind == COMMAND_PREPARE) { return participant__exec_prepare(self, replica, out); }
@@ -238,7 +239,9 @@ void participant__exec_answer(struct participant_exec *self,
 }
 
 void participant__note_pending(const struct participant_exec *self) {
-    if (self->story == NULL || command_only_reads(self->kind)) { return; }
+    if (self->story == NULL || command_only_reads(self->kind) || self->kind == COMMAND_TICK) {
+        return;
+    }
     const struct replica *replica = participant__replica(self);
     if (replica != NULL && replica_waits_for_disk(replica, &self->proposal)) {
         story_blame(self->story, COMMAND_WAIT_DISK);

@@ -20,6 +20,9 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_age.h"
 #include "dataplane/replica/replica_resign.h"
+#include "dataplane/replica/replica_tick.h"
+#include "dataplane/shard/shard_mode.h"
+#include "txn/command/command_tick.h"
 #include "txn/participant/participant_internal.h"
 #include "txn/participant/participant_pause.h"
 
@@ -370,9 +373,23 @@ static bool is_blocked(struct participant_exec *self, const struct replica *repl
 
 // A snapshot named by somebody else is mostly below entries that are being replicated: they are
 // applied with one of the next turns. Anything else that keeps a leader from serving takes longer.
-static uint64_t again_after_ns(const struct participant_exec *self) {
+// Floors and ticks count as named snapshots.
+static uint64_t again_after_ns(const struct participant_exec *self, const struct replica *replica) {
+    const bool is_named = self->read.at.v != 0 ||
+                          shard_key_is_strict(bytes_slice(replica_descriptor(replica)->start));
     const uint64_t waited = participant__now(self->participant) - self->arrived_ns;
-    return self->read.at.v != 0 && waited < SOON_UNTIL_NS ? SOON_NS : AGAIN_NS;
+    return is_named && waited < SOON_UNTIL_NS ? SOON_NS : AGAIN_NS;
+}
+
+// Handles a read that could not begin. Returns false if it waits.
+static bool wait_or_refuse(struct participant_exec *self, const struct replica *replica,
+                           enum status status, struct command_response *out) {
+    if (status == STATUS_UNAVAILABLE && participant__park_for(self, again_after_ns(self, replica),
+                                                              participant__ready_until_ns(self))) {
+        return false;
+    }
+    participant__answer_route(self, status, out);
+    return true;
 }
 
 // A write in flight may rely on a key that expires after it. Whoever has seen that key gone must
@@ -406,19 +423,13 @@ static bool exec_strong(struct participant_exec *self, struct replica *replica,
     self->method = COMMAND_METHOD_NONE;
     if (self->met_expired) { self->read.at_least = hlc_larger(self->read.at_least, self->begin); }
     enum status st = replica_read_begin(replica, &self->read);
-    if (st == STATUS_UNAVAILABLE && avoids_writes_in_flight(self)) {
+    if (st == STATUS_UNAVAILABLE && (self->read.at.v != 0 || MUTANT(READ_PASSES_UNASKED)) &&
+        avoids_writes_in_flight(self)) {
         self->read.passes_tracked = true;
         st = replica_read_begin(replica, &self->read);
         if (st == STATUS_OK) { MARK("participant.read_passes_writes"); }
     }
-    if (st != STATUS_OK) {
-        const bool soon =
-            st == STATUS_UNAVAILABLE &&
-            participant__park_for(self, again_after_ns(self), participant__ready_until_ns(self));
-        if (soon) { return false; }
-        participant__answer_route(self, st, out);
-        return true;
-    }
+    if (st != STATUS_OK) { return wait_or_refuse(self, replica, st, out); }
     if (is_uncertain_kind(self) && self->contact.v == 0) {
         const struct hlc_ts given = self->snapshot.contact;
         self->contact =
@@ -427,6 +438,35 @@ static bool exec_strong(struct participant_exec *self, struct replica *replica,
     struct txn_id holder;
     if (is_blocked(self, replica, &holder)) { return participant__park(self, holder, out); }
     return read_execute(self, replica, out);
+}
+
+bool participant__exec_tick(struct participant_exec *self, struct replica *replica,
+                            struct command_response *out) {
+    const struct slice start = bytes_slice(replica_descriptor(replica)->start);
+    struct command_tick tick;
+    if (command_tick_decode(self->payload, &tick) != STATUS_OK || !shard_key_is_strict(start) ||
+        start.size != SHARD_KEYSPACE_PREFIX_SIZE) {
+        participant__refuse(out, STATUS_INVALID_ARGUMENT, "the tick is invalid for this shard");
+        return true;
+    }
+    if (refuses_clock(self, hlc_larger(tick.publish, tick.oldest),
+                      "the timestamp to publish is too far ahead of the leader's clock", out)) {
+        return true;
+    }
+    // Timestamps within a restore cannot be read, so the mark skips them.
+    const struct hlc_ts restored = MUTANT(MARK_WITHIN_RESTORE)
+                                       ? HLC_ZERO
+                                       : command_fence_last_gap_end(participant__fence(self));
+    hlc_adopt(self->participant->config.hlc, restored);
+    self->read = (struct replica_read){.at_least = hlc_larger(tick.publish, restored),
+                                       .read_index = tick.read_index,
+                                       .confirmed = on_confirmed};
+    self->method = MUTANT(FLOOR_WITHOUT_LEASE) ? COMMAND_METHOD_LEASE : COMMAND_METHOD_NONE;
+    self->read_status = STATUS_OK;
+    self->uncertain = HLC_ZERO;
+    const enum status st = replica_tick(replica, &self->read, tick.oldest);
+    return st == STATUS_OK ? read_ended(self, replica, out)
+                           : wait_or_refuse(self, replica, st, out);
 }
 
 // --- At any replica ---

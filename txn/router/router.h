@@ -103,7 +103,12 @@ struct router_call {
     // READ and PIN at a gateway: how long to wait for a shard before reporting its keys as missing
     // (gateway_partial.h); 0 = all shards are required.
     uint32_t partial_ms;
-    uint64_t id;  // private
+    // At a gateway, in a strict keyspace (gateway_strict.h); ignored elsewhere.
+    bool skips_publication;  // the answer does not wait for the mark to cover it
+    bool publishes;          // a read that is not strong also publishes what it reveals
+    struct hlc_ts floor;     // at least a floor that was taken for this request; zero = take one
+    uint64_t id;             // private
+    struct gateway_strict_call *strict;  // private to the gateway
     // Private to the gateway: the call's place in the commit queue, or NULL.
     struct gateway_ticket *ticket;
 };

@@ -15,6 +15,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//txn/command",
+        "//txn/gateway",
         "//txn/router",
     ],
 )

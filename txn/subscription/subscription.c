@@ -3,15 +3,21 @@
 // holds some room, so that an effect leaves in the turn that applies it. Nodes with a backlog share
 // all that is free. Empty pages bring room back twice a second, and show both sides that the other
 // lives.
+//
+// In a strict keyspace, a page waits until its commits are published. If that takes long, its
+// messages go back unstarted, so that an outage of the first shard does not count against them.
 #include "txn/subscription/subscription.h"
 
+#include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "txn/gateway/gateway_strict.h"
 #include "txn/subscription/subscription_internal.h"
 
 enum {
     OVERDUE_NS = COMMAND_TAKE_HOLD_NS + 600000000,
     MEMORY_RETRY_NS = 20000000,
+    PUBLISH_NS = 500000000,
     TAKE_SIZE_MAX = 64,
     MISSED_HEARTBEATS_MAX = 3
 };
@@ -24,8 +30,15 @@ struct source {
     uint64_t overdue_ns;  // of the page; 0 = it was not asked for yet
     uint32_t room;        // granted for it
     bool backlog;
-    bool silent;  // the page is overdue, and its room has gone to others
-    bool wanted;  // by the map
+    bool silent;                      // the page is overdue, and its room has gone to others
+    bool wanted;                      // by the map
+    struct publication *publication;  // nothing is taken until it ends; may be NULL
+};
+
+struct publication {
+    struct gateway_tick tick;
+    struct subscription *subscription;
+    struct bytes *page;  // NULL if there was no memory to keep it
 };
 
 // --- Sources ---
@@ -41,7 +54,19 @@ static void set_room(struct subscription *self, struct source *source, uint32_t 
     source->room = room;
 }
 
+static void end_publication(struct subscription *self, struct source *source) {
+    struct publication *publication = source->publication;
+    if (publication == NULL) { return; }
+    gateway_tick_cancel(&publication->tick);
+    fair_pool_release(router_waiting_pool(self->table->router), self->config.keyspace,
+                      bytes_slice(publication->page).size);
+    bytes_unref(publication->page);
+    mem_free(publication);
+    source->publication = NULL;
+}
+
 static void remove_source(struct subscription *self, struct source *source) {
+    end_publication(self, source);
     set_room(self, source, 0);
     DL_DELETE(self->sources, source);
     self->source_count--;
@@ -158,7 +183,7 @@ static void take(struct subscription *self) {
     const uint64_t now_ns = env_now(self->table->env);
     uint32_t backlogs = 0;
     for (struct source *it = self->sources; it != NULL; it = it->next) {
-        if (it->overdue_ns != 0 && now_ns >= it->overdue_ns) {
+        if (it->publication == NULL && it->overdue_ns != 0 && now_ns >= it->overdue_ns) {
             set_room(self, it, 0);
             it->overdue_ns = 0;
             it->silent = true;
@@ -172,6 +197,7 @@ static void take(struct subscription *self) {
     timer_by(self->table->timers, &self->timer,
              now_ns + (self->refused_size > 0 ? MEMORY_RETRY_NS : OVERDUE_NS));
     for (struct source *it = self->sources; it != NULL; it = it->next) {
+        if (it->publication != NULL) { continue; }
         const uint32_t room = it->room == 0 ? share_of(self, it, backlogs) : 0;
         if (room > 0 || it->overdue_ns == 0) {
             set_room(self, it, room);
@@ -184,6 +210,74 @@ static void take(struct subscription *self) {
 
 // --- Deliveries ---
 
+static void accept_page(struct subscription *self, struct source *source,
+                        const struct command_taken *page) {
+    set_room(self, source, 0);
+    *source =
+        (struct source){source->node,   source->prev,          source->next,
+                        page->page + 1, .backlog = page->more, .publication = source->publication};
+    if (page->rows.size > 0) {  // others get room first
+        DL_DELETE(self->sources, source);
+        DL_APPEND(self->sources, source);
+    }
+    struct codec_reader r;
+    struct command_outbox_row row;
+    codec_reader_init(&r, page->rows);
+    if (page->reclaim) { subscription__reclaim(self); }
+    size_t start = 0;
+    for (uint32_t tries; !self->closing && command_taken_next(&r, &row, &tries);) {
+        const size_t end = page->rows.size - codec_remaining(&r);
+        subscription__accept(self, &row, tries, slice_make(page->rows.data + start, end - start));
+        start = end;
+    }
+    timer_by(self->table->timers, &self->timer, TIMER_AT_ONCE);
+}
+
+bool subscription__is_published(const struct subscription *self, struct hlc_ts commit) {
+    return !shard_is_strict(self->config.keyspace) || MUTANT(DELIVERY_UNPUBLISHED) ||
+           !hlc_before(gateway_mark(self->table->gateway, self->config.keyspace), commit);
+}
+
+static void on_published(struct gateway_tick *tick, const struct router_result *result) {
+    struct source *source = tick->ctx;
+    struct subscription *self = source->publication->subscription;
+    (void)result;  // each row is checked against the mark
+    if (source->publication->page != NULL) {
+        struct command_taken page;
+        const enum status st = command_taken_decode(bytes_slice(source->publication->page), &page);
+        ASSERT(st == STATUS_OK);
+        accept_page(self, source, &page);
+    }
+    end_publication(self, source);
+    timer_by(self->table->timers, &self->timer, TIMER_AT_ONCE);
+}
+
+// Starts to publish the rows if necessary. Returns whether their page is kept until then.
+static bool holds_page(struct subscription *self, struct source *source, struct slice rows,
+                       struct slice page) {
+    struct hlc_ts newest = HLC_ZERO;
+    struct codec_reader r;
+    struct command_outbox_row row;
+    codec_reader_init(&r, rows);
+    for (uint32_t tries; command_taken_next(&r, &row, &tries);) {
+        newest = hlc_larger(newest, row.position.commit);
+    }
+    if (subscription__is_published(self, newest)) { return false; }
+    const struct subscriptions *table = self->table;
+    const bool fits =
+        fair_pool_take(router_waiting_pool(table->router), self->config.keyspace, page.size);
+    source->publication = mem_alloc(sizeof(*source->publication));
+    *source->publication =
+        (struct publication){.tick = {.keyspace = self->config.keyspace,
+                                      .deadline_ns = env_now(table->env) + PUBLISH_NS,
+                                      .done = on_published,
+                                      .ctx = source},
+                             .subscription = self,
+                             .page = fits ? bytes_copy(page) : NULL};
+    gateway_publish(table->gateway, &source->publication->tick, newest);
+    return fits;
+}
+
 enum status subscriptions_on_page(struct subscriptions *table, struct node_id from,
                                   struct slice body) {
     struct command_taken page;
@@ -191,25 +285,12 @@ enum status subscriptions_on_page(struct subscriptions *table, struct node_id fr
     if (command_taken_decode(body, &page) != STATUS_OK) { return STATUS_CORRUPT; }
     HASH_FIND(hh, table->by_id, &page.subscription, sizeof(page.subscription), self);
     struct source *source = self != NULL ? find_source(self, from) : NULL;
-    if (source == NULL || source->page != page.page) { return STATUS_OK; }
-    set_room(self, source, 0);
-    *source =
-        (struct source){from, source->prev, source->next, page.page + 1, .backlog = page.more};
-    if (page.rows.size > 0) {  // others get room first
-        DL_DELETE(self->sources, source);
-        DL_APPEND(self->sources, source);
+    if (source == NULL || source->page != page.page || source->publication != NULL) {
+        return STATUS_OK;
     }
-    struct codec_reader r;
-    struct command_outbox_row row;
-    codec_reader_init(&r, page.rows);
-    if (page.reclaim) { subscription__reclaim(self); }
-    size_t start = 0;
-    for (uint32_t tries; !self->closing && command_taken_next(&r, &row, &tries);) {
-        const size_t end = page.rows.size - codec_remaining(&r);
-        subscription__accept(self, &row, tries, slice_make(page.rows.data + start, end - start));
-        start = end;
+    if (!shard_is_strict(self->config.keyspace) || !holds_page(self, source, page.rows, body)) {
+        accept_page(self, source, &page);
     }
-    timer_by(table->timers, &self->timer, TIMER_AT_ONCE);
     return STATUS_OK;
 }
 

@@ -24,6 +24,7 @@ struct subscriptions {
     struct node_id self;
     struct command_topic (*settings)(void *ctx, uint32_t keyspace, uint32_t topic);
     void *ctx;
+    struct gateway *gateway;     // only strict keyspaces need it
     struct subscription *by_id;  // private; NULL at first
 };
 // Ends all without a callback, before the router ends.

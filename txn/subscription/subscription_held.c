@@ -193,7 +193,8 @@ void subscription__accept(struct subscription *self, const struct command_outbox
         self->refused_size = encoded.size;
     }
     // There is no room if the page was overdue.
-    if (!fits || !may_deliver(self) || self->exclusive != NULL || back.later_ms != 0) {
+    if (!fits || !may_deliver(self) || self->exclusive != NULL || back.later_ms != 0 ||
+        !subscription__is_published(self, row->position.commit)) {
         report(self, back);
         return;
     }

@@ -48,6 +48,7 @@ static inline bool subscription__has_memory(const struct subscription *self, siz
            self->config.has_memory(self->config.ctx, size);
 }
 
+bool subscription__is_published(const struct subscription *self, struct hlc_ts commit);
 bool subscription__is_frozen(const struct subscription *self);
 // Delivers, defers or hands back a row of a page. `encoded` is the row and its tries.
 void subscription__accept(struct subscription *self, const struct command_outbox_row *row,

@@ -89,8 +89,6 @@ static void test_cli_run_refuses_wrong_lines(void **state) {
     assert_usage(RUN("kv", "get", "a", "b", "--at", "9", "--session", "9"),
                  "--session cannot be used with --at");
     assert_usage(RUN("kv", "get", "a", "b", "--at", "-9s", "--read-index"), "--read-index cannot");
-    assert_usage(RUN("kv", "scan", "a", "--consistency", "strict"),
-                 "strict does not support scans");
     assert_usage(RUN("kv", "incr", "a", "b", "much"), "N: \"much\" is not a 64-bit integer");
     assert_usage(RUN("kv", "incr", "a", "b", "--min", "1.5"),
                  "--min: \"1.5\" is not a 64-bit integer");
