@@ -26,8 +26,8 @@ static void finish(enum status expected) {
 }
 
 static void put(uint64_t id, enum status expected) {
-    const struct command_mutation mutation = {
-        COMMAND_PUT, KEY("a"), SLICE_LITERAL("v"), {COMMAND_EXPIRES_AFTER, .ttl_ms = TTL_MS}};
+    const struct command_mutation mutation = {COMMAND_PUT, KEY("a"), SLICE_LITERAL("v"),
+                                              .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = TTL_MS}};
     world_commit(world_node(world, GATEWAY), &call, id, 3000,
                  &(struct command_commit){.mutation_count = 1, .mutations = &mutation});
     finish(expected);

@@ -354,8 +354,8 @@ static void test_merge_behind_a_lock_that_is_being_released(void **state) {
 
 static void test_merge_waits_on_a_key_that_has_expired(void **state) {
     (void)state;
-    const struct command_mutation put = {
-        COMMAND_PUT, KEY("a"), SLICE_LITERAL("plain"), {COMMAND_EXPIRES_AFTER, .ttl_ms = 100}};
+    const struct command_mutation put = {COMMAND_PUT, KEY("a"), SLICE_LITERAL("plain"),
+                                         .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 100}};
     expect(mutate(new_request(), put), STATUS_OK);
     world_run(world, 1000);
     race(add(100), true, withdraw(30), STATUS_OK);

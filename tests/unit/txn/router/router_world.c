@@ -663,7 +663,8 @@ void world_frontier(struct world *self, struct shard_id shard, struct hlc_ts wan
     buf_init(&payload, 64);
     codec_writer_init(&w, &payload);
     command_retain_encode(&w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = want});
-    struct replica_proposal proposal = {buf_slice(&payload), WORLD_EPOCH, .done = frontier_done};
+    struct replica_proposal proposal = {buf_slice(&payload), .shard_epoch = WORLD_EPOCH,
+                                        .done = frontier_done};
     const enum status st = replica_propose(replica_table_find(leader->table, shard), &proposal);
     ASSERT(st == STATUS_OK);
     world_run(self, 100);

@@ -142,8 +142,8 @@ static void test_walks_find_what_the_notes_have_lost(void **state) {
 
 static void test_an_expiry_comes_with_its_put_and_is_no_change(void **state) {
     (void)state;
-    const struct command_mutation brief = {
-        COMMAND_PUT, KEY("c"), SLICE_LITERAL("1"), {COMMAND_EXPIRES_AFTER, .ttl_ms = 100}};
+    const struct command_mutation brief = {COMMAND_PUT, KEY("c"), SLICE_LITERAL("1"),
+                                           .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 100}};
     struct hlc_ts expires[3];
     struct command_change change;
     open_at(4, 0);
@@ -293,8 +293,8 @@ static void open_expiring(uint32_t node, uint64_t after) {
 }
 
 static uint64_t put_for(struct slice key, const char *letter, uint64_t ttl_ms) {
-    return mutate((struct command_mutation){
-        COMMAND_PUT, key, slice_make(letter, 1), {COMMAND_EXPIRES_AFTER, .ttl_ms = ttl_ms}});
+    return mutate((struct command_mutation){COMMAND_PUT, key, slice_make(letter, 1),
+                                            .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = ttl_ms}});
 }
 
 enum { FILLER_KEYS = 600 };
