@@ -805,15 +805,39 @@ lightcone_cc_library(
 
 lightcone_cc_test(
     name = "strict_test",
-    srcs = ["strict_test.c"],
+    srcs = [
+        "merge_fixture.c",
+        "merge_fixture.h",
+        "strict_test.c",
+    ],
     visibility = ["//tests/mutants:__pkg__"],
     deps = [
-        ":merge_fixture",
+        ":fleet",
         ":real_time",
         "//controlplane/node:node_core",
         "//dataplane/obs",
         "//txn/command",
         "//txn/gateway",
         "//txn/subscription",
+    ],
+)
+
+lightcone_cc_library(
+    name = "etcd_fixture",
+    testonly = True,
+    srcs = [
+        "etcd_fixture.c",
+        "merge_fixture.c",
+    ],
+    hdrs = [
+        "etcd_fixture.h",
+        "merge_fixture.h",
+    ],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//deploy/bazel/sys:cmocka",
+        "//txn/etcd",
     ],
 )

@@ -22,18 +22,28 @@ struct etcd_config {
     struct shard_map *map;
     uint64_t memory_size;  // for rows, commits and responses in progress
     uint64_t progress_ns;  // the interval of progress_notify
+    // False for a keyspace that is deleted or still being filled: its leases do not expire. May be
+    // NULL.
+    bool (*is_in_use)(void *ctx, uint32_t keyspace);
+    void *ctx;
 };
 
 struct etcd {
     struct etcd_config config;
     struct fair_pool memory;  // in bytes, by etcd_caller.owner
     uint32_t keyspace;        // the one that is served; 0 = none
+    // Set by the creator: when that keyspace got its name. Clients may hold older revisions from
+    // another keyspace, so those count as compacted.
+    struct hlc_ts named_at;
     // Each of these is private to its module.
-    struct etcd_poll *poll;
-    struct etcd_counts *counts;
+    uint64_t mark_fresh_until_ns;  // serializable reads need no floor until then
+    uint64_t isolated_until_ns;    // and until then they assume that there is no quorum
+    struct etcd_count *counts;
     struct etcd_watches *watch_state;
     struct etcd_leases *leases;
     struct etcd_keeper *keeper;
+    struct etcd_contender *contenders;
+    void (*destroy_contenders)(struct etcd *self);  // set with the first one
 };
 
 struct etcd *etcd_create(const struct etcd_config *config);
@@ -41,8 +51,6 @@ void etcd_destroy(struct etcd *self);
 // Names the served keyspace, or 0. Calls in progress keep theirs. Cheap if nothing changes, and
 // safe in any callback.
 void etcd_set_keyspace(struct etcd *self, uint32_t keyspace);
-// Whether the served keyspace had ETCD_KEY_IMPORT when it was last read, up to a second ago.
-bool etcd_is_importing(const struct etcd *self);
 
 static inline uint64_t etcd_now(const struct etcd *self) {
     return env_now(self->config.env);

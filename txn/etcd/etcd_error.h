@@ -52,8 +52,6 @@ enum {
     X(stopped, UNAVAILABLE, "etcdserver: server stopped")                                        \
     X(timeout, UNAVAILABLE, "etcdserver: request timed out")                                     \
     X(canceled, CANCELLED, "context canceled")                                                   \
-    X(importing, UNAVAILABLE,                                                                    \
-      "lightcone: the keyspace is unavailable until `lightcone etcd import` has finished")       \
     X(key_too_long, INVALID_ARGUMENT, "lightcone: a key can have at most 4000 bytes")            \
     X(key_reserved, INVALID_ARGUMENT, "lightcone: keys that begin with \\xff\\xff are reserved")
 

@@ -1,26 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// Revisions count from 2026 and drop the bits that are zero in every commit timestamp. They so stay
-// below 2^53, where JavaScript and Lua begin to round, until 2061.
+// A bound may be any bytes, so it is moved to the nearest key that the store can hold.
 #include "txn/etcd/etcd_layout.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
+#include "txn/command/command_meta.h"
 
 #include <endian.h>
 #include <string.h>
 
-#define EPOCH    (UINT64_C(1767225600000000) << HLC_LOGICAL_BITS)
 #define RESERVED SLICE_LITERAL("\xff\xff")
-enum { REVISION_SHIFT = 9 };
 
 int64_t etcd_revision(struct hlc_ts ts) {
-    return (int64_t)max_u64((max_u64(ts.v, EPOCH) - EPOCH) >> REVISION_SHIFT, 1);
+    return (int64_t)max_u64((uint64_t)command_revision_of(ts), 1);
 }
 
 struct hlc_ts etcd_timestamp(int64_t revision) {
     ASSERT(revision >= 0);
-    const uint64_t highest = (UINT64_MAX - EPOCH) >> REVISION_SHIFT;
-    return (struct hlc_ts){EPOCH + (min_u64((uint64_t)revision, highest) << REVISION_SHIFT)};
+    return command_revision_ts(revision);
 }
 
 struct slice etcd_number_encode(int64_t number, uint8_t out[ETCD_NUMBER_SIZE]) {

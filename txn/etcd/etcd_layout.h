@@ -20,9 +20,10 @@ enum {
 // The byte that follows \xff\xff. The keys of a kind end where those of `kind + 1` would begin.
 enum {
     ETCD_KEY_COMPACTED = 'c',  // holds the compacted revision, as a number
-    ETCD_KEY_IMPORT = 'i',     // exists while an import is unfinished
     ETCD_KEY_LEASE = 'm',      // + lease: holds its TTL in seconds, as a number
-    ETCD_KEY_RENEWAL = 'n',    // + lease: rewritten by keep-alives
+    ETCD_KEY_RENEWAL = 'n',    // + lease: holds its deadline on the lease clock
+    ETCD_KEY_QUEUE = 'q',      // + deadline + lease: empty
+    ETCD_KEY_CLOCK = 't',      // holds the lease clock, in milliseconds
     ETCD_KEY_INDEX = 'x',      // + lease + key: empty; the key may have that lease
 };
 

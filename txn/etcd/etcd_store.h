@@ -12,6 +12,7 @@
 #include "txn/etcd/etcd.h"
 #include "txn/etcd/etcd_error.h"
 #include "txn/etcd/etcd_layout.h"
+#include "txn/gateway/gateway_strict.h"
 
 struct etcd_op;
 typedef void (*etcd_op_fn)(struct etcd_op *op);
@@ -36,12 +37,13 @@ struct etcd_op {
     void *ctx;
     uint64_t deadline_ns;
     bool privileged;
-    bool needs_leader;
+    bool needs_leader;    // a floor fails early, with NOT_LEADER
     bool is_local;        // reads go to the nearest replica, and need no quorum
     bool is_unordered;    // commits take no floor, and are not published
     bool holds_claims;    // as in router_call
-    bool is_required;     // reads are charged even if the pool is full
+    bool is_required;     // a read waits for memory instead of failing
     struct hlc_ts begin;  // as in router_call
+    struct hlc_ts floor;  // spares a commit its own; zero = none
     // The result.
     enum status status;
     struct hlc_ts ts;           // the floor, the snapshot, or the timestamp of the outcome
@@ -52,6 +54,7 @@ struct etcd_op {
     // Private.
     etcd_op_fn done;
     struct router_call call;
+    struct gateway_tick tick;
     struct timer timer;
     struct buf request;
     struct buf result;
@@ -60,7 +63,8 @@ struct etcd_op {
     uint32_t attempts;
     bool is_calling;
     bool is_in_doubt;
-    bool keys_only;
+    bool is_starting;
+    uint64_t work;  // rows read on the loop since it last yielded
 };
 
 // Uses the caller's keyspace, owner and flags, but checks no permission. Set deadline_ns next.
@@ -81,7 +85,7 @@ void etcd_op_publish(struct etcd_op *self, struct hlc_ts ts, etcd_op_fn done);
 // the replicas choose.
 void etcd_op_read(struct etcd_op *self, struct hlc_ts at, const struct slice *keys, uint32_t count,
                   etcd_op_fn done);
-// Reads one page at scan->snapshot.at. With keys_only, rows have only key, ts and mod_revision.
+// Reads one page at scan->snapshot.at.
 void etcd_op_scan(struct etcd_op *self, const struct command_scan *scan, etcd_op_fn done);
 void etcd_op_count(struct etcd_op *self, struct hlc_ts at, struct command_span range,
                    etcd_op_fn done);
@@ -95,16 +99,15 @@ struct buf etcd_op_steal_rows(struct etcd_op *self);
 // Reads the compacted revision as of `at`, a floor. etcd_op_compacted then returns it, or -1.
 void etcd_op_read_compacted(struct etcd_op *self, struct hlc_ts at, etcd_op_fn done);
 int64_t etcd_op_compacted(struct etcd_op *self);
+// The same for a caller that has read ETCD_KEY_COMPACTED itself.
+int64_t etcd_op_compacted_by(const struct etcd_op *self, const struct etcd_row *row);
 
-// Commits, and repeats the same request while its outcome is unknown. A zero id gets a new one.
-// COMMAND_PUT writes a record without a lease. After ABORTED_RETRY (a read was stale), nothing was
-// or will be applied, and the id may be used for a different commit.
+// Commits, and retries while the outcome is unknown. A zero id gets a new one.
+// After ABORTED_RETRY, nothing was or will be applied, and the id is free for another commit.
 void etcd_op_commit(struct etcd_op *self, const struct command_commit *commit, etcd_op_fn done);
 struct txn_id etcd_txn_id(const struct etcd *etcd);
 
-// Decodes the value of a key that was written at `ts`. STATUS_CORRUPT.
-NODISCARD enum status etcd_row_decode(struct slice key, struct slice record, struct hlc_ts ts,
-                                      struct etcd_row *out);
+struct etcd_row etcd_row_of(const struct command_row *row);
 // The message points into the row's key and value.
 Etcdpb__KeyValue etcd_row_message(const struct etcd_row *row);
 
