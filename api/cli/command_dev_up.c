@@ -116,6 +116,21 @@ static enum cli_exit choose_security(struct cli *cli, struct dev_cluster *cluste
     return CLI_OK;
 }
 
+static enum cli_exit choose_etcd(struct cli *cli, struct dev_cluster *cluster) {
+    if (!args_flag(&cli->args, "etcd")) { return CLI_OK; }
+    if (cluster->exists && !cluster->etcd) {
+        struct err err = {0};
+        (void)err_set(&err, STATUS_ALREADY_EXISTS,
+                      "the cluster in %.150s was created without --etcd", cluster->dir);
+        return cli_fail_err(cli, &err, ANEW_HINT);
+    }
+    if (cluster->first_port > DEV_FIRST_PORT_ETCD_MAX) {
+        return cli_usage(cli, "--port: must be at most %d with --etcd", DEV_FIRST_PORT_ETCD_MAX);
+    }
+    cluster->etcd = true;
+    return CLI_OK;
+}
+
 static enum cli_exit plan(struct cli *cli, struct dev_cluster *cluster) {
     const char *regions = args_text(&cli->args, "regions");
     uint32_t nodes = (uint32_t)args_number(&cli->args, "nodes");
@@ -155,12 +170,15 @@ static enum status issue(const struct dev_cluster *cluster, enum tls_kind kind, 
     dev_cluster_certs(cluster, name, dir);
     if (has_file(dir, kind == TLS_NODE ? "node.crt" : "client.crt")) { return STATUS_OK; }
     dev_cluster_certs(cluster, "", dir);
+    const char *const host = "127.0.0.1";  // etcd's clients verify the address that they dial
     const struct cert_request request = {.dir = dir,
                                          .now_s = time(NULL),
                                          .days = CERT_CA_DAYS,
                                          .kind = kind,
                                          .names = &name,
-                                         .name_count = 1};
+                                         .name_count = 1,
+                                         .hosts = &host,
+                                         .host_count = cluster->etcd && kind == TLS_NODE ? 1 : 0};
     return cert_issue(&request, NULL, err);
 }
 
@@ -269,14 +287,25 @@ static enum cli_exit wait_complete(struct cli *cli, struct dev_cluster *cluster)
     return CLI_OK;
 }
 
+static enum cli_exit create_etcd_keyspace(struct cli *cli, struct dev_cluster *cluster) {
+    struct err err = {0};
+    if (dev_ask_create_etcd(cluster, &err) == STATUS_OK) { return wait_complete(cli, cluster); }
+    err_wrap(&err, "cannot create the keyspace etcd");
+    return cli_fail_err(cli, &err, "run the command again");
+}
+
 static enum cli_exit bring_up(struct cli *cli, struct dev_cluster *cluster) {
     enum cli_exit exit = choose_security(cli, cluster);
     if (exit == CLI_OK) { exit = choose_addresses(cli, cluster); }
+    if (exit == CLI_OK) { exit = choose_etcd(cli, cluster); }
     if (exit == CLI_OK) { exit = plan(cli, cluster); }
     if (exit == CLI_OK && cluster->secure) { exit = certify(cli, cluster); }
     if (exit == CLI_OK) { exit = start(cli, cluster); }
     if (exit == CLI_OK) { exit = initialize(cli, cluster); }
     if (exit == CLI_OK) { exit = wait_complete(cli, cluster); }
+    if (exit == CLI_OK && args_flag(&cli->args, "etcd")) {
+        exit = create_etcd_keyspace(cli, cluster);
+    }
     if (exit != CLI_OK) { return exit; }
     dev_ask_print(cli, cluster);
     if (cluster->secure) {
@@ -328,6 +357,10 @@ static const struct args_option options[] = {
      .kind = ARGS_FLAG,
      .help = "enable TLS and access control; creates a CA and certificates for the nodes and "
              "the user root"},
+    {.name = "etcd",
+     .kind = ARGS_FLAG,
+     .help =
+         "create the keyspace etcd and serve etcd's API; the gRPC and JSON ports are 400 and 500 above the client port"},
     {.name = "port",
      .kind = ARGS_NUMBER,
      .placeholder = "PORT",
@@ -356,6 +389,7 @@ const struct cli_command commands_dev_up = {
                 "  lightcone dev up --nodes 5 --regions berlin,paris,tokyo\n"
                 "  lightcone dev up --regions us-east,eu-west,ap-south --distance\n"
                 "  lightcone dev up --secure && lightcone whoami\n"
+                "  lightcone dev up --etcd && etcdctl --endpoints 127.0.0.1:7801 put a 1\n"
                 "  lightcone dev up --dir ./second --port 8401\n"
                 "  LIGHTCONED=./lightconed lightcone dev up --dir ./dev\n",
     .options = {options, sizeof(options) / sizeof(options[0])},

@@ -96,6 +96,7 @@ bool commands_stands_alone(const char *noun);
     X(backup_verify)         \
     X(backup_prune)          \
     X(backup_restore)        \
+    X(etcd_import)           \
     X(pin_list)              \
     X(pin_release)           \
     X(cert_ca)               \

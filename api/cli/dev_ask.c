@@ -7,6 +7,7 @@
 #include "api/cli/base/wait.h"
 #include "api/cli/dev/dev_relay.h"
 #include "api/cli/dev_trips.h"
+#include "api/cli/etcd/etcd_target.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"
 
@@ -15,7 +16,7 @@
 
 // A node waits for its peers before it tells the cluster's status, and longer for distant ones.
 enum { DEV_STATUS_MS = 3000 };
-enum { DEV_ASK_MS = 1000, DEV_PAUSE_MS = 50, DEV_INIT_MS = 10000 };
+enum { DEV_ASK_MS = 1000, DEV_PAUSE_MS = 50, DEV_INIT_MS = 10000, DEV_CREATE_MS = 30000 };
 
 static void *ask(const struct dev_cluster *cluster, const struct dev_node *node,
                  struct call *call) {
@@ -67,6 +68,33 @@ enum status dev_ask_init(const struct dev_cluster *cluster, const struct dev_nod
         (void)ask(cluster, node, CALL_OF(ClusterInit, &request, err, .timeout_ms = DEV_INIT_MS));
     } while (err->status == STATUS_FAILED_PRECONDITION && wait_again(&wait));
     return err->status == STATUS_ALREADY_EXISTS ? STATUS_OK : err->status;
+}
+
+static bool knows_keyspace(const struct dev_cluster *cluster, const struct dev_node *node,
+                           const char *name, struct err *err) {
+    Lightcone__V1__ShardListRequest request = LIGHTCONE__V1__SHARD_LIST_REQUEST__INIT;
+    request.keyspace = (char *)name;
+    request.limit = 1;
+    return ask(cluster, node, CALL_OF(ShardList, &request, err, .timeout_ms = DEV_INIT_MS)) != NULL;
+}
+
+enum status dev_ask_create_etcd(const struct dev_cluster *cluster, struct err *err) {
+    Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
+    request.name = "etcd";
+    request.etcd = true;
+    request.replicas = cluster->node_count >= 3 ? 3 : 1;
+    char importing[ETCD_TARGET_NAME_SIZE];
+    etcd_target_staging_name(request.name, importing);
+    if (knows_keyspace(cluster, &cluster->nodes[0], importing, err)) { return STATUS_OK; }
+    struct wait wait = wait_start(DEV_CREATE_MS, DEV_PAUSE_MS);
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        while (!knows_keyspace(cluster, &cluster->nodes[i], request.name, err)) {
+            (void)ask(cluster, &cluster->nodes[i],
+                      CALL_OF(KeyspaceCreate, &request, err, .timeout_ms = DEV_INIT_MS));
+            if (!wait_again(&wait)) { return err->status; }
+        }
+    }
+    return STATUS_OK;
 }
 
 enum status dev_ask_wait_up(const struct dev_cluster *cluster, const struct dev_node *node,
@@ -228,6 +256,12 @@ static json_t *node_json(const struct dev_cluster *cluster, const struct dev_nod
     cli_json_string(object, "http_address", node->http_port != 0 ? address : NULL);
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->relay_port);
     cli_json_string(object, "relay_address", cluster->distance ? address : NULL);
+    if (cluster->etcd) {
+        (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->etcd_port);
+        cli_json_string(object, "etcd_address", address);
+        (void)snprintf(address, sizeof(address), "127.0.0.1:%u", node->etcd_http_port);
+        cli_json_string(object, "etcd_http_address", address);
+    }
     if (sight->state == DEV_DOWN) {
         cli_json_string(object, "pid", NULL);
     } else {
@@ -272,6 +306,12 @@ static void print_table(struct cli *cli, const struct dev_cluster *cluster,
         add_row(&table, &cluster->nodes[i], &sights[i]);
     }
     cli_print_table(cli, &table);
+    if (!cluster->etcd) { return; }
+    (void)fputs("\netcd endpoints: ", cli->out);
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        (void)fprintf(cli->out, "%s://127.0.0.1:%u%c", cluster->secure ? "https" : "http",
+                      cluster->nodes[i].etcd_port, i + 1 < cluster->node_count ? ',' : '\n');
+    }
 }
 
 void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster) {

@@ -48,3 +48,7 @@ void dev_ask_print(struct cli *cli, const struct dev_cluster *cluster);
         .help = "state directory of the development cluster (default: $LIGHTCONE_DEV_DIR, then " \
                 "lightcone/dev under $XDG_STATE_HOME or ~/.local/state)"                         \
     }
+
+// Creates the keyspace `etcd` unless it exists or is being imported, and waits until all nodes
+// know it.
+NODISCARD enum status dev_ask_create_etcd(const struct dev_cluster *cluster, struct err *err);

@@ -1029,3 +1029,6 @@ X(ETCD_SEES_LATER_WRITES, 65, "a range in a Txn shows the writes that follow it"
 X(ETCD_ANSWERS_AT_SNAPSHOT, 65, "a write's response shows its snapshot instead of its revision")
 X(ETCD_COMPACTION_GOES_BACK, 65, "concurrent compactions can lower the compacted revision")
 X(ETCD_IGNORES_RENAME, 65, "revisions from before the keyspace had its name are served")
+X(ETCD_IMPORT_ENDS_EARLY, 64, "an import ignores changes made after its comparison")
+X(ETCD_IMPORT_OVERWRITES, 64, "an import deletes keys that were written just before its fence")
+X(ETCD_IMPORT_OLD_LEASES, 64, "an import keeps the leases of an earlier run")

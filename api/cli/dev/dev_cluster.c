@@ -79,6 +79,12 @@ static enum status make_directories(const char *dir, struct err *err) {
 
 // --- The state file
 
+static bool read_optional_port(const json_t *object, const char *name, uint16_t *out) {
+    const json_int_t port = json_integer_value(json_object_get(object, name));
+    *out = (uint16_t)port;
+    return *out == port;
+}
+
 static bool read_node(const json_t *object, struct dev_node *out) {
     json_int_t number = 0;
     json_int_t id = 0;
@@ -107,7 +113,8 @@ static bool read_node(const json_t *object, struct dev_node *out) {
                              .http_port = (uint16_t)http_port,
                              .relay_port = (uint16_t)relay_port};
     (void)snprintf(out->region, sizeof(out->region), "%s", region);
-    return true;
+    return read_optional_port(object, "etcd_port", &out->etcd_port) &&
+           read_optional_port(object, "etcd_http_port", &out->etcd_http_port);
 }
 
 static bool read_state(struct dev_cluster *self, json_t *root) {
@@ -136,6 +143,7 @@ static bool read_state(struct dev_cluster *self, json_t *root) {
         if (self->distance != (node->relay_port != 0)) { return false; }
         if (self->distance && dev_region_find(node->region, NULL) == NULL) { return false; }
     }
+    self->etcd = self->nodes[0].etcd_port != 0;
     return true;
 }
 
@@ -188,10 +196,12 @@ static json_t *state_json(const struct dev_cluster *self) {
     for (uint32_t i = 0; i < self->node_count; i++) {
         const struct dev_node *node = &self->nodes[i];
         (void)json_array_append_new(
-            nodes, json_pack("{s:i,s:I,s:i,s:i,s:i,s:i,s:s}", "number", (int)node->number, "id",
-                             (json_int_t)node->id, "peer_port", (int)node->peer_port, "rpc_port",
-                             (int)node->rpc_port, "http_port", (int)node->http_port, "relay_port",
-                             (int)node->relay_port, "region", node->region));
+            nodes,
+            json_pack("{s:i,s:I,s:i,s:i,s:i,s:i,s:s,s:i,s:i}", "number", (int)node->number, "id",
+                      (json_int_t)node->id, "peer_port", (int)node->peer_port, "rpc_port",
+                      (int)node->rpc_port, "http_port", (int)node->http_port, "relay_port",
+                      (int)node->relay_port, "region", node->region, "etcd_port",
+                      (int)node->etcd_port, "etcd_http_port", (int)node->etcd_http_port));
     }
     return json_pack("{s:i,s:b,s:b,s:b,s:i,s:o}", "version", DEV_STATE_VERSION, "initialized",
                      (int)self->initialized, "distance", (int)self->distance, "secure",

@@ -16,7 +16,7 @@
 
 enum {
     DEV_NODES_MAX = 9,
-    DEV_PORTS_PER_NODE = 4,
+    DEV_PORTS_PER_NODE = 6,
     DEV_PATH_SIZE = 3072,  // of the directory; names inside it are short
     DEV_FILE_SIZE = DEV_PATH_SIZE + 128,
     DEV_REGION_SIZE = 64,
@@ -31,6 +31,8 @@ struct dev_node {
     uint16_t http_port;   // 0 in a cluster that an older release has planned
     uint16_t relay_port;  // stands before peer_port; 0 without distance
     char region[DEV_REGION_SIZE];
+    uint16_t etcd_port;  // both are 0 without etcd
+    uint16_t etcd_http_port;
 };
 
 struct dev_cluster {
@@ -39,6 +41,7 @@ struct dev_cluster {
     bool initialized;     // `cluster init` was done
     bool distance;        // the nodes reach each other through the relay; all regions have places
     bool secure;          // the nodes speak TLS, with the certificates of dev_cluster_certs
+    bool etcd;            // the nodes serve etcd's API
     uint16_t first_port;  // as chosen; 0 = free ports are looked for
     uint32_t node_count;
     struct dev_node nodes[DEV_NODES_MAX];

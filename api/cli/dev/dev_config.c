@@ -23,6 +23,10 @@ void dev_config_write(const struct dev_cluster *cluster, const struct dev_node *
                   cluster->secure ? "TLS" : "no TLS", cluster->dir, node->number, node->peer_port,
                   node->rpc_port);
     if (node->http_port != 0) { (void)fprintf(out, "  http: \"127.0.0.1:%u\"\n", node->http_port); }
+    if (cluster->etcd) {
+        (void)fprintf(out, "  etcd: \"127.0.0.1:%u\"\n  etcd_http: \"127.0.0.1:%u\"\n",
+                      node->etcd_port, node->etcd_http_port);
+    }
     if (cluster->distance) {
         (void)fprintf(out, "advertise:\n  peer: \"127.0.0.1:%u\"\n", node->relay_port);
     }

@@ -14,12 +14,13 @@
 
 enum { DEFAULT_FIRST_PORT = 7401 };
 
-static const char *const use_names[DEV_PORTS_PER_NODE] = {"clients", "peers", "metrics",
-                                                          "the relay"};
+static const char *const use_names[DEV_PORTS_PER_NODE] = {
+    "clients", "peers", "metrics", "the relay", "etcd clients", "etcd's JSON gateway"};
 
 static uint16_t port_of(const struct dev_node *node, enum dev_port_use use) {
-    const uint16_t ports[DEV_PORTS_PER_NODE] = {node->rpc_port, node->peer_port, node->http_port,
-                                                node->relay_port};
+    const uint16_t ports[DEV_PORTS_PER_NODE] = {node->rpc_port,  node->peer_port,
+                                                node->http_port, node->relay_port,
+                                                node->etcd_port, node->etcd_http_port};
     return ports[use];
 }
 
@@ -66,6 +67,8 @@ enum status dev_ports_check_node(const struct dev_node *node, struct err *err) {
     enum status st = dev_ports_check(node, DEV_PORT_CLIENTS, err);
     if (st == STATUS_OK) { st = dev_ports_check(node, DEV_PORT_PEERS, err); }
     if (st == STATUS_OK) { st = dev_ports_check(node, DEV_PORT_HTTP, err); }
+    if (st == STATUS_OK) { st = dev_ports_check(node, DEV_PORT_ETCD, err); }
+    if (st == STATUS_OK) { st = dev_ports_check(node, DEV_PORT_ETCD_HTTP, err); }
     return st;
 }
 
@@ -102,10 +105,12 @@ static uint16_t find_port(struct dev_cluster *cluster, uint32_t place, enum dev_
 
 enum status dev_ports_assign(struct dev_cluster *cluster, uint32_t place, struct err *err) {
     struct dev_node *node = &cluster->nodes[place];
-    uint16_t *const ports[DEV_PORTS_PER_NODE] = {&node->rpc_port, &node->peer_port,
-                                                 &node->http_port, &node->relay_port};
-    const uint32_t count = cluster->distance ? DEV_PORTS_PER_NODE : DEV_PORT_RELAY;
+    uint16_t *const ports[DEV_PORTS_PER_NODE] = {&node->rpc_port,  &node->peer_port,
+                                                 &node->http_port, &node->relay_port,
+                                                 &node->etcd_port, &node->etcd_http_port};
+    const uint32_t count = cluster->etcd ? DEV_PORTS_PER_NODE : DEV_PORT_ETCD;
     for (uint32_t use = 0; use < count; use++) {
+        if (use == DEV_PORT_RELAY && !cluster->distance) { continue; }
         *ports[use] = find_port(cluster, place, (enum dev_port_use)use);
         if (*ports[use] == 0) {
             const uint32_t first = DEFAULT_FIRST_PORT + use * DEV_PORTS_APART;

@@ -9,12 +9,20 @@
 #include "api/cli/dev/dev_cluster.h"
 
 // Each use has a range of DEV_PORTS_APART ports, in this order from the cluster's first port.
-enum dev_port_use { DEV_PORT_CLIENTS, DEV_PORT_PEERS, DEV_PORT_HTTP, DEV_PORT_RELAY };
+enum dev_port_use {
+    DEV_PORT_CLIENTS,
+    DEV_PORT_PEERS,
+    DEV_PORT_HTTP,
+    DEV_PORT_RELAY,
+    DEV_PORT_ETCD,
+    DEV_PORT_ETCD_HTTP
+};
 
 enum {
     DEV_PORTS_APART = 100,
     DEV_FIRST_PORT_MIN = 1024,
     DEV_FIRST_PORT_MAX = UINT16_MAX + 1 - DEV_PORT_RELAY * DEV_PORTS_APART - DEV_NODES_MAX,
+    DEV_FIRST_PORT_ETCD_MAX = DEV_FIRST_PORT_MAX - 2 * DEV_PORTS_APART,
 };
 
 // Gives ports to nodes[place], behind those of the nodes before it. UNAVAILABLE: a chosen port is
