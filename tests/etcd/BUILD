@@ -11,6 +11,7 @@ filegroup(
         ["*.py"],
         exclude = ["*_test.py"],
     ) + [
+        "fetch_kubernetes",
         "//tests/bench:fetch_etcd",
         "//tests/bench:private_apt.bash",
         "//txn/etcd:etcd.proto",
@@ -19,6 +20,7 @@ filegroup(
 
 # What a test reads besides the harness and the support files.
 DATA = {
+    "migration_test": ["//:docs/how-to/migrate-from-etcd.md"],
 }
 
 # The files that only --full runs.

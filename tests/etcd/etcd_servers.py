@@ -66,7 +66,7 @@ class SecureEtcdCluster(SecureCluster, EtcdCluster):
     """The same with TLS. Its clients call as root."""
 
     def lightcone(self, *words: str, check: bool = True) -> subprocess.CompletedProcess[str]:
-        return super().lightcone("--certs-dir", str(self.root), *words, check=check)
+        return super().lightcone("--certs", str(self.root), *words, check=check)
 
 
 @contextlib.contextmanager
@@ -128,6 +128,7 @@ class RealEtcd(Program):
         address, peer = loopback(2)
         self.endpoints = self.http_endpoints = [address]
         self.url = f"{scheme}://{address}"
+        self.peer_url = f"http://{peer}"
         self.client = Client(address)
         self.clients = [self.client]
         folder = subprocess.check_output([ROOT / "tests/bench/fetch_etcd"], text=True).strip()

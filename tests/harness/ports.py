@@ -15,16 +15,23 @@ CLIENTS, PEERS, METRICS, RELAY = 0, 100, 200, 300  # offsets from the --port of 
 _reservations: list[socket.socket] = []
 
 
-def reserve_block() -> range:
-    starts = range(PORT_MIN, PORT_MAX - BLOCK, BLOCK)
+def _reserve(start: int) -> bool:
     reservation = socket.socket(socket.AF_UNIX)
+    try:
+        reservation.bind(f"\0lightcone-test-ports-{start}")
+    except OSError:
+        reservation.close()
+        return False
     _reservations.append(reservation)
+    return True
+
+
+def reserve_block(count: int = 1) -> range:
+    """Reserves that many adjacent blocks."""
+    starts = range(PORT_MIN, PORT_MAX - count * BLOCK, BLOCK)
     for start in random.SystemRandom().sample(starts, len(starts)):
-        try:
-            reservation.bind(f"\0lightcone-test-ports-{start}")
-        except OSError:
-            continue
-        return range(start, start + BLOCK)
+        if all(_reserve(start + i * BLOCK) for i in range(count)):
+            return range(start, start + count * BLOCK)
     raise RuntimeError(f"other tests have reserved all ports from {PORT_MIN} to {PORT_MAX}")
 
 
@@ -50,8 +57,8 @@ def are_free(first: int) -> bool:
     return all(is_free(first + use + node) for use in (CLIENTS, PEERS, METRICS, RELAY) for node in range(4))
 
 
-def dev_port() -> int:
+def dev_port(etcd: bool = False) -> int:
     """Returns a value for `dev up --port`."""
-    while not are_free(first := reserve_block().start):
+    while not are_free(first := reserve_block(2 if etcd else 1).start):
         pass
     return first
