@@ -60,6 +60,7 @@ TABLE = [
     "//tests/sim:starvation_test",
     "//tests/sim:corruption_test",
     "//tests/sim:etcd_watch_test",
+    "//tests/sim:etcd_kv_test",
     "//tests/sim:fence_test",
     "//tests/sim:partial_fence_test",
     "//tests/sim:records_test",

@@ -841,3 +841,26 @@ lightcone_cc_library(
         "//txn/etcd",
     ],
 )
+
+lightcone_cc_test(
+    name = "etcd_watch_test",
+    srcs = ["etcd_watch_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":etcd_fixture",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//txn/etcd:watch",
+        "//txn/fence",
+    ],
+)
+
+lightcone_cc_test(
+    name = "etcd_kv_test",
+    srcs = ["etcd_kv_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":etcd_fixture",
+        "//dataplane/obs",
+    ],
+)

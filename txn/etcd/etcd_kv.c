@@ -25,6 +25,9 @@ enum {
 static const struct etcd_error too_much_data = {
     ETCD_CODE_RESOURCE_EXHAUSTED,
     "lightcone: the response is too large for this node's memory; read the range in pages, with a limit"};
+static const struct etcd_error partly_deleted = {
+    ETCD_CODE_UNKNOWN,
+    "lightcone: some keys were deleted, but their values are too large for this node's memory; repeat the call without prev_kv"};
 static const struct etcd_error applied_without_response = {
     ETCD_CODE_UNKNOWN,
     "lightcone: the write was applied, but its response is too large for this node's memory; ask for fewer keys, or omit prev_kv"};
@@ -61,8 +64,9 @@ void etcd__succeed(struct etcd_run *run) {
 
 bool etcd__fail(struct etcd_run *run, const struct etcd_error *error) {
     if (run->commit.v != 0 && !MUTANT(ETCD_APPLIED_AS_FAILED)) {
-        error = error == &too_much_data && run->batches == NULL ? &applied_without_response
-                                                                : &etcd_error_timeout;
+        const struct etcd_error *applied =
+            run->batches != NULL ? &partly_deleted : &applied_without_response;
+        error = error == &too_much_data ? applied : &etcd_error_timeout;
     }
     finish(run, NULL, error);
     return false;
@@ -186,8 +190,9 @@ bool etcd__check(struct etcd_run *run) {
         }
         return true;
     }
-    if (may_fall_back && op->status != STATUS_SNAPSHOT_TOO_OLD &&
-        !MUTANT(ETCD_SERIALIZABLE_WAITS)) {
+    const bool is_unreachable = op->status == STATUS_DEADLINE_EXCEEDED ||
+                                op->status == STATUS_UNAVAILABLE || op->status == STATUS_NOT_LEADER;
+    if (may_fall_back && is_unreachable && !MUTANT(ETCD_SERIALIZABLE_WAITS)) {
         read_without_quorum(run);
         return false;
     }
@@ -264,9 +269,10 @@ static void start(struct etcd *etcd, struct etcd_call *call, enum etcd_step_kind
     run->charged = run->size;
     fair_pool_charge(&etcd->memory, run->op.owner, run->size);
     run->is_blind = run->may_write && etcd__can_write_blindly(run);
-    if (run->is_serializable || (MUTANT(ETCD_RANGE_WITHOUT_FLOOR) && kind == ETCD_STEP_RANGE)) {
-        run->is_serializable = true;
+    if (run->is_serializable) {
         start_serializable(run);
+    } else if (MUTANT(ETCD_RANGE_WITHOUT_FLOOR) && kind == ETCD_STEP_RANGE) {
+        attempt(run, gateway_mark(etcd->config.gateway, run->op.keyspace));
     } else {
         etcd_op_floor(&run->op, etcd__on_snapshot);
     }

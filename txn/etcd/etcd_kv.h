@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // etcd_kv.h - the KV service.
 // Invariants: a response shows the state at its header's revision. A write that may have been
-//             applied fails only with a timeout, or because it was canceled.
+//             applied is never reported as refused.
 // Ownership:  see etcd_call.h. `done` may free the call, or start another.
 // Thread:     the shard loop, outside the callbacks of the gateway and the router.
 // See:        docs/internals/protocols/etcd-kv.md

@@ -1,0 +1,502 @@
+// SPDX-License-Identifier: Apache-2.0
+// The KV service under races, faults and large ranges. tests/etcd/differential_test.py covers what
+// each field means.
+#include "dataplane/obs/log.h"
+#include "tests/sim/etcd_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define CASE(name)   cmocka_unit_test_setup_teardown(name, etcd_setup, etcd_teardown)
+#define OPS(...)     ((Etcdpb__RequestOp *[]){__VA_ARGS__, NULL})
+#define TARGET(name) ETCDPB__COMPARE__COMPARE_TARGET__##name
+
+enum { RACE_STEPS = 12, FILL_BATCH = 500 };
+
+// --- Requests ---
+
+static Etcdpb__RequestOp *op_range(const char *key, const char *end) {
+    Etcdpb__RangeRequest range = ETCDPB__RANGE_REQUEST__INIT;
+    Etcdpb__RequestOp op = ETCDPB__REQUEST_OP__INIT;
+    range.key = binary(key);
+    range.range_end = binary(end);
+    op.request_case = ETCDPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    op.request_range = &range;
+    return keep_message(&op.base);
+}
+
+static Etcdpb__RequestOp *op_put(const char *key) {
+    Etcdpb__PutRequest message = ETCDPB__PUT_REQUEST__INIT;
+    Etcdpb__RequestOp op = ETCDPB__REQUEST_OP__INIT;
+    message.key = binary(key);
+    op.request_case = ETCDPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    op.request_put = &message;
+    return keep_message(&op.base);
+}
+
+static Etcdpb__RequestOp *op_delete(const char *key, const char *end) {
+    Etcdpb__DeleteRangeRequest erase = ETCDPB__DELETE_RANGE_REQUEST__INIT;
+    Etcdpb__RequestOp op = ETCDPB__REQUEST_OP__INIT;
+    erase.key = binary(key);
+    erase.range_end = binary(end);
+    op.request_case = ETCDPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+    op.request_delete_range = &erase;
+    return keep_message(&op.base);
+}
+
+static Etcdpb__Compare *equals(const char *key, const char *end,
+                               Etcdpb__Compare__CompareTarget target, int64_t number) {
+    Etcdpb__Compare compare = ETCDPB__COMPARE__INIT;
+    compare.key = binary(key);
+    compare.range_end = binary(end);
+    compare.target = target;
+    compare.target_union_case = ETCDPB__COMPARE__TARGET_UNION_VERSION + (unsigned)target;
+    compare.version = number;
+    return keep_message(&compare.base);
+}
+
+// The comparison and the failure may be NULL.
+static ProtobufCMessage *txn_of(Etcdpb__Compare *compare, Etcdpb__RequestOp **success,
+                                Etcdpb__RequestOp *failure) {
+    Etcdpb__TxnRequest txn = ETCDPB__TXN_REQUEST__INIT;
+    txn.n_compare = compare != NULL;
+    txn.compare = &compare;
+    txn.success = success;
+    while (success[txn.n_success] != NULL) {
+        txn.n_success++;
+    }
+    txn.n_failure = failure != NULL;
+    txn.failure = &failure;
+    return keep_message(&txn.base);
+}
+
+static Etcdpb__TxnResponse *run_txn(const ProtobufCMessage *txn) {
+    return request_succeeds(1, etcd_kv_txn, txn);
+}
+
+static Etcdpb__RangeResponse *list(uint32_t node, const Etcdpb__RangeRequest *range) {
+    return request_succeeds(node, etcd_kv_range, &range->base);
+}
+
+static Etcdpb__DeleteRangeResponse *erase(const char *key, const char *end) {
+    return request_succeeds(1, etcd_kv_delete_range,
+                            &op_delete(key, end)->request_delete_range->base);
+}
+
+static ProtobufCMessage *compaction(int64_t revision) {
+    Etcdpb__CompactionRequest message = ETCDPB__COMPACTION_REQUEST__INIT;
+    message.revision = revision;
+    return keep_message(&message.base);
+}
+
+static void expect_refusal(etcd_method_fn method, const ProtobufCMessage *message,
+                           const char *text) {
+    struct request request;
+    request_start(&request, 1, method, message);
+    assert_null(request_wait(&request));
+    assert_non_null(strstr(request.text, text));
+}
+
+// Writes the keys a00000, a00001 and so on.
+static void fill(char letter, uint32_t count) {
+    static uint8_t keys[FILL_BATCH][16];
+    static struct command_mutation puts[FILL_BATCH];
+    for (uint32_t first = 0; first < count; first += FILL_BATCH) {
+        for (uint32_t i = 0; i < FILL_BATCH; i++) {
+            char name[12];
+            (void)snprintf(name, sizeof(name), "%c%05u", letter, first + i);
+            puts[i] = (struct command_mutation){
+                COMMAND_PUT, .key = etcd_full_key(keyspace, slice_from_string(name), keys[i])};
+        }
+        struct codec_writer w = fleet_writer(fleet);
+        command_commit_encode(&w, &(struct command_commit){etcd_txn_id(etcds[1]),
+                                                           .mutation_count = FILL_BATCH,
+                                                           .mutations = puts});
+        assert_int_equal(fleet_call(fleet, 1, COMMAND_COMMIT, puts[0].key), STATUS_OK);
+    }
+}
+
+static uint64_t router_calls(uint32_t node) {
+    return router_stats(node_core_router(fleet->nodes[node].core)).calls;
+}
+
+// --- Transactions ---
+
+static void test_compare_and_swap(void **state) {
+    (void)state;
+    const int64_t first = put(2, "a", "1", 0);
+    const ProtobufCMessage *swap =
+        txn_of(equals("a", "", TARGET(MOD), first), OPS(op_put("a")), op_range("a", ""));
+    const uint64_t calls = router_calls(3);
+    const Etcdpb__TxnResponse *won = request_succeeds(3, etcd_kv_txn, swap);
+    assert_true(won->succeeded);
+    assert_int_equal(router_calls(3) - calls, 3);  // floor, commit, publication
+    const Etcdpb__TxnResponse *lost = run_txn(swap);
+    assert_false(lost->succeeded);
+    assert_int_equal(lost->responses[0]->response_range->kvs[0]->mod_revision,
+                     won->header->revision);
+
+    const int64_t deleted = erase("a", "")->header->revision;
+    assert_false(
+        run_txn(txn_of(equals("a", "", TARGET(MOD), deleted), OPS(op_put("a")), op_put("b")))
+            ->succeeded);
+    assert_null(get(2, "a"));
+    assert_non_null(get(2, "b"));
+}
+
+static void test_a_range_sees_only_earlier_writes(void **state) {
+    (void)state;
+    put(1, "a", "", 0);
+    put(1, "q", "", 0);
+    const Etcdpb__TxnResponse *txn =
+        run_txn(txn_of(NULL,
+                       OPS(op_put("i"), op_delete("a", "c"), op_range("a", "z"), op_delete("q", ""),
+                           op_delete("a", "d"), op_put("j")),
+                       NULL));
+    const Etcdpb__RangeResponse *seen = txn->responses[2]->response_range;
+    assert_int_equal(seen->n_kvs, 2);
+    assert_int_equal(seen->kvs[0]->create_revision, txn->header->revision);
+    assert_memory_equal(seen->kvs[1]->key.data, "q", 1);
+    assert_int_equal(txn->responses[1]->response_delete_range->deleted, 1);
+    assert_int_equal(txn->responses[4]->response_delete_range->deleted, 0);
+}
+
+// Runs the Txn against a put of "j", which starts `delay` steps later. Returns whether the put came
+// first.
+static bool race(const ProtobufCMessage *txn, uint32_t delay, Etcdpb__TxnResponse **out) {
+    struct request request;
+    (void)erase("a", "z");
+    request_start(&request, 3, etcd_kv_txn, txn);
+    fleet_run(fleet, delay * FLEET_STEP_MS);
+    const int64_t revision = put(2, "j", "", 0);
+    *out = request_wait(&request);
+    assert_non_null(*out);
+    return revision <= (*out)->header->revision;
+}
+
+static void test_a_txn_acts_at_its_revision(void **state) {
+    (void)state;
+    uint32_t late_count = 0;
+    for (uint32_t delay = 0; delay < RACE_STEPS; delay++) {
+        Etcdpb__TxnResponse *txn = NULL;
+        bool is_late =
+            race(txn_of(equals("i", "k", TARGET(VERSION), 0), OPS(op_put("l")), NULL), delay, &txn);
+        assert_int_equal(txn->succeeded, !is_late);
+        is_late = race(txn_of(NULL, OPS(op_delete("i", "k"), op_put("l")), NULL), delay, &txn);
+        assert_int_equal(txn->responses[0]->response_delete_range->deleted, is_late);
+        assert_int_equal(get(1, "j") == NULL, is_late);
+        late_count += is_late;
+    }
+    assert_in_range(late_count, 1, RACE_STEPS - 1);
+}
+
+// Blind writes arrive in every step, so only a claim lets the comparison stay valid.
+static void test_a_txn_passes_a_stream_of_writes(void **state) {
+    (void)state;
+    enum { WRITES_MAX = 400 };
+    static struct request writes[WRITES_MAX];
+    const char *const ends[] = {"", "k"};
+    for (size_t i = 0; i < 2; i++) {
+        struct request txn;
+        uint32_t count = 0;
+        put(2, "j", "", 0);
+        request_start(&txn, 3, etcd_kv_txn,
+                      txn_of(equals("j", ends[i], TARGET(LEASE), 0), OPS(op_put("a")), NULL));
+        for (; !txn.has_ended && count < WRITES_MAX; fleet_run(fleet, FLEET_STEP_MS)) {
+            request_start(&writes[count++], 2, etcd_kv_put, &op_put("j")->request_put->base);
+        }
+        const bool has_passed = txn.has_ended;
+        while (count > 0) {
+            assert_non_null(request_wait(&writes[--count]));
+        }
+        assert_non_null(request_wait(&txn));
+        assert_true(has_passed);
+    }
+}
+
+static void test_contenders_each_apply_once(void **state) {
+    (void)state;
+    enum { COUNT = 60 };
+    static struct request requests[COUNT];
+    Etcdpb__RequestOp *touch = op_put("j");
+    touch->request_put->ignore_value = true;
+    put(1, "j", "kept", 0);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        request_start(&requests[i], 1 + i % 3, etcd_kv_txn,
+                      txn_of(NULL, OPS(touch, op_put("q")), NULL));
+    }
+    for (uint32_t i = 0; i < COUNT; i++) {
+        assert_non_null(request_wait(&requests[i]));
+    }
+    assert_int_equal(get(1, "j")->version, 1 + COUNT);
+    assert_int_equal(get(1, "j")->value.len, 4);
+}
+
+static bool has_row(struct slice key) {
+    struct codec_writer w = fleet_writer(fleet);
+    command_read_encode(&w, &(struct command_read){.key_count = 1, .keys = &key});
+    assert_int_equal(fleet_call(fleet, 1, COMMAND_READ, key), STATUS_OK);
+    return fleet->answer.data[0] != 0;
+}
+
+static void test_a_put_needs_and_indexes_its_lease(void **state) {
+    (void)state;
+    uint8_t bytes[ETCD_LEASE_KEY_SIZE + 1];
+    Etcdpb__PutRequest *message = op_put("a")->request_put;
+    message->lease = 7;
+    request_fails(1, etcd_kv_put, &message->base, &etcd_error_lease_not_found);
+    assert_int_equal(fleet_put(fleet, 1, etcd_lease_key(keyspace, ETCD_KEY_LEASE, 7, bytes), 1),
+                     STATUS_OK);
+    put(1, "a", "", 7);
+    const struct slice index = etcd_index_key(keyspace, 7, SLICE_LITERAL("a"), bytes);
+    assert_true(has_row(index));
+    assert_int_equal(erase("b", "\xff\xff\xff")->deleted, 0);
+    request_fails(1, etcd_kv_put, &op_put("\xff\xffm")->request_put->base,
+                  &etcd_error_key_reserved);
+    assert_int_equal(erase("a", "")->deleted, 1);
+    assert_false(has_row(index));
+}
+
+static bool permits_only_a(void *ctx, enum etcd_access access, struct slice start,
+                           struct slice end) {
+    (void)ctx;
+    return access == ETCD_WRITE && end.size == 0 &&
+           slice_equal(shard_user_key(start), SLICE_LITERAL("a"));
+}
+
+static void test_every_step_needs_permission(void **state) {
+    (void)state;
+    const struct etcd_error *denied = &etcd_error_permission_denied;
+    request_caller.permits = permits_only_a;
+    const int64_t revision = put(1, "a", "", 0);
+    Etcdpb__RequestOp *op = op_put("a");
+    request_fails(1, etcd_kv_txn, txn_of(equals("b", "", TARGET(MOD), 0), OPS(op), NULL), denied);
+    request_fails(1, etcd_kv_txn, txn_of(NULL, OPS(op), op_delete("a", "b")), denied);
+    request_fails(1, etcd_kv_txn, txn_of(NULL, OPS(op, op_range("a", "")), NULL), denied);
+    request_fails(1, etcd_kv_compact, compaction(revision), denied);
+    op->request_put->prev_kv = true;
+    request_fails(1, etcd_kv_put, &op->request_put->base, denied);
+}
+
+// --- Faults ---
+
+static void test_a_write_survives_a_crash_once(void **state) {
+    (void)state;
+    for (uint32_t delay = 0; delay < RACE_STEPS; delay++) {
+        struct request request;
+        lead(RIGHT, 2);
+        request_start(
+            &request, 3, etcd_kv_txn,
+            txn_of(equals("j", "", TARGET(VERSION), delay), OPS(op_put("j"), op_put("a")), NULL));
+        fleet_run(fleet, delay * FLEET_STEP_MS);
+        stop_node(2);
+        const Etcdpb__TxnResponse *txn = request_wait(&request);
+        assert_true(txn != NULL && txn->succeeded);
+        assert_int_equal(get(1, "j")->mod_revision, txn->header->revision);
+        start_node(2);
+        fleet_run(fleet, 5 * SECOND);
+    }
+}
+
+static void test_an_unknown_outcome_is_a_timeout(void **state) {
+    (void)state;
+    uint32_t applied_count = 0;
+    request_caller.needs_leader = true;
+    for (uint32_t delay = 0; delay < RACE_STEPS; delay++) {
+        struct request request;
+        (void)erase("j", "");
+        request_start(&request, 3, etcd_kv_put, &op_put("j")->request_put->base);
+        fleet_run(fleet, delay * FLEET_STEP_MS);
+        fleet->nodes[3].side = 1;
+        const bool has_failed = request_wait(&request) == NULL;
+        fleet->nodes[3].side = 0;
+        fleet_run(fleet, 3 * SECOND);
+        if (has_failed && get(1, "j") != NULL) {
+            assert_string_equal(request.text, etcd_error_timeout.text);
+            applied_count++;
+        }
+    }
+    assert_true(applied_count > 0);
+}
+
+static void test_cancellation_at_every_step(void **state) {
+    (void)state;
+    const ProtobufCMessage *txn =
+        txn_of(equals("j", "", TARGET(LEASE), 0), OPS(op_put("j"), op_range("a", "z")), NULL);
+    for (uint32_t delay = 0; delay < 3 * RACE_STEPS; delay++) {
+        struct request requests[6];
+        for (uint32_t i = 0; i < 6; i++) {
+            request_start(&requests[i], 2 + i % 2, etcd_kv_txn, txn);
+        }
+        fleet_run(fleet, delay * FLEET_STEP_MS);
+        for (uint32_t i = 0; i < 6; i++) {
+            if (!requests[i].has_ended) { requests[i].call.cancel(&requests[i].call); }
+            assert_true(requests[i].has_ended);
+        }
+        assert_int_equal(etcds[2]->memory.used + etcds[3]->memory.used, 0);
+        fleet_run(fleet, 100);
+    }
+}
+
+static void test_only_serializable_reads_work_without_a_quorum(void **state) {
+    (void)state;
+    put(1, "a", "", 0);
+    put(1, "j", "", 0);
+    fleet_run(fleet, SECOND);
+    put(1, "q", "", 0);
+    fleet_run(fleet, 3 * SECOND);
+    stop_node(1);
+    stop_node(2);
+    fleet_run(fleet, 5 * SECOND);
+    Etcdpb__RangeRequest *range = op_range("a", "z")->request_range;
+    request_caller.needs_leader = true;
+    request_fails(3, etcd_kv_range, &range->base, &etcd_error_no_leader);
+    range->serializable = true;
+    assert_in_range(list(3, range)->count, 1, 3);  // as of the shard that has closed the least
+    range = op_range("q", "")->request_range;
+    range->serializable = true;
+    assert_int_equal(list(3, range)->count, 1);
+}
+
+// --- Revisions ---
+
+static void test_compaction_only_advances(void **state) {
+    (void)state;
+    Etcdpb__RangeRequest *range = op_range("a", "")->request_range;
+    range->revision = put(1, "a", "1", 0);
+    const int64_t second = put(1, "a", "2", 0);
+    assert_int_equal(list(2, range)->kvs[0]->version, 1);
+    struct request higher;
+    request_start(&higher, 1, etcd_kv_compact, compaction(second));
+    request_fails(1, etcd_kv_compact, compaction(range->revision), &etcd_error_compacted);
+    assert_non_null(request_wait(&higher));
+    request_fails(2, etcd_kv_range, &range->base, &etcd_error_compacted);
+    range->revision = second;
+    assert_int_equal(list(2, range)->kvs[0]->version, 2);
+    range->revision = INT64_MAX;
+    request_fails(2, etcd_kv_range, &range->base, &etcd_error_future_revision);
+}
+
+static void test_a_rename_compacts(void **state) {
+    (void)state;
+    Etcdpb__RangeRequest *range = op_range("a", "")->request_range;
+    range->revision = put(1, "a", "", 0);
+    fleet_run(fleet, SECOND);
+    etcds[2]->named_at = hlc_from_wall(fleet_true_time_us(fleet));
+    request_fails(2, etcd_kv_range, &range->base, &etcd_error_compacted);
+    range->revision = 0;
+    range->revision = list(2, range)->header->revision;
+    assert_int_equal(list(2, range)->count, 1);
+}
+
+// --- Size ---
+
+static Etcdpb__RangeResponse *page_after(uint32_t node, const Etcdpb__RangeResponse *page,
+                                         Etcdpb__RangeRequest range) {
+    const ProtobufCBinaryData last = page->kvs[page->n_kvs - 1]->key;
+    uint8_t next[16] = {0};
+    if (range.sort_order == ETCDPB__RANGE_REQUEST__SORT_ORDER__DESCEND) {
+        range.range_end = last;
+    } else {
+        range.key = (ProtobufCBinaryData){last.len + 1, memcpy(next, last.data, last.len)};
+    }
+    return list(node, &range);
+}
+
+// Returns how many counts node 2 has made.
+static uint64_t page_through(Etcdpb__RangeRequest range, uint32_t gateway_count) {
+    const struct gateway *gateway = etcds[2]->config.gateway;
+    const uint64_t before = gateway_stats(gateway).reads_many;
+    const Etcdpb__RangeResponse *page = list(2, &range);
+    range.revision = page->header->revision;
+    for (uint32_t i = 1; page->more; i++) {
+        page = page_after(2 + i % gateway_count, page, range);
+        assert_int_equal(page->count, 1500 - range.limit * i);
+    }
+    assert_int_equal(page->n_kvs, page->count);
+    return gateway_stats(gateway).reads_many - before;
+}
+
+static void test_pages_are_counted_once(void **state) {
+    (void)state;
+    fill('a', 500);
+    fill('i', 500);
+    fill('q', 500);
+    Etcdpb__RangeRequest range = *op_range("a", "z")->request_range;
+    range.limit = 70;
+    assert_int_equal(page_through(range, 1), 1);
+    (void)page_through(range, 2);
+    range.sort_order = ETCDPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    assert_int_equal(page_through(range, 1), 1);
+    (void)page_through(range, 2);
+    const Etcdpb__RangeResponse *first = list(2, &range);
+    put(1, "b", "", 0);
+    assert_int_equal(page_after(2, first, range)->count, 1501 - range.limit);
+}
+
+static void test_a_long_scan_yields(void **state) {
+    (void)state;
+    struct request request;
+    fill('a', 5000);
+    request_start(&request, 1, etcd_kv_range, &op_range("a", "b")->request_range->base);
+    fleet_run(fleet, 2 * FLEET_STEP_MS);
+    assert_false(request.has_ended);
+    assert_int_equal(((Etcdpb__RangeResponse *)request_wait(&request))->n_kvs, 5000);
+}
+
+static void test_a_large_delete_runs_in_batches(void **state) {
+    (void)state;
+    fill('a', 10500);
+    fill('q', 500);
+    put(1, "z", "", 0);
+    Etcdpb__RequestOp *op = op_delete("a", "z");
+    expect_refusal(etcd_kv_txn, txn_of(NULL, OPS(op), NULL), "outside a transaction");
+    op->request_delete_range->prev_kv = true;
+    const Etcdpb__DeleteRangeResponse *response =
+        request_succeeds(2, etcd_kv_delete_range, &op->request_delete_range->base);
+    assert_int_equal(response->deleted, 11000);
+    assert_int_equal(response->n_prev_kvs, 11000);
+    assert_int_equal(list(3, op_range("a", "zz")->request_range)->count, 1);
+}
+
+static void test_responses_fit_in_memory(void **state) {
+    (void)state;
+    fill('a', 5000);
+    etcds[1]->memory.capacity = 400 << 10;
+    Etcdpb__RequestOp *op = op_range("a", "b");
+    expect_refusal(etcd_kv_range, &op->request_range->base, "with a limit");
+    expect_refusal(etcd_kv_txn, txn_of(NULL, OPS(op_put("aa"), op), NULL), "the write was applied");
+    op->request_range->limit = 1;
+    op->request_range->sort_order = ETCDPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    op->request_range->sort_target = ETCDPB__RANGE_REQUEST__SORT_TARGET__MOD;
+    assert_memory_equal(list(1, op->request_range)->kvs[0]->key.data, "aa", 2);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        CASE(test_compare_and_swap),
+        CASE(test_a_range_sees_only_earlier_writes),
+        CASE(test_a_txn_acts_at_its_revision),
+        CASE(test_a_txn_passes_a_stream_of_writes),
+        CASE(test_contenders_each_apply_once),
+        CASE(test_a_put_needs_and_indexes_its_lease),
+        CASE(test_every_step_needs_permission),
+        CASE(test_a_write_survives_a_crash_once),
+        CASE(test_an_unknown_outcome_is_a_timeout),
+        CASE(test_cancellation_at_every_step),
+        CASE(test_only_serializable_reads_work_without_a_quorum),
+        CASE(test_compaction_only_advances),
+        CASE(test_a_rename_compacts),
+        CASE(test_pages_are_counted_once),
+        CASE(test_a_long_scan_yields),
+        CASE(test_a_large_delete_runs_in_batches),
+        CASE(test_responses_fit_in_memory),
+    };
+    log_set_level(LOG_LEVEL_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
