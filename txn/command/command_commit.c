@@ -483,7 +483,7 @@ enum status command_commit_next_mutation(struct command_commit_reader *self,
     if (mutation.kind != COMMAND_DELETE) {
         mutation.value = codec_get_slice(r, COMMAND_RECORD_VALUE_SIZE_MAX);
     }
-    if (mutation.kind == COMMAND_PUT) {
+    if (mutation.kind == COMMAND_PUT && codec_remaining(r) > 0) {
         mutation.expiry = command__get_expiry(r);
         if (shard_key_has_record(mutation.key)) { mutation.meta = get_meta(r); }
     }

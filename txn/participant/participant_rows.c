@@ -134,6 +134,7 @@ struct page {
     uint32_t rows;
     bool counts;  // the number of the rows stands for them
     bool full;    // stopped with a row left over
+    bool omits_meta;
     struct slice resume;
     uint8_t resume_key[SHARD_KEY_SIZE_MAX];
 };
@@ -147,8 +148,7 @@ static void set_resume(struct page *self, struct slice key) {
 static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct page *self = ctx;
     const struct slice value = self->scan->keys_only ? SLICE_EMPTY : version->value;
-    const struct slice meta =
-        self->scan->keys_only && !shard_key_has_record(key) ? SLICE_EMPTY : version->meta;
+    const struct slice meta = self->omits_meta ? SLICE_EMPTY : version->meta;
     const size_t size = self->w.buf->size + key.size + value.size + meta.size + ROW_OVERHEAD;
     if (self->rows == self->scan->row_limit || (self->rows > 0 && size > COMMAND_SCAN_BYTES_MAX)) {
         // Forward the next page begins with this row; backwards it ends before the last one given.
@@ -218,6 +218,7 @@ static enum status scan_rows(struct participant_walk *self, const char **out_det
     uint8_t next[SHARD_KEYSPACE_PREFIX_SIZE];
     scan_bound(&scan, next);
     struct page page = {.walk = self, .scan = &scan, .counts = self->kind == COMMAND_COUNT_ROWS};
+    page.omits_meta = scan.keys_only && !shard_key_has_record(scan.start);
     codec_writer_init(&page.w, &self->rows);
     struct mvcc_scan part = {.ts = self->timestamp,
                              .reverse = scan.reverse,
