@@ -101,7 +101,8 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
     if (is_strict && !shard_is_strict(keyspace)) {
         return data__refuse(
             refusal, STATUS_INVALID_ARGUMENT, "consistency", 0,
-            "scans support strict consistency only in a strict keyspace; use a strong scan at one snapshot");
+            "scans support strict consistency only in a strict keyspace; use a strong scan at "
+            "one snapshot");
     }
     st = data__check_snapshot(&fields.common.snapshot, refusal);
     if (st == STATUS_OK) { st = data_scan_guard(scratch, keyspace, &fields, refusal); }

@@ -34,7 +34,8 @@ class Key(NamedTuple):
 class Records:
     """Four blind writes of one key. Another shard may raise a commit above its prepare, or abort it."""
 
-    MUTANTS = ("shared_lock", "commit_not_adopted", "created_at_prepare", "batch_ignored", "delete_ignored", "gc_drops_newest", "gc_drops_delete_first")
+    MUTANTS = ("shared_lock", "commit_not_adopted", "created_at_prepare", "batch_ignored", "delete_ignored",
+               "gc_drops_newest", "gc_drops_delete_first")
 
     def __init__(self, mutant: str) -> None:
         self.mutant = mutant

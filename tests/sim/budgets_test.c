@@ -137,9 +137,9 @@ static enum status propose(uint32_t node, uint32_t shard, size_t size) {
     command_commit_encode(&w, &commit);
     struct replica *replica = replica_of(node, shard);
     struct replica_proposal *proposal = mem_alloc(sizeof(*proposal));
-    *proposal =
-        (struct replica_proposal){buf_slice(&fleet->payload), replica_descriptor(replica)->epoch,
-                                  .done = on_done, .pace = REPLICA_PACE_WHOLE};
+    *proposal = (struct replica_proposal){buf_slice(&fleet->payload),
+                                          .shard_epoch = replica_descriptor(replica)->epoch,
+                                          .done = on_done, .pace = REPLICA_PACE_WHOLE};
     const enum status st = replica_propose(replica, proposal);
     if (st != STATUS_OK) { mem_free(proposal); }
     fleet->nodes[node].touched = true;

@@ -193,7 +193,8 @@ static void test_pass_no_untracked_entry(void **state) {
                                                        .mutation_count = 1});
     hang_disks(true);
     put(KEY("b"));
-    proposal = (struct replica_proposal){buf_slice(&entry), WORLD_EPOCH, .done = on_done};
+    proposal =
+        (struct replica_proposal){buf_slice(&entry), .shard_epoch = WORLD_EPOCH, .done = on_done};
     assert_int_equal(replica_propose(replica_table_find(leader->table, WORLD_LEFT), &proposal),
                      STATUS_OK);
     buf_deinit(&entry);
