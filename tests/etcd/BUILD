@@ -30,10 +30,15 @@ FULL = [
     "kubernetes_test",
     "migration_test",
     "patroni_test",
+    "restored_test",
 ]
 
 # The cases of the other files that only --full runs.
 SLOW = {
+    "lease_test": [
+        "KeeperTest",
+        "ReferenceTest",
+    ],
 }
 
 [cluster_test(

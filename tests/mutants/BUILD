@@ -61,6 +61,8 @@ TABLE = [
     "//tests/sim:corruption_test",
     "//tests/sim:etcd_watch_test",
     "//tests/sim:etcd_kv_test",
+    "//tests/sim:etcd_lease_test",
+    "//tests/sim:etcd_lock_test",
     "//tests/sim:fence_test",
     "//tests/sim:partial_fence_test",
     "//tests/sim:records_test",

@@ -864,3 +864,55 @@ lightcone_cc_test(
         "//dataplane/obs",
     ],
 )
+
+lightcone_cc_library(
+    name = "etcd_lease_fixture",
+    testonly = True,
+    srcs = ["etcd_lease_fixture.c"],
+    hdrs = ["etcd_lease_fixture.h"],
+    deps = [
+        ":etcd_fixture",
+        "//deploy/bazel/sys:cmocka",
+        "//txn/etcd",
+    ],
+)
+
+lightcone_cc_test(
+    name = "etcd_lease_test",
+    srcs = ["etcd_lease_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":etcd_lease_fixture",
+        "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
+    name = "etcd_lock_test",
+    srcs = ["etcd_lock_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":etcd_lease_fixture",
+        "//dataplane/obs",
+        "//txn/etcd:lock",
+    ],
+)
+
+lightcone_cc_test(
+    name = "etcd_history_test",
+    srcs = [
+        "etcd_history.c",
+        "etcd_history.h",
+        "etcd_history_test.c",
+    ],
+    tags = ["full"],
+    deps = [
+        ":etcd_lease_fixture",
+        "//controlplane/catalog",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//txn/etcd",
+        "//txn/etcd:schema",
+        "//txn/etcd:watch",
+    ],
+)

@@ -174,6 +174,7 @@ static void on_read(struct etcd_op *op) {
     }
     if (commit.mutation_count > 0) {
         self->next_batch_ns = etcd_now(op->etcd) + COMMIT_INTERVAL_NS;
+        op->floor = op->ts;
         etcd_op_commit(op, &commit, on_commit);
     } else {
         end_batch(self);

@@ -9,7 +9,7 @@
 
 enum { PAGE_ROWS = 2000, ITEM_OVERHEAD = 48 };
 
-struct job {
+struct lease_job {
     struct etcd_revocation revocation;  // every method uses its lease, page and op
     struct etcd_call *call;
     etcd_op_fn on_lease;
@@ -23,7 +23,8 @@ static const struct etcd_error list_too_long = {
     ETCD_CODE_RESOURCE_EXHAUSTED,
     "lightcone: the list does not fit in the node's memory budget; retry, or give the node more memory"};
 
-static void finish(struct job *self, ProtobufCMessage *response, const struct etcd_error *error) {
+static void finish(struct lease_job *self, ProtobufCMessage *response,
+                   const struct etcd_error *error) {
     const struct etcd_op *op = &self->revocation.page.op;
     self->call->done(self->call, response, error);
     if (self->charged > 0) { fair_pool_release(&op->etcd->memory, op->owner, self->charged); }
@@ -44,8 +45,8 @@ static void cancel(struct etcd_call *call) {
     finish(call->state, NULL, &etcd_error_canceled);
 }
 
-static struct job *job_create(struct etcd *etcd, struct etcd_call *call, int64_t id) {
-    struct job *self = mem_alloc(sizeof(*self));
+static struct lease_job *job_create(struct etcd *etcd, struct etcd_call *call, int64_t id) {
+    struct lease_job *self = mem_alloc(sizeof(*self));
     etcd_op_init(&self->revocation.page.op, etcd, &call->caller, self);
     self->revocation.page.op.deadline_ns = call->deadline_ns;
     self->revocation.lease.id = id;
@@ -63,7 +64,7 @@ static Etcdpb__ResponseHeader header_of(const struct etcd_op *op) {
 }
 
 // Ends the call and returns false if there is no room.
-static bool add_item(struct job *self, struct slice item) {
+static bool add_item(struct lease_job *self, struct slice item) {
     const struct etcd_op *op = &self->revocation.page.op;
     const uint64_t size = item.size + ITEM_OVERHEAD;
     if (buf_reserve(&self->items, size) != STATUS_OK ||
@@ -80,13 +81,13 @@ static bool add_item(struct job *self, struct slice item) {
 }
 
 static void read_lease(struct etcd_op *op) {
-    struct job *self = op->ctx;
+    struct lease_job *self = op->ctx;
     if (!has_failed(op)) { etcd__leases_read(op, &self->revocation.lease, 1, self->on_lease); }
 }
 
 // --- Grant ---
 
-static void grant_begin(struct job *self) {
+static void grant_begin(struct lease_job *self) {
     struct etcd_op *op = &self->revocation.page.op;
     int64_t id = ((const Etcdpb__LeaseGrantRequest *)self->call->request)->id;
     while (id == 0) {
@@ -97,7 +98,7 @@ static void grant_begin(struct job *self) {
 }
 
 static void on_granted(struct etcd_op *op) {
-    struct job *self = op->ctx;
+    struct lease_job *self = op->ctx;
     if (op->status == STATUS_ABORTED_RETRY && etcd_now(op->etcd) < op->deadline_ns) {
         grant_begin(self);
     } else if (!has_failed(op)) {
@@ -115,7 +116,7 @@ static void on_id_freed(struct etcd_op *op) {
 }
 
 static void on_grant_read(struct etcd_op *op) {
-    struct job *self = op->ctx;
+    struct lease_job *self = op->ctx;
     struct etcd_lease *lease = &self->revocation.lease;
     if (has_failed(op)) { return; }
     const int64_t clock_ms = etcd__leases_take(op, lease, 1);
@@ -141,6 +142,7 @@ static void on_grant_read(struct etcd_op *op) {
         .reads = &read,
         .mutation_count = etcd_lease_change(op->keyspace, *lease, granted, &rows, writes),
         .mutations = writes};
+    op->floor = op->ts;
     etcd_op_commit(op, &commit, on_granted);
 }
 
@@ -150,7 +152,7 @@ void etcd_lease_grant(struct etcd *self, struct etcd_call *call) {
         call->done(call, NULL, &etcd_error_lease_ttl_too_large);
         return;
     }
-    struct job *job = job_create(self, call, request->id);
+    struct lease_job *job = job_create(self, call, request->id);
     job->ttl = request->ttl > ETCD_LEASE_TTL_MIN ? request->ttl : ETCD_LEASE_TTL_MIN;
     job->on_lease = on_grant_read;
     grant_begin(job);
@@ -159,7 +161,7 @@ void etcd_lease_grant(struct etcd *self, struct etcd_call *call) {
 // --- Revoke ---
 
 static void on_revoked(struct etcd_op *op) {
-    struct job *self = op->ctx;
+    struct lease_job *self = op->ctx;
     if (has_failed(op)) { return; }
     if (!self->revocation.was_found) {
         finish(self, NULL, &etcd_error_lease_not_found);
@@ -181,7 +183,7 @@ static bool may_write_all(const struct etcd_caller *caller) {
 }
 
 void etcd_lease_revoke(struct etcd *self, struct etcd_call *call) {
-    struct job *job =
+    struct lease_job *job =
         job_create(self, call, ((const Etcdpb__LeaseRevokeRequest *)call->request)->id);
     job->revocation.due_ms = INT64_MAX;
     job->revocation.caller = may_write_all(&call->caller) ? NULL : &call->caller;
@@ -190,7 +192,7 @@ void etcd_lease_revoke(struct etcd *self, struct etcd_call *call) {
 
 // --- TimeToLive ---
 
-static void send_time_to_live(struct job *self) {
+static void send_time_to_live(struct lease_job *self) {
     Etcdpb__ResponseHeader header = header_of(&self->revocation.page.op);
     Etcdpb__LeaseTimeToLiveResponse response = ETCDPB__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
     response.header = &header;
@@ -208,7 +210,7 @@ static void send_time_to_live(struct job *self) {
 }
 
 static void on_keys(struct etcd_op *op) {
-    struct job *self = op->ctx;
+    struct lease_job *self = op->ctx;
     struct etcd_index_page *page = &self->revocation.page;
     const struct etcd_caller *caller = &self->call->caller;
     if (has_failed(op)) { return; }
@@ -236,7 +238,7 @@ static int64_t seconds_left(struct etcd_lease lease, int64_t clock_ms) {
 }
 
 static void on_time_to_live_read(struct etcd_op *op) {
-    struct job *self = op->ctx;
+    struct lease_job *self = op->ctx;
     struct etcd_index_page *page = &self->revocation.page;
     if (has_failed(op)) { return; }
     const int64_t clock_ms = etcd__leases_take(op, &self->revocation.lease, 1);
@@ -252,7 +254,7 @@ static void on_time_to_live_read(struct etcd_op *op) {
 }
 
 void etcd_lease_time_to_live(struct etcd *self, struct etcd_call *call) {
-    struct job *job =
+    struct lease_job *job =
         job_create(self, call, ((const Etcdpb__LeaseTimeToLiveRequest *)call->request)->id);
     job->on_lease = on_time_to_live_read;
     etcd_op_floor(&job->revocation.page.op, read_lease);
@@ -260,7 +262,7 @@ void etcd_lease_time_to_live(struct etcd *self, struct etcd_call *call) {
 
 // --- Leases ---
 
-static void send_leases(struct job *self) {
+static void send_leases(struct lease_job *self) {
     Etcdpb__ResponseHeader header = header_of(&self->revocation.page.op);
     Etcdpb__LeaseLeasesResponse response = ETCDPB__LEASE_LEASES_RESPONSE__INIT;
     Etcdpb__LeaseStatus *leases = mem_alloc_array(self->item_count + 1, sizeof(*leases));

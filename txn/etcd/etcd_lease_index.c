@@ -26,7 +26,6 @@ void etcd__index_release(struct etcd_index_page *self) {
     mem_free(self->entries);
     self->entries = NULL;
     self->count = 0;
-    self->op.is_required = false;
 }
 
 void etcd__index_reset(struct etcd_index_page *self) {
@@ -37,7 +36,9 @@ void etcd__index_reset(struct etcd_index_page *self) {
 
 static void on_records(struct etcd_op *op) {
     struct etcd_index_page *self = (struct etcd_index_page *)op;
-    if (op->status == STATUS_RESOURCE_EXHAUSTED && self->batch > 1) {
+    const bool is_too_large =
+        op->status == STATUS_RESOURCE_EXHAUSTED || op->status == STATUS_OVERLOADED;
+    if (is_too_large && self->batch > 1) {
         self->batch /= 8;
         compare_next(self);
         return;
@@ -80,7 +81,6 @@ static void take_entries(struct etcd_index_page *self) {
     self->entries = mem_alloc(size);
     self->charged = size + self->rows.size;
     fair_pool_charge(&op->etcd->memory, op->owner, self->charged);
-    op->is_required = true;  // or the page's own charge could keep it from finishing
     uint8_t *space = (uint8_t *)(self->entries + op->count);
     for (struct etcd_row row; etcd_op_next_row(op, &row);) {
         ASSERT(self->count < op->count);

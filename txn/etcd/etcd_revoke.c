@@ -124,7 +124,7 @@ static void on_floor(struct etcd_op *op) {
         self->done(op);
         return;
     }
-    self->page.at = op->ts;
+    self->page.at = op->floor = op->ts;
     etcd__leases_read(op, &self->lease, 1, on_lease);
 }
 

@@ -1,0 +1,361 @@
+// SPDX-License-Identifier: Apache-2.0
+// Leases on a fleet. Node 1 is the keeper, and node 3 leads the reserved keys.
+#include "dataplane/obs/log.h"
+#include "tests/sim/etcd_lease_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define RESERVED "\xff\xff"
+enum { MANY_KEYS = 4100 };
+
+static bool never(void *ctx, uint32_t id) {
+    (void)ctx, (void)id;
+    return false;
+}
+
+static void stop_keeper(void) {
+    etcds[1]->config.is_in_use = never;
+    fleet_run(fleet, 300);
+}
+
+static void pause_keeper(void) {
+    create_paused(1);
+    stop_keeper();
+}
+
+static Etcdpb__LeaseLeasesResponse *leases(void) {
+    return request_succeeds(3, etcd_lease_leases, &((Etcdpb__Empty)ETCDPB__EMPTY__INIT).base);
+}
+
+// Puts k0000, k0001 and so on.
+static void put_many(int64_t lease, uint32_t count) {
+    enum { BATCH = 100 };
+    char keys[BATCH][16];
+    Etcdpb__PutRequest puts[BATCH];
+    Etcdpb__RequestOp ops[BATCH];
+    Etcdpb__RequestOp *list[BATCH];
+    for (uint32_t done = 0; done < count; done += BATCH) {
+        for (uint32_t i = 0; i < BATCH; i++) {
+            (void)snprintf(keys[i], sizeof(keys[i]), "k%04u", done + i);
+            etcdpb__put_request__init(&puts[i]);
+            puts[i].key = binary(keys[i]);
+            puts[i].lease = lease;
+            etcdpb__request_op__init(&ops[i]);
+            ops[i].request_case = ETCDPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+            ops[i].request_put = &puts[i];
+            list[i] = &ops[i];
+        }
+        (void)request_succeeds(
+            2, etcd_kv_txn, MESSAGE(TxnRequest, txn_request, .n_success = BATCH, .success = list));
+    }
+}
+
+// --- Time ---
+
+static void test_a_lease_lasts_for_its_ttl_after_each_renewal(void **state) {
+    (void)state;
+    for (uint32_t phase = 0; phase < 4; phase++) {
+        grant(1, 2);
+        (void)put(1, "a", "", 1);
+        fleet_run(fleet, 900 + phase * 250);
+        const uint64_t begun_ns = fleet->now_ns;
+        assert_int_equal(keep_alive(2, 1), 2);
+        AWAIT(get(1, "a") == NULL)
+        assert_in_range((fleet->now_ns - begun_ns) / MS, 2000, 3500);
+        assert_int_equal(keep_alive(2, 1), 0);
+    }
+    // Without leases, the keeper writes nothing.
+    fleet_run(fleet, 2 * SECOND);
+    const uint64_t commits = gateway_stats(etcds[1]->config.gateway).one_phase;
+    fleet_run(fleet, 15 * SECOND);
+    assert_int_equal(gateway_stats(etcds[1]->config.gateway).one_phase, commits);
+}
+
+static void test_a_clock_jump_and_a_restart_end_no_lease(void **state) {
+    (void)state;
+    grant(1, 600);
+    for (uint32_t node = 1; node <= 3; node++) {
+        stop_node(node);
+        fleet->nodes[node].wall_offset_us = INT64_C(1000000) * HOUR;
+        start_node(node);
+    }
+    fleet_run(fleet, 100 * SECOND);
+    assert_in_range(time_to_live(1)->ttl, 498, 510);
+}
+
+static void test_a_stalled_keeper_does_not_catch_up(void **state) {
+    (void)state;
+    pause_keeper();
+    grant(1, 3);
+    run_paused(SECOND);
+    fleet_run(fleet, 10 * SECOND);
+    assert_int_equal(keep_alive(2, 1), 3);
+    run_paused(2800);
+    assert_int_equal(time_to_live(1)->grantedttl, 3);
+}
+
+static void test_a_second_keeper_does_not_set_the_clock_back(void **state) {
+    (void)state;
+    grant(1, HOUR);
+    create_paused(1);
+    pause_after(COMMAND_SCAN, RESERVED "q");
+    fleet_run(fleet, 4 * SECOND);
+    stop_keeper();
+    const int64_t ttl = time_to_live(1)->ttl;
+    run_paused(100);
+    assert_true(time_to_live(1)->ttl <= ttl);
+}
+
+static void test_short_lived_keepers_end_a_lease(void **state) {
+    (void)state;
+    grant(1, 2);
+    for (uint32_t i = 1; i < 20; i++) {
+        lead(LEFT, 1 + i % 3);
+        fleet_run(fleet, 650);
+    }
+    assert_int_equal(time_to_live(1)->ttl, -1);
+}
+
+static void test_an_unfinished_keyspace_keeps_its_leases(void **state) {
+    (void)state;
+    stop_keeper();
+    grant(1, 2);
+    fleet_run(fleet, 5 * SECOND);
+    assert_int_equal(time_to_live(1)->ttl, 1);
+    etcds[1]->config.is_in_use = NULL;
+    AWAIT(time_to_live(1)->ttl == -1)
+}
+
+static void test_a_delayed_renewal_keeps_the_later_deadline(void **state) {
+    (void)state;
+    struct test_stream stream;
+    grant(1, 60);
+    fleet_run(fleet, 2 * SECOND);
+    create_paused(2);
+    stream_open(&stream, PAUSED, &etcd_lease_keep_alive, KEEP_ALIVE(1));
+    pause_after(COMMAND_READ, RESERVED);
+    fleet_run(fleet, 4 * SECOND);
+    assert_int_equal(keep_alive(3, 1), 60);
+    run_paused(200);
+    stream_close(&stream);
+    assert_int_equal(stream.count, 1);
+    assert_in_range(time_to_live(1)->ttl, 58, 59);
+}
+
+static void test_a_renewal_stops_an_expiry(void **state) {
+    (void)state;
+    pause_keeper();
+    grant(1, 2);
+    (void)put(1, "a", "", 1);
+    pause_after(COMMAND_READ, "a");
+    assert_int_equal(keep_alive(2, 1), 2);
+    run_paused(SECOND);
+    assert_non_null(get(1, "a"));
+}
+
+// --- Revocation ---
+
+// Leaves a revocation of lease 1 just before its first commit.
+static void begin_revoke(struct request *request) {
+    grant(1, HOUR);
+    (void)put(1, "a", "", 1);
+    create_paused(2);
+    request_start(request, PAUSED, etcd_lease_revoke, REVOKE(1));
+    pause_after(COMMAND_READ, "a");
+}
+
+static void test_revocation_spares_a_detached_key(void **state) {
+    (void)state;
+    struct request request;
+    begin_revoke(&request);
+    (void)put(1, "a", "", 0);
+    run_paused(SECOND);
+    assert_non_null(request.response);
+    assert_non_null(get(1, "a"));
+    assert_int_equal(reserved_count(ETCD_KEY_INDEX), 0);
+}
+
+static void test_revocation_overcomes_constant_puts(void **state) {
+    (void)state;
+    struct request request;
+    begin_revoke(&request);
+    for (uint32_t i = 0; i < 2; i++) {
+        (void)put(1, "z", "", 1);
+        pause_after(COMMAND_COMMIT, "");
+        pause_after(COMMAND_READ, "a");
+    }
+    request_fails(1, etcd_kv_put, MESSAGE(PutRequest, put_request, .key = binary("z"), .lease = 1),
+                  &etcd_error_lease_not_found);
+    run_paused(SECOND);
+    assert_non_null(request.response);
+    assert_null(get(1, "z"));
+}
+
+static void seal_large_lease(struct request *request) {
+    stop_keeper();
+    grant(-1, HOUR);
+    put_many(-1, MANY_KEYS);
+    create_paused(2);
+    request_start(request, PAUSED, etcd_lease_revoke, REVOKE(-1));
+    pause_after(COMMAND_COMMIT, "");
+    assert_int_equal(keep_alive(1, -1), 0);
+}
+
+static void test_the_keeper_finishes_a_revocation(void **state) {
+    (void)state;
+    struct request request;
+    seal_large_lease(&request);
+    request.call.cancel(&request.call);
+    assert_int_equal(time_to_live(-1)->ttl, 0);
+    etcds[1]->config.is_in_use = NULL;
+    AWAIT(time_to_live(-1)->ttl == -1)
+    assert_null(get(1, "k4099"));
+}
+
+static void test_a_reused_id_names_a_new_lease(void **state) {
+    (void)state;
+    struct request request;
+    seal_large_lease(&request);
+    grant(-1, HOUR);
+    run_paused(SECOND);
+    assert_non_null(request.response);
+    assert_null(get(1, "k4099"));
+    assert_int_equal(time_to_live(-1)->grantedttl, HOUR);
+}
+
+static bool permits_k(void *ctx, enum etcd_access access, struct slice start, struct slice end) {
+    (void)ctx, (void)access;
+    return end.size == 0 && slice_has_prefix(shard_user_key(start), SLICE_LITERAL("k"));
+}
+
+static void test_revocation_needs_permission_for_every_key(void **state) {
+    (void)state;
+    grant(1, HOUR);
+    put_many(1, MANY_KEYS);
+    (void)put(1, "z", "", 1);
+    request_caller.permits = permits_k;
+    request_fails(2, etcd_lease_revoke, REVOKE(1), &etcd_error_permission_denied);
+    request_fails(2, etcd_lease_time_to_live, TIME_TO_LIVE(1), &etcd_error_permission_denied);
+    request_caller.permits = NULL;
+    (void)put(1, "z", "", 0);
+    request_caller.permits = permits_k;
+    assert_int_equal(time_to_live(1)->n_keys, MANY_KEYS);
+    revoke_lease(1);
+    assert_null(get(1, "k0000"));
+    assert_null(get(1, "k4099"));
+}
+
+static void test_values_larger_than_a_read_are_revoked(void **state) {
+    (void)state;
+    static uint8_t value[1 << 20];
+    grant(1, HOUR);
+    for (uint8_t key = 'A'; key <= 'c'; key++) {
+        (void)request_succeeds(1, etcd_kv_put,
+                               MESSAGE(PutRequest, put_request, .key = {1, &key},
+                                       .value = {sizeof(value), value}, .lease = 1));
+    }
+    revoke_lease(1);
+    assert_null(get(1, "a"));
+    assert_null(get(1, "c"));
+}
+
+static void test_pruning_spares_a_reattached_key(void **state) {
+    (void)state;
+    pause_keeper();
+    grant(1, HOUR);
+    grant(2, HOUR);
+    put_many(1, 600);
+    put_many(2, 600);
+    pause_after(COMMAND_READ, "k");
+    (void)put(1, "k0007", "", 1);
+    run_paused(3 * SECOND);
+    assert_int_equal(reserved_count(ETCD_KEY_INDEX), 600);
+    revoke_lease(1);
+    assert_null(get(1, "k0007"));
+}
+
+// --- Many leases ---
+
+static void test_many_leases_are_renewed_together_and_expire(void **state) {
+    (void)state;
+    enum { COUNT = 600, AT_ONCE = 100 };
+    static struct request requests[AT_ONCE];
+    for (int64_t id = 1; id <= COUNT;) {
+        for (uint32_t i = 0; i < AT_ONCE; i++) {
+            request_start(&requests[i], 2, etcd_lease_grant, GRANT(id++, 5));
+        }
+        for (uint32_t i = 0; i < AT_ONCE; i++) {
+            assert_non_null(request_wait(&requests[i]));
+        }
+    }
+    fleet_run(fleet, 4 * SECOND);
+    assert_int_equal(leases()->n_leases, COUNT);
+    // A client that does not read is throttled.
+    struct test_stream stream;
+    uint32_t sent = 1;
+    stream_open(&stream, 2, &etcd_lease_keep_alive, KEEP_ALIVE(2));
+    stream.is_full = true;
+    while (stream.wants_request) {
+        assert_true(sent++ < 2000);
+        stream_send(&stream, KEEP_ALIVE(INT64_C(2) * sent));
+    }
+    const uint64_t commits = gateway_stats(etcds[2]->config.gateway).one_phase;
+    fleet_run(fleet, 4 * SECOND);
+    assert_int_equal(gateway_stats(etcds[2]->config.gateway).one_phase, commits + 1);
+    assert_int_equal(stream.count, 0);
+    stream.is_full = false;
+    etcd_lease_keep_alive.writable(&stream.stream);
+    assert_int_equal(stream.count, sent);
+    stream_close(&stream);
+    assert_int_equal(leases()->n_leases, COUNT / 2);
+    fleet_run(fleet, 4 * SECOND);
+    assert_int_equal(leases()->n_leases, 0);
+}
+
+static void test_an_unavailable_shard_does_not_stop_other_expiries(void **state) {
+    (void)state;
+    for (int64_t id = 1; id <= 40; id++) {
+        grant(id, 8);
+        (void)put(1, "k", "", id);
+    }
+    grant(41, 8);
+    for (uint32_t node = 1; node <= 3; node++) {
+        fleet->nodes[node].deaf_to_shard = RIGHT;
+    }
+    AWAIT(time_to_live(41)->ttl == -1)
+    assert_int_equal(leases()->n_leases, 40);
+    for (uint32_t node = 1; node <= 3; node++) {
+        fleet->nodes[node].deaf_to_shard = 0;
+    }
+    AWAIT(leases()->n_leases == 0)
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        LEASE_TEST(test_a_lease_lasts_for_its_ttl_after_each_renewal),
+        LEASE_TEST(test_a_clock_jump_and_a_restart_end_no_lease),
+        LEASE_TEST(test_a_stalled_keeper_does_not_catch_up),
+        LEASE_TEST(test_a_second_keeper_does_not_set_the_clock_back),
+        LEASE_TEST(test_short_lived_keepers_end_a_lease),
+        LEASE_TEST(test_an_unfinished_keyspace_keeps_its_leases),
+        LEASE_TEST(test_a_delayed_renewal_keeps_the_later_deadline),
+        LEASE_TEST(test_a_renewal_stops_an_expiry),
+        LEASE_TEST(test_revocation_spares_a_detached_key),
+        LEASE_TEST(test_revocation_overcomes_constant_puts),
+        LEASE_TEST(test_the_keeper_finishes_a_revocation),
+        LEASE_TEST(test_a_reused_id_names_a_new_lease),
+        LEASE_TEST(test_revocation_needs_permission_for_every_key),
+        LEASE_TEST(test_values_larger_than_a_read_are_revoked),
+        LEASE_TEST(test_pruning_spares_a_reattached_key),
+        LEASE_TEST(test_many_leases_are_renewed_together_and_expire),
+        LEASE_TEST(test_an_unavailable_shard_does_not_stop_other_expiries),
+    };
+    log_set_level(LOG_LEVEL_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
