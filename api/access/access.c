@@ -7,12 +7,14 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { WRONG_TOKEN_RETRY_MS = 1000 };
 #define SECOND_NS UINT64_C(1000000000)
@@ -169,6 +171,42 @@ static void released(void *ctx, struct rpc_call *call) {
     (void)ctx;
     access_held_destroy(pass->held);
     if (pass->target != NULL) { mem_free(pass->target); }
+}
+
+// --- The second gate ---
+
+static struct rpc_caller identify_second(void *ctx, struct rpc_call *call, const void *rule) {
+    const struct access *self = ctx;
+    struct access_pass *pass = rpc_call_pass(call);
+    pass->token_header = self->token_header;
+    return identify(ctx, call, rule);
+}
+
+const struct rpc_gate *access_second_gate(struct access *self,
+                                          const void *(*rule)(const char *path),
+                                          const char *token_header) {
+    ASSERT(self->token_header == NULL);
+    self->token_header = token_header;
+    self->second_gate = self->gate;
+    self->second_gate.rule = rule;
+    self->second_gate.identify = identify_second;
+    return &self->second_gate;
+}
+
+enum status access_check_login(struct access *self, struct rpc_call *call, const char *user,
+                               struct slice token, struct err *err) {
+    struct access_pass *pass = rpc_call_pass(call);
+    ASSERT(pass->method->access == PROTO_ACCESS_PUBLIC);  // so the call has no identity yet
+    pass->access = self;
+    pass->caller.proof = ACCESS_NONE;
+    access__identify_token(pass, self, token);
+    if (pass->fault == NULL && strcmp(pass->caller.name, user) != 0 &&
+        !MUTANT(LOGIN_IGNORES_USER)) {
+        pass->caller.proof = ACCESS_NONE;
+        pass->fault = &ACCESS__WRONG_TOKEN;
+    }
+    const struct access_fault *fault = judge(pass, SLICE_EMPTY);
+    return fault != NULL ? access__explain(pass, fault, err) : STATUS_OK;
 }
 
 // --- The catalogue ---

@@ -19,6 +19,15 @@ NODISCARD enum status access_create(const char *audit_file, struct access **out,
 void access_destroy(struct access *self);
 // For rpc_config.
 const struct rpc_gate *access_gate(const struct access *self);
+// Returns the gate for a second listener. `rule` returns a struct proto_method. Its clients may omit
+// "Bearer", and may send their token in `token_header`. A token overrides a certificate.
+const struct rpc_gate *access_second_gate(struct access *self,
+                                          const void *(*rule)(const char *path),
+                                          const char *token_header);
+// Any thread: checks that `token` is a valid token of `user`. A failure is audited like a call with
+// a wrong token, and passes with auth=log.
+NODISCARD enum status access_check_login(struct access *self, struct rpc_call *call,
+                                         const char *user, struct slice token, struct err *err);
 // Loop, once the catalogue is confirmed as current, and after each change: calls go by it.
 void access_set_catalog(struct access *self, const struct catalog *catalog);
 // Loop, in each turn: writes the sums of the audit, and warns of auth=log.

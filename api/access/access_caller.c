@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A certificate counts before a token. A wrong id and a wrong secret are told in the same words,
+// At the first gate, a certificate counts before a token. A wrong id and a wrong secret are told in the same words,
 // and only the right secret learns that its token has expired.
 #include "api/access/access_internal.h"
 #include "api/rpc/metadata.h"
@@ -79,10 +79,12 @@ const struct access_fault *access__token_fault(const struct access_pass *pass,
     return token->expires.v != 0 && hlc_wall_us(token->expires) <= loop_wall_us() ? &EXPIRED : NULL;
 }
 
-static void identify_token(struct access_pass *pass, struct access *access) {
-    const struct slice header = header_of(pass->call);
+void access__identify_token(struct access_pass *pass, struct access *access, struct slice header) {
+    const bool is_bare =
+        pass->token_header != NULL && slice_has_prefix(header, SLICE_LITERAL(TOKEN_START));
+    const struct slice text = is_bare ? skip(header, strlen(TOKEN_START)) : token_in(header);
     struct access_table *table = header.size > 0 ? access__table(access) : NULL;
-    const struct catalog_token *token = table != NULL ? verify(table, token_in(header)) : NULL;
+    const struct catalog_token *token = table != NULL ? verify(table, text) : NULL;
     if (token != NULL) {
         pass->caller.proof = ACCESS_TOKEN;
         pass->caller.token = token->id;
@@ -93,6 +95,14 @@ static void identify_token(struct access_pass *pass, struct access *access) {
         pass->fault = header.size > 0 ? &ACCESS__WRONG_TOKEN : &ANONYMOUS;
     }
     access_table_unref(table);
+}
+
+// Returns the header that overrides a certificate, if any.
+static struct slice overriding_header(const struct access_pass *pass) {
+    if (pass->token_header == NULL) { return SLICE_EMPTY; }
+    const struct slice header =
+        rpc_call_metadata(pass->call, slice_from_string(pass->token_header));
+    return header.size > 0 ? header : header_of(pass->call);
 }
 
 bool access__identify(struct access_pass *pass, struct access *access) {
@@ -108,12 +118,15 @@ bool access__identify(struct access_pass *pass, struct access *access) {
     const enum rpc_proof proof = rpc_call_peer(pass->call, &name);
     if (proof == RPC_PLAIN) { return false; }
     pass->caller.proof = ACCESS_NONE;
-    if (proof == RPC_NAMED) {
+    const struct slice header = overriding_header(pass);
+    if (header.size > 0) {
+        access__identify_token(pass, access, header);
+    } else if (proof == RPC_NAMED) {
         pass->caller.proof =
             name.kind == TLS_NODE ? ACCESS_NODE_CERTIFICATE : ACCESS_USER_CERTIFICATE;
         memcpy(pass->caller.name, name.name, sizeof(pass->caller.name));
     } else if (proof == RPC_ANONYMOUS) {
-        identify_token(pass, access);
+        access__identify_token(pass, access, header_of(pass->call));
     } else {
         pass->fault = &FOREIGN;
     }

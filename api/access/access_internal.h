@@ -29,6 +29,8 @@ struct access_fault {
 
 struct access {
     struct rpc_gate gate;
+    struct rpc_gate second_gate;
+    const char *token_header;  // of the second gate
     struct audit *audit;
     pthread_mutex_t mu;
     struct access_table *table;  // guarded by mu; NULL = the catalogue is not current yet
@@ -46,6 +48,7 @@ struct access_pass {
     struct access *access;  // NULL = a free pass: nothing is checked
     struct rpc_call *call;
     const struct proto_method *method;
+    const char *token_header;  // NULL unless it came through the second gate
     struct access_caller caller;
     const struct access_fault *fault;  // of its identity at the start
     struct access_held *held;          // of a stream
@@ -64,6 +67,8 @@ bool access__identify(struct access_pass *pass, struct access *access);
 // Returns NULL while the token of the pass is valid.
 const struct access_fault *access__token_fault(const struct access_pass *pass,
                                                const struct access_table *table);
+// Sets the caller or the fault from a header's value.
+void access__identify_token(struct access_pass *pass, struct access *access, struct slice header);
 bool access__has_token(const struct rpc_call *call);
 extern const struct access_fault ACCESS__WRONG_TOKEN;
 extern const struct access_fault ACCESS__TOO_EARLY;

@@ -21,14 +21,14 @@ enum { PORTS_MAX = 8 };
 static _Atomic uint16_t client_ports[PORTS_MAX];
 static atomic_uint_fast64_t refused;
 
-void rpc__accept_bound(uint16_t port) {
+void rpc_mark_client_port(uint16_t port) {
     for (uint32_t i = 0; i < PORTS_MAX; i++) {
         uint16_t none = 0;
         if (atomic_compare_exchange_strong(&client_ports[i], &none, port)) { return; }
     }
 }
 
-void rpc__accept_unbound(uint16_t port) {
+void rpc_unmark_client_port(uint16_t port) {
     for (uint32_t i = 0; i < PORTS_MAX; i++) {
         uint16_t expected = port;
         if (atomic_compare_exchange_strong(&client_ports[i], &expected, 0)) { return; }

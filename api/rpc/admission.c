@@ -12,6 +12,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 
+#define BORROWER         (UINT64_C(1) << 63)  // an owner that no call has
 #define WARN_INTERVAL_NS UINT64_C(10000000000)
 
 static const struct {
@@ -81,6 +82,16 @@ struct rpc_pool_stats rpc_pool_stats(const struct rpc_server *server, enum rpc_p
     return stats;
 }
 
+uint64_t rpc_pool_lend(struct rpc_server *server, enum rpc_pool pool, uint64_t amount) {
+    struct rpc_admission *self = lock(server);
+    struct fair_pool *it = &self->pools[pool];
+    fair_pool_release(it, BORROWER, fair_pool_held(it, BORROWER));
+    const uint64_t others = it->used;
+    fair_pool_charge(it, BORROWER, amount);
+    unlock(self);
+    return others;
+}
+
 // --- Owners ---
 
 void rpc__identify(struct rpc_call *call) {
@@ -143,7 +154,7 @@ bool rpc_refuse_reply(struct rpc_call *call, uint64_t size) {
 // The replies of nested calls outlive them, so the pool of calls does not bound their number. They
 // count in the parent's `held` too, and share its allowance of RPC_SMALL_SIZE.
 static bool counts_in_parent(const struct rpc_call *call, enum rpc_pool pool) {
-    return pool == RPC_POOL_REPLIES && rpc_call_is_nested(call) &&
+    return pool == RPC_POOL_REPLIES && call->nesting.parent != NULL &&
            !MUTANT(NESTED_REPLIES_PASS_POOL);
 }
 

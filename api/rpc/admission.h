@@ -44,6 +44,9 @@ struct rpc_error rpc_pool_error(const struct rpc_call *call, enum rpc_pool pool)
 // must not have changed anything.
 NODISCARD bool rpc_refuse_reply(struct rpc_call *call, uint64_t size);
 
+// Sets the charge of a service that does its own admission, and returns what calls hold.
+uint64_t rpc_pool_lend(struct rpc_server *server, enum rpc_pool pool, uint64_t amount);
+
 // Returns the call's owner, for a fair_pool.
 uint64_t rpc_call_owner(const struct rpc_call *call);
 bool rpc_call_is_privileged(const struct rpc_call *call);

@@ -38,6 +38,10 @@ static void rpc_release(struct rpc_call *call) {
     if (method->handler->released != NULL) { method->handler->released(method->ctx, call); }
     if (method->kind != RPC_UNARY) { rpc__stream_remove(call); }
     if (call->slot->gate != NULL) { call->slot->gate->released(call->slot->gate->ctx, call); }
+    if (call->bridge != NULL) {
+        rpc__bridge_destroy(call);
+        return;
+    }
     if (rpc_call_is_nested(call)) {
         struct rpc_call *parent = call->nesting.parent;
         rpc__nested_destroy(call);
@@ -185,7 +189,18 @@ static void rpc_batch_start(struct rpc_batch *batch, struct rpc_call *call, enum
 
 // --- Finishing ---
 
+static void rpc_note_translated(struct rpc_call *call, struct rpc_error error) {
+    if (error.message.size == 0) { error.message = slice_from_string(status_text(error.status)); }
+    call->slot->method.listener->config.translate(call, &error);
+    call->finish_status = error.status;
+    call->finish_message = bytes_copy(error.message);
+}
+
 static void rpc_note_error(struct rpc_call *call, const struct rpc_error *error) {
+    if (call->slot->method.listener->config.translate != NULL) {
+        rpc_note_translated(call, *error);
+        return;
+    }
     struct buf detail;
     buf_init(&detail, RPC_DETAIL_SIZE_MAX);
     struct proto_writer w;
@@ -239,20 +254,32 @@ static void rpc_unary_send(struct rpc_call *call) {
     rpc_call_unref(call);
 }
 
-void rpc_reply_later(struct rpc_call *call, struct slice message) {
+static void rpc_leave_reply(struct rpc_call *call, grpc_byte_buffer *message, size_t size) {
     ASSERT(call->slot->method.kind == RPC_UNARY);
     bool before = atomic_exchange_explicit(&call->finishing, true, memory_order_relaxed);
     ASSERT(!before && call->write_buffer == NULL);
-    call->write_buffer = rpc__byte_buffer(message);
-    rpc_charge_unsent(call, message.size);
+    call->write_buffer = message;
+    rpc_charge_unsent(call, size);
     rpc__poller_push(call->poller, call);
 }
 
-// Takes what gathered as one message; with the mutex held.
+void rpc_reply_later(struct rpc_call *call, struct slice message) {
+    rpc_leave_reply(call, rpc__byte_buffer(message), message.size);
+}
+
+// Takes what gathered as one message, or the first queued one; with the mutex held.
 static void rpc_take_gathered(struct rpc_batch *batch, struct rpc_call *call) {
     ASSERT(call->write_buffer == NULL);
-    call->write_buffer = rpc__byte_buffer_steal(&call->gathered);
+    struct buf queued;
+    if (call->queue != NULL && rpc__dequeue(call, &queued)) {
+        call->write_buffer = rpc__byte_buffer_steal(&queued);
+        buf_deinit(&queued);
+    } else {
+        call->write_buffer = rpc__byte_buffer_steal(&call->gathered);
+    }
     rpc_batch_buffer(batch, call);
+    // Queued messages share a system call. A batch with headers would never complete with the hint.
+    if (call->queue != NULL && batch->count == 1) { batch->ops[0].flags = GRPC_WRITE_BUFFER_HINT; }
 }
 
 // Sends what there is to send when no write is in flight, the end included. Takes and releases mu.
@@ -269,15 +296,18 @@ static void rpc_stream_push(struct rpc_call *call) {
         (void)pthread_mutex_unlock(&call->mu);
         return;
     }
-    if (call->broken) { buf_reset(&call->gathered); }
-    bool message = call->gathered.size > 0;
+    if (call->broken) {
+        buf_reset(&call->gathered);
+        rpc__drop_queue(call);
+    }
+    bool message = call->gathered.size > 0 || call->queue != NULL;
     if (message || call->finish_wanted) { rpc_batch_metadata(&batch, call); }
     if (message) {
         rpc_take_gathered(&batch, call);
         call->writing = true;
         call->writing_since_ns = loop_monotonic_ns();
     }
-    if (call->finish_wanted) {
+    if (call->finish_wanted && call->queue == NULL) {
         call->finish_started = true;
         rpc_batch_status(&batch, call);
         op = RPC_OP_FINISH;
@@ -302,12 +332,23 @@ void rpc_finish(struct rpc_call *call) {
     rpc_stream_end(call, NULL);
 }
 
+void rpc_reply_take(struct rpc_call *call, struct buf *message) {
+    const size_t size = message->size;
+    if (call->bridge != NULL) {
+        rpc__enqueue(call, message);
+        rpc_stream_end(call, NULL);
+    } else {
+        rpc_leave_reply(call, rpc__byte_buffer_steal(message), size);
+    }
+    buf_deinit(message);
+}
+
 void rpc_count_as(struct rpc_call *call, enum status st) {
     call->counted_as = st;
 }
 
 void rpc_fail(struct rpc_call *call, const struct rpc_error *error) {
-    if (call->slot->method.kind != RPC_UNARY) {
+    if (call->slot->method.kind != RPC_UNARY || call->bridge != NULL) {
         rpc_stream_end(call, error);
         return;
     }
@@ -365,6 +406,10 @@ size_t rpc_gathered(struct rpc_call *call) {
 
 void rpc_read(struct rpc_call *call) {
     ASSERT(call->slot->method.kind == RPC_BIDI_STREAM);
+    if (call->bridge != NULL) {
+        atomic_store(&call->wants_message, true);
+        rpc_stream_push(call);
+    }
     if (rpc_call_is_nested(call)) { return; }
     rpc_drop_message(call);
     rpc__receive(call, RPC_OP_READ);
@@ -439,10 +484,10 @@ void rpc__on_write(struct rpc_call *call, bool ok) {
     (void)pthread_mutex_lock(&call->mu);
     ASSERT(call->writing);
     rpc__written(call);
-    rpc_charge_unsent(call, call->gathered.size);
+    rpc_charge_unsent(call, call->gathered.size + call->queued_size);
     call->writing = false;
     if (!ok) { call->broken = true; }
-    bool more = call->gathered.size > 0 || call->finish_wanted;
+    bool more = call->gathered.size > 0 || call->queue != NULL || call->finish_wanted;
     (void)pthread_mutex_unlock(&call->mu);
     if (more) {
         rpc_stream_push(call);

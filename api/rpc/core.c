@@ -26,10 +26,12 @@ static size_t rpc_arg_int(grpc_arg *args, size_t count, const char *key, int val
     return count + 1;
 }
 
-size_t rpc__server_args(const struct rpc_config *config, grpc_arg args[RPC_ARGS_MAX]) {
+size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_ARGS_MAX]) {
+    const struct rpc_config *config = &listener->server->config;
     size_t n = 0;
     n = rpc_arg_int(args, n, GRPC_ARG_MAX_CONCURRENT_STREAMS, (int)config->streams_max);
-    n = rpc_arg_int(args, n, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, RPC_MESSAGE_SIZE_MAX);
+    n = rpc_arg_int(args, n, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
+                    (int)listener->config.message_size_max);
     n = rpc_arg_int(args, n, GRPC_ARG_MAX_METADATA_SIZE, RPC_METADATA_SIZE_MAX);
     n = rpc_arg_int(args, n, GRPC_ARG_ENABLE_CHANNELZ, 0);
     n = rpc_arg_int(args, n, GRPC_ARG_MAX_CHANNEL_TRACE_EVENT_MEMORY_PER_NODE, 0);
@@ -49,7 +51,7 @@ size_t rpc__server_args(const struct rpc_config *config, grpc_arg args[RPC_ARGS_
     // Two servers on one port would share its connections in silence.
     n = rpc_arg_int(args, n, GRPC_ARG_ALLOW_REUSEPORT, 0);
     // A connection outlives its certificate, and the CA that signed it, by this much at most.
-    if (config->tls != NULL) {
+    if (listener->config.tls != NULL) {
         n = rpc_arg_int(args, n, GRPC_ARG_MAX_CONNECTION_AGE_MS, RPC_CONNECTION_AGE_MS);
     }
     return n;

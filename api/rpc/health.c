@@ -191,16 +191,19 @@ static const struct rpc_handler rpc_watch_handler = {.start = rpc_watch_start,
                                                      .drain = rpc_watch_end,
                                                      .released = rpc_watch_released};
 
-void rpc__health_register(struct rpc_server *server) {
+void rpc__health_register(struct rpc_listener *listener) {
+    struct rpc_server *server = listener->server;
     struct rpc_method check = {.path = "/grpc.health.v1.Health/Check",
                                .kind = RPC_UNARY,
                                .handler = &rpc_check_handler,
-                               .ctx = server};
+                               .ctx = server,
+                               .listener = listener};
     struct rpc_method watch = {.path = "/grpc.health.v1.Health/Watch",
                                .kind = RPC_SERVER_STREAM,
                                .state_size = sizeof(struct rpc_watch),
                                .handler = &rpc_watch_handler,
-                               .ctx = server};
+                               .ctx = server,
+                               .listener = listener};
     rpc_pool_set_capacity(server, RPC_POOL_HEALTH_CHECKS,
                           server->config.calls_max + RPC_HEALTH_CALLS_MAX);
     rpc_pool_set_capacity(server, RPC_POOL_HEALTH_WATCHES, RPC_HEALTH_CALLS_MAX);

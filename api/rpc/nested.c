@@ -7,10 +7,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 
-#include <string.h>
-
 bool rpc_call_is_nested(const struct rpc_call *call) {
-    return call->nesting.parent != NULL;
+    return call->nesting.changed != NULL;
 }
 
 struct rpc_call *rpc_call_parent(const struct rpc_call *call) {
@@ -18,11 +16,7 @@ struct rpc_call *rpc_call_parent(const struct rpc_call *call) {
 }
 
 struct rpc_slot *rpc_nested_method(const struct rpc_call *call, const char *path) {
-    const struct rpc_server *server = call->server;
-    for (uint32_t i = 0; i < server->slot_count; i++) {
-        if (strcmp(server->slots[i]->method.path, path) == 0) { return server->slots[i]; }
-    }
-    FATAL("no method %s", path);
+    return rpc__listener_method(call->slot->method.listener, path);
 }
 
 struct rpc_call *rpc_nested_start(const struct rpc_nesting *nesting, struct rpc_slot *slot,

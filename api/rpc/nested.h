@@ -35,6 +35,7 @@ bool rpc_nested_has_finished(struct rpc_call *call, struct slice *out_error);
 // Asks the handler to finish. Does nothing the second time, or if it already has.
 void rpc_nested_cancel(struct rpc_call *call);
 
+// Also true for a bridged call, which has no parent.
 bool rpc_call_is_nested(const struct rpc_call *call);
 // Returns NULL unless the call is nested.
 struct rpc_call *rpc_call_parent(const struct rpc_call *call);

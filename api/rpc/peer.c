@@ -10,28 +10,52 @@
 
 #include <string.h>
 
-static enum rpc_proof judge(const grpc_auth_context *context, const char *cluster,
-                            struct tls_name *out_name) {
-    grpc_auth_property_iterator it =
-        grpc_auth_context_find_properties_by_name(context, GRPC_PEER_URI_PROPERTY_NAME);
-    const grpc_auth_property *uri = grpc_auth_property_iterator_next(&it);
-    if (uri == NULL) {
-        it = grpc_auth_context_find_properties_by_name(context, GRPC_X509_PEM_CERT_PROPERTY_NAME);
-        return grpc_auth_property_iterator_next(&it) == NULL ? RPC_ANONYMOUS : RPC_FOREIGN;
+enum rpc_proof rpc_listener_identify(const struct rpc_listener *listener,
+                                     const struct rpc_subject *subject, struct tls_name *out_name) {
+    const char *cluster = tls_keeper_name(listener->server->config.tls)->cluster;
+    if (subject->uri.size > 0 && tls_name_parse(subject->uri, out_name)) {
+        return strcmp(out_name->cluster, cluster) == 0 ? RPC_NAMED : RPC_FOREIGN;
     }
-    const bool is_ours = grpc_auth_property_iterator_next(&it) == NULL &&
-                         tls_name_parse(slice_make(uri->value, uri->value_length), out_name) &&
-                         strcmp(out_name->cluster, cluster) == 0;
-    return is_ours ? RPC_NAMED : RPC_FOREIGN;
+    const struct slice user = subject->common_name;
+    if (!listener->config.uses_common_names || user.size == 0 || !tls_word_is_valid(user)) {
+        return RPC_FOREIGN;
+    }
+    *out_name = (struct tls_name){.kind = TLS_USER};
+    memcpy(out_name->cluster, cluster, sizeof(out_name->cluster));
+    memcpy(out_name->name, user.data, user.size);
+    return RPC_NAMED;
+}
+
+static struct slice only_value(const grpc_auth_context *context, const char *name) {
+    grpc_auth_property_iterator it = grpc_auth_context_find_properties_by_name(context, name);
+    const grpc_auth_property *first = grpc_auth_property_iterator_next(&it);
+    if (first == NULL || grpc_auth_property_iterator_next(&it) != NULL) { return SLICE_EMPTY; }
+    return slice_make(first->value, first->value_length);
+}
+
+static enum rpc_proof judge(const grpc_auth_context *context, const struct rpc_listener *listener,
+                            struct tls_name *out_name) {
+    struct rpc_subject subject = {.uri = only_value(context, GRPC_PEER_URI_PROPERTY_NAME)};
+    if (subject.uri.size == 0 && only_value(context, GRPC_X509_PEM_CERT_PROPERTY_NAME).size == 0) {
+        return RPC_ANONYMOUS;
+    }
+    if (listener->config.uses_common_names) {
+        subject.common_name = only_value(context, GRPC_X509_CN_PROPERTY_NAME);
+    }
+    return rpc_listener_identify(listener, &subject, out_name);
 }
 
 enum rpc_proof rpc_call_peer(const struct rpc_call *call, struct tls_name *out_name) {
-    const struct tls_keeper *tls = call->server->config.tls;
+    const struct rpc_listener *listener = call->slot->method.listener;
     out_name->kind = TLS_NONE;
-    if (tls == NULL) { return RPC_PLAIN; }
+    if (listener->config.tls == NULL) { return RPC_PLAIN; }
+    if (call->bridge != NULL) {
+        *out_name = call->bridge->name;
+        return call->bridge->proof;
+    }
     grpc_auth_context *context = grpc_call_auth_context(call->call);
     if (context == NULL) { return RPC_ANONYMOUS; }
-    const enum rpc_proof proof = judge(context, tls_keeper_name(tls)->cluster, out_name);
+    const enum rpc_proof proof = judge(context, listener, out_name);
     grpc_auth_context_release(context);
     if (proof != RPC_NAMED) { *out_name = (struct tls_name){0}; }
     return proof;
@@ -39,6 +63,7 @@ enum rpc_proof rpc_call_peer(const struct rpc_call *call, struct tls_name *out_n
 
 // The core writes a URI: "ipv4:10.0.0.1:5000", "ipv6:%5B::1%5D:5000".
 const char *rpc_call_remote(const struct rpc_call *call, char out[RPC_REMOTE_SIZE]) {
+    if (call->bridge != NULL) { return memcpy(out, call->bridge->remote, RPC_REMOTE_SIZE); }
     char *uri = grpc_call_get_peer(call->call);
     const char *at = strchr(uri, ':') != NULL ? strchr(uri, ':') + 1 : uri;
     size_t size = 0;

@@ -18,6 +18,15 @@ enum rpc_proof {
     RPC_NAMED,      // *out_name is a node or a user of this cluster
 };
 
+// The names in a verified client certificate. Each is empty unless there is exactly one.
+struct rpc_subject {
+    struct slice uri;
+    struct slice common_name;
+};
+
+// Returns RPC_NAMED or RPC_FOREIGN.
+enum rpc_proof rpc_listener_identify(const struct rpc_listener *listener,
+                                     const struct rpc_subject *subject, struct tls_name *out_name);
 enum rpc_proof rpc_call_peer(const struct rpc_call *call, struct tls_name *out_name);
 // Writes the client's "host:port", and returns out.
 const char *rpc_call_remote(const struct rpc_call *call, char out[RPC_REMOTE_SIZE]);

@@ -82,7 +82,7 @@ static bool rpc_on_event(struct rpc_server *server, const struct rpc_tag *tag, b
     struct rpc_call *call = tag->call;
     if (call == NULL && tag == &server->shutdown_tag) {
         (void)pthread_mutex_lock(&server->mu);
-        server->shut_down = true;
+        server->shut_down++;
         (void)pthread_cond_broadcast(&server->changed);
         (void)pthread_mutex_unlock(&server->mu);
     }

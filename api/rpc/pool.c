@@ -8,6 +8,7 @@
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
 
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -84,9 +85,16 @@ struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_me
     self->server = server;
     self->method = *method;
     self->pool = pool;
+    if (method->listener == NULL) { self->method.listener = &server->listeners[0]; }
+    const struct rpc_listener_config *config = &self->method.listener->config;
     rpc_meter_init(&self->meter, method->path);
+    if (config->meter_prefix != NULL) {
+        char name[sizeof(self->meter.name)];
+        memcpy(name, self->meter.name, sizeof(name));
+        (void)snprintf(self->meter.name, sizeof(name), "%.15s%.48s", config->meter_prefix, name);
+    }
     const size_t align = _Alignof(max_align_t);
-    self->gate = method->path[0] != '\0' ? server->config.gate : NULL;
+    self->gate = method->path[0] != '\0' ? config->gate : NULL;
     self->pass_at = (method->state_size + align - 1) & ~(align - 1);
     self->state_size = self->pass_at;
     if (self->gate != NULL) {
@@ -158,7 +166,7 @@ static struct rpc_call *rpc_take(struct rpc_slot *self) {
 
 static void rpc_request(struct rpc_call *call) {
     struct rpc_slot *slot = call->slot;
-    grpc_server *server = slot->server->server;
+    grpc_server *server = slot->method.listener->core;
     struct rpc_tag *tag = &call->tags[RPC_OP_ACCEPT];
     atomic_store_explicit(&call->refs, 0, memory_order_release);  // see rpc__start
     atomic_fetch_add(&slot->server->posted, 1);
@@ -185,6 +193,7 @@ void rpc__post_accept(struct rpc_slot *self, struct rpc_poller *poller) {
 
 // Makes a call ready for its next use.
 static void rpc_clear(struct rpc_call *call) {
+    ASSERT(call->queue == NULL);
     rpc__payload_reset(&call->payload);
     rpc__arena_reset(&call->arena);
     if (call->slot->handle == NULL) { grpc_call_details_destroy(&call->details); }

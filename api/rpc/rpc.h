@@ -24,6 +24,7 @@ struct metric;
 struct rpc_server;
 struct rpc_call;
 struct rpc_gate;
+struct rpc_listener;
 struct tls_keeper;
 struct ProtobufCAllocator;
 
@@ -110,9 +111,11 @@ struct rpc_method {
     bool watch_cancel;
     // Streams: drain is also told when the stream is too old, or the gate keeps it no longer.
     bool may_be_recalled;
+    bool ignores_age;   // for a call that only waits, and that its client would not repeat
     size_t state_size;  // bytes of state that each call has for the handler
     const struct rpc_handler *handler;
     void *ctx;
+    struct rpc_listener *listener;  // NULL = the server's own port
 };
 
 // --- The server ---
@@ -195,6 +198,8 @@ void rpc_reply(struct rpc_call *call, struct slice message);
 // The same from a thread that answers many calls at a time: the answer goes with the next
 // rpc_replies_flush at the latest.
 void rpc_reply_later(struct rpc_call *call, struct slice message);
+// Like rpc_reply_later, but takes the buffer's memory.
+void rpc_reply_take(struct rpc_call *call, struct buf *message);
 void rpc_replies_flush(struct rpc_server *self);
 // Any kind: an error ends the call after what was gathered. Consumes the handler's reference.
 void rpc_fail(struct rpc_call *call, const struct rpc_error *error);
@@ -217,5 +222,10 @@ void rpc_flush(struct rpc_call *call);
 void rpc_flush_later(struct rpc_call *call);
 // Bytes gathered and not yet handed to the transport.
 size_t rpc_gathered(struct rpc_call *call);
+// Instead of rpc_gather: queues a separate message, takes its memory, and calls rpc_flush_later.
+// The handler bounds the queue.
+void rpc_send_take(struct rpc_call *call, struct buf *message);
+// Returns the bytes that are queued, gathered or being written.
+size_t rpc_unsent(struct rpc_call *call);
 // Bidirectional: asks for the next message. One at a time.
 void rpc_read(struct rpc_call *call);

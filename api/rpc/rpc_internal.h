@@ -8,8 +8,10 @@
 #pragma once
 
 #include "api/rpc/admission.h"
+#include "api/rpc/bridge.h"
 #include "api/rpc/cluster.h"
 #include "api/rpc/gate.h"
+#include "api/rpc/listener.h"
 #include "api/rpc/nested.h"
 
 #include <grpc/grpc.h>
@@ -99,7 +101,9 @@ struct rpc_call {
     struct rpc_error recall_error;
     struct rpc_tag tags[RPC_OP_COUNT];
     struct rpc_poller *poller;
-    struct rpc_nesting nesting;  // zero unless the call is nested
+    struct rpc_nesting nesting;       // zero unless the call is nested
+    const struct rpc_bridge *bridge;  // NULL unless it is bridged
+    atomic_bool wants_message;        // see rpc_bridge_wants_message
     grpc_call *call;
     gpr_timespec deadline;
     grpc_metadata_array metadata;
@@ -121,6 +125,8 @@ struct rpc_call {
     // Streams: what goes out. guarded by mu, except write_buffer: it is of the write in flight.
     pthread_mutex_t mu;
     struct buf gathered;
+    struct rpc_queued *queue;
+    size_t queued_size;
     bool metadata_sent;
     bool writing;
     bool flush_queued;  // it is among its poller's replies, which hold a reference
@@ -129,7 +135,7 @@ struct rpc_call {
     bool finish_started;
     uint64_t writing_since_ns;
     grpc_byte_buffer *write_buffer;
-    uint64_t unsent_size;  // charged for `gathered` and write_buffer
+    uint64_t unsent_size;  // charged for `gathered`, `queue` and write_buffer
     enum status finish_status;
     struct bytes *finish_detail;   // encoded ErrorDetail, NULL = none
     struct bytes *finish_message;  // text, NULL = none
@@ -197,17 +203,25 @@ struct rpc_cluster {
     char region[RPC_REGION_SIZE];  // set before the server starts
 };
 
+enum { RPC_LISTENERS_MAX = 2 };
+
+struct rpc_listener {
+    struct rpc_server *server;
+    struct rpc_listener_config config;  // address is not kept
+    _Atomic uint64_t tls_number;        // of the set that the core has
+    grpc_server *core;
+    uint16_t port;
+};
+
 struct rpc_server {
-    struct rpc_config config;     // address is not kept
-    _Atomic uint64_t tls_number;  // of the set that the core has
-    char address[256];
-    grpc_server *server;
+    struct rpc_config config;                          // address is not kept
+    struct rpc_listener listeners[RPC_LISTENERS_MAX];  // its own comes first
+    uint32_t listener_count;
     void (*burst_end)(void *ctx);  // NULL = no callback
     void *burst_ctx;
-    struct rpc_slot *slots[RPC_METHODS_MAX + 1];
+    struct rpc_slot *slots[RPC_METHODS_MAX + RPC_LISTENERS_MAX];
     uint32_t slot_count;
     struct rpc_poller pollers[RPC_POLLERS_MAX];
-    uint16_t port;
     bool started;
     bool stopped;
     struct bytes *descriptors;
@@ -227,16 +241,27 @@ struct rpc_server {
     pthread_mutex_t mu;        // before call->mu
     pthread_cond_t changed;    // shut_down, in_flight == 0 or posted == 0
     struct rpc_call *streams;  // live ones; guarded by mu
-    bool shut_down;            // guarded by mu
+    uint32_t shut_down;        // listeners; guarded by mu
     struct rpc_tag shutdown_tag;
 };
 
 // core.c: the settings of the transport.
 enum { RPC_ARGS_MAX = 24 };
-size_t rpc__server_args(const struct rpc_config *config, grpc_arg args[RPC_ARGS_MAX]);
+size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_ARGS_MAX]);
 
 // tls.c
-grpc_server_credentials *rpc__server_credentials(struct rpc_server *server);
+grpc_server_credentials *rpc__credentials(struct rpc_listener *listener);
+
+// listener.c
+struct rpc_slot *rpc__listener_method(const struct rpc_listener *self, const char *path);
+
+// queue.c: all but the first need the call's mutex, and leave the charge to the caller.
+void rpc__enqueue(struct rpc_call *call, struct buf *message);
+bool rpc__dequeue(struct rpc_call *call, struct buf *out_message);
+void rpc__drop_queue(struct rpc_call *call);
+
+// bridge.c
+void rpc__bridge_destroy(struct rpc_call *call);
 
 // pool.c: calls and their memory.
 struct rpc_slot *rpc__slot_create(struct rpc_server *server, const struct rpc_method *method,
@@ -253,9 +278,7 @@ void rpc__arena_init(struct rpc_arena *self);
 void rpc__arena_reset(struct rpc_arena *self);
 void rpc__arena_deinit(struct rpc_arena *self);
 
-// accept.c: which ports are clients', and how many of their connections were closed at once.
-void rpc__accept_bound(uint16_t port);
-void rpc__accept_unbound(uint16_t port);
+// accept.c: how many client connections were closed at once.
 uint64_t rpc__accept_refused(void);
 
 // admission.c
@@ -335,7 +358,7 @@ void rpc__health_init(struct rpc_server *server);
 void rpc__health_deinit(struct rpc_server *server);
 // Knows the service of a method path.
 void rpc__health_add(struct rpc_server *server, const char *path);
-void rpc__health_register(struct rpc_server *server);
+void rpc__health_register(struct rpc_listener *listener);
 // Sends NOT_SERVING to all watchers.
 void rpc__health_stop(struct rpc_server *server);
 void rpc__reflection_register(struct rpc_server *server);

@@ -11,7 +11,6 @@
 #include "dataplane/base/system_time.h"
 #include "dataplane/loop/clock.h"
 
-#include <grpc/grpc_security.h>
 #include <grpc/slice.h>
 
 #include <stdio.h>
@@ -157,7 +156,11 @@ static void rpc_unknown_start(void *ctx, struct rpc_call *call, struct slice req
     int shown = (int)(GRPC_SLICE_LENGTH(path) < 100 ? GRPC_SLICE_LENGTH(path) : 100);
     (void)snprintf(text, sizeof(text), "no such method: %.*s", shown,
                    (const char *)GRPC_SLICE_START_PTR(path));
-    struct rpc_error error = {.status = STATUS_NOT_SUPPORTED, .message = slice_from_string(text)};
+    const struct rpc_listener_config *config = &call->slot->method.listener->config;
+    const struct slice name = slice_make(GRPC_SLICE_START_PTR(path), GRPC_SLICE_LENGTH(path));
+    const char *advice = config->explain != NULL ? config->explain(name) : NULL;
+    struct rpc_error error = {.status = STATUS_NOT_SUPPORTED,
+                              .message = slice_from_string(advice != NULL ? advice : text)};
     rpc_fail(call, &error);
 }
 
@@ -183,28 +186,16 @@ static void rpc_init_waiting(struct rpc_server *self) {
     ASSERT(error == 0);
 }
 
-static enum status rpc_bind(struct rpc_server *self, struct err *err) {
-    grpc_arg args[RPC_ARGS_MAX];
-    grpc_channel_args channel_args = {rpc__server_args(&self->config, args), args};
-    self->server = grpc_server_create(&channel_args, NULL);
-    ASSERT(self->server != NULL);
+static enum status rpc_bind(struct rpc_server *self, const char *address, struct err *err) {
     for (uint32_t i = 0; i < self->config.poller_count; i++) {
-        struct rpc_poller *poller = &self->pollers[i];
-        rpc__poller_init(poller, self, i);
-        grpc_server_register_completion_queue(self->server, poller->cq, NULL);
+        rpc__poller_init(&self->pollers[i], self, i);
     }
-    grpc_server_credentials *credentials = rpc__server_credentials(self);
-    if (credentials == NULL) {
-        return err_set(err, STATUS_INVALID_ARGUMENT, "the TLS key or certificates are not usable");
-    }
-    int port = grpc_server_add_http2_port(self->server, self->address, credentials);
-    grpc_server_credentials_release(credentials);
-    if (port <= 0) {
-        return err_set(err, STATUS_UNAVAILABLE, "cannot listen on %s for clients", self->address);
-    }
-    self->port = (uint16_t)port;
-    rpc__accept_bound(self->port);
-    return STATUS_OK;
+    const struct rpc_listener_config config = {.address = address,
+                                               .tls = self->config.tls,
+                                               .gate = self->config.gate,
+                                               .message_size_max = RPC_MESSAGE_SIZE_MAX};
+    struct rpc_listener *listener = NULL;
+    return rpc_listener_create(self, &config, &listener, err);
 }
 
 enum status rpc_create(const struct rpc_config *config, struct rpc_server **out_server,
@@ -215,7 +206,6 @@ enum status rpc_create(const struct rpc_config *config, struct rpc_server **out_
     struct rpc_server *self = mem_alloc(sizeof(*self));
     self->config = *config;
     rpc_defaults(&self->config);
-    (void)snprintf(self->address, sizeof(self->address), "%s", config->address);
     self->descriptors = bytes_copy(config->descriptors);
     rpc_init_waiting(self);
     self->admission = rpc__admission_create();
@@ -225,12 +215,11 @@ enum status rpc_create(const struct rpc_config *config, struct rpc_server **out_
     rpc_pool_set_capacity(self, RPC_POOL_UPLOADS, 2 * self->config.bytes_max);
     rpc_pool_set_capacity(self, RPC_POOL_REPLIES, self->config.reply_bytes_max);
     rpc__health_init(self);
-    enum status st = rpc_bind(self, err);
+    enum status st = rpc_bind(self, config->address, err);
     if (st != STATUS_OK) {
         rpc_destroy(self);
         return st;
     }
-    rpc__health_register(self);
     if (config->descriptors.size > 0) { rpc__reflection_register(self); }
     *out_server = self;
     return STATUS_OK;
@@ -248,11 +237,11 @@ void rpc__register_in(struct rpc_server *self, const struct rpc_method *method,
     ASSERT(!method->may_be_recalled || method->handler->drain != NULL);
     ASSERT((method->kind == RPC_BIDI_STREAM) == (method->handler->message != NULL));
     struct rpc_slot *slot = rpc__slot_create(self, method, pool);
-    slot->handle =
-        grpc_server_register_method(self->server, method->path, NULL, GRPC_SRM_PAYLOAD_NONE, 0);
+    slot->handle = grpc_server_register_method(slot->method.listener->core, method->path, NULL,
+                                               GRPC_SRM_PAYLOAD_NONE, 0);
     ASSERT(slot->handle != NULL);  // NULL: registered twice
     self->slots[self->slot_count++] = slot;
-    rpc__health_add(self, method->path);
+    if (slot->method.listener == &self->listeners[0]) { rpc__health_add(self, method->path); }
 }
 
 void rpc_set_burst_end(struct rpc_server *self, void (*burst_end)(void *ctx), void *ctx) {
@@ -261,8 +250,9 @@ void rpc_set_burst_end(struct rpc_server *self, void (*burst_end)(void *ctx), vo
     self->burst_ctx = ctx;
 }
 
-static void rpc_register_unknown(struct rpc_server *self) {
-    struct rpc_method method = {.path = "", .handler = &rpc_unknown_handler, .ctx = self};
+static void rpc_register_unknown(struct rpc_server *self, struct rpc_listener *listener) {
+    struct rpc_method method = {
+        .path = "", .handler = &rpc_unknown_handler, .ctx = self, .listener = listener};
     struct rpc_slot *slot = rpc__slot_create(self, &method, RPC_POOL_CALLS);
     slot->accept_count = RPC_ACCEPT_COUNT_UNKNOWN;
     self->slots[self->slot_count++] = slot;
@@ -270,9 +260,11 @@ static void rpc_register_unknown(struct rpc_server *self) {
 
 void rpc_start(struct rpc_server *self) {
     ASSERT(!self->started);
-    rpc_register_unknown(self);
     self->started = true;
-    grpc_server_start(self->server);
+    for (uint32_t i = 0; i < self->listener_count; i++) {
+        rpc_register_unknown(self, &self->listeners[i]);
+        grpc_server_start(self->listeners[i].core);
+    }
     for (uint32_t s = 0; s < self->slot_count; s++) {
         for (uint32_t i = 0; i < self->slots[s]->accept_count; i++) {
             rpc__post_accept(self->slots[s], &self->pollers[i % self->config.poller_count]);
@@ -288,7 +280,7 @@ void rpc_start(struct rpc_server *self) {
 }
 
 uint16_t rpc_port(const struct rpc_server *self) {
-    return self->port;
+    return self->listeners[0].port;
 }
 
 static void rpc_wait_calls(struct rpc_server *self, uint32_t drain_ms) {
@@ -304,7 +296,8 @@ static void rpc_wait_calls(struct rpc_server *self, uint32_t drain_ms) {
 // With several queues an accepted call may still lie in one when another tells that the server has
 // ended. `posted` is read first: an accept that is no longer posted is in flight.
 static bool rpc_has_ended(const struct rpc_server *self) {
-    return self->shut_down && atomic_load(&self->posted) == 0 && atomic_load(&self->in_flight) == 0;
+    return self->shut_down == self->listener_count && atomic_load(&self->posted) == 0 &&
+           atomic_load(&self->in_flight) == 0;
 }
 
 static void rpc_wait_end(struct rpc_server *self) {
@@ -326,10 +319,15 @@ void rpc_stop(struct rpc_server *self, uint32_t drain_ms) {
     const struct timespec pause = {.tv_sec = refuse_ms / 1000,
                                    .tv_nsec = (long)(refuse_ms % 1000) * 1000000};
     (void)nanosleep(&pause, NULL);
-    grpc_server_shutdown_and_notify(self->server, self->pollers[0].cq, &self->shutdown_tag);
+    for (uint32_t i = 0; i < self->listener_count; i++) {
+        grpc_server_shutdown_and_notify(self->listeners[i].core, self->pollers[0].cq,
+                                        &self->shutdown_tag);
+    }
     rpc_wait_calls(self, drain_ms - refuse_ms);
     // Also closes connections that are idle, which would otherwise wait for a ping of theirs.
-    grpc_server_cancel_all_calls(self->server);
+    for (uint32_t i = 0; i < self->listener_count; i++) {
+        grpc_server_cancel_all_calls(self->listeners[i].core);
+    }
     rpc_wait_end(self);
     for (uint32_t i = 0; i < self->config.poller_count; i++) {
         rpc__poller_shutdown(&self->pollers[i]);
@@ -342,19 +340,24 @@ void rpc_stop(struct rpc_server *self, uint32_t drain_ms) {
 
 // The core wants its queues drained and its server shut down even when it never started.
 static void rpc_discard_core(struct rpc_server *self) {
-    if (self->server == NULL) { return; }
     if (!self->started) {
-        grpc_server_shutdown_and_notify(self->server, self->pollers[0].cq, &self->shutdown_tag);
-        grpc_server_cancel_all_calls(self->server);
-        (void)grpc_completion_queue_next(self->pollers[0].cq, gpr_inf_future(GPR_CLOCK_MONOTONIC),
-                                         NULL);
+        for (uint32_t i = 0; i < self->listener_count; i++) {
+            grpc_server *core = self->listeners[i].core;
+            grpc_server_shutdown_and_notify(core, self->pollers[0].cq, &self->shutdown_tag);
+            grpc_server_cancel_all_calls(core);
+            (void)grpc_completion_queue_next(self->pollers[0].cq,
+                                             gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
+        }
         for (uint32_t i = 0; i < self->config.poller_count; i++) {
             grpc_completion_queue_shutdown(self->pollers[i].cq);
             (void)grpc_completion_queue_next(self->pollers[i].cq,
                                              gpr_inf_future(GPR_CLOCK_MONOTONIC), NULL);
         }
     }
-    grpc_server_destroy(self->server);
+    for (uint32_t i = 0; i < self->listener_count; i++) {
+        grpc_server_destroy(self->listeners[i].core);
+        if (self->listeners[i].port != 0) { rpc_unmark_client_port(self->listeners[i].port); }
+    }
     for (uint32_t i = 0; i < self->config.poller_count; i++) {
         rpc__poller_deinit(&self->pollers[i]);
     }
@@ -364,7 +367,6 @@ void rpc_destroy(struct rpc_server *self) {
     if (self == NULL) { return; }
     ASSERT(!self->started || self->stopped);
     rpc_discard_core(self);
-    if (self->port != 0) { rpc__accept_unbound(self->port); }
     for (uint32_t i = 0; i < self->slot_count; i++) {
         rpc__slot_destroy(self->slots[i]);
     }

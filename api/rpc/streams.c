@@ -110,7 +110,8 @@ static void rpc_recall_if_due(struct rpc_call *call) {
         !MUTANT(NESTED_CALL_NEVER_EXPIRES)) {
         rpc__stream_recall(call, &(struct rpc_error){.status = STATUS_DEADLINE_EXCEEDED});
     } else if ((gate != NULL && !gate->keeps(gate->ctx, call, &reason)) ||
-               (age_ns != 0 && call->server->recalled_ns > call->accepted_ns + age_ns)) {
+               (age_ns != 0 && !call->slot->method.ignores_age &&
+                call->server->recalled_ns > call->accepted_ns + age_ns)) {
         rpc__stream_recall(call, &reason);
     }
 }

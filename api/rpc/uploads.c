@@ -214,8 +214,8 @@ static bool refuses_backlog(struct rpc_call *call) {
 // The status is the one that gRPC would send after buffering up to 4 GiB.
 static void refuse_oversized(struct rpc_call *call) {
     char text[80];
-    (void)snprintf(text, sizeof(text), "Received message larger than max (%u vs. %d)",
-                   call->upload.size, RPC_MESSAGE_SIZE_MAX);
+    (void)snprintf(text, sizeof(text), "Received message larger than max (%u vs. %u)",
+                   call->upload.size, call->slot->method.listener->config.message_size_max);
     (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_RESOURCE_EXHAUSTED, text, NULL);
 }
 
@@ -227,7 +227,7 @@ void rpc__on_upload(struct rpc_call *call) {
                                            (const char *)error.message.data, NULL);
     }
     if (!advance(call, RPC_UPLOAD_STARTED, RPC_UPLOAD_DECIDED)) { return; }
-    if (call->upload.size > RPC_MESSAGE_SIZE_MAX) {
+    if (call->upload.size > call->slot->method.listener->config.message_size_max) {
         refuse_oversized(call);
     } else if (rpc_pool_take(call, RPC_POOL_UPLOADS, call->upload.size)) {
         call->upload.reserved = call->upload.size;

@@ -14,15 +14,26 @@ struct tls_keeper {
     _Atomic uint64_t number;
 };
 
+static struct tls_keeper *create(const char *dir, struct tls_set *set) {
+    struct tls_keeper *self = mem_alloc(sizeof(*self));
+    *self = (struct tls_keeper){mem_strdup(dir), set->name, PTHREAD_MUTEX_INITIALIZER, set, 1};
+    return self;
+}
+
 enum status tls_keeper_create(const char *dir, int64_t now_s, struct tls_keeper **out,
                               struct err *err) {
     struct tls_set *set = NULL;
     const enum status st = tls_set_load(dir, TLS_NODE, now_s, &set, err);
-    if (st != STATUS_OK) { return st; }
-    struct tls_keeper *self = mem_alloc(sizeof(*self));
-    *self = (struct tls_keeper){mem_strdup(dir), set->name, PTHREAD_MUTEX_INITIALIZER, set, 1};
-    *out = self;
-    return STATUS_OK;
+    if (st == STATUS_OK) { *out = create(dir, set); }
+    return st;
+}
+
+enum status tls_keeper_create_unnamed(const char *dir, int64_t now_s, struct tls_keeper **out,
+                                      struct err *err) {
+    struct tls_set *set = NULL;
+    const enum status st = tls_set_load_unnamed(dir, now_s, &set, err);
+    if (st == STATUS_OK) { *out = create(dir, set); }
+    return st;
 }
 
 void tls_keeper_destroy(struct tls_keeper *self) {
@@ -35,7 +46,8 @@ void tls_keeper_destroy(struct tls_keeper *self) {
 
 static enum status load(struct tls_keeper *self, const char *dir, int64_t now_s, struct err *err) {
     struct tls_set *set = NULL;
-    enum status st = tls_set_load(dir, TLS_NODE, now_s, &set, err);
+    enum status st = self->name.kind == TLS_NONE ? tls_set_load_unnamed(dir, now_s, &set, err)
+                                                 : tls_set_load(dir, TLS_NODE, now_s, &set, err);
     if (st != STATUS_OK) { return st; }
     struct tls_set *former = self->set;
     if (!tls_name_equal(&set->name, &self->name)) {

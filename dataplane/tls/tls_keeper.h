@@ -12,6 +12,9 @@ struct tls_keeper;
 
 NODISCARD enum status tls_keeper_create(const char *dir, int64_t now_s, struct tls_keeper **out,
                                         struct err *err);
+// The same for the sets of tls_set_load_unnamed.
+NODISCARD enum status tls_keeper_create_unnamed(const char *dir, int64_t now_s,
+                                                struct tls_keeper **out, struct err *err);
 // NULL is allowed.
 void tls_keeper_destroy(struct tls_keeper *self);
 // Reads the folder again. The set stays when the files are the same, or on an error.

@@ -25,6 +25,7 @@ struct loading {
     enum tls_kind kind;
     int64_t now_s;
     bool inspects;
+    bool is_unnamed;
     const struct tls_files *files;  // NULL = ca.crt alone
     enum tls_fault fault;           // if it fails
 };
@@ -243,6 +244,17 @@ static enum status verify(struct tls_set *self, struct loading *loading, int pur
     return st;
 }
 
+const char *tls_set_verify_client(const struct tls_set *self, STACK_OF(X509) * chain) {
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    (void)X509_STORE_CTX_init(check, self->cas, sk_X509_value(chain, 0), chain);
+    (void)X509_STORE_CTX_set_purpose(check, X509_PURPOSE_SSL_CLIENT);
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), tls__security_level());
+    const bool is_valid = X509_verify_cert(check) == 1;
+    const int code = X509_STORE_CTX_get_error(check);
+    X509_STORE_CTX_free(check);
+    return is_valid ? NULL : X509_verify_cert_error_string(code);
+}
+
 static bool must_be_node(const struct tls_set *self, const struct loading *loading) {
     if (loading->files != &tls_files[TLS_NONE]) { return loading->files == &tls_files[TLS_NODE]; }
     return loading->kind == TLS_NODE || self->name.kind == TLS_NODE;
@@ -285,8 +297,10 @@ static enum status load_own(struct tls_set *self, int dir, struct loading *loadi
         st = parse_certificates(self->certificate_pem, name, &self->chain, err);
     }
     if (st == STATUS_OK) { st = load_key(self, dir, loading, err); }
-    if (st == STATUS_OK) { st = check_name(self, loading, err); }
-    if (st == STATUS_OK) { st = verify(self, loading, X509_PURPOSE_SSL_CLIENT, err); }
+    if (st == STATUS_OK && !loading->is_unnamed) { st = check_name(self, loading, err); }
+    if (st == STATUS_OK && !loading->is_unnamed) {
+        st = verify(self, loading, X509_PURPOSE_SSL_CLIENT, err);
+    }
     if (st == STATUS_OK && must_be_node(self, loading)) {
         st = verify(self, loading, X509_PURPOSE_SSL_SERVER, err);
     }
@@ -340,6 +354,11 @@ static enum status load_folder(const char *dir, struct loading *loading, struct 
 enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s, struct tls_set **out,
                          struct err *err) {
     return load_folder(dir, &(struct loading){.kind = kind, .now_s = now_s}, out, err);
+}
+
+enum status tls_set_load_unnamed(const char *dir, int64_t now_s, struct tls_set **out,
+                                 struct err *err) {
+    return load_folder(dir, &(struct loading){TLS_NODE, now_s, .is_unnamed = true}, out, err);
 }
 
 enum tls_fault tls_set_inspect(const char *dir, enum tls_kind kind, int64_t now_s,

@@ -46,9 +46,15 @@ struct tls_set {
 // now_s is the Unix time at which the certificate has to be valid.
 NODISCARD enum status tls_set_load(const char *dir, enum tls_kind kind, int64_t now_s,
                                    struct tls_set **out, struct err *err);
+// Like tls_set_load for a node, but accepts any server certificate. The set has no name.
+NODISCARD enum status tls_set_load_unnamed(const char *dir, int64_t now_s, struct tls_set **out,
+                                           struct err *err);
 struct tls_set *tls_set_ref(struct tls_set *self);
 // NULL is allowed.
 void tls_set_unref(struct tls_set *self);
+
+// Verifies a client's chain as a handshake would. Returns NULL, or a static text of the cause.
+const char *tls_set_verify_client(const struct tls_set *self, struct stack_st_X509 *chain);
 
 enum tls_fault {
     TLS_FAULT_NONE,

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// listener.h - a second port of a server, for another API.
+// Invariants: it has its own methods, certificates and gate. It shares the server's pollers and
+//             pools, and starts and stops with it.
+// Ownership:  the server owns its listeners, and borrows what their configurations point to.
+// Thread:     the server's owner, before rpc_start. Hooks run on any thread.
+// See:        api/rpc/README.md "Other APIs"
+#pragma once
+
+#include "api/rpc/rpc.h"
+
+struct rpc_listener_config {
+    const char *address;     // NULL = only bridged calls
+    struct tls_keeper *tls;  // NULL = plaintext; otherwise the server must have TLS too
+    bool uses_common_names;  // as the user of a certificate that has no Lightcone URI
+    const struct rpc_gate *gate;
+    uint32_t message_size_max;
+    const char *meter_prefix;  // of method names in metrics and the audit log
+    // Translates each error for the API's clients, which get no ErrorDetail.
+    void (*translate)(struct rpc_call *call, struct rpc_error *error);
+    // Returns the UNIMPLEMENTED message for an unregistered method, or NULL for the default.
+    const char *(*explain)(struct slice path);
+};
+
+// Binds the address, with the errors of rpc_create.
+NODISCARD enum status rpc_listener_create(struct rpc_server *server,
+                                          const struct rpc_listener_config *config,
+                                          struct rpc_listener **out, struct err *err);
+uint16_t rpc_listener_port(const struct rpc_listener *self);
+
+// While a port is marked, its connections cannot take the last quarter of the file descriptors.
+// Listeners mark their own.
+void rpc_mark_client_port(uint16_t port);
+void rpc_unmark_client_port(uint16_t port);
