@@ -17,6 +17,7 @@ lightcone_cc_library(
         "//api/admin",
         "//api/data",
         "//api/diagnostics",
+        "//api/etcd",
         "//api/homes:home_lookup",
         "//api/http",
         "//api/node",

@@ -48,7 +48,7 @@ static enum tls_urgency log_urgency(int64_t end_s, int64_t lifetime_s) {
                           lifetime_s <= SHORT_LIVED_S_MAX ? lifetime_s : INT64_MAX);
 }
 
-static void report(struct certificates *self) {
+static void report(struct certificate_dir *self) {
     uint64_t number = 0;
     struct tls_set *set = tls_keeper_get(self->keeper, &number);
     const bool is_new = number != self->reported_number;
@@ -56,10 +56,11 @@ static void report(struct certificates *self) {
     if (is_new) {
         char uri[TLS_URI_SIZE];
         char text[TLS_TIME_SIZE];
-        set_expiry("node", set->expires_s, set->lifetime_s);
-        set_expiry("ca", set->ca_expires_s, set->ca_lifetime_s);
+        set_expiry(self->label, set->expires_s, set->lifetime_s);
+        set_expiry(self->ca_label, set->ca_expires_s, set->ca_lifetime_s);
         LOG_INFO("tls.loaded", LOG_U64("set", number),
-                 LOG_STR("name", tls_name_format(&set->name, uri)),
+                 LOG_STR("name", set->name.kind != TLS_NONE ? tls_name_format(&set->name, uri)
+                                                            : self->setting),
                  LOG_STR("expires", tls_time_format(set->expires_s, text)));
     }
     const enum tls_urgency node = log_urgency(set->expires_s, set->lifetime_s);
@@ -69,46 +70,55 @@ static void report(struct certificates *self) {
     self->ca_urgency = ca;
     if (is_new || is_worse || loop_monotonic_ns() >= self->warning_due_ns) {
         self->warning_due_ns = loop_monotonic_ns() + (uint64_t)(DAY_S * SECOND_NS);
-        warn_of_end("node", set->expires_s, node);
-        warn_of_end("ca", set->ca_expires_s, ca);
+        warn_of_end(self->label, set->expires_s, node);
+        warn_of_end(self->ca_label, set->ca_expires_s, ca);
     }
-    log_if_expired("node", set->expires_s);
-    log_if_expired("ca", set->ca_expires_s);
+    log_if_expired(self->label, set->expires_s);
+    log_if_expired(self->ca_label, set->ca_expires_s);
     tls_set_unref(set);
 }
 
-enum status certificates_open(struct certificates *self, const char *dir, bool plain_peers,
-                              struct err *err) {
-    *self = (struct certificates){.plain_peers = plain_peers};
+static enum status open_dir(struct certificate_dir *self, const char *dir, bool is_named,
+                            struct err *err) {
     if (dir[0] == '\0') { return STATUS_OK; }
-    const enum status st = tls_keeper_create(dir, now_s(), &self->keeper, err);
+    const enum status st = is_named ? tls_keeper_create(dir, now_s(), &self->keeper, err)
+                                    : tls_keeper_create_unnamed(dir, now_s(), &self->keeper, err);
     if (st != STATUS_OK) {
-        err_wrap(err, "tls.dir");
+        err_wrap(err, "%s", self->setting);
         return st;
     }
     report(self);
     return STATUS_OK;
 }
 
-void certificates_close(struct certificates *self) {
-    tls_keeper_destroy(self->keeper);
-    self->keeper = NULL;
+enum status certificates_open(struct certificates *self, const struct node_config *config,
+                              struct err *err) {
+    *self = (struct certificates){.node = {"tls.dir", "node", .ca_label = "ca"},
+                                  .etcd = {"etcd.tls_dir", "etcd", .ca_label = "etcd_ca"},
+                                  .plain_peers = config->tls_plain_peers};
+    const enum status st = open_dir(&self->node, config->tls_dir, true, err);
+    return st == STATUS_OK ? open_dir(&self->etcd, config->etcd_tls_dir, false, err) : st;
 }
 
-bool certificates_set_dir(struct certificates *self, const char *dir) {
+void certificates_close(struct certificates *self) {
+    tls_keeper_destroy(self->node.keeper);
+    tls_keeper_destroy(self->etcd.keeper);
+    *self = (struct certificates){0};
+}
+
+bool certificates_set_dir(struct certificate_dir *self, const char *dir) {
     if (self->keeper == NULL || dir[0] == '\0') { return false; }
     struct err err = {0};
     if (tls_keeper_set_dir(self->keeper, dir, now_s(), &err) != STATUS_OK) {
         LOG_WARN("tls.reload.refused", LOG_STR("reason", err.message),
-                 LOG_STR("setting", "tls.dir"));
+                 LOG_STR("setting", self->setting));
         return false;
     }
     return true;
 }
 
-void certificates_look(struct certificates *self, bool asked) {
-    if (self->keeper == NULL || (!asked && loop_monotonic_ns() < self->look_due_ns)) { return; }
-    self->look_due_ns = loop_monotonic_ns() + (uint64_t)(LOOK_S * SECOND_NS);
+static void reload(struct certificate_dir *self, bool asked) {
+    if (self->keeper == NULL) { return; }
     struct err err = {0};
     if (tls_keeper_reload(self->keeper, now_s(), &err) != STATUS_OK &&
         (asked || strcmp(err.message, self->refusal.message) != 0)) {
@@ -116,6 +126,15 @@ void certificates_look(struct certificates *self, bool asked) {
     }
     self->refusal = err;
     report(self);
+}
+
+void certificates_look(struct certificates *self, bool asked) {
+    if (self->node.keeper == NULL || (!asked && loop_monotonic_ns() < self->look_due_ns)) {
+        return;
+    }
+    self->look_due_ns = loop_monotonic_ns() + (uint64_t)(LOOK_S * SECOND_NS);
+    reload(&self->node, asked);
+    reload(&self->etcd, asked);
     if (self->plain_peers) {
         LOG_WARN("tls.plain_peers",
                  LOG_STR("why", "any process can join the cluster or impersonate a node"),

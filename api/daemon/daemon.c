@@ -59,6 +59,8 @@ struct daemon {
     struct monitor *monitor;
     struct node *node;
     struct rpc_server *server;
+    bool is_serving;  // the server has started
+    struct etcd_server *etcd;
     struct access *access;
     struct data *data;
     struct admin *admin;
@@ -146,6 +148,7 @@ static void publish_directory(struct daemon *self) {
     renew_directory(self);
     data_set_directory(self->data, directory);
     mem_free(entries);
+    etcd_server_on_catalog(self->etcd);
 }
 
 static void tell_usable(struct daemon *self) {
@@ -231,6 +234,7 @@ static void on_turn(void *ctx) {
     if (self->has_homes) { reorder_homes(self); }
     if (self->data != NULL) { data_turn(self->data); }
     if (self->admin != NULL) { admin_turn(self->admin); }
+    if (self->etcd != NULL) { etcd_server_turn(self->etcd); }
     access_turn(self->access, env_now(node_env(self->node)));
     monitor_turn(self->monitor);
 }
@@ -256,19 +260,27 @@ static bool is_loopback_name(const char *host) {
     return is_loopback;
 }
 
-static enum status check_listen(const struct daemon_options *options, struct err *err) {
+static enum status check_address(const struct daemon_options *options, const char *listen,
+                                 struct err *err) {
     struct transport_address address;
-    enum status st = transport_address_parse(options->rpc_listen, &address);
-    if (st != STATUS_OK) {
-        return err_set(err, st, "\"%s\" is not host:port", options->rpc_listen);
-    }
+    enum status st = transport_address_parse(listen, &address);
+    if (st != STATUS_OK) { return err_set(err, st, "\"%s\" is not host:port", listen); }
     if (options->node.tls != NULL || options->node.insecure || is_loopback_name(address.host)) {
         return STATUS_OK;
     }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "client traffic is neither encrypted nor authenticated: listening on the "
                    "non-loopback address %s needs insecure: true or tls.dir",
-                   options->rpc_listen);
+                   listen);
+}
+
+static enum status check_listen(const struct daemon_options *options, struct err *err) {
+    enum status st = check_address(options, options->rpc_listen, err);
+    for (enum etcd_port port = 0; port < ETCD_PORT_COUNT && st == STATUS_OK; port++) {
+        const char *listen = options->etcd.listen[port];
+        if (listen != NULL) { st = check_address(options, listen, err); }
+    }
+    return st;
 }
 
 static enum status start_server(struct daemon *self, const struct daemon_options *options,
@@ -304,7 +316,10 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     rpc_hello_register(self->server, options->node.region);
     publish_cluster(self);
     rpc_health_set(self->server, MONITOR_READ_SERVICE, false);
-    return STATUS_OK;
+    const struct etcd_server_config etcd = {options->etcd, options->node.tls, self->node,
+                                            self->server, self->access};
+    self->etcd = etcd_server_create(&etcd);
+    return etcd_server_listen(self->etcd, err);
 }
 
 static void tell_rpc_address(struct daemon *self, const struct daemon_options *options) {
@@ -348,13 +363,19 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
         tell_rpc_address(self, options);
         monitor_attach(self->monitor, self->node, self->server, self->data);
         rpc_start(self->server);
+        self->is_serving = true;
         listeners_collect(&self->listeners, LISTENER_RPC);
+        listeners_reassign(&self->listeners, etcd_server_port(self->etcd, ETCD_PORT_GRPC),
+                           LISTENER_ETCD);
+        listeners_reassign(&self->listeners, etcd_server_port(self->etcd, ETCD_PORT_JSON),
+                           LISTENER_ETCD_HTTP);
         st = node_start(self->node, err);
     }
     if (st != STATUS_OK) {
         daemon_stop(self);
         return st;
     }
+    etcd_server_start(self->etcd);
     listeners_log(&self->listeners);
     monitor_log_address(self->monitor);
     rpc_health_set(self->server, "lightcone.v1.Admin", true);
@@ -364,8 +385,13 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
 
 void daemon_stop(struct daemon *self) {
     if (self->monitor != NULL) { monitor_stopping(self->monitor); }
-    if (self->server != NULL) { rpc_stop(self->server, DAEMON_DRAIN_MS); }
+    if (self->is_serving) {
+        etcd_server_drain(self->etcd, DAEMON_DRAIN_MS * 3 / 4);
+        rpc_stop(self->server, DAEMON_DRAIN_MS);
+    }
+    if (self->etcd != NULL) { etcd_server_stop(self->etcd); }
     if (self->node != NULL) { node_stop(self->node); }
+    etcd_server_destroy(self->etcd);
     diagnostics_destroy(self->diagnostics);
     monitor_destroy(self->monitor);
     if (self->admin != NULL) { admin_destroy(self->admin); }

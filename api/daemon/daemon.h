@@ -7,6 +7,7 @@
 // See:        api/daemon/README.md
 #pragma once
 
+#include "api/etcd/etcd_server.h"
 #include "api/node/node.h"
 
 struct daemon;
@@ -22,6 +23,7 @@ struct daemon_options {
     uint64_t commit_size_max;   // 0 = the largest
     uint32_t open_calls_max;    // 0 = the default
     uint32_t poller_count;
+    struct etcd_settings etcd;  // borrowed until daemon_stop
     bool dev;
     bool shares_fairly;
     struct retained_log *retained_log;  // NULL = none; borrowed until daemon_stop

@@ -51,6 +51,16 @@ void listeners_collect(struct listeners *self, enum listener_role role) {
     (void)closedir(files);
 }
 
+void listeners_reassign(struct listeners *self, uint16_t port, enum listener_role role) {
+    for (struct listener *item = self->items; item < self->items + self->count; item++) {
+        struct transport_address address;
+        if (item->role == LISTENER_RPC &&
+            transport_address_parse(item->address, &address) == STATUS_OK && address.port == port) {
+            item->role = role;
+        }
+    }
+}
+
 void listeners_log(const struct listeners *self) {
     for (uint32_t i = 0; i < self->count; i++) {
         const struct listener *item = &self->items[i];
@@ -58,6 +68,10 @@ void listeners_log(const struct listeners *self) {
             LOG_INFO("daemon.peer.listening", LOG_STR("address", item->address));
         } else if (item->role == LISTENER_RPC) {
             LOG_INFO("daemon.rpc.listening", LOG_STR("address", item->address));
+        } else if (item->role == LISTENER_ETCD) {
+            LOG_INFO("daemon.etcd.listening", LOG_STR("address", item->address));
+        } else if (item->role == LISTENER_ETCD_HTTP) {
+            LOG_INFO("daemon.etcd_http.listening", LOG_STR("address", item->address));
         }
     }
 }

@@ -10,7 +10,13 @@
 
 enum { LISTENERS_MAX = 64 };
 
-enum listener_role { LISTENER_OTHER, LISTENER_PEER, LISTENER_RPC };
+enum listener_role {
+    LISTENER_OTHER,
+    LISTENER_PEER,
+    LISTENER_RPC,
+    LISTENER_ETCD,
+    LISTENER_ETCD_HTTP
+};
 
 struct listener {
     int fd;
@@ -25,6 +31,8 @@ struct listeners {
 
 // Assigns `role` to the sockets that have started to listen since the previous call.
 void listeners_collect(struct listeners *self, enum listener_role role);
+// Gives another role to the sockets on this port that were collected as LISTENER_RPC.
+void listeners_reassign(struct listeners *self, uint16_t port, enum listener_role role);
 // Logs the peer and client addresses.
 void listeners_log(const struct listeners *self);
 // Returns an address with that role, preferring IPv4, or NULL.

@@ -121,6 +121,12 @@ static void options_from(const struct node_config *config, struct daemon_options
         .rpc_advertise = or_null(config->advertise_rpc),
         .http_listen = or_null(config->listen_http),
         .audit_file = or_null(config->audit_file),
+        .etcd = {.listen = {or_null(config->listen_etcd), or_null(config->listen_etcd_http)},
+                 .advertise = {or_null(config->advertise_etcd),
+                               or_null(config->advertise_etcd_http)},
+                 .keyspace = config->etcd_keyspace,
+                 .version = config->etcd_version,
+                 .progress_ms = config->etcd_progress_ms},
         .dev = config->dev,
         .shares_fairly = config->admission_fair_sharing,
         .commit_size_max = config->max_commit_bytes,
@@ -166,10 +172,11 @@ static void copy(char *out, size_t size, const char *text) {
 }
 
 // A container's port is usually published on the same port of its host.
-static void advertise_published_port(struct node_config *config) {
-    const char *port = strrchr(config->listen_rpc, ':');
-    if (config->advertise_rpc[0] == '\0' && node_config_is_wildcard(config->listen_rpc)) {
-        (void)snprintf(config->advertise_rpc, sizeof(config->advertise_rpc), "127.0.0.1%s", port);
+static void advertise_published_port(const char *listen,
+                                     char advertise[NODE_CONFIG_ADDRESS_SIZE_MAX]) {
+    if (advertise[0] == '\0' && node_config_is_wildcard(listen)) {
+        (void)snprintf(advertise, NODE_CONFIG_ADDRESS_SIZE_MAX, "127.0.0.1%s",
+                       strrchr(listen, ':'));
     }
 }
 
@@ -193,7 +200,9 @@ static enum status dev_config(const struct arguments *arguments, struct node_con
         const enum status st = node_config_set(*set, config, err);
         if (st != STATUS_OK) { return st; }
     }
-    advertise_published_port(config);
+    advertise_published_port(config->listen_rpc, config->advertise_rpc);
+    advertise_published_port(config->listen_etcd, config->advertise_etcd);
+    advertise_published_port(config->listen_etcd_http, config->advertise_etcd_http);
     *out_temporary = arguments->data == NULL && config->data_dir[0] == '\0';
     if (!*out_temporary) { return node_config_check(config, err); }
     const char *base = getenv("TMPDIR");
@@ -279,9 +288,9 @@ static int run(const struct arguments *arguments, struct node_config *config, bo
     struct daemon *daemon = NULL;
     struct err err = {0};
     struct certificates certificates;
-    enum status st =
-        certificates_open(&certificates, config->tls_dir, config->tls_plain_peers, &err);
-    options.node.tls = certificates.keeper;
+    enum status st = certificates_open(&certificates, config, &err);
+    options.node.tls = certificates.node.keeper;
+    options.etcd.tls = certificates.etcd.keeper;
     if (st == STATUS_OK) { st = daemon_start(&options, &daemon, &err); }
     if (st != STATUS_OK) { goto out; }
     settings_log_memory(&settings);

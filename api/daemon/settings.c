@@ -86,8 +86,11 @@ void settings_reload(const struct settings *self, const struct daemon *daemon,
     struct node_config *config = mem_alloc(sizeof(*config));
     struct err err = {0};
     const bool is_valid = node_config_gather(&self->source, config, &err) == STATUS_OK;
-    if (is_valid && certificates_set_dir(certificates, config->tls_dir)) {
+    if (is_valid && certificates_set_dir(&certificates->node, config->tls_dir)) {
         memcpy(self->effective->tls_dir, config->tls_dir, sizeof(config->tls_dir));
+    }
+    if (is_valid && certificates_set_dir(&certificates->etcd, config->etcd_tls_dir)) {
+        memcpy(self->effective->etcd_tls_dir, config->etcd_tls_dir, sizeof(config->etcd_tls_dir));
     }
     certificates_look(certificates, true);
     if (is_valid) {

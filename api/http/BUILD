@@ -5,7 +5,10 @@ lightcone_cc_library(
     name = "http",
     srcs = ["http.c"],
     hdrs = ["http.h"],
-    visibility = ["//api/daemon:__pkg__"],
+    visibility = [
+        "//api/daemon:__pkg__",
+        "//api/etcd:__pkg__",
+    ],
     deps = [
         ":listen",
         "//dataplane/base",

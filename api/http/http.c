@@ -166,8 +166,8 @@ static void *serve(void *ctx) {
 
 // --- Start and stop
 
-static enum status open_socket(struct http_server *self, int *out_fd, struct err *err) {
-    const char *text = self->config.address;
+enum status http_open(const char *text, int *out_fd, char out_address[TRANSPORT_ADDRESS_SIZE_MAX],
+                      struct err *err) {
     struct transport_address address;
     if (transport_address_parse(text, &address) != STATUS_OK) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "\"%s\" is not host:port", text);
@@ -180,7 +180,7 @@ static enum status open_socket(struct http_server *self, int *out_fd, struct err
     }
     transport_address_set_port(found->ai_addr, address.port);
     *out_fd = http_listen(found->ai_addr, found->ai_addrlen);
-    if (*out_fd >= 0) { transport_address_format(found->ai_addr, self->address); }
+    if (*out_fd >= 0) { transport_address_format(found->ai_addr, out_address); }
     const enum status st = *out_fd >= 0
                                ? STATUS_OK
                                : err_set(err, STATUS_IO, "listen on %s: %s", text, strerror(errno));
@@ -193,7 +193,7 @@ enum status http_start(const struct http_config *config, struct http_server **ou
     struct http_server *self = mem_alloc(sizeof(*self));
     int fd = -1;
     self->config = *config;
-    const enum status st = open_socket(self, &fd, err);
+    const enum status st = http_open(config->address, &fd, self->address, err);
     if (st != STATUS_OK) {
         mem_free(self);
         return st;

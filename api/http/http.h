@@ -9,6 +9,7 @@
 
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/err.h"
+#include "dataplane/transport/transport_address.h"
 
 #include <stdint.h>
 
@@ -37,3 +38,7 @@ NODISCARD enum status http_start(const struct http_config *config, struct http_s
 const char *http_address(const struct http_server *self);
 // Closes all connections and frees the server. NULL is allowed.
 void http_stop(struct http_server *self);
+
+// Opens a listening socket at "host:port", also for other servers, and writes the bound address.
+NODISCARD enum status http_open(const char *text, int *out_fd,
+                                char out_address[TRANSPORT_ADDRESS_SIZE_MAX], struct err *err);

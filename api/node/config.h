@@ -32,8 +32,12 @@ struct node_config {
     char listen_peer[NODE_CONFIG_ADDRESS_SIZE_MAX];
     char listen_rpc[NODE_CONFIG_ADDRESS_SIZE_MAX];
     char listen_http[NODE_CONFIG_ADDRESS_SIZE_MAX];
+    char listen_etcd[NODE_CONFIG_ADDRESS_SIZE_MAX];
+    char listen_etcd_http[NODE_CONFIG_ADDRESS_SIZE_MAX];
     char advertise_peer[NODE_CONFIG_ADDRESS_SIZE_MAX];
     char advertise_rpc[NODE_CONFIG_ADDRESS_SIZE_MAX];
+    char advertise_etcd[NODE_CONFIG_ADDRESS_SIZE_MAX];
+    char advertise_etcd_http[NODE_CONFIG_ADDRESS_SIZE_MAX];
     char join[NODE_CONFIG_JOIN_MAX][NODE_CONFIG_ADDRESS_SIZE_MAX];
     uint32_t join_count;
     char region[NODE_CONFIG_NAME_SIZE_MAX];
@@ -44,6 +48,10 @@ struct node_config {
     char tls_dir[NODE_CONFIG_PATH_SIZE_MAX];
     bool tls_plain_peers;
     char audit_file[NODE_CONFIG_PATH_SIZE_MAX];
+    char etcd_keyspace[NODE_CONFIG_NAME_SIZE_MAX];
+    char etcd_tls_dir[NODE_CONFIG_PATH_SIZE_MAX];
+    char etcd_version[NODE_CONFIG_NAME_SIZE_MAX];
+    uint64_t etcd_progress_ms;
     bool dev;
     uint64_t dev_max_cluster_version;
     uint64_t max_commit_bytes;

@@ -25,6 +25,9 @@ static bool differs(const struct config__setting *setting, const struct node_con
 void node_config_each_pending(const struct node_config *running, const struct node_config *wanted,
                               void (*report)(const char *setting)) {
     if ((running->tls_dir[0] == '\0') != (wanted->tls_dir[0] == '\0')) { report("tls.dir"); }
+    if ((running->etcd_tls_dir[0] == '\0') != (wanted->etcd_tls_dir[0] == '\0')) {
+        report("etcd.tls_dir");
+    }
     for (uint32_t i = 0; i < CONFIG__SETTING_COUNT; i++) {
         const struct config__setting *setting = &CONFIG__SETTINGS[i];
         if (!setting->reloadable && differs(setting, running, wanted)) { report(setting->name); }

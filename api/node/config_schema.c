@@ -42,6 +42,10 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {TEXT(CONFIG__LISTEN, "listen.http", listen_http), .optional = true,
      .help = "Address for metrics and probes, on any interface. If unset, the node uses "
              "127.0.0.1:7399 when that is free."},
+    {TEXT(CONFIG__LISTEN, "listen.etcd", listen_etcd), .optional = true,
+     .help = "Address for etcd's gRPC API, with the same rules as `listen.peer`."},
+    {TEXT(CONFIG__LISTEN, "listen.etcd_http", listen_etcd_http), .optional = true,
+     .help = "The same for etcd's JSON API and probes. It needs its own port."},
     {TEXT(CONFIG__ADDRESS, "advertise.peer", advertise_peer), .optional = true,
      .help = "Address that other nodes connect to. Defaults to `listen.peer`, and is required if"
              " that is a wildcard. The node logs `node.address.doubtful` at startup if it looks "
@@ -49,6 +53,10 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {TEXT(CONFIG__ADDRESS, "advertise.rpc", advertise_rpc), .optional = true,
      .help = "Address that clients connect to. Defaults to `listen.rpc`, and is required if that"
              " is a wildcard."},
+    {TEXT(CONFIG__ADDRESS, "advertise.etcd", advertise_etcd), .optional = true,
+     .help = "Like `advertise.rpc`, for `listen.etcd`."},
+    {TEXT(CONFIG__ADDRESS, "advertise.etcd_http", advertise_etcd_http), .optional = true,
+     .help = "Like `advertise.rpc`, for `listen.etcd_http`."},
     {SETTING(CONFIG__JOIN, "join", join, 0, NODE_CONFIG_ADDRESS_SIZE_MAX),
      .help = "Up to 16 peer addresses of seed nodes, used to join the cluster and to rediscover "
              "unreachable peers. A host name stands for all its addresses. The list may include "
@@ -70,6 +78,15 @@ const struct config__setting CONFIG__SETTINGS[] = {
              "Requires `tls.dir`."},
     {TEXT(CONFIG__PATH, "audit.file", audit_file), .optional = true,
      .help = "File for the audit log. If unset, audit events go to the main log."},
+    {TEXT(CONFIG__NAME, "etcd.keyspace", etcd_keyspace),
+     .help = "The `--etcd` keyspace that the etcd ports serve."},
+    {TEXT(CONFIG__PATH, "etcd.tls_dir", etcd_tls_dir), .optional = true, .reloadable = true,
+     .help = "Replaces `tls.dir` on the etcd ports, where a client certificate's common name then "
+             "names its user. Requires `tls.dir`. Adding or removing it requires a restart."},
+    {TEXT(CONFIG__NAME, "etcd.version", etcd_version),
+     .help = "The etcd version reported to clients."},
+    {NUMBER("etcd.progress_ms", etcd_progress_ms, 100, 3600000),
+     .help = "Interval of progress notifications on idle etcd watches."},
     {SETTING(CONFIG__FLAG, "dev", dev, 0, 1),
      .help = "Enables fault injection for development: partitions and clock shifts."},
     {NUMBER("dev_max_cluster_version", dev_max_cluster_version, 0, CLUSTER_VERSION_MAX),
@@ -152,6 +169,9 @@ static_assert(sizeof(CONFIG__SETTINGS) <= NODE_CONFIG_SETTINGS_MAX * sizeof(CONF
 void node_config_defaults(struct node_config *self) {
     *self = (struct node_config){.listen_peer = "127.0.0.1:7400",
                                  .listen_rpc = "127.0.0.1:7401",
+                                 .etcd_keyspace = "etcd",
+                                 .etcd_version = "3.5.24",
+                                 .etcd_progress_ms = 5000,
                                  .max_commit_bytes = 16 * MIB,
                                  .max_inflight_calls = 16384,
                                  .max_inflight_bytes = 64 * MIB,
@@ -535,6 +555,43 @@ static enum status config_check_admission(const struct node_config *self, struct
                    (unsigned long long)self->admission_stop_percent);
 }
 
+static bool config_is_version(const char *text) {
+    for (int part = 0; part < 3; part++) {
+        const size_t digits = strspn(text, "0123456789");
+        if (digits == 0 || text[digits] != (part < 2 ? '.' : '\0')) { return false; }
+        text += digits + 1;
+    }
+    return true;
+}
+
+static enum status config_check_optional_port(const char *name, const char *listen,
+                                              const char *advertise, struct err *err) {
+    if (listen[0] == '\0' && advertise[0] != '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "advertise.%s: requires listen.%s", name,
+                       name);
+    }
+    return config_check_advertise(name, listen, advertise, err);
+}
+
+static enum status config_check_etcd(const struct node_config *self, struct err *err) {
+    if (self->etcd_tls_dir[0] != '\0' && self->tls_dir[0] == '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "etcd.tls_dir: requires tls.dir, or the other ports would be unprotected");
+    }
+    if (self->etcd_keyspace[0] == '\0') {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "etcd.keyspace: a value is required");
+    }
+    if (!config_is_version(self->etcd_version)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "etcd.version: expected three numbers, such as 3.5.24");
+    }
+    const enum status st =
+        config_check_optional_port("etcd", self->listen_etcd, self->advertise_etcd, err);
+    if (st != STATUS_OK) { return st; }
+    return config_check_optional_port("etcd_http", self->listen_etcd_http,
+                                      self->advertise_etcd_http, err);
+}
+
 enum status node_config_check(const struct node_config *self, struct err *err) {
     for (uint32_t i = 0; i < CONFIG__SETTING_COUNT; i++) {
         enum status st = config_check_setting(&CONFIG__SETTINGS[i], self, err);
@@ -556,6 +613,8 @@ enum status node_config_check(const struct node_config *self, struct err *err) {
     enum status st = config_check_disk(self, err);
     if (st != STATUS_OK) { return st; }
     st = config_check_admission(self, err);
+    if (st != STATUS_OK) { return st; }
+    st = config_check_etcd(self, err);
     if (st != STATUS_OK) { return st; }
     st = config_check_advertise("peer", self->listen_peer, self->advertise_peer, err);
     if (st != STATUS_OK) { return st; }

@@ -16,6 +16,8 @@ X(GAUGE, rpc_in_flight_requests, "Calls, streams and Batch requests in progress.
 X(COUNTER, rpc_refused_total, "Calls and connections rejected on arrival.", "reason")              \
 X(GAUGE, rpc_pool_used_percent, "Use of a pool that clients share; can exceed 100.", "pool")       \
 X(COUNTER, rpc_pool_refused_total, "Requests rejected because a pool was full.", "pool")           \
+X(GAUGE, json_connections, "Open connections to `listen.etcd_http`.", NULL)                        \
+X(COUNTER, json_responses_total, "Responses on `listen.etcd_http`, by HTTP status.", "status")     \
 X(COUNTER, gateway_attempts_total, "Attempts to route a request to a shard.", "result")            \
 X(COUNTER, gateway_unknown_outcomes_total, "Commits that returned UNKNOWN_OUTCOME.", NULL)         \
 X(HISTOGRAM, gateway_share_wait_duration_seconds, "Waits of commits for their fair share.", NULL)  \

@@ -13,6 +13,7 @@ package(default_visibility = ["//visibility:public"])
     "curl": ["-lcurl"],
     "edit": ["-ledit"],
     "expat": ["-lexpat"],
+    "gnutls": ["-lgnutls"],
     "grpc": [
         "-lgrpc",
         "-lgpr",
