@@ -98,13 +98,11 @@ static bool permits(void *ctx, enum etcd_access access, struct slice start, stru
         end.size == 0 ? access_span_of_key(start) : access_span_of_range(start, end);
     struct access_view view;
     struct err err;
-    const struct etcd_job *self = rpc_call_state(ctx);
-    const enum access_use use = access == ETCD_WRITE ? ACCESS_WRITE : ACCESS_READ;
-    // Revoking a lease asks for a range only to skip checking each key. That is no denial to audit.
-    const bool is_shortcut = self->method->call == etcd_lease_revoke && !span.is_key;
+    const enum access_use use = access == ETCD_READ ? ACCESS_READ : ACCESS_WRITE;
     access_view_open(&view, ctx);
-    const bool is_granted = is_shortcut ? access_view_covers(&view, &span, use)
-                                        : access_need(&view, &span, use, &err) == STATUS_OK;
+    const bool is_granted = access == ETCD_WRITE_OPTIONAL
+                                ? access_view_covers(&view, &span, use)
+                                : access_need(&view, &span, use, &err) == STATUS_OK;
     access_view_close(&view);
     return is_granted || MUTANT(ETCD_GRANTS_UNCHECKED);
 }

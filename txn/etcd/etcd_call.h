@@ -19,7 +19,11 @@ struct etcd_error {
     const char *text;
 };
 
-enum etcd_access { ETCD_READ, ETCD_WRITE };
+enum etcd_access {
+    ETCD_READ,
+    ETCD_WRITE,
+    ETCD_WRITE_OPTIONAL,  // the call goes on without it, so a denial is not audited
+};
 
 struct etcd_caller {
     uint32_t keyspace;
