@@ -22,6 +22,7 @@
 #include "api/data/scan_cursor.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/shard/shard_mode.h"
 #include "txn/gateway/gateway_partial.h"
 
 #include <protobuf-c/protobuf-c.h>
@@ -483,7 +484,9 @@ static void data_scan_start(void *ctx, struct rpc_call *call, struct slice reque
         return;
     }
     state->deadline_ns = rpc_call_deadline_ns(call);
-    if (state->request.partial_ms != 0 && state->deadline_ns != UINT64_MAX) {
+    // Leaves time to name the missing ranges, or the first shard of a strict keyspace.
+    if ((state->request.partial_ms != 0 || shard_key_is_strict(state->request.scan.start)) &&
+        state->deadline_ns != UINT64_MAX) {
         state->deadline_ns = data__answer_deadline(loop_monotonic_ns(), state->deadline_ns);
     }
     state->left = state->request.limit;

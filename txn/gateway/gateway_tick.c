@@ -17,6 +17,8 @@
 
 // A request outlives short waits, so that the router still finds a new or distant leader.
 #define REQUEST_NS UINT64_C(5000000000)
+// Even with a long retention period, because that may have been shorter until now.
+#define MARK_AGE_US_MAX UINT64_C(60000000)
 
 enum { REQUESTS_MAX = 64, TXNS_PER_REQUEST = 8, CAUSE_SIZE = 200 };
 
@@ -149,10 +151,12 @@ static void on_response(struct router_call *call, const struct router_result *re
 // delete before garbage collection hides its timestamp from readers.
 static struct hlc_ts oldest_mark(const struct gateway_ticker *ticker) {
     const struct gateway_config *config = &ticker->gateway->config;
-    if (config->retention_us == NULL || MUTANT(MARK_GROWS_OLD)) { return HLC_ZERO; }
-    const uint64_t age_us = config->retention_us(config->ctx, start_of(ticker->keyspace)) / 2;
+    const uint64_t half_us = config->retention_us != NULL
+                                 ? config->retention_us(config->ctx, start_of(ticker->keyspace)) / 2
+                                 : 0;
+    const uint64_t age_us = half_us != 0 ? min_u64(half_us, MARK_AGE_US_MAX) : MARK_AGE_US_MAX;
     const uint64_t now_us = hlc_wall_us(hlc_peek(config->hlc, env_wall_us(config->env)));
-    return age_us != 0 && age_us < now_us ? hlc_from_wall(now_us - age_us) : HLC_ZERO;
+    return age_us < now_us && !MUTANT(MARK_GROWS_OLD) ? hlc_from_wall(now_us - age_us) : HLC_ZERO;
 }
 
 static void send_request(struct gateway_ticker *ticker, uint64_t now_ns) {
