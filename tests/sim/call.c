@@ -5,6 +5,8 @@
 #include "tests/sim/world.h"
 #include "txn/gateway/gateway_share.h"
 
+#include <inttypes.h>
+
 enum { CALL_PAYLOAD_MAX = 1 << 16, CALL_KEY_MAX = 64 };
 
 static void leave(struct sim_call *self) {
@@ -23,10 +25,35 @@ static void finish(struct sim_call *self, const struct router_result *result) {
     self->done(self, result);
 }
 
+static bool is_strict(const struct sim_call *self) {
+    struct slice key = self->call.key;
+    struct command_scan scan;
+    if (!self->world->plan.strict) { return false; }
+    if (command_traits(self->call.kind).subject == COMMAND_OF_RANGE &&
+        command_scan_decode(self->call.payload, &scan) == STATUS_OK) {
+        key = scan.start;
+    }
+    return key.size >= SHARD_KEYSPACE_PREFIX_SIZE &&
+           shard_keyspace_of(key) == self->world->keyspace;
+}
+
+static void check_real_time(const struct sim_call *self, const struct router_result *result) {
+    struct sim_world *world = self->world;
+    const char *violation =
+        real_time_end(&world->scenarios.real_time, &self->call, self->bound, result);
+    world->seen.milestones[SIM_MILESTONE_STRICT] |= self->bound.v != 0;
+    if (violation != NULL) {
+        sim_fail(world, "real time: %s: %" PRIu64 " after %" PRIu64 ", through node %" PRIu32,
+                 violation, result->certificate.timestamp.v, self->bound.v, self->node->id.v);
+    }
+}
+
 // A router that is being destroyed may still end its calls: nobody listens any more.
 static void on_done(struct router_call *call, const struct router_result *result) {
     struct sim_call *self = (struct sim_call *)call;
-    if (self->active && self->started) { finish(self, result); }
+    if (!self->active || !self->started) { return; }
+    if (is_strict(self)) { check_real_time(self, result); }
+    finish(self, result);
 }
 
 // Names the smallest and the largest key of a call that was made for one of the first shards.
@@ -66,6 +93,9 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     if (may_span && self->key_high.size == 0) { span_keys(&self->call); }
     self->call.deadline_ns = sim_node_mono_ns(node) + self->budget_ns;
     self->call.done = on_done;
+    if (is_strict(self)) {
+        self->bound = real_time_begin(&world->scenarios.real_time, &self->call);
+    }
     gateway_share_start(node_core_gateway(node->core), &self->call);
     sim_node_touch(node);
 }

@@ -22,6 +22,7 @@ struct sim_call {
     bool started;  // the gateway has it
     uint64_t budget_ns;
     uint32_t partial_ms;
+    struct hlc_ts bound;  // from real_time_begin
     struct buf payload;
     struct buf key;
     struct buf key_high;  // empty = key

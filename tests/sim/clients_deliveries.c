@@ -231,6 +231,7 @@ static void deliver(void *ctx, const struct command_outbox_row *row, uint32_t tr
     if (row->retry.counts.failures > mail->deliveries && world->plan.old_version == 0) {
         sim_fail(world, "deliveries: one failed more often than it was delivered");
     }
+    real_time_saw(&world->scenarios.real_time, row->position.commit);
     mail->deliveries++;
     if (self->silences > 0 && prng_chance(&self->stream.prng, 1, 10)) {
         self->silences--;

@@ -102,7 +102,8 @@ static void begin_record(struct sim_txn_client *self, struct list_append_history
         .commit_ts = self->outcome == LIST_APPEND_OK ? self->commit_ts.v : 0,
         .snapshot_ts = self->read_ts.v,
         .stale = reads && (late || weak),
-        .apart = reads && self->snapshot.consistency != COMMAND_STRICT && sim_txn__is_many(self)};
+        .apart = reads && !self->world->plan.strict &&
+                 self->snapshot.consistency != COMMAND_STRICT && sim_txn__is_many(self)};
     list_append_begin(history, &txn);
 }
 

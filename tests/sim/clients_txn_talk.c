@@ -83,6 +83,7 @@ static void ask(struct sim_txn_client *self) {
     self->calls_left = 1;
     sim_txn__encode_some(self, &self->calls[0].call, talk->asked, talk->asked_count);
     sim_txn__send(self, 0, talk->node);
+    self->calls[0].call.call.publishes = true;
 }
 
 static void on_held(struct gateway_claim *hold, const struct router_result *result) {
@@ -212,6 +213,7 @@ static void commit(struct sim_txn_client *self) {
     self->calls_left = 1;
     sim_txn__send(self, 0, talk->node);
     call->call.begin = talk->begin;
+    call->call.floor = talk->snapshot;
     call->call.holds_claims = gateway_claim_holds_keys(&talk->hold);
     call->call.is_only_copy = true;
 }

@@ -67,6 +67,9 @@ static void on_take(struct sim_world *world, struct sim_event *event) {
     resize_pools(&self->stream);
     if (watch_is_too_old(self->watch)) { begin_anew(self); }
     if (self->origin.v == 0) { self->origin = watch_origin(self->watch); }
+    if (self->origin.v != 0 && hlc_before(self->origin, self->origin_min)) {
+        sim_fail(world, "real time: a watch from now starts before a commit that was seen");
+    }
     resolve(self);
     for (struct command_change change; watch_next(self->watch, &change); resolve(self)) {
         if (change.now.version.v != self->resolved.v + 1) {
@@ -74,6 +77,7 @@ static void on_take(struct sim_world *world, struct sim_event *event) {
         }
         world->seen.features[SIM_FEATURE_WATCHES] |= !world->clients_stop;
         self->latest = change.now.version;
+        real_time_saw(&world->scenarios.real_time, self->latest);
         self->open_sum += hash_change(world, change);
     }
     sim_node_touch(self->stream.node);
@@ -91,6 +95,9 @@ static void wake(void *ctx) {
 static void open_watch(struct sim_stream *stream) {
     struct sim_watcher *self = (struct sim_watcher *)stream;
     self->open_sum = 0;
+    if (stream->world->plan.strict && self->origin.v == 0 && self->resolved.v == 0) {
+        self->origin_min = stream->world->scenarios.real_time.seen;
+    }
     if (self->wants_expirations &&
         node_core_cluster_version(stream->node->core) >= CLUSTER_VERSION_WATCH_EXPIRY) {
         self->expirations_after = hlc_smaller(self->expirations_after, self->resolved);

@@ -27,6 +27,7 @@ struct sim_watcher {
     struct slice start;
     struct slice end;
     struct hlc_ts origin;
+    struct hlc_ts origin_min;  // in a strict keyspace: what clients had seen when it was opened
     struct hlc_ts resolved;
     struct hlc_ts latest;  // of the changes of the present stream
     bool wants_expirations;

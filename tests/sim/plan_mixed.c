@@ -235,6 +235,9 @@ static void draw_resharding(struct sim_plan *self) {
 static void draw_scenarios(struct sim_plan *self) {
     if (self->id < SIM_PLAN_V12) { return; }
     self->real_schedule = self->buffer_table_size != 0 && chance(self, "real schedule", 60);
+    // The keyspace is created before any upgrade. Runs with all features come in both modes.
+    self->strict =
+        self->id >= SIM_PLAN_V12_STRICT && self->old_version == 0 && chance(self, "strict", 40);
     self->partial_reads = feature(self, "partial reads", 30);
     self->backup_log = feature(self, "backup log", 30);
     // Only the controller's heartbeats tell a node that its peers are healthy.

@@ -29,6 +29,7 @@ void sim_scenarios_start(struct sim_world *world) {
 void sim_scenarios_deinit(struct sim_world *world) {
     struct sim_scenarios *self = &world->scenarios;
     sim_world_cancel(world, &self->start);
+    real_time_deinit(&self->real_time);
     if (!self->started) { return; }
     sim_actor_deinit(&self->resharding);
     sim_actor_deinit(&self->read_policy);

@@ -9,6 +9,7 @@
 #include "tests/sim/backup_log.h"
 #include "tests/sim/clients_reads.h"
 #include "tests/sim/read_policy.h"
+#include "tests/sim/real_time.h"
 #include "tests/sim/resharding.h"
 #include "tests/sim/restores.h"
 #include "tests/sim/swaps.h"
@@ -21,6 +22,7 @@ struct sim_scenarios {
     struct sim_reads reads;
     struct sim_restores restores;
     struct sim_swaps swaps;
+    struct real_time real_time;
     struct sim_backup_log backup_log;
 };
 

@@ -6,6 +6,7 @@
 
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard_mode.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
 
@@ -228,6 +229,7 @@ static bool ask_creation(struct sim_swaps *self, const struct catalog *catalog) 
     const struct slice split = SLICE_LITERAL("b");
     struct catalog_create_keyspace command = {"restoring-0", .shard_count = SHARDS,
                                               .split_count = 1, .splits = &split};
+    command.mode = self->actor.call.world->plan.strict ? SHARD_STRICT_TAG : 0;
     command.name[strlen(command.name) - 1] = (char)('0' + self->count);
     const struct catalog_keyspace *created =
         catalog_keyspace_by_name(catalog, slice_from_string(command.name));

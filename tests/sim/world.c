@@ -10,6 +10,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/shard/shard_mode.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/lasting.h"
 #include "tests/sim/quorums.h"
@@ -351,6 +352,7 @@ static void create_keyspace(struct sim_world *self, struct sim_call *call) {
                                               .shard_count = self->plan.shard_count,
                                               .split_count = self->plan.shard_count - 1,
                                               .splits = splits};
+    command.mode = self->plan.strict ? SHARD_STRICT_TAG : 0;
     for (uint32_t i = 0; i + 1 < self->plan.shard_count; i++) {
         splits[i] = slice_make(&letters[i], 1);
     }
