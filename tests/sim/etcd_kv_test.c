@@ -182,6 +182,7 @@ static bool race(const ProtobufCMessage *txn, uint32_t delay, Etcdpb__TxnRespons
 static void test_a_txn_acts_at_its_revision(void **state) {
     (void)state;
     uint32_t late_count = 0;
+    fleet->nodes[3].delay_ms = 2 * FLEET_STEP_MS;
     for (uint32_t delay = 0; delay < RACE_STEPS; delay++) {
         Etcdpb__TxnResponse *txn = NULL;
         bool is_late =
