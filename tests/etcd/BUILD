@@ -35,9 +35,19 @@ FULL = [
 
 # The cases of the other files that only --full runs.
 SLOW = {
+    "json_test": [
+        "JsonTest.test_a_silent_connection_is_closed_but_a_quiet_watch_is_not",
+        "RealEtcdTest",
+    ],
+    "server_test": ["NodeTest.test_members_quorum_loss_and_shutdown"],
     "lease_test": [
         "KeeperTest",
         "ReferenceTest",
+    ],
+    "watch_test": [
+        "WatchTest.test_a_watch_ends_as_compacted_when_its_data_is_replaced",
+        "WatchTest.test_etcd_meets_the_same_expectations",
+        "WatchTest.test_no_event_is_lost_through_kills_splits_and_merges",
     ],
 }
 

@@ -46,6 +46,7 @@ TABLE = [
     "//tests/e2e:s3_protocol_test.py",
     "//tests/e2e:thin_client_test.py",
     "//tests/e2e:thin_streams_test.py",
+    "//tests/etcd:access_test.py",
     "//tests/etcd:import_test.py",
     "//tests/etcd:support",
     "//tests/harness",

@@ -1,0 +1,168 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""The etcd ports of a node: settings, startup and shutdown, members, limits and bad requests."""
+import re
+import socket
+import unittest
+from typing import Any
+
+import grpc
+
+from cluster import get, run_daemon, wait
+from etcd_client import DEADLINE, Client, epb, prefix
+from etcd_servers import EtcdCluster, etcd_cluster
+from json_client import JsonClient, b64, next_chunk
+from log_lines import line
+from scrape import series
+
+UNSUPPORTED = {
+    "Auth": "AuthEnable AuthDisable UserAdd UserGet UserList UserDelete UserChangePassword UserGrantRole UserRevokeRole "
+            "RoleAdd RoleGet RoleList RoleDelete RoleGrantPermission RoleRevokePermission",
+    "Cluster": "MemberAdd MemberRemove MemberUpdate MemberPromote",
+    "Maintenance": "Hash HashKV Snapshot MoveLeader Downgrade",
+}
+
+
+def outcome(call: Any) -> str:
+    return f"{call.code().name}: {call.details()}"
+
+
+def send(client: Client, method: str, request: bytes = b"") -> str:
+    return outcome(client.channel.unary_unary(f"/etcdserverpb.{method}").future(request, timeout=DEADLINE))
+
+
+def nested(depth: int) -> bytes:
+    """Returns a TxnRequest with that many transactions inside it."""
+    request = b""
+    for tag in (b"\x22", b"\x12") * depth:
+        request = tag + (epb.PutRequest(key=request).SerializeToString()[1:] or b"\0")
+    return request
+
+
+class RequestTest(unittest.TestCase):
+    cluster: EtcdCluster
+    client: Client
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(etcd_cluster(1, http=True, extra="limits.max_inflight_calls: 32"))
+        cls.client = cls.cluster.clients[0]
+
+    def test_unsupported_calls_name_a_command_that_exists(self) -> None:
+        commands = set()
+        for service, methods in UNSUPPORTED.items():
+            for method in methods.split():
+                answer = send(self.client, f"{service}/{method}")
+                self.assertRegex(answer, "^UNIMPLEMENTED: .*`lightcone ")
+                commands.update(re.findall("`lightcone (.*?)`", answer))
+        for command in commands:
+            self.assertIn(" ".join(command.split()[:2]), self.cluster.lightcone(*command.split(), "--help").stdout)
+        self.assertRegex(outcome(self.client.future("Alarm", action="ACTIVATE")), "^UNIMPLEMENTED")
+
+    def test_maintenance_and_auth_without_tls(self) -> None:
+        revision = self.client.Put(key=b"a").header.revision
+        for method in ("Status", "Alarm", "Defragment"):
+            self.assertGreaterEqual(self.client.call(method).header.revision, revision)
+        self.assertFalse(self.client.AuthStatus().enabled)
+        self.assertEqual(outcome(self.client.future("Authenticate")), "FAILED_PRECONDITION: etcdserver: authentication is not enabled")
+        self.assertEqual(series(self.cluster.nodes[0])['rpc_requests_total{method="etcd.Maintenance.Defragment",code="OK"}'], 1)
+
+    def test_bad_requests(self) -> None:
+        for request, expected in ((nested(128), "^OK"), (nested(129), "^INVALID_ARGUMENT.*too deeply"), (nested(10_000), "too deeply"),
+                                  (b"\x12\0" * 500_000, "^INVALID_ARGUMENT.*too many fields"), (b"\x12\x7f", "not a valid protobuf"),
+                                  (b"\x10\1", "not a valid protobuf"), (bytes(3 << 20), "^RESOURCE_EXHAUSTED.*larger than max")):
+            self.assertRegex(send(self.client, "KV/Txn", request), expected)
+        self.assertRegex(send(self.client, "Watch/Watch", b"\xff"), "^INVALID_ARGUMENT")
+
+    def test_a_slow_reader_gets_separate_messages_in_order(self) -> None:
+        create = epb.WatchRequest(create_request={"key": b"s"}).SerializeToString()
+        watch = self.client.channel.stream_stream("/etcdserverpb.Watch/Watch", None, epb.WatchResponse.FromString)
+        responses = watch(iter([create] * 200), timeout=DEADLINE)
+        self.addCleanup(responses.cancel)
+        seen: dict[int, list[int]] = {next(responses).watch_id: [] for _ in range(200)}
+        revisions = [self.client.Put(key=b"s", value=bytes(size)).header.revision for size in (1, 100_000, 1, 500)]
+        while sum(map(len, seen.values())) < 200 * len(revisions):
+            response = next(responses)
+            seen[response.watch_id] += [event.kv.mod_revision for event in response.events]
+        self.assertEqual(list(seen.values()), [revisions] * 200)
+
+    def test_streams_use_the_pool_of_the_native_port(self) -> None:
+        with Client(self.cluster.endpoints[0]) as greedy:
+            with self.assertRaisesRegex(grpc.RpcError, "(?s)UNAVAILABLE.*limits.max_inflight_calls"):
+                for _ in range(33):
+                    self.enterContext(greedy.watch(key=b"w")).receive()
+            self.assertGreaterEqual(series(self.cluster.nodes[0])['rpc_pool_used_percent{pool="calls"}'], 90)
+            self.assertIsNone(get(self.cluster.nodes[0], "etcd", b"w"))
+        wait(lambda: series(self.cluster.nodes[0])['rpc_pool_used_percent{pool="calls"}'] == 0, DEADLINE)
+
+
+class NodeTest(unittest.TestCase):
+    def test_bad_settings(self) -> None:
+        taken = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+        for setting, text in ((f"listen.etcd=127.0.0.1:{taken}", "listen.etcd: cannot listen"),
+                              (f"listen.etcd_http=127.0.0.1:{taken}", "listen.etcd_http: listen on"),
+                              ("etcd.tls_dir=certs", "requires tls.dir"), ("etcd.version=3.5", "three numbers"),
+                              ("advertise.etcd=127.0.0.1:1", "requires listen.etcd")):
+            done = run_daemon("dev", "--rpc=127.0.0.1:0", "--http=127.0.0.1:0", "--set", setting, timeout=DEADLINE)
+            self.assertEqual(done.returncode, 1, done.stderr)
+            self.assertIn(text, done.stderr)
+
+    def test_the_ports_follow_the_name_of_the_keyspace(self) -> None:
+        with EtcdCluster(1) as cluster, JsonClient(cluster.http_endpoints[0]) as http:
+            client = cluster.clients[0]
+
+            def expect(text: str) -> None:
+                wait(lambda: re.match(f"UNAVAILABLE.*{text}", outcome(client.future("Range", key=b"a"))), DEADLINE, text)
+                self.assertEqual([http.ask(path, verb="GET")[0] for path in ("/livez", "/readyz", "/health")], [200, 503, 503])
+                self.assertIn(text, http.ask("kv/range")[1]["message"])
+
+            expect("has not joined")
+            cluster.found()
+            self.assertEqual(line(cluster.nodes[0], "daemon.etcd.listening")["address"], cluster.endpoints[0])
+            self.assertEqual(line(cluster.nodes[0], "daemon.etcd_http.listening")["address"], cluster.http_endpoints[0])
+            expect("keyspace create etcd --etcd")
+            cluster.create("etcd", shards=1, replicas=1)
+            expect("created without --etcd")
+            cluster.lightcone("keyspace", "alter", "etcd", "--name", "plain")
+            cluster.create("etcd", shards=1, replicas=1, etcd=True)
+            cluster.wait_until_served()
+            with client.watch(key=b"a") as stream:
+                stream.receive()
+                cluster.lightcone("keyspace", "alter", "etcd", "--name", "restoring-etcd-etcdcopy")
+                self.assertRegex(outcome(stream.call), "^UNAVAILABLE.*renamed")
+            expect("being imported")
+
+    def test_members_quorum_loss_and_shutdown(self) -> None:
+        cluster = EtcdCluster(3)
+        cluster.nodes[2].config.write_text(cluster.nodes[2].config.read_text() + "etcd: {keyspace: other}\n")
+        self.enterContext(cluster).found(deadline=DEADLINE)
+        cluster.create("etcd", shards=1, etcd=True)
+        client = cluster.clients[0]
+        http, watcher = (self.enterContext(JsonClient(cluster.http_endpoints[0])) for _ in range(2))
+        wait(lambda: client.serves() and len(client.MemberList().members) >= 2, DEADLINE)
+        members = {member.ID: member.clientURLs[0] for member in client.MemberList().members}
+        self.assertCountEqual(members.values(), [f"http://{address}" for address in cluster.endpoints[:2]])
+        self.assertCountEqual([member["clientURLs"] for member in http.call("cluster/member/list")["members"]],
+                              [[f"http://{address}"] for address in cluster.http_endpoints[:2]])
+        wait(lambda: client.Status().leader in members, DEADLINE)
+
+        client.Lock(name=b"l", lease=client.LeaseGrant(TTL=3600).ID)
+        waiter = client.future("Lock", name=b"l", lease=client.LeaseGrant(TTL=3600).ID)
+        wait(lambda: client.Range(**prefix(b"l")).count == 2, DEADLINE)
+        stream = self.enterContext(client.watch(key=b"a"))
+        response = watcher.open("watch", {"create_request": {"key": b64(b"a")}})
+        self.assertTrue(stream.receive().created and next_chunk(response)["result"]["created"])
+        for node in cluster.nodes[1:]:
+            node.kill()
+        wait(lambda: client.Status().errors == ["etcdserver: no leader"], DEADLINE)
+        reader = client.future("Range", **prefix(b"a"))
+        http.send("kv/range", {"key": b64(b"a"), "range_end": b64(b"b")})
+        client.MemberList()
+        self.assertEqual(cluster.nodes[0].stop(), 0)
+        for call in (waiter, stream.call, reader):
+            self.assertRegex(outcome(call), "^UNAVAILABLE")
+        self.assertEqual((http.receive()[0], next_chunk(response)["error"]["grpc_code"]), (503, 14))
+
+
+if __name__ == "__main__":
+    unittest.main()
