@@ -156,6 +156,7 @@ static void open_watch(struct etcd_source *self) {
 static bool may_take(struct etcd_source *self, uint64_t now_ns) {
     struct etcd_watches *hub = self->hub;
     if (MUTANT(ETCD_WATCH_UNBOUNDED)) { return true; }
+    if (watch_has_urgent(self->watch) && !MUTANT(ETCD_WATCH_HOLDS_URGENT)) { return true; }
     if (self->count == 1 && self->cursors[0]->size >= ETCD_BATCH_SIZE &&
         etcd__cursor_has_batch(self->cursors[0])) {
         // It falls behind with its only consumer, so others should not join it.

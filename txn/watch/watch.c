@@ -164,6 +164,10 @@ size_t watch_pending_size(const struct watch *self) {
     return self->size + watch__first_feed(self)->dropped_size;
 }
 
+bool watch_has_urgent(const struct watch *self) {
+    return self->urgent != NULL && self->urgent->has_head;
+}
+
 bool watch_next(struct watch *self, struct command_change *out) {
     if (self->offer == WATCH_OFFERED) {
         self->offer = WATCH_ACCEPTED;
@@ -172,8 +176,7 @@ bool watch_next(struct watch *self, struct command_change *out) {
     do {
         struct watch_feed *feed = watch__first_feed(self);
         // Among equals the urgent page goes first, since the others may be waiting for its memory.
-        if (self->urgent != NULL && self->urgent->has_head &&
-            self->urgent->order.key == feed->order.key) {
+        if (watch_has_urgent(self) && self->urgent->order.key == feed->order.key) {
             feed = self->urgent;
         }
         if (self->phase != WATCH_OPEN || !feed->has_head) { return false; }

@@ -60,6 +60,8 @@ struct hlc_ts watch_origin(const struct watch *self);
 // Returns how much space the consumer should have before it calls watch_next. That is 0 for an
 // urgent change, which it has already accepted.
 size_t watch_pending_size(const struct watch *self);
+// Whether the next change is an urgent one. Other watches may wait until the consumer takes it.
+bool watch_has_urgent(const struct watch *self);
 // Takes the next change, if none can come before it. Views live until the timers fire.
 bool watch_next(struct watch *self, struct command_change *out);
 // Returns the timestamp up to which all changes have been taken; zero without an origin.

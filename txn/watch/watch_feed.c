@@ -13,6 +13,7 @@ enum {
     OVERDUE_NS = COMMAND_WATCH_HOLD_NS + 600000000,
     SWITCH_NS = 2000000000,
     PAUSE_NS = 100000000,  // after a refusal, and between renewals
+    MEMORY_POLL_NS = 10000000,
     RENEWAL_NS = 2000000000,
     WATCH_SHARE_DIVISOR = 2,  // of the pool, for the pages of one watch
 };
@@ -52,7 +53,7 @@ static bool reserve(struct watch_feed *feed) {
         return true;
     }
     if (watch__first_feed(watch) != feed || watch->urgent != NULL ||
-        MUTANT(WATCH_WAITS_FOR_PREFETCH)) {
+        hlc_before(watch->strict.published, feed->floor) || MUTANT(WATCH_WAITS_FOR_PREFETCH)) {
         return false;
     }
     // A consumer that has stopped reading must not occupy the urgent pool.
@@ -333,7 +334,8 @@ void watch__feed_tend(struct watch_feed *feed, uint64_t now_ns) {
     }
     if (!reserve(feed)) {
         feed->good_ns = now_ns;
-        timer_by(watch->table->timers, &watch->timer, now_ns + PAUSE_NS);
+        timer_by(watch->table->timers, &watch->timer,
+                 now_ns + (watch->config.on_demand ? MEMORY_POLL_NS : PAUSE_NS));
         return;
     }
     if (now_ns >= feed->ask_ns || (feed->need.v == 0 && lacks(feed, watch->need))) {
