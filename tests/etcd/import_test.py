@@ -1,20 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 """`lightcone etcd import` from a real etcd."""
 import concurrent.futures
+import itertools
 import json
 import pathlib
 import re
 import signal
 import subprocess
+import time
 import unittest
 
 import grpc
 
 from cluster import LIGHTCONE, wait
 from etcd_client import DEADLINE, EVERYTHING, METHODS, epb
-from etcd_servers import KEYSPACE, RealEtcd, etcd_cluster, etcdctl, loopback
+from etcd_servers import KEYSPACE, Program, RealEtcd, etcd_cluster, etcdctl, loopback
 from importer import EtcdPki, Follower
 from kube_programs import programs
+from resharding import split_at
 from stubs import pb
 
 STAGING = "restoring-etcd-etcdcopy"
@@ -79,7 +82,7 @@ class ImportTest(unittest.TestCase):
     def run_import(self, *options, url=None, error=None, keyspace=KEYSPACE):
         done = self.cluster.lightcone("etcd", "import", keyspace, "--from", url or self.etcd.url, *options, check=error is None)
         if error is not None:
-            self.assertIn(done.returncode, (1, 2))
+            self.assertIn(done.returncode, (1, 2), done.stderr)
             self.assertRegex(done.stderr, error)
         return done
 
@@ -133,6 +136,7 @@ class ImportTest(unittest.TestCase):
 
     def test_follow_outlasts_restarts_of_etcd_and_of_nodes(self):
         follower = self.follow()
+        split_at(self.cluster.nodes[0], STAGING, b"k00015")
         for node in self.cluster.nodes:
             node.kill()
             self.fill(b"k", 300, b"%d" % node.number)
@@ -175,8 +179,8 @@ class ImportTest(unittest.TestCase):
         self.source.LeaseGrant(ID=1, TTL=3600)
         proxy = self.proxy()
         for write in (self.source.Put, self.source.DeleteRange):
-            proxy.before("LeaseLeases", lambda: write(key=b"late"))
-            self.run_import(url=proxy.url, error='still writes to etcd .key "late"')
+            proxy.before("LeaseLeases", lambda: write(key=b"late\xff"))
+            self.run_import(url=proxy.url, error='still writes to etcd .key "late.xff"')
             self.assert_not_served()
         self.source.LeaseRevoke(ID=1)
         self.run_import()
@@ -201,6 +205,20 @@ class ImportTest(unittest.TestCase):
         self.target.Put(key=b"undone")
         self.cluster.lightcone("backup", "restore", backup, "--into", KEYSPACE, "--replace")
         self.assert_copied()
+
+    def test_a_continuous_backup_picks_up_the_imported_keys(self):
+        def restores(name):
+            done = self.cluster.lightcone("backup", "restore", str(backup.folder / "to"), "--keyspace", KEYSPACE, "--into", name, check=False)
+            return done.returncode == 0 and self.cluster.lightcone("kv", "count", name).stdout.strip()
+
+        backup, names = Program(), (f"copy{i}" for i in itertools.count())
+        backup.command = [LIGHTCONE, "--address", self.cluster.addresses, "backup", "follow", "--all", "--to", "to", "--interval", "1s"]
+        with backup:
+            wait(lambda: restores(next(names)) == "0", DEADLINE, "a backup of the empty keyspace")
+            follower = self.follow()
+            time.sleep(3)  # the backup meets the fence
+            follower.finish()
+            wait(lambda: time.sleep(1) or restores(next(names)) == "100", DEADLINE, "a backup of the imported keys")
 
     def test_an_interruption_at_the_last_step_names_the_way_forward(self):
         self.follow().finish(-signal.SIGKILL, signal.SIGKILL)

@@ -76,8 +76,8 @@ static void warn_unfit(const struct etcd_copy *self, const Etcdpb__KeyValue *kv)
     const bool is_cut = kv->key.len > KEY_SHOWN_MAX;
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
-    text_quote(&text, slice_make(kv->key.data, is_cut ? KEY_SHOWN_MAX : kv->key.len));
-    cli_warn_always(self->source->cli, "cannot import key %s%s: %s", text_string(&text),
+    text_escape(&text, slice_make(kv->key.data, is_cut ? KEY_SHOWN_MAX : kv->key.len), TEXT_LINE);
+    cli_warn_always(self->source->cli, "cannot import key \"%s%s\": %s", text_string(&text),
                     is_cut ? "..." : "", why_unfit(kv));
     buf_deinit(&text);
 }
@@ -176,7 +176,7 @@ enum status etcd_copy_keys(struct etcd_copy *self, int64_t revision) {
                    pass.unfit_count);
 }
 
-// --- Leases and the compacted revision
+// --- Leases
 
 static enum status write_lease(void *ctx, int64_t id, int64_t ttl_s) {
     struct etcd_copy *self = ctx;
@@ -197,11 +197,4 @@ static enum status write_lease(void *ctx, int64_t id, int64_t ttl_s) {
 enum status etcd_copy_leases(struct etcd_copy *self) {
     self->lease_count = 0;
     return etcd_source_leases(self->source, write_lease, self, self->err);
-}
-
-enum status etcd_copy_compact(struct etcd_copy *self, int64_t revision) {
-    uint8_t key[ETCD_RESERVED_KEY_SIZE];
-    uint8_t value[ETCD_NUMBER_SIZE];
-    return write_reserved(self, etcd_reserved_key(self->session->keyspace, ETCD_KEY_COMPACTED, key),
-                          etcd_number_encode(revision, value));
 }

@@ -35,6 +35,5 @@ NODISCARD enum status etcd_copy_keys(struct etcd_copy *self, int64_t revision);
 NODISCARD enum status etcd_copy_event(struct etcd_copy *self, const Etcdpb__Event *event);
 // Writes each lease with its full TTL. Call it after etcd_copy_keys with a revision.
 NODISCARD enum status etcd_copy_leases(struct etcd_copy *self);
-NODISCARD enum status etcd_copy_compact(struct etcd_copy *self, int64_t revision);
 // Waits until all writes so far are committed.
 NODISCARD enum status etcd_copy_flush(struct etcd_copy *self);

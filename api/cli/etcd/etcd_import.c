@@ -45,9 +45,9 @@ static bool may_be_expiry(const Etcdpb__Event *event) {
 static enum status refuse_writer(struct import *self, const Etcdpb__KeyValue *kv) {
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
-    text_quote(&key, etcd_source_slice(kv->key));
+    text_escape(&key, etcd_source_slice(kv->key), TEXT_LINE);
     (void)err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                  "a client still writes to etcd (key %.120s): stop all writers, or their next "
+                  "a client still writes to etcd (key \"%.120s\"): stop all writers, or their next "
                   "changes would be lost",
                   text_string(&key));
     buf_deinit(&key);
@@ -136,7 +136,6 @@ static enum status compare(struct import *self) {
 }
 
 static enum status finish(struct import *self) {
-    int64_t revision = 0;
     enum status st = compare(self);
     for (int count = 1; st == STATUS_ABORTED_RETRY || st == STATUS_SNAPSHOT_TOO_OLD; count++) {
         if (count == COMPARISONS_MAX) {
@@ -146,11 +145,6 @@ static enum status finish(struct import *self) {
         cli_warn(self->cli, "comparing again: %s", self->err.message);
         st = compare(self);
     }
-    if (st == STATUS_OK) { st = etcd_copy_flush(&self->copy); }
-    if (st == STATUS_OK) {
-        st = etcd_target_revision(&self->target, self->applied, &revision, &self->err);
-    }
-    if (st == STATUS_OK) { st = etcd_copy_compact(&self->copy, revision); }
     if (st == STATUS_OK) { st = etcd_copy_flush(&self->copy); }
     return st == STATUS_OK ? etcd_target_release(&self->target, &self->err) : st;
 }

@@ -6,6 +6,7 @@
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_staging.h"
+#include "api/cli/base/wait.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/etcd/etcd_layout.h"
@@ -127,30 +128,34 @@ static enum status take(struct etcd_target *self, struct err *err) {
     return st == STATUS_OK ? rename_to(self, self->staging, err) : st;
 }
 
-enum status etcd_target_revision(const struct etcd_target *self, int64_t source_revision,
-                                 int64_t *out, struct err *err) {
-    const Lightcone__V1__ShardRetainRequest request = {
-        PROTOBUF_C_MESSAGE_INIT(&lightcone__v1__shard_retain_request__descriptor),
-        .keyspace_id = self->session.keyspace};
-    struct hlc_ts now = HLC_ZERO;
-    const enum status st = retain_walk(&self->session, request, retain_note_present, &now.v, err);
-    *out = etcd_revision(now);
-    if (st != STATUS_OK || source_revision < *out) { return st; }
+// Our revisions grow by millions a second, so no source overtakes them later. One that is itself
+// Lightcone may be a moment ahead.
+static enum status check_revision(const struct etcd_target *self, int64_t source_revision,
+                                  struct err *err) {
+    enum { AHEAD_MS = 2000, PAUSE_MS = 200 };
+    struct wait wait = wait_start(AHEAD_MS, PAUSE_MS);
+    int64_t revision = 0;
+    do {
+        const Lightcone__V1__NodeShowResponse *node =
+            CALL(&self->session, NodeShow, NULL, err, BACKUP_RETRY);
+        if (node == NULL) { return err->status; }
+        revision = etcd_revision((struct hlc_ts){node->hlc});
+        if (source_revision < revision) { return STATUS_OK; }
+    } while (wait_again(&wait));
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "etcd's revision %" PRId64 " is above this cluster's, %" PRId64
                    ", which follows the clock: check the nodes' clocks, or copy the keys without "
                    "their revisions with `etcdctl make-mirror`",
-                   source_revision, *out);
+                   source_revision, revision);
 }
 
 enum status etcd_target_acquire(struct etcd_target *self, int64_t source_revision,
                                 struct err *err) {
-    int64_t revision = 0;
     etcd_target_staging_name(self->name, self->staging);
     lc_set_raw(self->session.client, true);
     enum status st = find(self, err);
     if (st == STATUS_OK) { st = check_usable(self, err); }
-    if (st == STATUS_OK) { st = etcd_target_revision(self, source_revision, &revision, err); }
+    if (st == STATUS_OK) { st = check_revision(self, source_revision, err); }
     if (st != STATUS_OK) { return st; }
     HINT(self, "run the command again");
     st = take(self, err);

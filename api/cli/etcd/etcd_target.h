@@ -27,8 +27,5 @@ void etcd_target_staging_name(const char *name, char out[ETCD_TARGET_NAME_SIZE])
 // Takes the keyspace, possibly from an earlier run. The session then reads and writes raw records.
 NODISCARD enum status etcd_target_acquire(struct etcd_target *self, int64_t source_revision,
                                           struct err *err);
-// Gets a revision at or above all commits so far. Fails unless it is above the source's.
-NODISCARD enum status etcd_target_revision(const struct etcd_target *self, int64_t source_revision,
-                                           int64_t *out, struct err *err);
-// Hands the keyspace to its clients. All commits must have returned.
+// Hands the keyspace to its clients, which compacts its history. All commits must have returned.
 NODISCARD enum status etcd_target_release(struct etcd_target *self, struct err *err);
