@@ -14,6 +14,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/shard/shard_mode.h"
 
 #include <stdio.h>
@@ -198,6 +199,8 @@ struct etcd_server *etcd_server_create(const struct etcd_server_config *config) 
     struct etcd_server *self = mem_alloc(sizeof(*self));
     self->config = *config;
     self->tls = config->settings.tls != NULL ? config->settings.tls : config->node_tls;
+    (void)metric_of(METRIC_json_connections, NULL, NULL);
+    (void)metric_of(METRIC_json_responses_total, "200", NULL);
     self->drain_task.run = begin_drain;
     self->drain_timer = (struct timer){.fire = abort_jobs, .ctx = self};
     (void)err_set(

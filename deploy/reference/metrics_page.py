@@ -5,16 +5,22 @@ import re
 from page_kit import Pages, c_table, page, table
 
 INTRO = """
-Each node exports these [Prometheus metrics](../how-to/monitoring.md) at `/metrics`.
+Each node exports these [Prometheus metrics](../how-to/monitoring.md) at `/metrics`. Those of shards, clocks, peers,
+storage and the process are listed under [node metrics](metrics-node.md).
 
 Histogram buckets double from 64 us to 67 s. Gauges are refreshed every second; with 10,000 shards, shard gauges take
 4 s. A scrape never waits for the shard loop. Cardinality does not grow with shards or keys.
 """
+NODE_INTRO = """
+These metrics describe a node and its replicas. For requests, transactions, backups and the outbox, see
+[Metrics](metrics.md).
+"""
+NODE_SECTIONS = ("Shards", "Clocks and peers", "Storage", "Node")
 # The title and notes of each section, by its first metric in metrics_list.h.
 SECTIONS = {
     "rpc_requests_total": ("Requests", """
 A request in a `Batch` counts under its own method, such as `Data.Commit`. A `Transact` stream counts once,
-under the code of its last response."""),
+under the code of its last response. Calls on both etcd ports have methods such as `etcd.KV.Range`."""),
     "txn_commits_total": ("Transactions", """
 Commits are counted at the gateway, and `shards` is `one` or `many`. Locks are counted at the shard leader."""),
     "replicas": ("Shards", """
@@ -45,5 +51,8 @@ def generate() -> Pages:
         if names := re.findall(r'"(\w+)"', labels):
             series += "{" + ",".join(names) + "}"
         rows.append((f"`{series}`", kind.lower(), text))
-    blocks = [block for (title, notes), rows in sections.items() for block in (f"## {title}", table(("Metric", "Type", "Description"), rows), notes)]
-    return {"metrics.md": page("dataplane/obs/metrics_list.h", "Metrics", INTRO, *blocks)}
+    blocks, node_blocks = [INTRO], [NODE_INTRO]
+    for (title, notes), rows in sections.items():
+        (node_blocks if title in NODE_SECTIONS else blocks).extend((f"## {title}", table(("Metric", "Type", "Description"), rows), notes))
+    source = "dataplane/obs/metrics_list.h"
+    return {"metrics.md": page(source, "Metrics", *blocks), "metrics-node.md": page(source, "Node metrics", *node_blocks)}

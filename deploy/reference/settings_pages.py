@@ -43,14 +43,15 @@ For background, see [TLS](../how-to/tls.md), [access control](../how-to/access-c
 
 ## Reloading
 
-SIGHUP (`systemctl reload lightcone`) applies the reloadable settings. It also rereads the certificates in `tls.dir` and
+SIGHUP (`systemctl reload lightcone`) applies the reloadable settings. It also rereads the certificates and
 reopens `audit.file`. Any other change requires a restart, and every reload logs `config.restart_required` for that
 setting until then. If the file is invalid, the node keeps its settings and logs `daemon.reload_failed`.
 
 ## Listen addresses
 
 At startup the node logs each socket's bound address as `daemon.peer.listening`, `daemon.rpc.listening` or
-`daemon.http.listening`. Where IPv6 is available, a `listen.rpc` of `0.0.0.0` binds `[::]`, which accepts both IPv4 and
+`daemon.http.listening`, and likewise for `etcd` and `etcd_http`.
+Where IPv6 is available, a `listen.rpc` of `0.0.0.0` binds `[::]`, which accepts both IPv4 and
 IPv6. `lightcone node list` shows the advertised addresses instead.
 
 ## Running without a configuration

@@ -8,6 +8,7 @@ lightcone_cc_library(
     srcs = [
         "backup_targets.c",
         "command_targets.c",
+        "etcd_targets.c",
         "fuzz.c",
         "request_targets.c",
         "router_targets.c",
@@ -22,6 +23,7 @@ lightcone_cc_library(
         "//api/cli/formats",
         "//api/cli/base",
         "//api/data",
+        "//api/etcd:codec",
         "//api/node:config",
         "//api/node:identity",
         "//api/node:join",
@@ -45,6 +47,7 @@ lightcone_cc_library(
         "//tests/unit/txn/router:router_world",
         "//txn/command",
         "//txn/crdt",
+        "//txn/etcd:schema",
         "//txn/homes",
         "//txn/interactive",
         "//txn/router",
