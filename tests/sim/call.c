@@ -42,6 +42,10 @@ static void check_real_time(const struct sim_call *self, const struct router_res
     const char *violation =
         real_time_end(&world->scenarios.real_time, &self->call, self->bound, result);
     world->seen.milestones[SIM_MILESTONE_STRICT] |= self->bound.v != 0;
+    // Most workloads would retry this forever, and so check nothing.
+    if (result->status == STATUS_INVALID_ARGUMENT && command_only_reads(self->call.kind)) {
+        violation = "a read with a floor is invalid";
+    }
     if (violation != NULL) {
         sim_fail(world, "real time: %s: %" PRIu64 " after %" PRIu64 ", through node %" PRIu32,
                  violation, result->certificate.timestamp.v, self->bound.v, self->node->id.v);
@@ -89,7 +93,9 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     self->call.key = buf_slice(&self->key);
     self->call.key_high = buf_slice(&self->key_high);
     self->call.payload = buf_slice(&self->payload);
-    const bool may_span = world->plan.split_every_ns != 0 || shard_key_is_in_home(self->call.key);
+    // Without splits, older plans send the expiry workload's cross-shard calls to one shard.
+    const bool may_span = world->plan.id >= SIM_PLAN_V12_STRICT ||
+                          world->plan.split_every_ns != 0 || shard_key_is_in_home(self->call.key);
     if (may_span && self->key_high.size == 0) { span_keys(&self->call); }
     self->call.deadline_ns = sim_node_mono_ns(node) + self->budget_ns;
     self->call.done = on_done;

@@ -84,7 +84,7 @@ const char *real_time_end(struct real_time *self, const struct router_call *call
                    : NULL;
     }
     struct command_snapshot snapshot;
-    if (!command_has_snapshot(kind) ||
+    if (!command_has_snapshot(kind) || kind == COMMAND_EXPORT ||
         command_snapshot_peek(call->payload, &snapshot) != STATUS_OK) {
         return NULL;
     }

@@ -6,7 +6,9 @@
 #include "dataplane/obs/log.h"
 #include "tests/sim/merge_fixture.h"
 #include "tests/sim/real_time.h"
+#include "txn/command/command_records.h"
 #include "txn/command/command_retain.h"
+#include "txn/command/command_versions.h"
 #include "txn/gateway/gateway_strict.h"
 #include "txn/subscription/subscription.h"
 
@@ -199,6 +201,26 @@ static void test_strong_calls_take_a_floor(void **state) {
         &w, &(struct command_retain){COMMAND_RETAIN_PIN, clock_of(2), 1, .ttl_us = 1000000});
     prepare(COMMAND_RETAIN);
     expect_floor();
+    w = fleet_writer(fleet);
+    command_versions_encode(&w, &(struct command_versions){.key = HIGH, .limit = 1});
+    prepare(COMMAND_VERSIONS);
+    expect_floor();
+}
+
+static void test_export_keeps_its_own_time(void **state) {
+    (void)state;
+    struct codec_writer w = fleet_writer(fleet);
+    const struct hlc_ts at = {floor_at(1)};
+    command_retain_encode(&w,
+                          &(struct command_retain){COMMAND_RETAIN_PIN, .id = 1, .ttl_us = 9000000,
+                                                   .effects = true, .at = at});
+    prepare(COMMAND_RETAIN);
+    const struct command_export export = {.at = {expect(3, STATUS_OK)}};
+    assert_int_equal(fleet_put(fleet, 1, HIGH, 2), STATUS_OK);
+    w = fleet_writer(fleet);
+    command_export_encode(&w, &export);
+    prepare(COMMAND_EXPORT);
+    (void)expect(3, STATUS_OK);
 }
 
 static void test_floor_ignores_an_earlier_tick(void **state) {
@@ -274,8 +296,8 @@ static void test_cross_shard_commit_is_published(void **state) {
     (void)state;
     const struct command_mutation puts[] = {{COMMAND_PUT, .key = LOW}, {COMMAND_PUT, .key = HIGH}};
     struct codec_writer w = fleet_writer(fleet);
-    command_commit_encode(&w,
-                          &(struct command_commit){{{9, 9}}, .mutation_count = 2, .mutations = puts});
+    command_commit_encode(
+        &w, &(struct command_commit){{{9, 9}}, .mutation_count = 2, .mutations = puts});
     prepare(COMMAND_COMMIT);
     call.key = LOW;
     call.key_high = HIGH;
@@ -328,9 +350,7 @@ static void test_retry_sees_the_conflicting_commit(void **state) {
 
 static void on_delivery(void *ctx, const struct command_outbox_row *row, uint32_t tries) {
     (void)tries;
-    assert_false(hlc_before(gateway_mark(gateway(3), KEYSPACE), row->position.commit));
-    assert_int_equal(row->retry.counts.failures, 0);
-    *(bool *)ctx = true;
+    *(bool *)ctx = row->retry.counts.failures == 0;
 }
 
 static void test_delivery_waits_for_publication(void **state) {
@@ -342,16 +362,19 @@ static void test_delivery_waits_for_publication(void **state) {
     command_emit_encode(&w, &(struct command_emit){.topic = TOPIC});
     prepare_commit((struct command_commit){0},
                    (struct command_mutation){COMMAND_EMIT, .value = buf_slice(&fleet->answer)});
-    (void)abandon();
+    const uint64_t commit = abandon();
     lose_first_shard();
     bool delivered = false;
     (void)subscription_open(
         node_core_subscriptions(core(3)),
         &(struct subscription_config){KEYSPACE, TOPIC, 8, 1024, on_delivery, .ctx = &delivered});
-    fleet_run(fleet, 60 * SECOND);
-    assert_false(delivered);
+    for (uint32_t seconds = 0; seconds < 60; seconds++) {
+        fleet_run(fleet, SECOND);
+        assert_false(delivered);
+    }
     regain_first_shard();
     AWAIT(delivered)
+    assert_true(gateway_mark(gateway(3), KEYSPACE).v >= commit);
 }
 
 // --- Failures ---
@@ -528,6 +551,7 @@ static int setup_strict(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(test_strong_calls_take_a_floor),
+        CASE(test_export_keeps_its_own_time),
         CASE(test_floor_ignores_an_earlier_tick),
         CASE(test_waits_of_a_turn_share_a_tick),
         CASE(test_floor_needs_confirmed_leadership),

@@ -128,8 +128,9 @@ static void on_answer(struct router_call *copy, const struct router_result *resu
 
 // --- The floor ---
 
+// An export names its time outside the snapshot.
 static bool reads_present(const struct router_call *call, struct command_snapshot *out) {
-    return command_has_snapshot(call->kind) &&
+    return call->kind != COMMAND_EXPORT && command_has_snapshot(call->kind) &&
            command_snapshot_peek(call->payload, out) == STATUS_OK &&
            command_consistency_is_strong(out->consistency) && out->at.v == 0;
 }

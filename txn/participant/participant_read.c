@@ -461,7 +461,9 @@ bool participant__exec_tick(struct participant_exec *self, struct replica *repli
     self->read = (struct replica_read){.at_least = hlc_larger(tick.publish, restored),
                                        .read_index = tick.read_index,
                                        .confirmed = on_confirmed};
-    self->method = MUTANT(FLOOR_WITHOUT_LEASE) ? COMMAND_METHOD_LEASE : COMMAND_METHOD_NONE;
+    const bool is_unconfirmed =
+        MUTANT(FLOOR_WITHOUT_LEASE) || (MUTANT(TICK_BEFORE_OWN_TERM) && !replica_is_ready(replica));
+    self->method = is_unconfirmed ? COMMAND_METHOD_LEASE : COMMAND_METHOD_NONE;
     self->read_status = STATUS_OK;
     self->uncertain = HLC_ZERO;
     const enum status st = replica_tick(replica, &self->read, tick.oldest);
