@@ -161,11 +161,12 @@ class Workload:
         return {**self.span(), **self.some(0.5, prev_kv=True)}
 
     def compare(self) -> dict[str, Any]:
-        operands = [{"version": self.rng.randrange(3)}, {"create_revision": self.revision()}, {"mod_revision": self.revision()},
-                    {"value": self.rng.choice(VALUES)}, {"lease": self.rng.choice([0, *LEASES])}]
+        operands: list[dict[str, Any]] = [
+            {"version": self.rng.randrange(3)}, {"create_revision": self.revision()}, {"mod_revision": self.revision()},
+            {"value": self.rng.choice(VALUES)}, {"lease": self.rng.choice([0, *LEASES])}]
         target = self.rng.randrange(5)
         operand = operands[target] if self.rng.random() < 0.9 else self.rng.choice(operands)
-        return {**self.span(), "target": target, "result": self.rng.randrange(5), **dict(operand)}
+        return {**self.span(), "target": target, "result": self.rng.randrange(5), **operand}
 
     def branch(self, depth: int) -> list[dict[str, Any]]:
         """etcd 3.5 overlooks duplicate keys in open-ended deletions and between nested transactions, so those are left out."""
@@ -190,7 +191,7 @@ class Workload:
         self.pair.call("Txn", compare=[compare], success=[{"request_put": put}, {"request_range": self.range()}], failure=self.branch(1))
 
     def pages(self) -> None:
-        fields = {**EVERYTHING, "limit": self.rng.randint(1, 3), "revision": self.pair.revision}
+        fields: dict[str, Any] = {**EVERYTHING, "limit": self.rng.randint(1, 3), "revision": self.pair.revision}
         while (page := self.pair.call("Range", **fields)).more:
             fields["key"] = page.kvs[-1].key + b"\0"
 
@@ -277,9 +278,10 @@ class Workload:
         get = {"request_range": {"key": b"a"}}
         for method in ("Range", "Put", "DeleteRange", "Unlock", "Proclaim", "Resign"):
             self.pair.call(method)
-        for put in ({"value": b"1", "ignore_value": True}, {"lease": 1, "ignore_lease": True}, {"value": bytes(3 << 19)},
-                    {"lease": 13, "ignore_value": True}):
-            self.pair.call("Put", key=b"absent", **dict(put))
+        puts: list[dict[str, Any]] = [{"value": b"1", "ignore_value": True}, {"lease": 1, "ignore_lease": True},
+                                      {"value": bytes(3 << 19)}, {"lease": 13, "ignore_value": True}]
+        for put in puts:
+            self.pair.call("Put", key=b"absent", **put)
             self.pair.call("Txn", success=[{"request_put": dict(put, key=b"absent")}])
         self.pair.call("Txn", compare=[{}])
         self.pair.call("Txn", failure=[{}])

@@ -66,8 +66,8 @@ int etcd_setup(void **state) {
     catalog_create_keyspace_encode(&w, &create);
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
     fleet_run(fleet, 3 * SECOND);
-    keyspace =
-        shard_keyspace_of(bytes_slice(replica_descriptor(fleet_replica(fleet, 1, LEFT))->start));
+    const struct bytes *start = replica_descriptor(fleet_replica(fleet, 1, LEFT))->start;
+    keyspace = shard_keyspace_of(slice_make(start->data, start->size));
     request_caller = (struct etcd_caller){.keyspace = keyspace};
     request_timeout_ms = 10 * SECOND;
     for (uint32_t node = 1; node <= 3; node++) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Ranges and previous values are read after the commit, so that they cause no conflicts. A step sees
+// Ranges and previous values are read after the commit, so they cause no conflicts. A step sees
 // the keys that earlier steps wrote as of the commit, and all others as of just before it.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"

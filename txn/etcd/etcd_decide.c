@@ -137,6 +137,7 @@ static bool decide_step(struct etcd_run *run) {
     }
     if (!read_input(run)) { return false; }
     if (step->kind == ETCD_STEP_COMPARE) {
+        ASSERT(step->parent != NULL);
         step->parent->state.has_failed = !holds(step->request.compare, &step->cell->state.row);
     } else {
         step->state.writes = step->cell->state.row.found;

@@ -23,14 +23,16 @@ enum {
 };
 
 static const struct etcd_error too_much_data = {
-    ETCD_CODE_RESOURCE_EXHAUSTED,
-    "lightcone: the response is too large for this node's memory; read the range in pages, with a limit"};
+    ETCD_CODE_RESOURCE_EXHAUSTED, "lightcone: the response is too large for this node's memory; "
+                                  "read the range in pages, with a limit"};
 static const struct etcd_error partly_deleted = {
     ETCD_CODE_UNKNOWN,
-    "lightcone: some keys were deleted, but their values are too large for this node's memory; repeat the call without prev_kv"};
+    "lightcone: some keys were deleted, but their values are too large for this node's memory; "
+    "repeat the call without prev_kv"};
 static const struct etcd_error applied_without_response = {
     ETCD_CODE_UNKNOWN,
-    "lightcone: the write was applied, but its response is too large for this node's memory; ask for fewer keys, or omit prev_kv"};
+    "lightcone: the write was applied, but its response is too large for this node's memory; "
+    "ask for fewer keys, or omit prev_kv"};
 
 // --- The end ---
 
@@ -140,6 +142,7 @@ static void read_without_quorum(struct etcd_run *run) {
         }
         if (slice_compare(end, hull.end) > 0) { hull.end = end; }
     }
+    ASSERT(hull.end.data != NULL);
     // The bound after the highest key.
     uint8_t next[SHARD_KEY_SIZE_MAX + 1] = {0};
     uint8_t bound[SHARD_KEY_SIZE_MAX];

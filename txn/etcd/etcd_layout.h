@@ -41,7 +41,7 @@ int64_t etcd_number_decode(struct slice encoded);
 bool etcd_key_is_visible(struct slice user_key);
 // `out` has SHARD_KEYSPACE_PREFIX_SIZE bytes more than the key.
 struct slice etcd_full_key(uint32_t keyspace, struct slice user_key, uint8_t *out);
-// Returns a bound that the store accepts, and that orders visible keys as `user_key` does. `out` has
+// Returns a bound that the store accepts and that orders visible keys as `user_key` does. `out` has
 // ETCD_BOUND_EXTRA bytes more than the key, or SHARD_KEY_SIZE_MAX.
 struct slice etcd_range_start(uint32_t keyspace, struct slice user_key, uint8_t *out);
 // The same for a range_end, where "\0" means no limit. The range is empty unless start < end.

@@ -23,7 +23,8 @@ void etcd__note_read(struct etcd_run *run, struct slice key) {
     struct etcd_claims *self = run->claims;
     if (self == NULL || self->key_count == CLAIM_KEYS_MAX || MUTANT(ETCD_NEVER_CLAIMS)) { return; }
     // A claim delays writers, which a mere reader must not be able to do.
-    if (!etcd__permits(&run->call->caller, ETCD_WRITE, (struct command_span){.start = key})) {
+    if (!etcd__permits(&run->call->caller, ETCD_WRITE_OPTIONAL,
+                       (struct command_span){.start = key})) {
         return;
     }
     const uint64_t size = 2 * key.size;  // here and in the claim

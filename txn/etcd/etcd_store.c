@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Answers arrive in callbacks of the router, which must not start calls. So the op keeps the answer,
+// Answers arrive in callbacks of the router, which must not start calls. The op keeps the answer,
 // and a timer delivers it, normally in the same turn.
 #include "txn/etcd/etcd_store.h"
 

@@ -12,7 +12,8 @@ enum { MUTATIONS_PER_STEP = 2, CONDITIONS_PER_STEP = 2 };
 
 static const struct etcd_error delete_too_large = {
     ETCD_CODE_RESOURCE_EXHAUSTED,
-    "lightcone: a transaction can delete at most 10,000 keys of a shard; delete the range outside a transaction"};
+    "lightcone: a transaction can delete at most 10,000 keys of a shard; "
+    "delete the range outside a transaction"};
 
 struct draft {
     struct command_commit commit;
