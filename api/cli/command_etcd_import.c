@@ -67,7 +67,7 @@ static enum cli_exit run(struct cli *cli) {
     if (!is_secure && (args_has(args, "cacert") || args_has(args, "cert"))) {
         return cli_usage(cli, "--cacert and --cert need https:// URLs in --from");
     }
-    struct etcd_link_tls tls = {0};
+    struct rpc_outbound_tls tls = {0};
     struct etcd_source source = {cli, .tls = is_secure ? &tls : NULL,
                                  .user = args_text(args, "user")};
     enum cli_exit exit = read_members(cli, is_secure, &source);

@@ -67,3 +67,16 @@ lightcone_cc_library(
         "//deploy/bazel/sys:pthread",
     ],
 )
+
+lightcone_cc_library(
+    name = "outbound",
+    srcs = ["outbound.c"],
+    hdrs = ["outbound.h"],
+    visibility = ["//api/cli/etcd:__pkg__"],
+    deps = [
+        ":core_init",
+        "//dataplane/base",
+        "//deploy/bazel/sys:grpc",
+        "//deploy/bazel/sys:protobuf_c",
+    ],
+)

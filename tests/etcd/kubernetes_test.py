@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An unchanged Kubernetes control plane on several shards, through faults and restores."""
 import itertools
+import time
 import unittest
 
 from cluster import wait
@@ -23,12 +24,21 @@ class KubernetesTest(unittest.TestCase):
     def run_control_plane(self, option):
         with etcd_cluster(splits=SPLITS) as cluster:
             servers = ",".join(f"http://{address}" for address in cluster.endpoints)
-            with ApiServer(servers, option, "--etcd-compaction-interval=60s") as server, ControllerManager(server):
+            with ApiServer(servers, option, "--etcd-compaction-interval=20s") as server, ControllerManager(server):
                 deploy(server, 3)
                 self.check_faults(cluster, server)
                 self.check_restores(cluster, server)
                 server.call("DELETE", f"{DEPLOYMENTS}/web")
                 wait_for_pods(server, 0)
+                self.check_compaction(cluster.clients[0])
+
+    def check_compaction(self, client):
+        def is_compacted():
+            time.sleep(0.5)
+            error = client.future("Range", key=b"a", revision=revision).exception()
+            return error is not None and "has been compacted" in error.details()
+        revision = client.Range(key=b"a").header.revision
+        wait(is_compacted, 2 * DEADLINE, "a compaction by the API server")
 
     def check_faults(self, cluster, server):
         counts = itertools.cycle((5, 2))

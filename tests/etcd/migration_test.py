@@ -35,7 +35,7 @@ class MigrationTest(unittest.TestCase):
     def setUp(self):
         self.cluster = cluster = SecureEtcdCluster()
         pki = EtcdPki(cluster.path / "etcd-pki")
-        settings, = re.findall(r"```yaml\n(.*?)```", PAGE.replace("/etc/lightcone/etcd", str(pki.server)), re.S)
+        settings, = re.findall(r"```yaml\n(.*?)```", PAGE.replace("/etc/lightcone/etcd-tls", str(pki.server)), re.S)
         for node, address in zip(cluster.nodes, cluster.endpoints):
             config = yaml.safe_load(node.config.read_text())
             for section, values in yaml.safe_load(re.sub(r"\S+:2379", address, settings)).items():

@@ -16,26 +16,39 @@ enum { LIST_KEYS = 2048, PAGE_KEYS = 32, OUTAGE_MS = 120000, PAUSE_MS = 250 };
 static const ProtobufCBinaryData ZERO = {1, (uint8_t *)""};
 
 void etcd_source_deinit(struct etcd_source *self) {
-    etcd_link_destroy(self->link);
+    rpc_outbound_destroy(self->link);
     mem_free(self->token);
     self->link = NULL;
     self->token = NULL;
 }
 
-static enum status call_once(struct etcd_source *self, struct etcd_link_call call, void **out,
+static void start(struct etcd_source *self, struct rpc_outbound_call call) {
+    // A member that has lost its leader would otherwise keep a watch open, and send nothing.
+    call.headers[0] = (struct rpc_outbound_header){"hasleader", "true"};
+    call.headers[1] = (struct rpc_outbound_header){"token", self->token};
+    rpc_outbound_start(self->link, &call);
+}
+
+// INVALID_ARGUMENT is etcd's code for a wrong password or an outdated token.
+static enum status receive(struct etcd_source *self, void **out, struct err *err) {
+    const enum status st = rpc_outbound_receive(self->link, out, err);
+    if (*out != NULL) { (void)arena_own(*out, rpc_outbound_free); }
+    return st == STATUS_INVALID_ARGUMENT ? STATUS_UNAUTHENTICATED : st;
+}
+
+static enum status call_once(struct etcd_source *self, struct rpc_outbound_call call, void **out,
                              struct err *err) {
-    call.token = self->token;
     call.timeout_ms = self->cli->timeout_ms;
-    etcd_link_start(self->link, &call);
-    return etcd_link_receive(self->link, out, err);
+    start(self, call);
+    return receive(self, out, err);
 }
 
 static enum status log_in(struct etcd_source *self, struct err *err) {
     Etcdpb__AuthenticateRequest request = ETCDPB__AUTHENTICATE_REQUEST__INIT;
     request.name = (char *)self->user;
     request.password = (char *)self->password;
-    const struct etcd_link_call call = {"/etcdserverpb.Auth/Authenticate", &request.base,
-                                        .response = &etcdpb__authenticate_response__descriptor};
+    const struct rpc_outbound_call call = {"/etcdserverpb.Auth/Authenticate", &request.base,
+                                           .response = &etcdpb__authenticate_response__descriptor};
     void *response = NULL;
     const enum status st = call_once(self, call, &response, err);
     if (st == STATUS_OK) {
@@ -60,12 +73,12 @@ static enum status check_header(struct etcd_source *self, const ProtobufCMessage
                    self->revision, header->revision);
 }
 
-static enum status attempt(struct etcd_source *self, struct etcd_link_call call, void **out,
+static enum status attempt(struct etcd_source *self, struct rpc_outbound_call call, void **out,
                            struct err *err) {
     const bool had_token = self->token != NULL;
     enum status st = STATUS_OK;
     if (self->link == NULL) {
-        self->link = etcd_link_create(self->members[self->member], self->tls);
+        self->link = rpc_outbound_create(self->members[self->member], self->tls);
         if (self->user != NULL) { st = log_in(self, err); }
     }
     if (st == STATUS_OK) { st = call_once(self, call, out, err); }
@@ -78,7 +91,7 @@ static enum status attempt(struct etcd_source *self, struct etcd_link_call call,
 }
 
 // Until the first response, a wrong address is more likely than an outage.
-static void *ask(struct etcd_source *self, struct etcd_link_call call, struct err *err) {
+static void *ask(struct etcd_source *self, struct rpc_outbound_call call, struct err *err) {
     struct wait wait = wait_start(
         self->cluster_id != 0 ? OUTAGE_MS : self->cli->timeout_ms * self->member_count, PAUSE_MS);
     void *response = NULL;
@@ -96,8 +109,8 @@ static const Etcdpb__RangeResponse *ask_range(struct etcd_source *self,
                                               const Etcdpb__RangeRequest *request,
                                               struct err *err) {
     return ask(self,
-               (struct etcd_link_call){"/etcdserverpb.KV/Range", &request->base,
-                                       .response = &etcdpb__range_response__descriptor},
+               (struct rpc_outbound_call){"/etcdserverpb.KV/Range", &request->base,
+                                          .response = &etcdpb__range_response__descriptor},
                err);
 }
 
@@ -186,9 +199,9 @@ static enum status visit_lease(struct etcd_source *self, int64_t id, etcd_source
     ARENA_SCOPE;
     Etcdpb__LeaseTimeToLiveRequest request = ETCDPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     request.id = id;
-    const struct etcd_link_call call = {"/etcdserverpb.Lease/LeaseTimeToLive", &request.base,
-                                        .response =
-                                            &etcdpb__lease_time_to_live_response__descriptor};
+    const struct rpc_outbound_call call = {"/etcdserverpb.Lease/LeaseTimeToLive", &request.base,
+                                           .response =
+                                               &etcdpb__lease_time_to_live_response__descriptor};
     const Etcdpb__LeaseTimeToLiveResponse *lease = ask(self, call, err);
     if (lease == NULL) { return err->status; }
     return lease->grantedttl > 0 ? visit(ctx, id, lease->grantedttl) : STATUS_OK;
@@ -198,8 +211,8 @@ enum status etcd_source_leases(struct etcd_source *self, etcd_source_lease_fn vi
                                struct err *err) {
     ARENA_SCOPE;
     const Etcdpb__Empty request = ETCDPB__EMPTY__INIT;
-    const struct etcd_link_call call = {"/etcdserverpb.Lease/LeaseLeases", &request.base,
-                                        .response = &etcdpb__lease_leases_response__descriptor};
+    const struct rpc_outbound_call call = {"/etcdserverpb.Lease/LeaseLeases", &request.base,
+                                           .response = &etcdpb__lease_leases_response__descriptor};
     const Etcdpb__LeaseLeasesResponse *list = ask(self, call, err);
     if (list == NULL) { return err->status; }
     enum status st = STATUS_OK;
@@ -221,16 +234,15 @@ enum status etcd_source_watch(struct etcd_source *self, int64_t after, struct er
     Etcdpb__WatchRequest request = ETCDPB__WATCH_REQUEST__INIT;
     request.request_union_case = ETCDPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
-    etcd_link_start(self->link, &(struct etcd_link_call){"/etcdserverpb.Watch/Watch", &request.base,
-                                                         &etcdpb__watch_response__descriptor,
-                                                         .token = self->token});
+    start(self, (struct rpc_outbound_call){"/etcdserverpb.Watch/Watch", &request.base,
+                                           .response = &etcdpb__watch_response__descriptor});
     return STATUS_OK;
 }
 
 enum status etcd_source_changes(struct etcd_source *self, Etcdpb__WatchResponse **out,
                                 struct err *err) {
     void *received = NULL;
-    const enum status st = etcd_link_receive(self->link, &received, err);
+    const enum status st = receive(self, &received, err);
     const Etcdpb__WatchResponse *response = *out = received;
     if (response == NULL) { return st; }
     if (response->compact_revision != 0) {

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "api/cli/base/cli.h"
-#include "api/cli/etcd/etcd_link.h"
+#include "api/rpc/outbound.h"
 #include "txn/etcd/etcd.pb-c.h"
 
 enum { ETCD_SOURCE_MEMBERS_MAX = 16 };
@@ -17,12 +17,12 @@ struct etcd_source {
     struct cli *cli;
     const char *members[ETCD_SOURCE_MEMBERS_MAX];  // HOST:PORT
     size_t member_count;
-    const struct etcd_link_tls *tls;  // NULL = plaintext
-    const char *user;                 // NULL = none
+    const struct rpc_outbound_tls *tls;  // NULL = plaintext
+    const char *user;                    // NULL = none
     const char *password;
     int64_t revision;  // read-only: as of etcd_source_refresh
     // Private, and zero at first.
-    struct etcd_link *link;
+    struct rpc_outbound *link;
     size_t member;
     char *token;
     uint64_t cluster_id;

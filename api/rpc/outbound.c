@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/etcd/etcd_link.h"
+#include "api/rpc/outbound.h"
 
-#include "api/cli/base/arena.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -10,11 +9,11 @@
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
 
-// etcd disconnects a client that pings more often than every 5 s.
+// Servers disconnect a client that pings too often.
 enum { MESSAGE_SIZE_MAX = 256 << 20, KEEPALIVE_MS = 20000, POLL_MS = 100 };
 
 // Each batch of operations is tagged with its flag, which is set while the batch is pending.
-struct etcd_link {
+struct rpc_outbound {
     grpc_channel *channel;
     grpc_completion_queue *queue;
     grpc_call *call;
@@ -23,7 +22,8 @@ struct etcd_link {
     bool sending;
     bool receiving;
     bool running;
-    grpc_metadata metadata[2];
+    grpc_metadata metadata[RPC_OUTBOUND_HEADERS_MAX];
+    size_t metadata_count;
     grpc_byte_buffer *request;
     grpc_byte_buffer *response;
     grpc_metadata_array headers;
@@ -36,13 +36,13 @@ static grpc_arg number(const char *key, int value) {
     return (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)key, .value.integer = value};
 }
 
-static grpc_channel_credentials *credentials_of(const struct etcd_link_tls *tls) {
+static grpc_channel_credentials *credentials_of(const struct rpc_outbound_tls *tls) {
     if (tls == NULL) { return grpc_insecure_credentials_create(); }
     grpc_ssl_pem_key_cert_pair pair = {tls->key, tls->cert};
     return grpc_ssl_credentials_create_ex(tls->ca, tls->cert != NULL ? &pair : NULL, NULL, NULL);
 }
 
-struct etcd_link *etcd_link_create(const char *address, const struct etcd_link_tls *tls) {
+struct rpc_outbound *rpc_outbound_create(const char *address, const struct rpc_outbound_tls *tls) {
     grpc_arg args[] = {number(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, MESSAGE_SIZE_MAX),
                        number(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
                        number(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
@@ -56,9 +56,9 @@ struct etcd_link *etcd_link_create(const char *address, const struct etcd_link_t
     rpc_core_init();
     grpc_init();
     grpc_channel_credentials *credentials = credentials_of(tls);
-    struct etcd_link *self = mem_alloc(sizeof(*self));
-    *self = (struct etcd_link){.channel = grpc_channel_create(address, credentials, &all),
-                               .queue = grpc_completion_queue_create_for_next(NULL)};
+    struct rpc_outbound *self = mem_alloc(sizeof(*self));
+    *self = (struct rpc_outbound){.channel = grpc_channel_create(address, credentials, &all),
+                                  .queue = grpc_completion_queue_create_for_next(NULL)};
     grpc_channel_credentials_release(credentials);
     return self;
 }
@@ -68,13 +68,14 @@ static gpr_timespec deadline_in(uint32_t ms) {
     return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC), gpr_time_from_millis(ms, GPR_TIMESPAN));
 }
 
-static void start_batch(struct etcd_link *self, const grpc_op *ops, size_t count, bool *pending) {
+static void start_batch(struct rpc_outbound *self, const grpc_op *ops, size_t count,
+                        bool *pending) {
     *pending = true;
     const grpc_call_error error = grpc_call_start_batch(self->call, ops, count, pending, NULL);
     ASSERT(error == GRPC_CALL_OK);
 }
 
-static void await_batch(struct etcd_link *self, const bool *pending, uint32_t timeout_ms) {
+static void await_batch(struct rpc_outbound *self, const bool *pending, uint32_t timeout_ms) {
     while (*pending) {
         const grpc_event event =
             grpc_completion_queue_next(self->queue, deadline_in(timeout_ms), NULL);
@@ -83,7 +84,7 @@ static void await_batch(struct etcd_link *self, const bool *pending, uint32_t ti
     }
 }
 
-static void end_call(struct etcd_link *self) {
+static void end_call(struct rpc_outbound *self) {
     if (self->call == NULL) { return; }
     if (self->is_stream) { (void)grpc_call_cancel(self->call, NULL); }
     await_batch(self, &self->sending, 0);
@@ -93,13 +94,15 @@ static void end_call(struct etcd_link *self) {
     grpc_byte_buffer_destroy(self->response);
     grpc_metadata_array_destroy(&self->headers);
     grpc_metadata_array_destroy(&self->trailers);
-    grpc_slice_unref(self->metadata[1].value);
+    for (size_t i = 0; i < self->metadata_count; i++) {
+        grpc_slice_unref(self->metadata[i].value);
+    }
     grpc_slice_unref(self->details);
     grpc_call_unref(self->call);
-    *self = (struct etcd_link){.channel = self->channel, .queue = self->queue};
+    *self = (struct rpc_outbound){.channel = self->channel, .queue = self->queue};
 }
 
-void etcd_link_destroy(struct etcd_link *self) {
+void rpc_outbound_destroy(struct rpc_outbound *self) {
     if (self == NULL) { return; }
     end_call(self);
     grpc_channel_destroy(self->channel);
@@ -108,7 +111,7 @@ void etcd_link_destroy(struct etcd_link *self) {
     grpc_shutdown();
 }
 
-void etcd_link_start(struct etcd_link *self, const struct etcd_link_call *call) {
+void rpc_outbound_start(struct rpc_outbound *self, const struct rpc_outbound_call *call) {
     end_call(self);
     self->type = call->response;
     self->is_stream = call->timeout_ms == 0;
@@ -119,16 +122,18 @@ void etcd_link_start(struct etcd_link *self, const struct etcd_link_call *call) 
     (void)protobuf_c_message_pack(call->request, GRPC_SLICE_START_PTR(packed));
     self->request = grpc_raw_byte_buffer_create(&packed, 1);
     grpc_slice_unref(packed);
-    // A member that has lost its leader would otherwise keep a watch open, and send nothing.
-    self->metadata[0].key = grpc_slice_from_static_string("hasleader");
-    self->metadata[0].value = grpc_slice_from_static_string("true");
-    self->metadata[1].key = grpc_slice_from_static_string("token");
-    self->metadata[1].value = grpc_slice_from_copied_string(call->token != NULL ? call->token : "");
-    const bool has_token =
-        call->token != NULL && grpc_header_nonbin_value_is_legal(self->metadata[1].value);
+    for (size_t i = 0; i < RPC_OUTBOUND_HEADERS_MAX; i++) {
+        const struct rpc_outbound_header *it = &call->headers[i];
+        if (it->value != NULL &&
+            grpc_header_nonbin_value_is_legal(grpc_slice_from_static_string(it->value))) {
+            self->metadata[self->metadata_count++] =
+                (grpc_metadata){.key = grpc_slice_from_static_string(it->name),
+                                .value = grpc_slice_from_copied_string(it->value)};
+        }
+    }
     const grpc_op send[] = {
         {GRPC_OP_SEND_INITIAL_METADATA,
-         .data.send_initial_metadata = {.count = has_token ? 2 : 1, .metadata = self->metadata}},
+         .data.send_initial_metadata = {.count = self->metadata_count, .metadata = self->metadata}},
         {GRPC_OP_SEND_MESSAGE, .data.send_message = {self->request}},
         {GRPC_OP_RECV_INITIAL_METADATA, .data.recv_initial_metadata = {&self->headers}},
         {.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT}};
@@ -143,7 +148,8 @@ static enum status status_of(grpc_status_code code) {
     switch ((int)code) {
     case GRPC_STATUS_OUT_OF_RANGE:
         return STATUS_SNAPSHOT_TOO_OLD;
-    case GRPC_STATUS_INVALID_ARGUMENT:  // etcd's code for a wrong password or an outdated token
+    case GRPC_STATUS_INVALID_ARGUMENT:
+        return STATUS_INVALID_ARGUMENT;
     case GRPC_STATUS_UNAUTHENTICATED:
         return STATUS_UNAUTHENTICATED;
     case GRPC_STATUS_PERMISSION_DENIED:
@@ -157,8 +163,8 @@ static enum status status_of(grpc_status_code code) {
     }
 }
 
-static void free_message(void *message) {
-    protobuf_c_message_free_unpacked(message, NULL);
+void rpc_outbound_free(void *response) {
+    protobuf_c_message_free_unpacked(response, NULL);
 }
 
 static void *unpack(const ProtobufCMessageDescriptor *type, grpc_byte_buffer *buffer) {
@@ -169,10 +175,10 @@ static void *unpack(const ProtobufCMessageDescriptor *type, grpc_byte_buffer *bu
                                                           GRPC_SLICE_START_PTR(bytes));
     grpc_slice_unref(bytes);
     grpc_byte_buffer_reader_destroy(&reader);
-    return message != NULL ? arena_own(message, free_message) : NULL;
+    return message;
 }
 
-enum status etcd_link_receive(struct etcd_link *self, void **out, struct err *err) {
+enum status rpc_outbound_receive(struct rpc_outbound *self, void **out, struct err *err) {
     const grpc_op receive = {GRPC_OP_RECV_MESSAGE, .data.recv_message = {&self->response}};
     ASSERT(self->call != NULL);
     *out = NULL;
