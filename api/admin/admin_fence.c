@@ -154,9 +154,9 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
                        "restore: must be the id of the staging keyspace");
     }
     if (is_staged_in_other_mode(catalog, out->keyspace, request->restore)) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "this CLI cannot restore a strict keyspace: delete the staging keyspace, and use the CLI of the nodes' release");
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "this CLI cannot restore a strict keyspace: delete the staging keyspace, "
+                       "and use the CLI of the nodes' release");
     }
     if ((request->run == 0 && out->goal != FENCE_RAISE) || request->run > INT64_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "run: must be the value returned by FENCE");

@@ -125,9 +125,10 @@ char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_ke
     }
     if (shard_is_strict(keyspace->id) &&
         may_lead_in_several_regions(node_core_catalog(admin__core(call)), &keyspace->policy)) {
-        listener.fact(
-            listener.ctx,
-            "the leaders may be in several regions, and every strong call of a strict keyspace also waits for its first shard; keep them together with `keyspace alter --leaders REGION`");
+        listener.fact(listener.ctx,
+                      "the leaders may be in several regions, and every strong call of a strict "
+                      "keyspace also waits for its first shard; keep them together with "
+                      "`keyspace alter --leaders REGION`");
     }
     *out_count = answer->facts.count;
     return answer->facts.items;

@@ -415,7 +415,7 @@ const struct cli_command commands_backup_restore = {
     .operands = "[DIR|KEYSPACE]",
     .summary = "restore a keyspace from a backup or a past time",
     .details =
-        "The new keyspace gets the mode, shards, settings, topics and grants of the source. Restoring "
+        "The new keyspace gets the source's mode, shards, settings, topics and grants. Restoring "
         "from a backup also restores pending outbox messages and transaction outcomes. Keys keep "
         "their expiry times. Rows are verified before clients can see them. With --replace, the "
         "existing keyspace is unavailable while the changed rows are written. It keeps its topics, "

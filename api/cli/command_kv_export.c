@@ -93,9 +93,8 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     exit = report(cli, &export, exit);
     if (exit == CLI_OK) { home_warn_of_omitted(cli, cli->session->home, export.rows_with_others); }
     if (exit == CLI_OK && shard_has_records(cli->session->keyspace)) {
-        cli_warn(
-            cli,
-            "warning: an export omits revisions and leases, so imported keys never expire; `backup create` keeps them");
+        cli_warn(cli, "warning: an export omits revisions and leases, so imported keys never "
+                      "expire; `backup create` keeps them");
     }
     writer_deinit(&export.writer);
     return exit == CLI_OK && rescue.missing > 0 ? CLI_PARTIAL : exit;

@@ -26,10 +26,10 @@ static enum cli_exit read_file(struct cli *cli, const char *path, struct buf *ou
     struct err err = {0};
     enum status st = file == NULL ? STATUS_IO : read_all(file, out);
     if (st == STATUS_RESOURCE_EXHAUSTED) {
-        (void)err_set(
-            &err, STATUS_INVALID_ARGUMENT,
-            "--value-file: %.150s: exceeds the value size limit of 1 MiB (1.5 MiB in an etcd keyspace)",
-            path);
+        (void)err_set(&err, STATUS_INVALID_ARGUMENT,
+                      "--value-file: %.150s: exceeds the value size limit of 1 MiB (1.5 MiB in "
+                      "an etcd keyspace)",
+                      path);
     } else if (st != STATUS_OK) {
         (void)err_set(&err, st, "--value-file: %.150s: %s", path, strerror(errno));
     }

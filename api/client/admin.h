@@ -61,7 +61,7 @@ PROTO_METHODS(LC_ADMIN_DECLARE)
 void lc_set_restore(struct lc_client *self, uint32_t restore, uint64_t run);
 
 // Sets `raw` in this client's later reads, scans, watches and commits in record keyspaces. They
-// then include the reserved keys, and rows have the type LC_RECORD, which LC_ASSIGN stores unchanged.
+// then include the reserved keys, and rows have type LC_RECORD, which LC_ASSIGN stores unchanged.
 void lc_set_raw(struct lc_client *self, bool raw);
 #define LC_RECORD ((enum lc_merge_type)6)
 

@@ -357,7 +357,7 @@ struct lc_scan_options {
     uint32_t page_rows;  // 0 = the server's choice
     bool reverse;
     bool keys_only;
-    enum lc_consistency consistency;  // not LC_STRICT
+    enum lc_consistency consistency;  // LC_STRICT only in a strict keyspace
     uint64_t at_least;                // these three as in lc_read, for each page
     uint64_t at;
     uint64_t max_staleness_us;

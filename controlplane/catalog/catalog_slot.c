@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A slot is the node's id plus a shift, modulo 64. The shift is zero unless two ids collide, so most
-// clusters store nothing, and an upgrade changes no node.
+// A slot is the node's id plus a shift, modulo 64. The shift is zero unless two ids collide, so
+// most clusters store nothing, and an upgrade changes no node.
 #include "controlplane/catalog/catalog_slot.h"
 
 #include "controlplane/catalog/catalog_internal.h"

@@ -27,7 +27,7 @@ static inline bool shard_is_home(uint32_t keyspace) {
     return keyspace >> 24 == SHARD_HOME_TAG;
 }
 
-// Serial numbers order keyspaces by age, which ids do not. For an ordinary keyspace, returns its id.
+// Serial numbers order keyspaces by age; ids do not. For an ordinary keyspace, returns its id.
 static inline uint32_t shard_keyspace_serial(uint32_t keyspace) {
     if (shard_is_strict(keyspace)) { return keyspace & SHARD_MODE_SERIAL_MAX; }
     return shard_is_home(keyspace) ? keyspace >> 4 & SHARD_HOME_SERIAL_MAX : keyspace;

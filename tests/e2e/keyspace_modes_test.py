@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creating, backing up and restoring strict keyspaces and record keyspaces."""
 import json
+import select
 import subprocess
 import tempfile
 import unittest
@@ -76,7 +77,7 @@ class RecordTest(ModeCase):
         at = self.write(first)
         self.command("backup create KS --to DIR")
         self.write(later)
-        self.command("backup create KS --to DIR --incremental")
+        self.command("backup create KS --to DIR --since last")
         self.command("backup verify DIR --live")
         self.command("backup restore DIR --into KS-copy")
         self.assertEqual(self.mode("KS-copy"), ["strict", "etcd"])
@@ -91,8 +92,9 @@ class RecordTest(ModeCase):
         self.write(kept | {b"z": record(b"new")})
         self.command("kv put KS a new")
         before = self.records()
-        self.assertEqual(self.ask(f"backup restore KS --from live --at {at} --into KS --replace")["leased_keys"], 3)
+        report = self.ask(f"backup restore KS --from live --at {at} --into KS --replace")
         self.assertEqual(self.records(), kept | {b"a": record(b"old")})
+        self.assertEqual(report["leased_keys"], 3)
         self.command("keyspace restore KS --name KS-before")
         self.assertEqual(self.records("-before"), before)
 
@@ -121,6 +123,10 @@ class ConversionTest(ModeCase):
         for options in ("--swap --strict", "", "--swap", ""):
             self.command("kv put KS z new")
             self.command(f"backup restore DIR --into KS --replace {options}")
+            changes = self.node.data_service.Watch(pb.WatchRequest(keyspace=self.keyspace), timeout=60)
+            floor = next(changes).resolved
+            changes.cancel()
+            self.assertEqual(self.command(f"kv scan KS --keys-only --at {floor}").stdout.split(), ["a"])
             self.assertEqual((self.mode("KS"), self.rows()), (["strict"], {b"a": b"old"}))
 
     def test_an_ordinary_staging_keyspace_cannot_fence_a_strict_one(self) -> None:
@@ -131,7 +137,7 @@ class ConversionTest(ModeCase):
 
     def test_the_change_log_keeps_records(self) -> None:
         follower = self.start("--format json backup follow KS --to DIR --interval 1s", self.node.rpc)
-        follower.stdout.readline()
+        self.assertTrue(select.select([follower.stdout], [], [], 120)[0], "the follower saved nothing")
         self.write({b"a": record(LARGEST, 7), RESERVED: record(b"1")})
         self.command("kv put KS z native")
         follower.terminate()
@@ -178,7 +184,7 @@ class ClusterTest(unittest.TestCase):
             self.assertNotEqual(run(new, "kv get strict a", "app", check=False).returncode, 0)
 
     def test_regions(self) -> None:
-        cluster = self.enterContext(Cluster(2)).found()
+        cluster = self.enterContext(Cluster(3)).found()
         folder = self.enterContext(tempfile.TemporaryDirectory())
 
         def run(line: str, check: bool = True) -> Any:

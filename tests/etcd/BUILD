@@ -39,7 +39,10 @@ SLOW = {
         "JsonTest.test_a_silent_connection_is_closed_but_a_quiet_watch_is_not",
         "RealEtcdTest",
     ],
-    "server_test": ["NodeTest.test_members_quorum_loss_and_shutdown"],
+    "server_test": [
+        "NodeTest.test_an_unsafe_recovery_makes_watchers_list_again",
+        "NodeTest.test_members_quorum_loss_and_shutdown",
+    ],
     "lease_test": [
         "KeeperTest",
         "ReferenceTest",

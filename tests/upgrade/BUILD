@@ -69,6 +69,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "modes_test",
+    data = VERSIONS,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "released_bundle_test",
     data = VERSIONS,
     tags = ["full"],

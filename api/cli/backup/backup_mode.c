@@ -8,14 +8,17 @@
 static const char *conflict_of(const struct backup_restore *order, uint32_t target, bool to_homes) {
     const bool records = shard_has_records(order->of->keyspace_id);
     if (to_homes && (records || order->strict || shard_is_strict(target))) {
-        return "a strict or etcd keyspace cannot be active-active; restore under a new name, without --homes";
+        return "a strict or etcd keyspace cannot be active-active; restore under a new "
+               "name, without --homes";
     }
     if (shard_has_records(target) && !records) {
-        return "the target is an etcd keyspace, but the source is not; restore under a new name, then copy the rows with `kv export` and `kv import`";
+        return "the target is an etcd keyspace, but the source is not; restore under a "
+               "new name, then copy the rows with `kv export` and `kv import`";
     }
     if (target != 0 && !order->swap &&
         (records != shard_has_records(target) || (order->strict && !shard_is_strict(target)))) {
-        return "a keyspace cannot become a strict or etcd keyspace in place; add --swap, or restore under a new name";
+        return "a keyspace cannot become a strict or etcd keyspace in place; add --swap, "
+               "or restore under a new name";
     }
     return NULL;
 }

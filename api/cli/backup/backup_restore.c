@@ -220,9 +220,9 @@ static enum status open_keyspace(struct restoring *self) {
                        self->name);
     }
     if (!has_mode(self)) {
-        return err_set(
-            &self->err, STATUS_FAILED_PRECONDITION,
-            "this restore was started in another mode: omit --strict, or use --abort and start again");
+        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                       "this restore was started in another mode: omit --strict, or use --abort "
+                       "and start again");
     }
     if (self->in_place) {
         lc_set_restore(self->session.client, shard_restore_id(self->session.keyspace), 0);
@@ -235,9 +235,8 @@ static enum status open_keyspace(struct restoring *self) {
 // Release 0.3 saves only the bytes of a record.
 static void add_metadata(struct restoring *self) {
     if (self->record.size == 0) {
-        cli_warn(
-            self->cli,
-            "warning: an older CLI wrote this backup, so it lacks versions and leases; keys that had a lease will not expire");
+        cli_warn(self->cli, "warning: an older CLI wrote this backup, so it lacks versions and "
+                            "leases; keys that had a lease will not expire");
     }
     const struct command_meta none = {0};
     const struct command_meta meta =

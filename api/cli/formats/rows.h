@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // rows.h - keys and values of an import file, and the JSON line of a row that reads back the same.
-// Invariants: a row has a key of 1 to 4096 bytes and a value of at most 1 MiB, or 1.5 MiB for records. A file with two
-//             possible meanings is refused with both.
+// Invariants: a row has a key of 1 to 4096 bytes and a value of at most 1 MiB, or 1.5 MiB for
+//             records. A file with two possible meanings is refused with both.
 // Ownership:  borrows the stream and the options' texts; a row is valid until the next call.
 // Thread:     confined to its owner.
 // See:        docs/how-to/import-export.md "Import"; tests/unit/api/cli/rows_test.c
