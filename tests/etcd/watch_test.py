@@ -147,14 +147,12 @@ class WatchTest(unittest.TestCase):
             client.Put(key=b"a", value=b"undone")
             with client.stream("Watch") as stream:
                 create(stream, key=b"a")
-                cluster.lightcone("backup", "restore", backups, "--into", KEYSPACE, "--replace", "--yes")
+                cluster.lightcone("backup", "restore", backups, "--into", KEYSPACE, "--replace")
                 self.assertGreater(stream.receive().compact_revision, 0)
                 create(stream, key=b"a", start_revision=client.Range(key=b"a").header.revision + 1, prev_kv=True)
-                cluster.lightcone("keyspace", "create", "other", "--etcd")
                 revision = client.Put(key=b"a").header.revision
                 self.assertEqual(stream.events(1)[0].prev_kv.value, b"kept")
-                cluster.lightcone("keyspace", "rename", KEYSPACE, "former")
-                cluster.lightcone("keyspace", "rename", "other", KEYSPACE)
+                cluster.lightcone("backup", "restore", backups, "--into", KEYSPACE, "--replace", "--swap")
                 self.assertRaises(grpc.RpcError, stream.receive)
             cluster.wait_until_served()
             with client.stream("Watch") as stream:
@@ -168,7 +166,7 @@ class WatchTest(unittest.TestCase):
 
         for node, key in zip(cluster.nodes, ("b", "aa", "0")):
             first = str(cluster.shards(KEYSPACE, node)[0].id)
-            cluster.lightcone("shard", "split", first, "--at", key)
+            cluster.lightcone("shard", "split", first, key)
             write_more()
             node.kill()
             write_more()
@@ -188,15 +186,15 @@ class WatchTest(unittest.TestCase):
                 except grpc.RpcError as error:
                     self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE)
 
-        with concurrent.futures.ThreadPoolExecutor(6) as pool, etcd_cluster(3, extra="etcd: {progress_ms: 200}") as cluster:
-            clients = cluster.clients
+        pool = concurrent.futures.ThreadPoolExecutor(6)
+        self.addCleanup(pool.shutdown)
+        with etcd_cluster(3, extra="etcd: {progress_ms: 200}") as cluster:
+            clients = [self.enterContext(client) for client in cluster.clients]  # closing them ends the threads
             followers = [Follower(clients[i:] + clients[:i], clients[0].Range(key=b"a").header.revision) for i in range(3)]
             following = [pool.submit(follower.run) for follower in followers]
             writing = [pool.submit(write, client) for client in clients]
-            try:
-                self.disturb(cluster, written)
-            finally:
-                stop.set()
+            self.disturb(cluster, written)
+            stop.set()
             for job in writing:
                 job.result()
             written.append(put_all(clients[0], SPREAD, b"last"))

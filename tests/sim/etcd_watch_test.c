@@ -552,7 +552,11 @@ static void run_seed(uint64_t seed) {
     for (size_t i = 0; i < 2; i++) {
         give_room(&clients[i], UINT64_MAX);
         request_progress(&clients[i]);
-        AWAIT(clients[i].progress >= revisions[STEPS - 1])
+        // With the least memory, the sources catch up one revision at a time.
+        for (int waits = 0; waits < 100 && clients[i].progress < revisions[STEPS - 1]; waits++) {
+            fleet_run(fleet, SECOND);
+        }
+        assert_true(clients[i].progress >= revisions[STEPS - 1]);
     }
     for (const struct planned_watch *it = watches; it < watches + STEPS; it++) {
         char expected[KEYS_MAX] = "";

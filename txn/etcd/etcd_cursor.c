@@ -13,14 +13,14 @@ enum { CURSOR_SIZE = 512, ENTRY_SIZE = 2 * sizeof(void *) };
 
 // --- Events ---
 
-static void charge(struct etcd_watches *hub, struct slice key, size_t size) {
+static void charge(struct etcd_watches *hub, uint32_t keyspace, size_t size) {
     hub->queued_size += size;
-    fair_pool_charge(&hub->etcd->config.watches->prefetched, shard_keyspace_of(key), size);
+    fair_pool_charge(&hub->etcd->config.watches->prefetched, keyspace, size);
 }
 
-static void release(struct etcd_watches *hub, struct slice key, size_t size) {
+static void release(struct etcd_watches *hub, uint32_t keyspace, size_t size) {
     hub->queued_size -= size;
-    fair_pool_release(&hub->etcd->config.watches->prefetched, shard_keyspace_of(key), size);
+    fair_pool_release(&hub->etcd->config.watches->prefetched, keyspace, size);
 }
 
 static struct slice copy_to(uint8_t *out, struct slice from) {
@@ -51,13 +51,13 @@ static struct etcd_event *create_event(struct etcd_watches *hub,
     event->size = size;
     event->now = copy_row(key, &change->now, event->data + key.size);
     if (has_old) { event->old = copy_row(key, &change->old, event->data + old_offset); }
-    charge(hub, key, size);
+    charge(hub, shard_keyspace_of(change->key), size);
     return event;
 }
 
 void etcd__event_unref(struct etcd_watches *hub, struct etcd_event *event) {
     if (event == NULL || --event->refs > 0) { return; }
-    release(hub, event->now.key, event->size);
+    release(hub, shard_keyspace_of(event->now.key), event->size);
     mem_free(event);
 }
 
@@ -87,7 +87,7 @@ static void drop_events(struct etcd_cursor *self, uint32_t count) {
         self->size -= self->events[i]->size;
         etcd__event_unref(self->hub, self->events[i]);
     }
-    release(self->hub, bytes_slice(self->start), (size_t)count * ENTRY_SIZE);
+    release(self->hub, self->keyspace, (size_t)count * ENTRY_SIZE);
     self->count -= count;
     memmove(self->events, self->events + count, self->count * sizeof(struct etcd_event *));
     if (self->count > 0) { return; }
@@ -120,7 +120,7 @@ void etcd__cursor_offer(struct etcd_cursor *self, const struct command_change *c
     event->refs++;
     ARRAY_RESERVE(self->events, self->count, self->capacity, 2);
     self->events[self->count++] = event;
-    charge(self->hub, change->key, ENTRY_SIZE);
+    charge(self->hub, self->keyspace, ENTRY_SIZE);
     self->size += event->size;
     self->revision_size = event->size + (hlc_equal(newest.ts, place.ts) ? self->revision_size : 0);
     self->awaited = hlc_larger(self->awaited, place.ts);
@@ -181,7 +181,7 @@ struct hlc_ts etcd_cursor_resolved(const struct etcd_cursor *self) {
     const struct hlc_ts consumed = {self->after.v - (self->after_key != NULL)};
     if (self->source == NULL) {
         return has_keys(self) ? consumed
-                              : hlc_larger(consumed, etcd__hub_mark(self->hub, self->start));
+                              : hlc_larger(consumed, etcd__hub_mark(self->hub, self->keyspace));
     }
     struct hlc_ts resolved = self->source->resolved;
     if (self->count > 0 && !MUTANT(ETCD_WATCH_SKIPS_DROPPED)) {
@@ -247,6 +247,7 @@ bool etcd_cursor_init(struct etcd_cursor *self, struct etcd *etcd, uint64_t owne
     *self = (struct etcd_cursor){.start = bytes_copy(start),
                                  .end = end.size > 0 ? bytes_copy(end) : bound_after(start),
                                  .hub = etcd__hub_acquire(etcd),
+                                 .keyspace = shard_keyspace_of(start),
                                  .owner = owner};
     const bool is_admitted = fair_pool_admits(&self->hub->cursors, owner, size_of(self));
     fair_pool_charge(&self->hub->cursors, owner, size_of(self));

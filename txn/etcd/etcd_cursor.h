@@ -45,6 +45,7 @@ struct etcd_cursor {
     // Private.
     struct etcd_watches *hub;
     struct etcd_source *source;  // NULL = detached
+    uint32_t keyspace;
     uint64_t owner;
     struct hlc_ts after;      // with after_key: the position up to which events are consumed
     struct bytes *after_key;  // NULL = the whole timestamp

@@ -25,8 +25,8 @@ struct range {
     struct slice end;
 };
 
-struct hlc_ts etcd__hub_mark(const struct etcd_watches *hub, const struct bytes *key) {
-    return gateway_mark(hub->etcd->config.gateway, shard_keyspace_of(bytes_slice(key)));
+struct hlc_ts etcd__hub_mark(const struct etcd_watches *hub, uint32_t keyspace) {
+    return gateway_mark(hub->etcd->config.gateway, keyspace);
 }
 
 // --- Sharing ---
@@ -40,12 +40,12 @@ static bool covers(struct range outer, struct range inner) {
 }
 
 // Returns the visible keys of the shards that the range touches.
-static struct range widen(const struct etcd_watches *hub, struct range range,
+static struct range widen(const struct etcd_watches *hub, uint32_t keyspace, struct range range,
                           uint8_t buffer[COMMAND_RESERVED_SIZE]) {
     const struct shard_descriptor *first = shard_map_find(hub->etcd->config.map, range.start);
     const struct shard_descriptor *last = shard_map_before(hub->etcd->config.map, range.end);
     if (first == NULL || last == NULL) { return range; }
-    const struct slice reserved = command_reserved_start(shard_keyspace_of(range.start), buffer);
+    const struct slice reserved = command_reserved_start(keyspace, buffer);
     struct range wide = {bytes_slice(first->start), bytes_slice(last->end)};
     if (slice_compare(reserved, wide.end) < 0) { wide.end = reserved; }
     return covers(wide, range) ? wide : range;
@@ -64,8 +64,8 @@ struct etcd_source *etcd__hub_source_for(const struct etcd_cursor *cursor) {
     struct etcd_watches *hub = cursor->hub;
     uint8_t buffer[COMMAND_RESERVED_SIZE];
     const struct range range = {bytes_slice(cursor->start), bytes_slice(cursor->end)};
-    const struct range wide = widen(hub, range, buffer);
-    const struct hlc_ts mark = etcd__hub_mark(hub, cursor->start);
+    const struct range wide = widen(hub, cursor->keyspace, range, buffer);
+    const struct hlc_ts mark = etcd__hub_mark(hub, cursor->keyspace);
     const struct hlc_ts after =
         hlc_smaller(etcd_cursor_resolved(cursor), mark.v != 0 ? mark : HLC_MAX);
     for (struct etcd_source *source = hub->sources; source != NULL; source = source->next) {
@@ -83,7 +83,7 @@ void etcd__hub_share(struct etcd_source *source) {
     struct etcd_watches *hub = source->hub;
     uint8_t buffer[COMMAND_RESERVED_SIZE];
     const struct range range = range_of(source);
-    const struct range wide = widen(hub, range, buffer);
+    const struct range wide = widen(hub, source->keyspace, range, buffer);
     struct etcd_source *live = hub->sources;
     while (live != NULL && !(live->is_live && fits(live, range, wide))) {
         live = live->next;

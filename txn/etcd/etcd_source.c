@@ -125,7 +125,7 @@ static void notify(struct etcd_source *self, uint64_t now_ns) {
 
 // Ends the cursors that need events before `end`, and moves on toward the earliest of the others.
 static void skip_to(struct etcd_source *self, struct hlc_ts end, struct hlc_ts restart) {
-    struct hlc_ts earliest = etcd__hub_mark(self->hub, self->start);
+    struct hlc_ts earliest = etcd__hub_mark(self->hub, self->keyspace);
     for (uint32_t i = self->count; i > 0; i--) {
         struct etcd_cursor *cursor = self->cursors[i - 1];
         if (hlc_before(etcd_cursor_resolved(cursor), end)) {
@@ -148,7 +148,7 @@ static void open_watch(struct etcd_source *self) {
                                         .interval_ns = RESOLVE_INTERVAL_NS,
                                         .wake = etcd__source_wake,
                                         .ctx = self,
-                                        .owner = shard_keyspace_of(bytes_slice(self->start)),
+                                        .owner = self->keyspace,
                                         .on_demand = true};
     self->watch = watch_open(self->hub->etcd->config.watches, &config);
 }
@@ -161,7 +161,7 @@ static bool may_take(struct etcd_source *self, uint64_t now_ns) {
         etcd__cursor_has_batch(self->cursors[0])) {
         // It falls behind with its only consumer, so others should not join it.
         etcd__source_set_live(self, false);
-        self->goal = etcd__hub_mark(hub, self->start);
+        self->goal = etcd__hub_mark(hub, self->keyspace);
         return false;
     }
     if (!etcd__queues_are_full(hub) ||
@@ -198,7 +198,7 @@ static void reopen_later(struct etcd_source *self, uint64_t now_ns) {
 
 static void advance(struct etcd_source *self, uint64_t now_ns) {
     if (self->watch == NULL) { open_watch(self); }
-    const struct hlc_ts mark = etcd__hub_mark(self->hub, self->start);
+    const struct hlc_ts mark = etcd__hub_mark(self->hub, self->keyspace);
     const struct command_gap restore = watch_first_restore(self->watch);
     const bool has_restore = restore.before.v != 0 && !MUTANT(ETCD_WATCH_PASSES_RESTORE);
     const struct hlc_ts limit = has_restore ? hlc_larger(restore.after, self->taken) : HLC_MAX;
@@ -245,10 +245,11 @@ struct etcd_source *etcd__source_create(struct etcd_watches *hub, struct slice s
     *self = (struct etcd_source){hub,
                                  bytes_copy(start),
                                  bytes_copy(end),
+                                 shard_keyspace_of(start),
                                  .taken = after,
                                  .resolved = after,
                                  .timer = {.fire = on_timer, .ctx = self}};
-    self->goal = etcd__hub_mark(hub, self->start);
+    self->goal = etcd__hub_mark(hub, self->keyspace);
     DL_APPEND(hub->sources, self);
     hub->source_count++;
     return self;

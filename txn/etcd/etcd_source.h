@@ -14,6 +14,7 @@ struct etcd_source {
     struct etcd_watches *hub;
     struct bytes *start;
     struct bytes *end;
+    uint32_t keyspace;
     struct watch *watch;           // NULL while it waits for a restore to end
     uint64_t resume_ns;            // it rests until then
     struct hlc_ts taken;           // the timestamp of its last change, or its origin
@@ -53,8 +54,8 @@ static inline bool etcd__queues_are_full(const struct etcd_watches *hub) {
 struct etcd_watches *etcd__hub_acquire(struct etcd *etcd);
 // Frees the hub if it has no cursors.
 void etcd__hub_release(struct etcd_watches *hub);
-// Returns the highest known mark of the key's keyspace.
-struct hlc_ts etcd__hub_mark(const struct etcd_watches *hub, const struct bytes *key);
+// Returns the highest known mark.
+struct hlc_ts etcd__hub_mark(const struct etcd_watches *hub, uint32_t keyspace);
 // Returns a source that has all of the cursor's events still ahead, or NULL if there are too many.
 struct etcd_source *etcd__hub_source_for(const struct etcd_cursor *cursor);
 // Takes a source that has caught up. Makes it live, or tries to move its cursors to a live one.
