@@ -145,7 +145,7 @@ class KeeperTest(unittest.TestCase):
             node.start()
 
             def has_expired() -> bool:
-                keys = cluster.lightcone("scan", "etcd", check=False).stdout
+                keys = cluster.lightcone("kv", "scan", "etcd", check=False).stdout
                 return "kept" in keys and "dead" not in keys
 
             wait(has_expired, DEADLINE, "the expiry")

@@ -255,7 +255,7 @@ static void test_values_larger_than_a_read_are_revoked(void **state) {
     (void)state;
     static uint8_t value[1 << 20];
     grant(1, HOUR);
-    for (uint8_t key = 'A'; key <= 'c'; key++) {
+    for (uint8_t key = 'A'; key <= (uint8_t)'c'; key++) {
         (void)request_succeeds(1, etcd_kv_put,
                                MESSAGE(PutRequest, put_request, .key = {1, &key},
                                        .value = {sizeof(value), value}, .lease = 1));

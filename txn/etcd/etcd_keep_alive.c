@@ -51,6 +51,7 @@ struct etcd_leases {
 
 static void move_to(struct renewal *renewal, struct renewal **list) {
     struct etcd_leases *self = renewal->client->etcd->leases;
+    ASSERT(self != NULL);
     if (renewal->list == &self->waiting) { self->waiting_count--; }
     if (renewal->list != NULL) { DL_DELETE(*renewal->list, renewal); }
     renewal->list = list;

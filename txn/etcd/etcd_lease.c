@@ -21,7 +21,7 @@ struct lease_job {
 
 static const struct etcd_error list_too_long = {
     ETCD_CODE_RESOURCE_EXHAUSTED,
-    "lightcone: the list does not fit in the node's memory budget; retry, or give the node more memory"};
+    "lightcone: the list exceeds the memory budget; retry, or give the node more memory"};
 
 static void finish(struct lease_job *self, ProtobufCMessage *response,
                    const struct etcd_error *error) {
@@ -177,7 +177,7 @@ static bool may_write_all(const struct etcd_caller *caller) {
     uint8_t start[ETCD_BOUND_EXTRA];
     uint8_t end[ETCD_BOUND_EXTRA + 1];
     return caller->permits == NULL ||
-           caller->permits(caller->ctx, ETCD_WRITE,
+           caller->permits(caller->ctx, ETCD_WRITE_OPTIONAL,
                            etcd_range_start(caller->keyspace, SLICE_EMPTY, start),
                            etcd_range_end(caller->keyspace, SLICE_LITERAL("\0"), end));
 }

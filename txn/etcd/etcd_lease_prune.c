@@ -24,7 +24,8 @@ static void prune(struct etcd_pruner *self);
 static void rest(struct etcd_pruner *self) {
     struct etcd *etcd = self->page.op.etcd;
     const uint64_t now_ns = etcd_now(etcd);
-    const uint64_t full_ns = max_u64(REST_NS, (now_ns - self->begun_ns) * REST_FACTOR);
+    const uint64_t worked_ns = min_u64(now_ns - self->begun_ns, ETCD_ATTEMPT_NS);
+    const uint64_t full_ns = max_u64(REST_NS, worked_ns * REST_FACTOR);
     const uint32_t haste = self->page.resume != NULL ? self->pruned : 0;
     etcd_op_deinit(&self->page.op);
     etcd__index_release(&self->page);

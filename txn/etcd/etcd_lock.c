@@ -4,8 +4,8 @@
 //   [GRANT] -> ENTER -> CHECK <-> wait
 //                         \-> WITHDRAW, after the call has failed or was canceled
 //
-// ENTER always rewrites the key, and WITHDRAW deletes only that version. A late withdrawal so cannot
-// release a lock that a retry with the same lease has acquired.
+// ENTER always rewrites the key, and WITHDRAW deletes only that version, so a late withdrawal
+// cannot release a lock that a retry with the same lease has acquired.
 #include "txn/etcd/etcd_lock.h"
 
 #include "dataplane/base/assert.h"
@@ -57,7 +57,7 @@ static ProtobufCBinaryData user_key(const struct etcd_contender *self) {
 }
 
 static void set_lease(struct etcd_contender *self, int64_t lease) {
-    const struct slice prefix = bytes_slice(self->name.start);
+    const struct slice prefix = slice_make(self->name.start->data, self->name.start->size);
     memcpy(self->key, prefix.data, prefix.size);
     const int size =
         snprintf((char *)self->key + prefix.size, ETCD_LOCK_SUFFIX_SIZE_MAX, "%s%" PRIx64,
@@ -265,7 +265,8 @@ static void contend(struct etcd *etcd, struct etcd_call *call,
     struct etcd_lock_name name;
     const struct etcd_error *error =
         etcd__lock_name_init(&name, call->caller.keyspace, request->name);
-    const size_t key_size = bytes_slice(name.start).size + ETCD_LOCK_SUFFIX_SIZE_MAX;
+    const size_t key_size =
+        SHARD_KEYSPACE_PREFIX_SIZE + request->name.len + 1 + ETCD_LOCK_SUFFIX_SIZE_MAX;
     const size_t charged = sizeof(struct etcd_contender) + 3 * key_size + request->value.len;
     if (error == NULL && !fair_pool_take(&etcd->memory, call->caller.owner, charged)) {
         error = &etcd_error_too_many_requests;
